@@ -178,6 +178,11 @@ impl RestartSummary {
         }
     }
 
+    /// Returns false if a count of this many wanted allocations is about other groups than the restart has touched.
+    pub fn can_have_wanted(&self, wanted: i64) -> bool {
+        self.group.is_some() || self.lowest_seen().is_none_or(|lowest| lowest.wanted == wanted)
+    }
+
     /// Notes a count from some moment of a partly seen restart. Returns true if it is the lowest so far.
     pub fn add_count(&mut self, count: RunningCount, group: Option<String>) -> bool {
         let is_lowest = self.least_in_parts.is_none_or(|lowest| is_worse(count, lowest));

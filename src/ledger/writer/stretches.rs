@@ -30,14 +30,14 @@ use crate::history::revisions::{SummaryRevision, SummaryRevisions};
 use crate::types::{Index, JobKey};
 use job::JobStretches;
 use rows::DueRow;
-use stretch::{Stretch, job_key};
+use stretch::{KnownStretch, job_key};
 
 #[derive(Default)]
 pub(super) struct StretchWriter {
     /// This is `None` until the first commit has read the ledger's stretches.
     jobs: Option<StretchesByJob>,
     /// The stretches that have become final since the last commit.
-    settled: Vec<Stretch>,
+    settled: Vec<KnownStretch>,
     /// The last write of `nomad-restart` at the last commit.
     last_write: Option<Index>,
 }
@@ -50,7 +50,7 @@ impl StretchWriter {
         for summary in settled {
             let known = revisions.known_since(&summary.act);
             revisions.forget(&summary.act);
-            self.settled.push(Stretch { summary, known, lasts: false });
+            self.settled.push(KnownStretch { summary, known, lasts: false });
         }
         self.save_revisions(run, std::mem::take(&mut revisions.superseded))
     }
@@ -81,7 +81,7 @@ impl StretchWriter {
             return Ok(());
         }
         for summary in open {
-            found.push(Stretch { known: revisions.known_since(&summary.act), summary, lasts: true });
+            found.push(KnownStretch { known: revisions.known_since(&summary.act), summary, lasts: true });
         }
         found.retain(|found| found.summary.last <= run.ranges.end && !run.ranges.is_undone(found.summary.last));
 

@@ -4,7 +4,7 @@ use rusqlite::Result as Sqlite;
 
 use super::lowest;
 use super::rows::{self, DueRow, StretchRow};
-use super::stretch::Stretch;
+use super::stretch::KnownStretch;
 use crate::history::SummedUp;
 use crate::history::revisions::SummaryRevision;
 use crate::ledger::writer::restart_writes;
@@ -14,9 +14,9 @@ use crate::types::Index;
 #[derive(Default)]
 pub(super) struct JobStretches {
     /// What other runs have found, as long as this run can still add to it.
-    parts: Vec<Stretch>,
+    parts: Vec<KnownStretch>,
     /// What this run has found, for the next commit.
-    pub found: Vec<Stretch>,
+    pub found: Vec<KnownStretch>,
     /// The rows that the next commit can change.
     pub rows: Vec<StretchRow>,
     /// True if the rows change only when this run finds a stretch, or `nomad-restart` writes.
@@ -50,7 +50,7 @@ impl JobStretches {
         self.correct_restarts(run, &mut found)?;
         self.is_idle = found.is_empty()
             && ranges.is_past_ledger(ranges.end)
-            && !self.parts.iter().any(Stretch::is_running_restart);
+            && !self.parts.iter().any(KnownStretch::is_running_restart);
 
         let mut due = self.join(run, found, parts_can_change)?;
         if !self.parts.is_empty() {
@@ -64,7 +64,7 @@ impl JobStretches {
     }
 
     /// Corrects the stored restarts by what this run has added, and the found ones by what the ledger had.
-    fn correct_restarts(&mut self, run: &Run<'_>, found: &mut [Stretch]) -> Sqlite<()> {
+    fn correct_restarts(&mut self, run: &Run<'_>, found: &mut [KnownStretch]) -> Sqlite<()> {
         let ranges = &run.ranges;
         for part in self.parts.iter_mut().filter(|part| !part.is_within(ranges)) {
             if let Some(ledger_last) = ranges.ledger_last
@@ -84,7 +84,7 @@ impl JobStretches {
     }
 
     /// Returns a row for each joined part, and for each found stretch that belongs to no part.
-    fn join(&mut self, run: &Run<'_>, found: Vec<Stretch>, parts_can_change: bool) -> Sqlite<Vec<DueRow>> {
+    fn join(&mut self, run: &Run<'_>, found: Vec<KnownStretch>, parts_can_change: bool) -> Sqlite<Vec<DueRow>> {
         // A settled stretch comes only once, so its part keeps it. An open one comes again with every commit.
         let (open, settled) = found.into_iter().partition(|own| own.lasts);
         let settled = join_to_parts(run, &mut self.parts, settled)?;
@@ -99,18 +99,18 @@ impl JobStretches {
 }
 
 /// Returns true if a later commit of this run can add to a part.
-fn can_change(part: &Stretch, ranges: &RunRanges, found: &[Stretch]) -> bool {
+fn can_change(part: &KnownStretch, ranges: &RunRanges, found: &[KnownStretch]) -> bool {
     part.can_grow(ranges) || found.iter().any(|own| part.summary.is_same_stretch(&own.summary))
 }
 
 /// Returns true if the run has only found again what the ledger knows as well.
-fn is_stored_whole(own: &Stretch, ranges: &RunRanges, parts: &[Stretch]) -> bool {
+fn is_stored_whole(own: &KnownStretch, ranges: &RunRanges, parts: &[KnownStretch]) -> bool {
     parts.iter().any(|part| part.is_within(ranges) && part.summary.repeats(&own.summary))
 }
 
 /// Notes that entries follow `last_seen`, where the stretch's own replay ended. If a restart was running then, that
 /// replay knows neither how it ended nor how few allocations ran.
-fn cut_off(run: &Run<'_>, stretch: &mut Stretch, last_seen: Index) -> Sqlite<()> {
+fn cut_off(run: &Run<'_>, stretch: &mut KnownStretch, last_seen: Index) -> Sqlite<()> {
     if !stretch.is_running_restart() {
         return Ok(());
     }
@@ -123,7 +123,7 @@ fn cut_off(run: &Run<'_>, stretch: &mut Stretch, last_seen: Index) -> Sqlite<()>
 }
 
 /// Gives a restart the course that the writes of `nomad-restart` show, also those from other copies.
-fn apply_stored_writes(run: &Run<'_>, stretch: &mut Stretch) -> Sqlite<()> {
+fn apply_stored_writes(run: &Run<'_>, stretch: &mut KnownStretch) -> Sqlite<()> {
     if run.ranges.ledger_last.is_none() {
         return Ok(());
     }
@@ -139,7 +139,7 @@ fn apply_stored_writes(run: &Run<'_>, stretch: &mut Stretch) -> Sqlite<()> {
 }
 
 /// Makes one part of each found stretch and all the parts that belong to it. Returns the stretches that have none.
-fn join_to_parts(run: &Run<'_>, parts: &mut Vec<Stretch>, found: Vec<Stretch>) -> Sqlite<Vec<Stretch>> {
+fn join_to_parts(run: &Run<'_>, parts: &mut Vec<KnownStretch>, found: Vec<KnownStretch>) -> Sqlite<Vec<KnownStretch>> {
     let mut separate = Vec::new();
     for own in found {
         let same = Vec::from_iter(

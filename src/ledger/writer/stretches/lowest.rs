@@ -3,13 +3,16 @@
 //! A later replay may recognise neither the rest of the restart nor a shortfall that was already under way. It does
 //! record the job's health, so an outage is taken from there.
 
+use jiff::SignedDuration;
 use rusqlite::{Connection, Result as Sqlite, params};
 
-use super::stretch::Stretch;
+use super::stretch::KnownStretch;
 use crate::acts::RunningCount;
 use crate::health::timeline::Supply;
-use crate::ledger::sql::{CachedQueries, index, json_in, stored};
+use crate::ledger::reader::problems::mark;
+use crate::ledger::sql::{CachedQueries, index, json_in, stored, time_text};
 use crate::ledger::writer::run::NEVER;
+use crate::restarts::PATIENCE;
 use crate::types::{Index, JobKey};
 
 const SUPPLIES: &str = "
@@ -20,7 +23,7 @@ const SUPPLIES: &str = "
      ORDER BY idx";
 
 /// Lowers the count of a partly seen restart to the worst that the ledger shows up to the entry `last`.
-pub(super) fn add_recorded(conn: &Connection, stretch: &mut Stretch, last: Index) -> Sqlite<()> {
+pub(super) fn add_recorded(conn: &Connection, stretch: &mut KnownStretch, last: Index) -> Sqlite<()> {
     let (job, first) = (stretch.job(), stretch.first());
     let Some(restart) = stretch.summary.restart_mut().filter(|restart| restart.least.is_none()) else { return Ok(()) };
     let values = params![stored(first), stored(last), &*job.namespace, &*job.id];
@@ -29,6 +32,7 @@ pub(super) fn add_recorded(conn: &Connection, stretch: &mut Stretch, last: Index
     for (entry, supply) in rows {
         // A restart counts the allocations that run, whether or not they are known to work.
         if let Some(Supply { running, wanted, group, unknown: 0, counts_working: false, .. }) = supply
+            && restart.can_have_wanted(wanted)
             && restart.add_count(RunningCount { running, wanted }, group)
         {
             stretch.known = stretch.known.max(Some(entry));
@@ -37,8 +41,8 @@ pub(super) fn add_recorded(conn: &Connection, stretch: &mut Stretch, last: Index
     Ok(())
 }
 
-/// Returns the last entry of the shortfall that a job had at an entry, as far as no gap comes first. Without such a
-/// shortfall, it returns the entry itself.
+/// Returns the last entry of the shortfall that a job had at an entry, as far as no gap comes first and a restart
+/// can still be waiting. Without such a shortfall, it returns the entry itself.
 pub(super) fn end_of_shortfall(conn: &Connection, job: &JobKey, at: Index) -> Sqlite<Index> {
     let values = params![stored(at), &*job.namespace, &*job.id];
     let sql =
@@ -52,5 +56,9 @@ pub(super) fn end_of_shortfall(conn: &Connection, job: &JobKey, at: Index) -> Sq
                     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3
                       AND coalesce(working >= wanted, 1)
                     UNION ALL SELECT min(idx) FROM snapshot WHERE idx > ?1 AND role IN ('base', 'gap', 'restored'))";
-    Ok(conn.find_index(sql, values)?.map_or(NEVER, Index::prev))
+    let end = conn.find_index(sql, values)?.unwrap_or(NEVER);
+    let deadline = mark(conn, at)?.time.and_then(|time| time.checked_add(SignedDuration::from_nanos(PATIENCE)).ok());
+    let sql = "SELECT min(idx) FROM entry WHERE idx > ? AND idx < ? AND appended_at > ?";
+    let too_late = conn.find_index(sql, params![stored(at), stored(end), deadline.map(time_text)])?;
+    Ok(too_late.unwrap_or(end).prev())
 }

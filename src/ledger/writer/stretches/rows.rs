@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rusqlite::{Result as Sqlite, params};
 
-use super::stretch::Stretch;
+use super::stretch::KnownStretch;
 use crate::history::SummedUp;
 use crate::history::revisions::SummaryRevision;
 use crate::ledger::act_row::{self, ActRow, ActTable};
@@ -15,12 +15,12 @@ use crate::types::Index;
 
 pub(super) struct StretchRow {
     id: i64,
-    pub stretch: Stretch,
+    pub stretch: KnownStretch,
 }
 
 /// A row that the ledger is to have after the commit.
 pub(super) struct DueRow {
-    pub stretch: Stretch,
+    pub stretch: KnownStretch,
     /// True if a later commit of this run can change the row.
     pub can_change: bool,
     /// The stored row that has the same act, if there is one.
@@ -44,7 +44,7 @@ pub(super) fn read(run: &Run<'_>, begun_by: Option<Index>) -> Sqlite<Vec<Stretch
         let ActRow { id: Some(id), act, until: Some(until), known } = act_row::read(row)? else { return Ok(None) };
         let lasts = row.get::<_, Option<bool>>("lasts")? == Some(true);
         let summary = SummedUp { act, last: until.prev() };
-        Ok(Some(StretchRow { id, stretch: Stretch { summary, known, lasts } }))
+        Ok(Some(StretchRow { id, stretch: KnownStretch { summary, known, lasts } }))
     })?;
     Ok(rows.into_iter().flatten().collect())
 }
@@ -55,7 +55,7 @@ pub(super) fn reuse_or_remove(
     run: &Run<'_>,
     old: Vec<StretchRow>,
     due: &mut [DueRow],
-    parts: &[Stretch],
+    parts: &[KnownStretch],
 ) -> Sqlite<()> {
     for row in assign_existing(old, due) {
         row.delete(run)?;
@@ -87,7 +87,7 @@ fn assign_existing(old: Vec<StretchRow>, due: &mut [DueRow]) -> Vec<StretchRow> 
 }
 
 /// Keeps the facts of a replaced stretch until those of its successor were known, or until the job's next revision.
-fn keep_as_revision(run: &Run<'_>, mut replaced: Stretch, successor: &Stretch) -> Sqlite<()> {
+fn keep_as_revision(run: &Run<'_>, mut replaced: KnownStretch, successor: &KnownStretch) -> Sqlite<()> {
     let (Some(known), Some(successor_known)) = (replaced.known, successor.known) else { return Ok(()) };
     let job = replaced.job();
     let sql = "SELECT min(known_idx) FROM event_revision WHERE until_idx > ? AND +namespace = ? AND +job = ?";
@@ -120,7 +120,7 @@ impl StretchRow {
 }
 
 impl DueRow {
-    pub fn new(stretch: Stretch, can_change: bool) -> Self {
+    pub fn new(stretch: KnownStretch, can_change: bool) -> Self {
         DueRow { stretch, can_change, existing: None }
     }
 

@@ -7,7 +7,7 @@ use crate::restarts::RestartStatus;
 use crate::types::{Index, JobKey};
 
 #[derive(Clone, PartialEq)]
-pub(super) struct Stretch {
+pub(super) struct KnownStretch {
     pub summary: SummedUp,
     /// The entry since which the stretch has had these facts.
     pub known: Option<Index>,
@@ -15,7 +15,7 @@ pub(super) struct Stretch {
     pub lasts: bool,
 }
 
-impl Stretch {
+impl KnownStretch {
     pub fn job(&self) -> JobKey {
         job_key(&self.summary.act)
     }
@@ -32,14 +32,14 @@ impl Stretch {
         self.summary.restart().is_some_and(|restart| restart.has_status(RestartStatus::Running))
     }
 
-    pub fn joined(&self, other: &Stretch) -> Stretch {
+    pub fn joined(&self, other: &KnownStretch) -> KnownStretch {
         let summary = self.summary.joined(&other.summary);
         // If one part already had all the facts, they have been known for as long as that part.
         if let Some(part) = [self, other].into_iter().find(|part| part.summary.act == summary.act) {
-            return Stretch { summary, ..*part };
+            return KnownStretch { summary, ..*part };
         }
         let later = if self.last() > other.last() { self } else { other };
-        Stretch { summary, known: self.known.max(other.known), lasts: later.lasts }
+        KnownStretch { summary, known: self.known.max(other.known), lasts: later.lasts }
     }
 
     /// Returns true if the run has replayed all entries of this stored stretch.
@@ -56,7 +56,7 @@ impl Stretch {
     }
 
     /// Returns true if the run has seen all of this stored stretch, and knows it better.
-    pub fn is_replaced(&self, ranges: &RunRanges, found: &[Stretch]) -> bool {
+    pub fn is_replaced(&self, ranges: &RunRanges, found: &[KnownStretch]) -> bool {
         if !self.is_within(ranges) {
             return false;
         }
@@ -69,7 +69,7 @@ impl Stretch {
     }
 
     /// Returns true if this stretch was stored while it lasted, and the run no longer finds it in that form.
-    fn is_outdated_by(&self, rivals: &[&Stretch]) -> bool {
+    fn is_outdated_by(&self, rivals: &[&KnownStretch]) -> bool {
         let is_unchanged = rivals
             .iter()
             .any(|rival| rival.lasts && rival.last() == self.last() && rival.summary.repeats(&self.summary));
