@@ -149,9 +149,11 @@ impl SummaryRevisions {
         let found = |first, act| CurrentSummary { act, first, known: at };
         let restarts = recent.restarts.iter().map(|restart| found(restart.first, history.restarted(restart)));
         let mut outdated = current.restarts.replace(recent.since, restarts.collect());
+        // A restart hides the shortfalls within it, so those come and go with it.
+        let changed_restarts = outdated.iter().map(|old| old.first).chain(recent.restarts.iter().map(|new| new.first));
+        let since = changed_restarts.fold(current.shortfalls_since, Index::min);
         current.cover.replace(recent.since, &recent.restarts);
 
-        let since = current.shortfalls_since.min(recent.since);
         let mut lines = history.shortfalls.lines_since(&job, since);
         lines.retain(|line| !current.cover.covers(line.from.index));
         let shortfalls = lines.iter().map(|line| found(line.from.index, history.summed_up(&job, line).act));

@@ -92,7 +92,7 @@ impl CountGap {
         })
     }
 
-    /// Returns those of the ordered `gaps` that have one of the entries from `first` to `last`.
+    /// Returns the gaps that have one of the entries from `first` to `last`. The `gaps` must be in order.
     pub(super) fn touching(gaps: &[Self], first: Index, last: Index) -> &[Self] {
         let later = &gaps[gaps.partition_point(|gap| gap.last_index < first)..];
         &later[..later.partition_point(|gap| gap.first_index <= last)]

@@ -54,7 +54,7 @@ pub(super) struct StoredSource {
 pub(super) struct StoredRanges {
     /// The first and the last entry.
     pub entries: RangeInclusive<Index>,
-    /// These are in order.
+    /// The gaps are in order.
     pub count_gaps: Vec<CountGap>,
     pub sources: Vec<StoredSource>,
 }

@@ -21,7 +21,6 @@ use crate::types::{Index, JobKey};
 /// undo the same step one run earlier.
 const RUNS_IN_REACH: usize = 3;
 
-/// This is later than every entry.
 const NEVER: Index = Index(u64::MAX);
 
 /// The restarts of a job that begin at the entry `since` or later. Its earlier restarts have not changed.

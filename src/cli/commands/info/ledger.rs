@@ -52,7 +52,9 @@ fn summary(info: &LedgerInfo) -> String {
         line("Gaps", if info.entries_without_state > 0 { partly } else { "none" });
     }
     let gaps = info.gaps.iter().map(ToString::to_string);
-    for (label, ranges) in [("Gaps", shortened(gaps)), ("No counts", shortened(info.count_gaps.iter().map(lack)))] {
+    for (label, ranges) in
+        [("Gaps", shortened(gaps)), ("No counts", shortened(info.count_gaps.iter().map(count_gap_words)))]
+    {
         for (at, range) in ranges.iter().enumerate() {
             line(if at == 0 { label } else { "" }, range);
         }
@@ -63,7 +65,7 @@ fn summary(info: &LedgerInfo) -> String {
     text
 }
 
-fn lack(gap: &CountGap) -> String {
+fn count_gap_words(gap: &CountGap) -> String {
     let reason = match gap.coverage {
         RangeCoverage::Missing => "missing",
         _ => "not replayed; some counts of children may be reconstructed",
