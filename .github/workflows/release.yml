@@ -26,6 +26,18 @@ jobs:
       - run: rustup target add "$TARGET"
       - run: cargo build --release --locked --workspace --target "$TARGET"
       - run: tar -czf "raftscope-$GITHUB_REF_NAME-$TARGET.tar.gz" LICENSE README.md -C "target/$TARGET/release" raftscope nomad-restart
+      - name: Run the programs of the archive
+        # With the shell named, a command that fails in a pipe fails the step.
+        shell: bash
+        run: |
+          # The macOS runner has an Arm processor, and can run an x86-64 program only if it has Rosetta.
+          if [ "$TARGET" = x86_64-apple-darwin ] && ! arch -x86_64 /usr/bin/true; then
+            echo "::warning::The programs for $TARGET were not run, because this runner cannot run them."
+            exit 0
+          fi
+          tar -xzf "raftscope-$GITHUB_REF_NAME-$TARGET.tar.gz" -C "$RUNNER_TEMP"
+          "$RUNNER_TEMP/raftscope" audit --exit-zero fixtures/horizontal_hey | grep 'Running is -18'
+          "$RUNNER_TEMP/nomad-restart" --version
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.target }}
@@ -43,6 +55,12 @@ jobs:
       - uses: actions/checkout@v4
       - run: cargo install --locked cargo-deb cargo-cyclonedx
       - run: .ci/deb
+      - name: Run the programs of the package
+        shell: bash
+        run: |
+          dpkg --install target/debian/*.deb
+          /usr/bin/raftscope audit --exit-zero fixtures/horizontal_hey | grep 'Running is -18'
+          /usr/bin/nomad-restart --version
       - run: cargo cyclonedx --format json --spec-version 1.5
       - run: mkdir dist && cp target/debian/*.deb raftscope.cdx.json nomad-restart/nomad-restart.cdx.json dist
       - uses: actions/upload-artifact@v4
