@@ -60,9 +60,13 @@ fn events(text: &str) -> Parser<'_> {
     Parser::new_ext(text, Options::ENABLE_TABLES)
 }
 
-/// What a command of a session prints.
+/// What a command of a session prints. `--jq` stands in for a pipe into `jq -c`, so that the test needs no tool.
 fn printed(command: &str) -> String {
-    let ran = raftscope(arguments(command).unwrap_or_else(|| panic!("{command}")));
+    let mut words = arguments(command).unwrap_or_else(|| panic!("{command}"));
+    if let Some((_, filter)) = command.split_once(" | jq -c ") {
+        words.extend(["--jq".to_owned(), filter.trim_matches('\'').to_owned()]);
+    }
+    let ran = raftscope(words);
     if command.ends_with("; echo $?") { format!("{}{}\n", ran.stdout, ran.code) } else { ran.stdout }
 }
 
