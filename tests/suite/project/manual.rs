@@ -167,6 +167,8 @@ fn examples() -> Vec<Example> {
     for page in manual() {
         let text = fs::read_to_string(&page).unwrap();
         let mut is_in_block = false;
+        // After a `cd` into a fixture, that fixture is the PATH of each command.
+        let mut folder = None;
         for event in events(&text) {
             let code = match event {
                 Event::Start(Tag::CodeBlock(_)) | Event::End(TagEnd::CodeBlock) => {
@@ -178,7 +180,11 @@ fn examples() -> Vec<Example> {
                 _ => continue,
             };
             for line in code.lines() {
-                let Some(arguments) = arguments(line) else { continue };
+                if let Some(target) = line.strip_prefix("cd ") {
+                    folder = target.starts_with("fixtures/").then(|| target.to_owned());
+                }
+                let Some(mut arguments) = arguments(line) else { continue };
+                arguments.extend(folder.clone());
                 let is_complete = is_in_block && !line.starts_with("$ ");
                 examples.push(Example { page: page.clone(), arguments, is_complete });
             }
