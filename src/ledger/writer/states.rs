@@ -190,6 +190,11 @@ impl StateWriter {
             return Ok(());
         };
         let conn = run.conn();
+        // The rows after the last entry end reconstructed counts, and must not end the replayed ones that replace them.
+        let last = index(conn.last_idx()?.unwrap_or_default());
+        if conn.knows_state(last)? {
+            conn.run("DELETE FROM count_row WHERE idx > ?", indexes([last]))?;
+        }
         let sql = "SELECT idx FROM snapshot
                     WHERE idx > ?1 AND idx <= coalesce((SELECT min(idx) FROM snapshot WHERE idx > ?2), ?2)
                       AND NOT EXISTS (SELECT 1 FROM entry WHERE entry.idx = snapshot.idx AND outcome != 'unknown')

@@ -115,7 +115,7 @@ fn the_rows_are_those_of_the_ledger() {
             }
             for (at, name) in names.iter().enumerate() {
                 let value = match expected.get::<_, Value>(at).unwrap() {
-                    Value::Text(time) if ["appended_at", "time"].contains(&&**name) => {
+                    Value::Text(time) if ["appended_at", "time", "until_time"].contains(&&**name) => {
                         Value::Text(format!("{}000Z", &time[..26]))
                     }
                     value => value,

@@ -130,8 +130,8 @@ fn ledger_of_fixtures(folder: &str, copies: &[&str]) -> TestLedger {
 fn an_older_copy_keeps_an_exact_end_and_the_ids() {
     let ledger = ledger_of_fixtures("purge", &["healed"]);
     let faults = "SELECT id, idx, until_idx, until_entry FROM fault WHERE job = 'etl'";
-    let problems =
-        || ledger.run(3, &["doctor", "--all", "--jq", ".problems[] | select(.object == \"etl\") | .id"]).stdout;
+    let ids = ".problems[] | select(.object == \"etl\") | .id";
+    let problems = || ledger.run(0, &["doctor", "--all", "--allow-incomplete", "--jq", ids]).stdout;
     let before = (ledger.ask(faults), problems());
     assert!(before.0.contains("|62|71|ReconcileJobSummaries"), "{before:?}");
     ledger.add(&[&fixture("compacted/purge/raft.tar.xz")]);
@@ -154,7 +154,8 @@ fn a_copy_that_adds_no_fact_leaves_the_file_alone() {
 fn a_copy_inside_a_gap_gives_doctor_and_audit_the_later_purge() {
     for order in [["first", "third", "second"], ["third", "first", "second"], ["third", "second", "first"]] {
         let ledger = ledger_of_fixtures("two-purges", &order);
-        let of_audit = ledger.run(1, &["audit", "--jq", "[.faults[].causes[] | [.index, .by]]"]).json();
+        let of_audit =
+            ledger.run(1, &["audit", "--jq", "[.faults[] | select(.wrong_now) | .causes[] | [.index, .by]]"]).json();
         let open = "[.problems[] | select(.open and .check == \"wrong_count\") | .cause | [.index, .by]]";
         assert_eq!(of_audit, json!([[650, "ci"]]), "{order:?}");
         assert_eq!(ledger.run(1, &["doctor", "--jq", open]).json(), of_audit, "{order:?}");
@@ -207,7 +208,7 @@ fn the_counts_after_a_last_hole_are_saved_until_a_whole_copy_replaces_them() {
     let part = |hole| log.part(|index| (900..=940).contains(&index) && index != hole, &[915]);
     let truth = facts(&ledger_of([&part(0)]));
     let ledger = ledger_of([&part(920)]);
-    assert_eq!(ledger.ask("SELECT running FROM v_children WHERE parent = 'twice' AND from_idx = 932"), "-1\n");
+    assert_eq!(ledger.ask("SELECT running FROM v_children WHERE parent = 'twice' AND from_idx = 925"), "0\n");
     assert_eq!(&facts(&ledger) - &truth, BTreeSet::new());
     add(&ledger, &part(0));
     assert_eq!(facts(&ledger), truth);

@@ -17,8 +17,7 @@ use crate::support::dice::{Dice, seed};
 const SERVERS: [&str; 3] = ["servers/copies/s1.tar.xz", "servers/copies/s2.tar.xz", "servers/copies/s3.tar.xz"];
 
 /// These queries must give the same rows on both ledgers.
-const SAME: [&str; 12] = [
-    DISPUTED,
+const SAME: [&str; 11] = [
     GAPS,
     CHILDREN,
     "SELECT * FROM v_negative",
@@ -107,6 +106,7 @@ impl Cluster {
             found.extend(counts.difference(&true_counts).take(1).map(|row| format!("after copy {added}: {row:?}")));
             assert_eq!(ledger.ask(GAPS), missing_entries(&copies[..=added]), "{copies:?}");
         }
+        found.extend(ledger.ask(DISPUTED).lines().map(|entry| format!("disputed: {entry}")));
         for sql in SAME.iter().chain(&NO_MORE) {
             let (ours, theirs) = (rows(&ledger, sql), rows(&unbroken, sql));
             found.extend(ours.difference(&theirs).map(|row| format!("extra: {}", row.text)));
