@@ -9,6 +9,9 @@
 //! `RAFTSCOPE_BENCH_LOG=DIR` plays the last `RAFTSCOPE_BENCH_SECONDS` of a real server's raft directory instead, at the
 //! pace at which they were recorded. `RAFTSCOPE_BENCH_SCRAPE_MS` (200) is the pause between two scrapes, and
 //! `RAFTSCOPE_PROGRAM` names another build to measure.
+//!
+//! `RAFTSCOPE_BENCH_DAYS=30` plays that many days of a job that runs once a minute, and whose count has been wrong since
+//! its first run. It prints the recorder's CPU time for an entry, and its memory, in the second and the last tenth.
 
 #[allow(dead_code, reason = "each benchmark uses a part of it")]
 #[path = "support/mod.rs"]
@@ -27,6 +30,7 @@ use raftscope::types::Index;
 use rusqlite::{Connection, OpenFlags};
 use support::number;
 use support::recorded_entry::entry_of;
+use support::synth::cluster::{ClusterSize, cluster_entries};
 use support::synth::dispatches::Dispatches;
 use support::synth::history::Entry;
 use support::synth::server::{Backend, StandInServer};
@@ -225,6 +229,33 @@ fn measure_recording(recording: &Path, dir: &Path) {
     followers[0].print_size(played.len() as u64);
 }
 
+/// Plays the history of a lasting fault beside a recorder, as fast as that reads it.
+fn measure_ageing(days: usize, dir: &Path) {
+    let entries = cluster_entries(ClusterSize { runs_with_fault: days * 24 * 60, ..ClusterSize::IDLE });
+    let mut server = StandInServer::new(&dir.join("raft"), Backend::Bolt);
+    let (first, later) = entries.split_at(1);
+    server.append(first);
+    let mut recorder = Follower::recorder(dir);
+    for (tenth, number) in later.chunks(later.len().div_ceil(10)).zip(1..) {
+        // Each commit takes seconds of wall time, so only the measured tenths have many.
+        let is_measured = number == 2 || number == 10;
+        let commits = if is_measured { 40 } else { 4 };
+        let cpu_before = recorder.cpu_seconds();
+        for burst in tenth.chunks(tenth.len().div_ceil(commits)) {
+            for batch in burst.chunks(256) {
+                server.append(batch);
+            }
+            recorder.wait_for(burst.last().unwrap().index);
+            server.compact(TRAILING_LOGS);
+        }
+        if is_measured {
+            let micros = 1e6 * (recorder.cpu_seconds() - cpu_before) / tenth.len() as f64;
+            println!("tenth {number}: {micros:.0} µs of CPU time for an entry");
+            recorder.print_size(tenth.last().unwrap().index);
+        }
+    }
+}
+
 fn main() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let (raft, jobs) = (dir.path().join("raft"), number("RAFTSCOPE_BENCH_JOBS", 25_000) as usize);
@@ -233,6 +264,9 @@ fn main() {
     fs::create_dir(&raft).unwrap();
     if let Some(recording) = std::env::var_os("RAFTSCOPE_BENCH_LOG") {
         return measure_recording(recording.as_ref(), dir.path());
+    }
+    if let days @ 1.. = number("RAFTSCOPE_BENCH_DAYS", 0) {
+        return measure_ageing(days as usize, dir.path());
     }
     let mut cluster = Cluster { server: StandInServer::new(&raft, backend), log: Dispatches::new(jobs) };
     cluster.dispatch(jobs);
