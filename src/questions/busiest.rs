@@ -1,21 +1,29 @@
-//! What fills a log: the jobs, nodes and triggers with the most evaluations.
+//! What fills a log: the jobs, nodes and triggers with the most bytes or evaluations.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::ops::ControlFlow;
 
 use jiff::Timestamp;
 use serde::Serialize;
 
+use super::contents::ALLOC;
+use crate::acts::decode;
+use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::eval::CarriedEvals;
+use crate::entry::message::Message;
+use crate::entry::message_type::numbers::{EVAL_DELETE, PLAN};
 use crate::entry::split;
 use crate::entry::wire::Wire;
 use crate::evidence::Record;
 use crate::evidence::msgpack::Reader;
+use crate::evidence::snapshot::Snapshot;
 use crate::filter::carried;
+use crate::fsm::id::Id;
 use crate::types::{ChildId, Index};
 
-/// How many of each kind are kept.
+/// The number of names of each kind that are listed for their bytes, and again for their evaluations.
 const LISTED: usize = 5;
 
 /// A job with its children, a node, or the reason for an evaluation.
@@ -27,7 +35,7 @@ pub struct BusyName {
     pub kind: &'static str,
     pub name: String,
     pub evaluations: u64,
-    /// Of all entries that name it.
+    /// The size of all entries that name it, or one of its allocations.
     pub bytes: u64,
     /// Nine tenths of its entries come later.
     pub since: Index,
@@ -42,9 +50,48 @@ pub struct BusyTally {
     names: BTreeMap<BusyKey<'static>, BusyName>,
     /// The IDs of all evaluations: each is written several times.
     evals: HashSet<String>,
+    /// The job of each allocation. A client's report has only the allocation's ID.
+    owners: HashMap<Id, Cow<'static, str>>,
 }
 
 impl BusyTally {
+    /// Learns the jobs of allocations that were placed before the log begins.
+    #[doc(hidden)]
+    pub fn learn_allocs(&mut self, snapshot: &Snapshot) {
+        // The check of the snapshot reports any damage. The allocations after it then count for no job.
+        let _ = snapshot.records(&mut |record| {
+            if record.kind == ALLOC
+                && let Ok(alloc) = AllocBody::read(&mut Reader::new(record.value))
+            {
+                self.learn_owner(&alloc);
+            }
+            ControlFlow::Continue(())
+        });
+    }
+
+    fn learn_owner(&mut self, alloc: &AllocBody<'_>) {
+        self.owners.insert(Id::new(&alloc.id), family(&alloc.namespace, &alloc.job_id));
+    }
+
+    fn follow_allocs(&mut self, record: &Record<'_>) {
+        if !split(record.data).is_some_and(|command| [PLAN, EVAL_DELETE].contains(&command.kind)) {
+            return;
+        }
+        match decode(record) {
+            Some(Message::ApplyPlanResults(plan)) => {
+                for alloc in plan.updated.iter().chain(&plan.allocs) {
+                    self.learn_owner(alloc);
+                }
+            }
+            Some(Message::EvalDelete(delete)) => {
+                for id in &delete.allocs {
+                    self.owners.remove(&Id::new(id));
+                }
+            }
+            _ => {}
+        }
+    }
+
     pub fn entry(&mut self, record: &Record<'_>) {
         let mut named: BTreeMap<BusyKey<'_>, u64> = BTreeMap::new();
         // Requests that delete evaluations have a list of IDs there.
@@ -62,6 +109,10 @@ impl BusyTally {
             let (namespace, id) = (job.namespace.as_deref(), job.job.as_deref());
             named.entry(("job", family(namespace.unwrap_or_default(), id.unwrap_or_default()))).or_default();
         }
+        self.follow_allocs(record);
+        for job in facts.allocs.iter().filter_map(|id| self.owners.get(&Id::new(id))) {
+            named.entry(("job", job.clone())).or_default();
+        }
         for node in facts.nodes {
             named.entry(("node", node)).or_default();
         }
@@ -73,13 +124,17 @@ impl BusyTally {
         }
     }
 
-    /// The busiest of each kind, by evaluations, then bytes.
+    /// Returns the names of each kind that have the most bytes or the most evaluations, in order of bytes.
     pub fn busiest(&self) -> Vec<BusyName> {
         let mut all: Vec<BusyName> = Vec::new();
         for kind in ["job", "node", "trigger"] {
             let mut rows: Vec<_> = self.names.iter().filter(|((k, _), _)| *k == kind).collect();
             rows.sort_by_key(|(_, busy)| Reverse((busy.evaluations, busy.bytes)));
-            all.extend(rows.into_iter().take(LISTED).map(|((kind, name), busy)| {
+            let most_evaluated = Vec::from_iter(rows.iter().take(LISTED).map(|(key, _)| *key));
+            rows.sort_by_key(|(_, busy)| Reverse(busy.bytes));
+            let mut smaller = rows.split_off(LISTED.min(rows.len()));
+            smaller.retain(|(key, _)| most_evaluated.contains(key));
+            all.extend(rows.into_iter().chain(smaller).map(|((kind, name), busy)| {
                 let (since, time) = busy.entries.get(busy.entries.len() / 10).copied().unwrap_or_default();
                 let (evaluations, bytes) = (busy.evaluations, busy.bytes);
                 BusyName { kind, name: name.to_string(), evaluations, bytes, since, time, entries: Vec::new() }

@@ -53,7 +53,7 @@ const TABLES: [&str; 32] = [
 ];
 const JOB: u8 = 1;
 const EVAL: u8 = 3;
-const ALLOC: u8 = 4;
+pub(super) const ALLOC: u8 = 4;
 const PERIODIC_LAUNCH: u8 = 6;
 const JOB_VERSION: u8 = 9;
 /// Nomad Enterprise uses the numbers after it.

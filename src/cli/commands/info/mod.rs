@@ -106,6 +106,11 @@ impl InfoCommand {
         let Evidence { log, window, snapshots } = &evidence;
         let (mut tally, mut busy) = (LogTally::default(), BusyTally::default());
         if let Some((first, last)) = log.bounds() {
+            if self.types {
+                for snapshot in snapshots.iter().filter(|snapshot| snapshot.is_usable()) {
+                    busy.learn_allocs(snapshot);
+                }
+            }
             let mut progress = reporter.progress("reading", first, last);
             log.scan(first..=last, &mut |scanned| {
                 match scanned {
