@@ -35,6 +35,7 @@ pub(crate) mod released;
 pub(crate) mod revealed_values;
 pub(crate) mod secrets;
 pub(crate) mod senders;
+pub(crate) mod servers;
 pub(crate) mod storage;
 mod subject;
 mod summary;

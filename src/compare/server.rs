@@ -8,10 +8,11 @@ use jiff::Timestamp;
 use sha2::{Digest, Sha256};
 
 use super::Configuration;
+use crate::acts::servers;
 use crate::entry::body::cluster::ClusterMetadata;
 use crate::entry::message::Message;
 use crate::entry::wire::Wire;
-use crate::evidence::configuration::{self, Server};
+use crate::evidence::configuration::Server;
 use crate::evidence::msgpack::Reader;
 use crate::evidence::snapshot::SnapshotInfo;
 use crate::evidence::window::StoreKind;
@@ -196,7 +197,7 @@ impl<'g> ComparedServer<'g> {
                             holes.push((last.next(), record.index.prev()));
                             logged = None;
                         }
-                        if let Some(servers) = servers(&record) {
+                        if let Some(servers) = servers::set_by(&record) {
                             if record.index == Index(1) {
                                 bootstrap.clone_from(&servers);
                             }
@@ -238,22 +239,5 @@ impl<'g> ComparedServer<'g> {
             damage,
         };
         Ok((server, prints))
-    }
-}
-
-/// The servers that an entry makes the cluster's, where it does (docs/nomad/storage.md 3.1, Type payloads).
-fn servers(record: &Record<'_>) -> Option<Vec<Server>> {
-    match record.kind {
-        LogType::Configuration => configuration::servers(record.data).ok(),
-        LogType::AddPeerDeprecated | LogType::RemovePeerDeprecated => {
-            let mut servers = Vec::new();
-            let read = Reader::new(record.data).items(|r| {
-                let address = r.text()?.into_owned();
-                servers.push(Server { suffrage: configuration::suffrage(0), id: address.clone(), address });
-                Ok(())
-            });
-            read.ok().map(|_| servers)
-        }
-        _ => None,
     }
 }

@@ -13,6 +13,7 @@ use crate::fsm::outcome::RowChange;
 use crate::fsm::row::Eval;
 use crate::replay::{Replayed, Subscriber};
 use crate::types::{Index, JobKey};
+use crate::words::kind;
 
 const JOB_TRIGGERS: [&str; 4] = ["job-register", "job-deregister", "job-scaling", "periodic-job"];
 
@@ -20,8 +21,10 @@ const JOB_TRIGGERS: [&str; 4] = ["job-register", "job-deregister", "job-scaling"
 #[derive(Clone, Debug, Default)]
 pub struct Chain {
     job: String,
-    /// All events of these belong to it.
-    objects: BTreeSet<String>,
+    /// The ID of the allocation or evaluation.
+    traced: String,
+    /// The evaluations that placed or stopped it. Their removal explains nothing, so it is left out.
+    evals: BTreeSet<String>,
     /// Allocations that the same plans stopped or placed.
     neighbours: BTreeSet<String>,
     /// The entries with the plans, the evaluations, and whatever caused those.
@@ -34,7 +37,11 @@ impl Chain {
         let is_of_job = event.job == self.job || event.object == self.job;
         let is_cause = event.job.is_empty() || (event.scope < Scope::Object && is_of_job);
         let is_there = is_cause || self.neighbours.contains(&event.object);
-        self.objects.contains(&event.object) || (is_there && self.moments.contains(&event.index))
+        let is_traced = !self.traced.is_empty() && event.object == self.traced;
+        let is_removal = [kind::COLLECTED, kind::DELETED].contains(&&*event.kind);
+        is_traced
+            || (self.evals.contains(&event.object) && !is_removal)
+            || (is_there && self.moments.contains(&event.index))
     }
 }
 
@@ -65,7 +72,7 @@ struct PlannedAlloc {
 
 impl ChainTracer {
     pub fn chain(&self, id: &Id) -> Chain {
-        let mut chain = Chain { objects: [id.to_string()].into(), ..Chain::default() };
+        let mut chain = Chain { traced: id.to_string(), ..Chain::default() };
         let mut evals = BTreeSet::from([id]);
         for plan in self.plans.iter().filter(|plan| [&plan.eval, &plan.alloc, &plan.previous].contains(&id)) {
             evals.insert(&plan.eval);
@@ -74,7 +81,7 @@ impl ChainTracer {
         }
         for (eval, (job, causes)) in evals.into_iter().filter_map(|eval| self.evals.get_key_value(eval)) {
             chain.job.clone_from(job);
-            chain.objects.insert(eval.to_string());
+            chain.evals.insert(eval.to_string());
             chain.moments.extend(causes);
         }
         if let Some((job, at)) = self.purges.get(id) {

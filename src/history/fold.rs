@@ -8,13 +8,15 @@ use std::hash::{Hash, Hasher};
 
 use jiff::SignedDuration;
 
+use super::likeness::Likeness;
+use super::routines::{FoldedRoutines, fold_routines};
 use crate::acts::tasks::RestartReason;
 use crate::acts::trouble::Trouble;
 use crate::acts::{
-    Act, Action, AllocAction, Effect, JobPart, Scope, Stamp, Target, TargetKind, TaskRestart, TaskTrouble,
+    Act, ActSummary, Action, AllocAction, Effect, JobAction, JobPart, Scope, ShortfallCourse, Target, TargetKind,
 };
 use crate::fsm::id::Id;
-use crate::words::{self, Event};
+use crate::words::{self, Event, RepeatCount};
 
 /// Fewer repeats keep their own lines, with their times and indexes.
 const FEWEST: usize = 3;
@@ -28,19 +30,11 @@ pub struct Folded {
     repeats: Option<RepeatCount>,
 }
 
-struct RepeatCount {
-    /// Including the act itself.
-    times: usize,
-    /// The number of allocations with the repeats.
-    allocs: usize,
-    last: Stamp,
-}
-
 impl Folded {
     pub fn event(&self) -> Event {
         let mut event = Event::from(&self.act);
-        if let Some(RepeatCount { times, allocs, last }) = self.repeats {
-            event.text += &words::repeats(times, allocs, self.act.at, last);
+        if let Some(count) = &self.repeats {
+            event.text += &words::repeats(count, self.act.at);
         }
         event
     }
@@ -52,8 +46,8 @@ impl From<Act> for Folded {
     }
 }
 
-/// The positions of the acts of a series.
-type Series = Vec<usize>;
+/// The positions of the acts of a series, in order. It is never empty.
+pub(super) type RepeatSeries = Vec<usize>;
 
 /// Compares acts by the object that they are about. It builds the names on demand, because most objects have one act.
 struct SeriesObject<'a>(&'a Act);
@@ -89,21 +83,36 @@ impl Hash for SeriesObject<'_> {
 ///
 /// What clients say about tasks is folded over all allocations of a job instead, however long the pauses are. Such a
 /// series ends with an act that a person sent about the job, or with a line that is too detailed for the job's history.
+///
+/// After that, `routines.rs` joins the lines that keep returning.
 pub fn fold(mut acts: Vec<Act>) -> impl Iterator<Item = Folded> {
     put_kills_first(&mut acts);
     remove_restated_failures(&mut acts);
+    let mut all_series = Vec::new();
+    for series in find_series(&acts) {
+        if series.len() >= FEWEST {
+            all_series.push(series);
+        } else {
+            all_series.extend(series.into_iter().map(|line| vec![line]));
+        }
+    }
+    let FoldedRoutines { series: all_series, closing } = fold_routines(all_series, &acts);
     let mut counts = HashMap::new();
     let mut is_repeat = vec![false; acts.len()];
-    for series in find_series(&acts).into_iter().filter(|series| series.len() >= FEWEST) {
+    for series in all_series {
         counts.insert(series[0], count_repeats(&series, &acts));
         for &line in &series[1..] {
             is_repeat[line] = true;
         }
     }
+    for line in closing {
+        is_repeat[line] = false;
+    }
     acts.into_iter().enumerate().filter(move |(line, _)| !is_repeat[*line]).map(move |(line, mut act)| {
         let repeats = counts.remove(&line);
         if repeats.is_some()
-            && let Action::Alloc(_, AllocAction::Ended { nanos, .. }) = &mut act.action
+            && let Action::Alloc(_, AllocAction::Ended { nanos, .. })
+            | Action::Job(_, JobAction::RunEnded { nanos, .. }) = &mut act.action
         {
             *nanos = None;
         }
@@ -111,10 +120,10 @@ pub fn fold(mut acts: Vec<Act>) -> impl Iterator<Item = Folded> {
     })
 }
 
-fn find_series(acts: &[Act]) -> Vec<Series> {
-    let mut all_series: Vec<Series> = Vec::new();
+fn find_series(acts: &[Act]) -> Vec<RepeatSeries> {
+    let mut all_series: Vec<RepeatSeries> = Vec::new();
     let mut latest: HashMap<SeriesObject<'_>, usize> = HashMap::new();
-    let mut of_tasks: HashMap<[String; 2], HashMap<String, usize>> = HashMap::new();
+    let mut of_tasks: HashMap<[String; 2], HashMap<u64, usize>> = HashMap::new();
     let mut line_after_answer = None;
     for (line, act) in acts.iter().enumerate() {
         if act.is_gap() {
@@ -123,7 +132,8 @@ fn find_series(acts: &[Act]) -> Vec<Series> {
         }
         let Target { namespace, job, .. } = act.target();
         let job_key = [namespace, job];
-        if let Some(report) = common_report(act) {
+        if is_common_report(act) {
+            let report = Likeness::of(act).pattern;
             let at = *of_tasks.entry(job_key).or_default().entry(report).or_insert(all_series.len());
             match all_series.get_mut(at) {
                 Some(series) => series.push(line),
@@ -140,10 +150,11 @@ fn find_series(acts: &[Act]) -> Vec<Series> {
         if is_answer(act) {
             line_after_answer = Some(line + 1);
         }
-        let goes_on = |series: &&mut Series| {
+        let goes_on = |series: &&mut RepeatSeries| {
             series.last().is_some_and(|&before| {
                 let last = &acts[before];
-                repeats(act, last) && (line - before <= 1 + usize::from(is_answered) || is_soon(act, last))
+                repeats(act, last)
+                    && (line - before <= 1 + usize::from(is_answered) || is_within(LONGEST_PAUSE, act, last))
             })
         };
         match all_series.get_mut(*at).filter(goes_on) {
@@ -158,31 +169,33 @@ fn find_series(acts: &[Act]) -> Vec<Series> {
 }
 
 fn count_repeats(series: &[usize], acts: &[Act]) -> RepeatCount {
-    let allocs = series.iter().filter_map(|&line| match &acts[line].action {
-        Action::Alloc(alloc, _) => Some(&alloc.id),
-        _ => None,
-    });
-    let last = series.last().map(|&line| acts[line].at).unwrap_or_default();
-    RepeatCount { times: series.len(), allocs: allocs.collect::<HashSet<_>>().len(), last }
+    let mut count = RepeatCount { total_nanos: Some(0), ..RepeatCount::default() };
+    let mut instances = HashSet::new();
+    for act in series.iter().map(|&line| &acts[line]) {
+        let (times, nanos) = match &act.action {
+            Action::Summary(_, ActSummary::Shortfall(shortfall)) => match shortfall.course {
+                ShortfallCourse::Lasted { nanos } => (shortfall.times, nanos),
+                _ => (shortfall.times, None),
+            },
+            _ => (1, None),
+        };
+        count.times = count.times.saturating_add(times);
+        count.total_nanos = count.total_nanos.zip(nanos).map(|(total, nanos)| total.saturating_add(nanos));
+        count.last = act.at;
+        instances.extend(Likeness::of(act).instance);
+    }
+    count.instances = instances.iter().next().map(|instance| (instances.len(), instance.noun));
+    count
 }
 
-/// For an act that many allocations of a job can have, a key that is equal for its repeats.
-fn common_report(act: &Act) -> Option<String> {
-    let Action::Alloc(JobPart { job: Some(_), .. }, action) = &act.action else { return None };
-    let mut action = match action {
-        AllocAction::TaskRestart(_) | AllocAction::Unhealthy(_) | AllocAction::Ended { .. } => action.clone(),
-        AllocAction::TaskTrouble(trouble) if trouble.is_last_repeat => action.clone(),
-        _ => return None,
-    };
-    match &mut action {
-        AllocAction::TaskRestart(TaskRestart { after: Some(write), .. }) => write.index = 0,
-        // The message of a failed start can have IDs and times in it.
-        AllocAction::TaskRestart(TaskRestart { trouble: Some(Trouble::NotStarted { message, .. }), .. })
-        | AllocAction::TaskTrouble(TaskTrouble { what: Trouble::NotStarted { message, .. }, .. }) => *message = None,
-        AllocAction::Ended { nanos, .. } => *nanos = None,
-        _ => {}
+/// Returns true for an act that many allocations of a job can have.
+fn is_common_report(act: &Act) -> bool {
+    let Action::Alloc(JobPart { job: Some(_), .. }, action) = &act.action else { return false };
+    match action {
+        AllocAction::TaskRestart(_) | AllocAction::Unhealthy(_) | AllocAction::Ended { .. } => true,
+        AllocAction::TaskTrouble(trouble) => trouble.is_last_repeat,
+        _ => false,
     }
-    serde_json::to_string(&(action, act.effect, act.standing)).ok()
 }
 
 /// One report can have both the kill of a task and the end of its allocation. The kill is the later act, to keep the
@@ -245,8 +258,8 @@ fn is_failed_placement(act: &Act) -> bool {
     }
 }
 
-fn is_soon(act: &Act, last: &Act) -> bool {
-    act.at.time.zip(last.at.time).is_some_and(|(now, then)| now.time.duration_since(then.time) <= LONGEST_PAUSE)
+pub(super) fn is_within(limit: SignedDuration, act: &Act, last: &Act) -> bool {
+    act.at.time.zip(last.at.time).is_some_and(|(now, then)| now.time.duration_since(then.time) <= limit)
 }
 
 #[cfg(test)]
@@ -254,7 +267,7 @@ mod tests {
     use super::*;
     use crate::acts::placement::{Obstacle, UnplacedGroup};
     use crate::acts::senders::Sender;
-    use crate::acts::{ClusterAction, EvalAction, JobAction, JobTarget, job_key};
+    use crate::acts::{ClusterAction, EvalAction, JobTarget, Stamp, job_key};
     use crate::fsm::id::Word;
     use crate::replay::clock::EntryTime;
     use crate::types::Index;
@@ -312,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn elections_keep_their_lines() {
+    fn few_elections_keep_their_lines() {
         assert_eq!(indexes([1, 2, 3].map(|second| at(second, Action::Cluster(ClusterAction::Elected)))), [1, 2, 3]);
     }
 }

@@ -12,6 +12,7 @@ mod event_id;
 #[doc(hidden)]
 pub mod focus;
 mod fold;
+mod likeness;
 mod live;
 mod operations;
 mod order;
@@ -20,6 +21,7 @@ pub mod panic;
 mod parts;
 mod rendered;
 pub(crate) mod revisions;
+mod routines;
 pub(crate) mod search;
 mod shortfalls;
 mod stretches;

@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use serde::{Serialize, Serializer};
 
 use super::{Event, Scope};
-use crate::acts::ActReader;
 use crate::acts::senders::{Sender, Senders};
+use crate::acts::{ActReader, servers};
 use crate::entry::json::write_body;
 use crate::entry::message::Message;
 use crate::entry::message_type::{MessageTypes, short};
@@ -234,6 +234,9 @@ pub struct Explanation<'e> {
     altered: &'e [String],
     #[serde(skip)]
     preset_status: Option<PresetStatus>,
+    /// The list of servers is raft's own, so a change of it changes no row.
+    #[serde(skip)]
+    sets_servers: bool,
 }
 
 /// A new child that arrived with a status, which is the sign of nomad#10145.
@@ -324,7 +327,8 @@ impl<'e> Explanation<'e> {
             let (before, after) = touched.build(bodies)?;
             changes.extend(ChangeLine::of(id, before, after, redactor));
         }
-        let facts = carried::facts(&Record { index, term, kind, data, appended_at: None }).0;
+        let record = Record { index, term, kind, data, appended_at: None };
+        let facts = carried::facts(&record).0;
         Ok(Explanation {
             schema_version: 1,
             index,
@@ -354,6 +358,7 @@ impl<'e> Explanation<'e> {
             body: (!body.is_empty()).then_some(RawJson(body)),
             altered,
             preset_status: PresetStatus::find(entry),
+            sets_servers: servers::set_by(&record).is_some(),
         })
     }
 
@@ -390,7 +395,7 @@ impl<'e> Explanation<'e> {
             lines.push(format!("the rows that it changed are unknown{detail}"));
         } else if let Some(doubt) = self.doubt {
             lines.push(doubt.to_owned());
-        } else if self.changes.is_empty() {
+        } else if self.changes.is_empty() && !self.sets_servers {
             lines.push("it changed nothing".to_owned());
         }
         lines

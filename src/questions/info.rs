@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use crate::acts::servers;
 use crate::entry::body::restart;
 use crate::entry::json::check_body;
 use crate::entry::message_type::{MessageTypes, is_enterprise_command};
@@ -12,7 +13,7 @@ use crate::evidence::bolt::facts::{BoltFacts, Stable};
 use crate::evidence::salvage::Carved;
 use crate::evidence::snapshot::{Integrity, Snapshot};
 use crate::evidence::window::{KnownServers, StoreKind, TermSpan, Window};
-use crate::evidence::{Damage, DamageKind, Evidence, EvidenceError, Log, LogType, Record, configuration};
+use crate::evidence::{Damage, DamageKind, Evidence, EvidenceError, Log, LogType, Record};
 use crate::questions::busiest::BusyName;
 use crate::questions::contents::SnapshotContents;
 use crate::replay::base::{Base, Holdings, Hole};
@@ -128,9 +129,7 @@ impl LogTally {
             self.times.entry(record.term).or_insert(time);
             self.last_time = Some(time);
         }
-        if record.kind == LogType::Configuration
-            && let Ok(servers) = configuration::servers(record.data)
-        {
+        if let Some(servers) = servers::set_by(record) {
             self.servers = Some(KnownServers { index: record.index, newest: true, servers });
         }
         self.entries += 1;

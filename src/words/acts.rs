@@ -4,6 +4,7 @@ use super::restores::{rollback, rollbacks, status_rollback};
 use super::storage::{claim, plugin_health};
 use super::summaries::summary;
 use super::tasks::{failed_task, task_event, task_kill, task_restart, task_trouble, unhealthy};
+use super::times::TimeStyle;
 use super::{Event, colon, first_few, job_changes, kind, node_changes, object_change, time_span};
 use crate::acts::job_changes::JobChange;
 use crate::acts::node_changes::significant;
@@ -12,8 +13,8 @@ use crate::acts::storage::ClaimState;
 use crate::acts::{
     Act, ActStanding, Action, AllocAction, Changes, ClusterAction, DeploymentAction, Effect, EvalAction, Grants,
     GroupCount, JobAction, JobEdit, JobPart, JobTarget, NoPlacementReason, NodeAction, NodeLoss, NodeTarget,
-    ObjectAction, RefusedRequest, RunEnding, ScalingReport, SchedulerAnswer, SchedulerRequest, Stamp, StopCause,
-    Target, VersionSource, parent_by_name, short,
+    ObjectAction, PartRemoval, RefusedRequest, RunEnding, ScalingReport, SchedulerAnswer, SchedulerRequest, Stamp,
+    StopCause, Target, VersionSource, parent_by_name, short,
 };
 use crate::fsm::id::Id;
 
@@ -78,14 +79,6 @@ impl From<&Act> for Event {
     }
 }
 
-/// What follows the sentence of an act that was repeated, in so many allocations.
-pub(crate) fn repeats(times: usize, allocs: usize, first: Stamp, last: Stamp) -> String {
-    let nanos = first.time.zip(last.time).map(|(first, last)| last.time.duration_since(first.time).as_nanos());
-    let span = nanos.and_then(|nanos| i64::try_from(nanos).ok()).map(|nanos| format!(" in {}", time_span(nanos)));
-    let allocs = if allocs > 1 { format!(", in {allocs} allocations") } else { String::new() };
-    format!(" ({times} times{}{allocs}, the last at entry {})", span.unwrap_or_default(), last.index)
-}
-
 pub(super) fn line(kind: &'static str, text: impl Into<String>) -> Event {
     Event { kind: kind.into(), text: text.into(), ..Event::default() }
 }
@@ -119,9 +112,14 @@ fn cluster(action: &ClusterAction, at: Stamp) -> Event {
     match action {
         ClusterAction::Elected => line("elected", format!("new leader elected, term {}", at.term)),
         ClusterAction::Servers(servers) => line("servers", format!("the servers are {}", servers.join(", "))),
-        ClusterAction::ServersChanged { added, removed } => {
-            let removed = removed.iter().map(|server| format!("server {server} removed"));
-            let changes: Vec<String> = removed.chain(added.iter().map(|s| format!("server {s} added"))).collect();
+        ClusterAction::ServersChanged { added, removed, promoted, demoted, moved } => {
+            let mut changes = Vec::new();
+            let lists =
+                [(removed, "removed"), (added, "added"), (promoted, "became a voter"), (demoted, "lost its vote")];
+            for (servers, what) in lists {
+                changes.extend(servers.iter().map(|server| format!("server {server} {what}")));
+            }
+            changes.extend(moved.iter().map(|server| format!("server {} moved to {}", server.from, server.to)));
             line("servers", if changes.is_empty() { "a server changed".to_owned() } else { changes.join(", ") })
         }
         ClusterAction::Recovered(servers) => line(
@@ -309,13 +307,16 @@ fn alloc(action: &AllocAction) -> Event {
         AllocAction::TaskKill(kill) => line("task_kill", task_kill(kill)),
         AllocAction::Unhealthy(verdict) => line("task_unhealthy", unhealthy(verdict)),
         AllocAction::TaskEvent { task, event } => line("task", format!("task {task}: {}", task_event(event))),
-        AllocAction::Collected => line(kind::COLLECTED, "removed by garbage collection"),
-        AllocAction::Purged => line("deleted", "deleted by the purge of its job"),
+        AllocAction::Collected => removal(PartRemoval::Collected),
+        AllocAction::Purged => removal(PartRemoval::Purged),
         AllocAction::Restored(change) => status_rollback(change),
     }
 }
 
-fn eval(EvalAction { trigger, status, unplaced, error, restored, answer }: &EvalAction) -> Event {
+fn eval(EvalAction { trigger, status, unplaced, error, restored, answer, waits_until, removed }: &EvalAction) -> Event {
+    if let Some(how) = removed {
+        return removal(*how);
+    }
     if let Some(answer) = answer {
         return line("request_answered", scheduler_answer(answer));
     }
@@ -324,11 +325,22 @@ fn eval(EvalAction { trigger, status, unplaced, error, restored, answer }: &Eval
     }
     let made = trigger.as_ref().map(|trigger| format!("made because of {}: ", cause(trigger.as_str())));
     let mut text = made.unwrap_or_default() + status.as_str() + &colon(error.as_deref());
+    if let Some(time) = waits_until {
+        text += &format!(", and waits until {}", TimeStyle::Full.of(*time));
+    }
     for group in unplaced {
         let reasons = group.obstacles.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         text += &format!("; {} not placed: {reasons}", group.name);
     }
     line("evaluation", text)
+}
+
+fn removal(how: PartRemoval) -> Event {
+    match how {
+        PartRemoval::Collected => line(kind::COLLECTED, "removed by garbage collection"),
+        PartRemoval::Purged => line(kind::DELETED, "deleted by the purge of its job"),
+        PartRemoval::Deleted => line(kind::DELETED, "deleted"),
+    }
 }
 
 fn scheduler_answer(SchedulerAnswer { request, placed, stopped, reason }: &SchedulerAnswer) -> String {
@@ -378,6 +390,7 @@ fn deployment(id: &str, action: &DeploymentAction) -> Event {
             said("deployment", &format!("{}{}", status.as_str(), colon(reason)))
         }
         DeploymentAction::Restored(change) => status_rollback(change).after(&format!("deployment {id}")),
+        DeploymentAction::Removed(how) => removal(*how).after(&format!("deployment {id}")),
         DeploymentAction::Paused => said("deployment", "paused"),
         DeploymentAction::Resumed => said("deployment", "resumed"),
         DeploymentAction::MarkedFailed => said("deployment", "marked as failed"),
@@ -403,6 +416,7 @@ fn node(action: &NodeAction) -> Event {
                 format!("registered again{ready}{}", colon(Some(&first_few(&node_changes(&significant(changes)))))),
             )
         }
+        NodeAction::RejoinedUncompared => line("node", "registered again; the log does not show what changed"),
         NodeAction::Registered => line("node", "registered"),
         NodeAction::Status(status) => line("node", status.as_str()),
         NodeAction::MissedHeartbeat => line("node", "missed its heartbeat"),

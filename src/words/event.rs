@@ -17,6 +17,7 @@ pub(crate) mod kind {
     pub const REFUSED: &str = "refused";
     pub const PURGED: &str = "purged";
     pub const COLLECTED: &str = "collected";
+    pub const DELETED: &str = "deleted";
     pub const RESTORED: &str = "restored";
     /// A restore removed the job, node or object.
     pub const UNDONE: &str = "undone";

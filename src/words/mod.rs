@@ -13,6 +13,7 @@ pub mod json_log;
 pub(crate) mod names;
 mod operations;
 mod placement;
+mod repeats;
 mod restores;
 mod settings;
 mod storage;
@@ -21,10 +22,10 @@ mod tasks;
 mod tense;
 pub mod times;
 
-pub(crate) use acts::repeats;
 pub(crate) use changes::{first_job_changes, job_changes, node_changes, object_change};
 pub use event::Event;
 pub(crate) use event::kind;
+pub(crate) use repeats::{RepeatCount, repeats};
 pub(crate) use summaries::run_change;
 pub(crate) use tense::Tense;
 

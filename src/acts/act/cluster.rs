@@ -16,6 +16,13 @@ pub(crate) enum ClusterAction {
     ServersChanged {
         added: Vec<String>,
         removed: Vec<String>,
+        /// These servers got a vote.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        promoted: Vec<String>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        demoted: Vec<String>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        moved: Vec<ServerMove>,
     },
     Recovered(Vec<String>),
     Restored {
@@ -31,6 +38,13 @@ pub(crate) enum ClusterAction {
     },
     Reconciled,
     EvalsDeleted,
+}
+
+/// A server kept its ID, and got another address.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ServerMove {
+    pub from: String,
+    pub to: String,
 }
 
 /// A job, node or object that a restore changed.

@@ -1,5 +1,6 @@
 //! What can happen to a job, and to its evaluations and deployments.
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{Changes, NodeTarget, Rollback, StatusRollback, TaskTrouble};
@@ -188,6 +189,23 @@ pub(crate) struct EvalAction {
     /// Set if the act says what came of the request that made the evaluation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answer: Option<Box<SchedulerAnswer>>,
+    /// The scheduler leaves this pending evaluation alone until then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_until: Option<Timestamp>,
+    /// Set if the evaluation left the state. The other fields are then empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub removed: Option<PartRemoval>,
+}
+
+/// How an evaluation or a deployment left the state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum PartRemoval {
+    Collected,
+    /// Its job was purged.
+    Purged,
+    /// Somebody asked to delete it.
+    Deleted,
 }
 
 /// What the scheduler did about a request.
@@ -232,4 +250,5 @@ pub(crate) enum DeploymentAction {
     Health { healthy: usize, unhealthy: usize },
     Reverted { to: u64 },
     Restored(StatusRollback),
+    Removed(PartRemoval),
 }

@@ -181,7 +181,7 @@ impl Act {
             | Action::Deployment(_, D::Ended { .. } | D::AutoPromoted)
             | Action::Node(_, N::Restored(_))
             | Action::Object(_, O::Restored(_)) => Scope::Job,
-            Action::Deployment(_, D::Started { .. } | D::Restored(_))
+            Action::Deployment(_, D::Started { .. } | D::Restored(_) | D::Removed(_))
             | Action::Object(_, O::Serving { .. } | O::Superseded { .. })
             | Action::Object(_, O::Claimed { .. } | O::Releasing { .. }) => Scope::Object,
             Action::Object(object, action) if self.is_housekeeping(object.kind, action) => Scope::Object,
@@ -209,6 +209,7 @@ impl Act {
                 Scope::Cluster
             }
             Action::Node(_, NodeAction::Back | NodeAction::Rejoined { is_back: true, .. })
+            | Action::Node(_, NodeAction::RejoinedUncompared)
             | Action::Job(_, JobAction::LaunchForced) => Scope::Cluster,
             Action::Eval(_, eval) if EvalStatus::named(eval.status.as_str()) == EvalStatus::Failed => Scope::Job,
             _ => self.scope(),

@@ -22,7 +22,9 @@ pub(crate) enum NodeAction {
         /// It is ready, after it was down or disconnected.
         is_back: bool,
     },
-    /// One of those two.
+    /// The node had joined before, but the evidence lacks its earlier registration, so any change is unknown.
+    RejoinedUncompared,
+    /// The node joined or rejoined; the log does not show which.
     Registered,
     Status(Word),
     /// A snapshot shows this event, but not whether the node was then down or disconnected.

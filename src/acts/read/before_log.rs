@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::context::AllocContext;
-use super::outcomes::EndedWork;
+use super::outcomes::{EndedWork, run_of};
 use super::task_steps::{ReportedTask, TimedAction};
 use super::{ActReader, deployments, object_acts};
 use crate::acts::Subject;
@@ -16,8 +16,8 @@ use crate::acts::tasks::TaskReader;
 use crate::acts::trouble::TaskEventFacts;
 use crate::acts::versions::{JobHistory, UncachedRows};
 use crate::acts::{
-    Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobPart, JobTarget, NodeAction, ObjectAction,
-    ObjectRef, Stamp, TargetKind,
+    Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobPart, JobTarget, NodeAction, NodeLoss,
+    ObjectAction, ObjectRef, RunEnding, Stamp, TargetKind,
 };
 use crate::entry::body::task_events::{self, AllocTasks};
 use crate::fsm::id::{Id, Word};
@@ -63,9 +63,7 @@ impl ActReader<'_> {
             Some(Subject::Job(key)) => {
                 state.job(key).into_iter().for_each(|job| self.older_versions(job, state));
                 self.older_trouble(key, state);
-                if self.is_backup {
-                    self.older_outcomes(key, state);
-                }
+                self.older_outcomes(key, state);
             }
             Some(Subject::Alloc(id)) => state.alloc(id).into_iter().for_each(|alloc| self.older_alloc(alloc, state)),
             Some(Subject::Eval(id)) => state.eval(id).into_iter().for_each(|eval| self.older_eval(eval)),
@@ -140,23 +138,26 @@ impl ActReader<'_> {
         }
     }
 
-    /// The restarts and verdicts of a job's allocations, and the ends of its batch work and of that of its descendants.
+    /// Adds how the allocations of a job and of its descendants ended or were lost. Without a log, it also adds the
+    /// restarts and verdicts of the job's own allocations.
     fn older_outcomes(&mut self, key: &JobKey, state: &State) {
         let children = || state.children(key);
         let runs = children().chain(children().flat_map(|child| state.children(&child.key)));
         let mut allocs: Vec<_> = state.allocs_of(key).chain(runs.flat_map(|run| state.allocs_of(&run.key))).collect();
+        allocs.retain(|alloc| self.lacks(alloc.indexes.modify).is_some());
         allocs.sort_by_key(|alloc| &alloc.id);
         let bodies = self.bodies;
         for alloc in allocs {
             let Ok(body) = bodies.body(alloc.task_states.unwrap_or(alloc.origin)) else { continue };
             let tasks = task_events::read(&body.bytes, body.offset as u64).unwrap_or_default();
-            if alloc.job_key == *key {
+            if self.is_backup && alloc.job_key == *key {
                 for TimedAction { time, action } in self.stored_steps(alloc, &tasks, state) {
                     let action = Action::Alloc(JobPart::of(&alloc.id, key), action);
                     self.older(alloc.indexes.modify, time, Sender::Client, action);
                 }
             }
             self.older_end(alloc, &tasks, state);
+            self.older_loss(alloc);
         }
         // All events of an allocation have its last index.
         self.acts.sort_by_key(|act| act.at.time.map(|at| at.time));
@@ -188,6 +189,26 @@ impl ActReader<'_> {
         if let Some(act) = self.older_act(alloc.indexes.modify, time.unwrap_or(0), Sender::Client, action) {
             self.push(Act { related, ..act });
         }
+    }
+
+    /// Adds the loss of an allocation with its node, if its client has not reported since.
+    fn older_loss(&mut self, alloc: &Arc<Alloc>) {
+        let run = run_of(&JobPart::of(&alloc.id, &alloc.job_key));
+        let how = match alloc.client_status() {
+            ClientStatus::Lost => NodeLoss::Down,
+            ClientStatus::Disconnected if run.is_none() => NodeLoss::Disconnected,
+            _ => return,
+        };
+        let action = match run {
+            Some(run) => Action::Job(run, JobAction::RunEnded { ending: RunEnding::Lost, nanos: None, cause: None }),
+            None => {
+                let (node, allocs) = (Some(self.node(&alloc.node_id)), vec![alloc.id.clone()]);
+                let job = JobTarget { key: alloc.job_key.clone(), parent: None };
+                Action::Job(job, JobAction::LostAllocs { node, how, allocs, is_absent: false })
+            }
+        };
+        let time = self.build(&StateRow::Alloc(alloc.clone())).map_or(0, |row| row.int("ModifyTime"));
+        self.older(alloc.indexes.modify, time, Sender::Server, action);
     }
 
     /// A node keeps its last ten events, without their senders.

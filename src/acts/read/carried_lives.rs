@@ -53,6 +53,8 @@ impl ActReader<'_> {
 
     fn carried_eval(&mut self, eval: &EvalBody<'_>, request: &Request<'_>) {
         let (id, status, trigger) = (Id::new(&eval.id), Word::new(&eval.status), Word::new(&eval.triggered_by));
+        let job = job_key(&eval.namespace, &eval.job_id);
+        self.recall.owners.insert(id.clone(), job.clone());
         self.recall.triggers.insert(id.clone(), trigger.clone());
         let before = self.recall.statuses.insert(id.clone(), status.clone());
         if before.as_ref() == Some(&status) {
@@ -65,9 +67,10 @@ impl ActReader<'_> {
             status,
             unplaced,
             error: lives::eval_error(eval, request),
+            waits_until: lives::waits_until(eval.status(), request.record.data, eval.at),
             ..EvalAction::default()
         };
-        self.add(Sender::Server, Action::Eval(JobPart::of(&id, &job_key(&eval.namespace, &eval.job_id)), action));
+        self.add(Sender::Server, Action::Eval(JobPart::of(&id, &job), action));
     }
 
     fn carried_plan(&mut self, plan: &ApplyPlanResults<'_>, request: &Request<'_>) {

@@ -3,8 +3,9 @@
 use super::ActReader;
 use super::restore::RestoreStates;
 use crate::acts::senders::Sender;
+use crate::acts::servers::{self, addresses};
 use crate::acts::{Act, Action, ClusterAction, Effect, Stamp};
-use crate::evidence::configuration::{self, Server};
+use crate::evidence::configuration::Server;
 use crate::evidence::{Evidence, LogType, Record};
 use crate::fsm::state::State;
 use crate::replay::clock::EntryTime;
@@ -27,8 +28,7 @@ impl ActReader<'_> {
                 self.leader_since = Some(self.at);
                 self.add(Sender::Server, Action::Cluster(ClusterAction::Elected));
             }
-            LogType::Configuration => self.configuration(record),
-            _ => {}
+            _ => self.configuration(record),
         }
     }
 
@@ -71,13 +71,10 @@ impl ActReader<'_> {
     }
 
     fn configuration(&mut self, record: &Record<'_>) {
-        let Ok(servers) = configuration::servers(record.data) else { return };
+        let Some(servers) = servers::set_by(record) else { return };
         let action = match &self.servers {
             None => ClusterAction::Servers(addresses(&servers, &[])),
-            Some(before) => ClusterAction::ServersChanged {
-                added: addresses(&servers, before),
-                removed: addresses(before, &servers),
-            },
+            Some(before) => servers::change(before, &servers),
         };
         self.servers = Some(servers);
         self.add(Sender::Server, Action::Cluster(action));
@@ -100,9 +97,4 @@ impl ActReader<'_> {
             self.push(Act::new(at, Sender::Unnamed, action));
         }
     }
-}
-
-fn addresses(servers: &[Server], except: &[Server]) -> Vec<String> {
-    let others = servers.iter().filter(|server| except.iter().all(|other| other.id != server.id));
-    others.map(|server| server.address.clone()).collect()
 }

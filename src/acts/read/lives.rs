@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use jiff::Timestamp;
+
 use super::requests::Request;
 use super::{ActReader, task_steps};
 use crate::acts::message::message;
@@ -10,9 +12,12 @@ use crate::acts::trouble::{BadExit, FailedTask, TaskEventFacts};
 use crate::acts::{Action, AllocAction, EvalAction, JobPart};
 use crate::acts::{Scope, job_key, placement};
 use crate::entry::body::alloc::AllocBody;
+use crate::entry::body::details::EvalDetails;
 use crate::entry::body::eval::EvalBody;
 use crate::entry::body::task_events;
 use crate::entry::message::Message;
+use crate::entry::wire::Wire;
+use crate::evidence::msgpack::Reader;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Alloc, Eval};
 use crate::fsm::state::State;
@@ -117,11 +122,14 @@ impl ActReader<'_> {
 
     pub(super) fn evaluated(&self, eval: &Arc<Eval>, is_new: bool) -> Action {
         let error = || message(self.build(&StateRow::Eval(eval.clone()))?.text("StatusDescription"));
+        let body = self.bodies.body(eval.origin).ok();
+        let (data, offset) = body.as_ref().map_or((&[][..], 0), |body| (&body.bytes[..], body.offset as u64));
         let action = EvalAction {
             error: (eval.status() == EvalStatus::Failed).then(error).flatten(),
             trigger: is_new.then(|| eval.triggered_by.clone()),
             status: eval.status.clone(),
-            unplaced: placement::of_stored(eval.origin, self.bodies),
+            unplaced: placement::of_eval(data, offset),
+            waits_until: waits_until(eval.status(), data, offset),
             ..EvalAction::default()
         };
         Action::Eval(JobPart::of(&eval.id, &eval.job), action)
@@ -156,6 +164,18 @@ impl ActReader<'_> {
             add(reporter, AllocAction::Health { is_healthy });
         }
     }
+}
+
+/// Returns the end of the delay of the evaluation at `offset`, if it is pending and has one.
+pub(super) fn waits_until(status: EvalStatus, data: &[u8], offset: u64) -> Option<Timestamp> {
+    if status != EvalStatus::Pending {
+        return None;
+    }
+    let until = EvalDetails::read(&mut Reader::at(data, usize::try_from(offset).ok()?)).ok()?.wait_until;
+    if until.is_zero() {
+        return None;
+    }
+    Timestamp::from_nanosecond(until.unix_nanos().into()).ok()
 }
 
 pub(super) fn eval_error(eval: &EvalBody<'_>, request: &Request<'_>) -> Option<String> {

@@ -24,6 +24,7 @@ mod object_acts;
 mod outcomes;
 mod pools;
 mod recall;
+mod removals;
 mod requests;
 mod restore;
 mod storage;

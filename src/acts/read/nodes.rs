@@ -28,9 +28,11 @@ impl ActReader<'_> {
         let earlier = self.earlier_registration(&id, node, request);
         let [before, after] = [earlier, Some(self.here(node.at))].map(|origin| self.struct_row("Node", origin?));
         let is_back = self.is_back(&id, &node.status);
+        let is_uncompared = earlier.is_none() && !is_back;
         let action = match request.state().and_then(|state| state.node(&id)) {
             Some(stored) if stored.indexes.create == self.at.index => NodeAction::Joined,
-            None if earlier.is_none() && !is_back => NodeAction::Registered,
+            None if is_uncompared && self.had_joined(&id) => NodeAction::RejoinedUncompared,
+            None if is_uncompared => NodeAction::Registered,
             _ => {
                 let changes = before.as_ref().zip(after.as_ref()).map(|(old, new)| node_changes::changes(old, new));
                 NodeAction::Rejoined { changes: changes.unwrap_or_default(), is_back }
@@ -117,7 +119,7 @@ fn pools_concerned(action: &NodeAction, before: Option<&Row>, after: Option<&Row
     let pools = [before, after].map(|node| node.map(node_changes::pool));
     let moves = match pools {
         [Some(old), Some(new)] => old != new,
-        _ => matches!(action, NodeAction::Joined | NodeAction::Registered),
+        _ => matches!(action, NodeAction::Joined | NodeAction::Registered | NodeAction::RejoinedUncompared),
     };
     pools.into_iter().flatten().filter(|_| moves).map(|pool| ObjectRef::of(&ClusterObject::pool(pool))).collect()
 }

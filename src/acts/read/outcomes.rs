@@ -275,7 +275,7 @@ fn knows_past(earlier: EarlierReport, request: &Request<'_>) -> bool {
     request.replayed.is_some() || earlier.tasks.is_some()
 }
 
-fn run_of(alloc: &JobPart) -> Option<JobTarget> {
+pub(super) fn run_of(alloc: &JobPart) -> Option<JobTarget> {
     let key = alloc.job.clone()?;
     Some(JobTarget { parent: Some(parent_by_name(&key)?), key })
 }

@@ -31,6 +31,11 @@ impl ActReader<'_> {
         Some(Box::new(NodeFacts { pool: self.pool_members.get(id)?.pool.clone(), arrival: None }))
     }
 
+    /// Returns true if a state or an earlier entry shows that the node joined before the current entry.
+    pub(super) fn had_joined(&self, id: &Id) -> bool {
+        self.pool_members.get(id).is_some_and(|member| member.joined < self.at.index)
+    }
+
     /// Notes a registration, whose node is `row` at `origin`. For an entry without a state, the next snapshot can show
     /// that it is the node's first.
     pub(super) fn enter_pool(&mut self, id: &Id, row: &Row, origin: Origin, has_joined: bool) -> Box<NodeFacts> {

@@ -68,7 +68,7 @@ pub(super) struct VersionPair {
 
 #[derive(Default)]
 pub(super) struct Recall {
-    /// The job of each allocation and deployment.
+    /// The job of each allocation, evaluation and deployment.
     pub owners: HashMap<Id, JobKey>,
     pub contexts: HashMap<Id, AllocContext>,
     /// How each allocation was lost with its node, until its client reports again.

@@ -96,6 +96,9 @@ impl ActReader<'_> {
         for act in std::mem::take(&mut self.closing_acts) {
             self.push(act);
         }
+        if self.scope == Scope::Object {
+            self.removals(request);
+        }
     }
 
     fn refused(&mut self, request: &Request<'_>, entry: &Replayed<'_>, error: &Refusal) {

@@ -15,7 +15,8 @@ const PAGE: u64 = 8192;
 
 // These conditions save the time of reading rows that cannot be part of an operation.
 const GAPS: &str = "verb IN ('missing', 'restored', 'restore_unexplained')";
-const NODE_ACTS: &str = "verb IN ('joined', 'rejoined', 'registered', 'drain_started', 'eligibility', 'purged')";
+const NODE_ACTS: &str =
+    "verb IN ('joined', 'rejoined', 'rejoined_uncompared', 'registered', 'drain_started', 'eligibility', 'purged')";
 const JOB_ACTS: &str = "verb IN ('stopped', 'purged', 'scaled_to') \
                         OR verb = 'changed' AND (kind != 'scaled' OR instr(facts, '\"to\":0'))";
 /// The dispatches of the job `?3`, and of every job whose descendant it can be.

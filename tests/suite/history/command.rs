@@ -52,7 +52,7 @@ fn acts(path: &str) -> Vec<Act> {
         // What the sender and the servers did it to.
         let (mut sent, mut server) = (Vec::new(), Vec::new());
         match kind {
-            "LogConfiguration" => server.push(String::new()),
+            "LogConfiguration" | "LogRemovePeerDeprecated" => server.push(String::new()),
             "LogNoop" => {
                 elected = now.parse().unwrap_or(elected);
                 taken_over = periods.keys().cloned().collect();

@@ -24,10 +24,11 @@ fn history_needs_less_memory_beside_its_acts_than_for_them() {
     let mut history = ActHistory::of_log(&replay, &bodies, Scope::Cluster);
     replay.run(&mut [&mut history]).unwrap();
     let acts = history.finish();
+    assert!(acts.len() > 1_000);
     let of_acts = size_of_val(acts.as_slice()) as u64;
 
     let kept = measure(|| drop(history)).bytes_current.unsigned_abs();
-    let folding = measure(|| assert!(fold(acts).count() > 1_000)).bytes_max;
+    let folding = measure(|| assert!(fold(acts).count() > 0)).bytes_max;
     assert!(kept < of_acts, "the history kept {kept} bytes beside {of_acts} bytes of acts");
     assert!(folding < of_acts / 2, "folding took {folding} bytes for {of_acts} bytes of acts");
 }

@@ -1,0 +1,174 @@
+//! What the repeats of an act have in common, and in what they can differ.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use crate::acts::trouble::Trouble;
+use crate::acts::{
+    Act, ActSummary, Action, AllocAction, DeploymentAction, EvalAction, JobAction, JobPart, JobTarget, NodeTarget,
+    RunEnding, ShortfallCause, ShortfallCourse, ShortfallSummary, TaskRestart, TaskTrouble, parent_by_name,
+};
+use crate::fsm::id::Id;
+
+/// Durations are alike unless one of these limits lies between them, so a long outage never hides among short ones.
+const LIMITS_IN_SECONDS: [i64; 3] = [60, 600, 3600];
+
+pub(super) struct Likeness {
+    /// A hash of the act without the details that each repeat has anew, such as IDs, versions and durations.
+    pub pattern: u64,
+    pub instance: Option<ActInstance>,
+}
+
+/// The allocation, run or the like that an act names, and in whose place a repeat can name another.
+#[derive(PartialEq, Eq, Hash)]
+pub(super) struct ActInstance {
+    pub noun: &'static str,
+    id: String,
+}
+
+fn instance(noun: &'static str, id: impl ToString) -> Option<ActInstance> {
+    Some(ActInstance { noun, id: id.to_string() })
+}
+
+pub(super) fn hash_of(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+impl Likeness {
+    pub fn of(act: &Act) -> Self {
+        let mut action = act.action.clone();
+        let instance = match &mut action {
+            Action::Job(target, action) => blank_job(target, action),
+            Action::Alloc(part, action) => blank_alloc(part, action),
+            Action::Eval(part, action) => {
+                blank_eval(action);
+                blank_part("evaluation", part)
+            }
+            Action::Deployment(part, action) => {
+                blank_deployment(action);
+                blank_part("deployment", part)
+            }
+            Action::Summary(_, ActSummary::Shortfall(shortfall)) => blank_shortfall(shortfall),
+            Action::Summary(_, ActSummary::Restarted(restart)) => {
+                restart.id.clear();
+                restart.steps.clear();
+                (restart.nanos, restart.record) = (None, None);
+                None
+            }
+            _ => None,
+        };
+        // Actions have no `Hash`, but their debug form has every field.
+        let pattern = hash_of(format!("{:?}", (action, &act.sender, act.effect, act.standing)));
+        Likeness { pattern, instance }
+    }
+}
+
+fn magnitude(seconds: i64) -> i64 {
+    LIMITS_IN_SECONDS.into_iter().rfind(|limit| *limit <= seconds).unwrap_or(0)
+}
+
+fn blank_part(noun: &'static str, part: &mut JobPart) -> Option<ActInstance> {
+    if let Some(parent) = part.job.as_ref().and_then(parent_by_name) {
+        part.job = Some(parent);
+    }
+    instance(noun, std::mem::take(&mut part.id))
+}
+
+fn blank_node(node: &mut NodeTarget) -> Option<ActInstance> {
+    node.name.clear();
+    instance("node", std::mem::take(&mut node.id))
+}
+
+fn blank_job(target: &mut JobTarget, action: &mut JobAction) -> Option<ActInstance> {
+    match action {
+        JobAction::LostAllocs { node, allocs, is_absent, .. } => {
+            allocs.fill(Id::default());
+            // A system job stays absent from a node, so the reader needs its name.
+            return if *is_absent { None } else { blank_node(node.as_mut()?) };
+        }
+        JobAction::BackOnNode { alloc, .. } => return instance("allocation", std::mem::take(alloc)),
+        JobAction::LaunchedLate { seconds } => *seconds = magnitude(*seconds),
+        JobAction::RunEnded { ending, nanos, .. } => blank_ending(ending, nanos),
+        JobAction::Launched | JobAction::LaunchForced | JobAction::Dispatched | JobAction::Collected => {}
+        _ => return None,
+    }
+    let run = std::mem::replace(&mut target.key, target.parent.clone()?);
+    instance("run", &run.id)
+}
+
+fn blank_alloc(part: &mut JobPart, action: &mut AllocAction) -> Option<ActInstance> {
+    match action {
+        // Somebody chose this allocation, or nothing shows that it belongs with any other.
+        AllocAction::Stopped | AllocAction::Rescheduled | AllocAction::Restarted => return None,
+        _ if part.job.is_none() => return None,
+        AllocAction::Placed { name, replaces, .. } => {
+            *replaces = Id::default();
+            if part.job.as_ref().and_then(parent_by_name).is_some() {
+                name.clear();
+            }
+        }
+        AllocAction::Replaced { by } => *by = Id::default(),
+        AllocAction::TaskRestart(TaskRestart { after, trouble, .. }) => {
+            if let Some(write) = after {
+                write.index = 0;
+            }
+            if let Some(trouble) = trouble {
+                blank_trouble(trouble);
+            }
+        }
+        AllocAction::TaskTrouble(TaskTrouble { what, .. }) => blank_trouble(what),
+        AllocAction::Ended { ending, nanos, .. } => blank_ending(ending, nanos),
+        _ => {}
+    }
+    blank_part("allocation", part)
+}
+
+fn blank_ending(ending: &mut RunEnding, nanos: &mut Option<i64>) {
+    *nanos = None;
+    if let RunEnding::Failed(Some(trouble)) = ending {
+        blank_trouble(&mut trouble.what);
+    }
+}
+
+/// The message of a failed start can have IDs and times in it.
+fn blank_trouble(trouble: &mut Trouble) {
+    if let Trouble::NotStarted { message, .. } = trouble {
+        *message = None;
+    }
+}
+
+fn blank_eval(action: &mut EvalAction) {
+    action.waits_until = None;
+    if let Some(answer) = &mut action.answer {
+        answer.placed.fill(Id::default());
+        answer.stopped.fill(Id::default());
+    }
+}
+
+fn blank_deployment(action: &mut DeploymentAction) {
+    match action {
+        DeploymentAction::Started { version } | DeploymentAction::Reverted { to: version } => *version = 0,
+        // Nomad's description of a rollback has the version in it.
+        DeploymentAction::Ended { description, .. } => description.retain(|letter| !letter.is_ascii_digit()),
+        _ => {}
+    }
+}
+
+fn blank_shortfall(shortfall: &mut ShortfallSummary) -> Option<ActInstance> {
+    (shortfall.times, shortfall.has_varied) = (0, false);
+    if let ShortfallCourse::Lasted { nanos: Some(nanos) } = &mut shortfall.course {
+        *nanos = magnitude(*nanos / 1_000_000_000);
+    }
+    match shortfall.cause.as_mut()? {
+        ShortfallCause::Drain(node) | ShortfallCause::LostNode(node) => blank_node(node),
+        ShortfallCause::Deployment { version, .. } => instance("deployment", std::mem::take(version)),
+        ShortfallCause::StoppedByScheduler(id)
+        | ShortfallCause::Preemption(id)
+        | ShortfallCause::Request(id)
+        | ShortfallCause::Failure(id)
+        | ShortfallCause::Restart(id)
+        | ShortfallCause::End(id)
+        | ShortfallCause::FailedChecks(id) => instance("allocation", std::mem::take(id)),
+    }
+}
