@@ -29,7 +29,7 @@ pub struct ActHistory<'b> {
     pub acts: Vec<Act>,
     /// The operations among all acts, listed or not. This is `None` unless somebody sets it before the replay runs.
     pub operations: Option<OperationList>,
-    pub(super) reader: ActReader<'b>,
+    pub(crate) reader: ActReader<'b>,
     /// The object that somebody asked about.
     subject: Option<Subject>,
     /// Keeps only the requests that were refused with this error.
