@@ -6,9 +6,10 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 use super::postmortem::{ActRole, LaneKey, PersonAct, mark};
+use super::unexamined::{ReportedFailure, UnexaminedEntries};
 use crate::acts::operations::{Operation, OperationKind};
 use crate::acts::senders::{Namesakes, Sender};
-use crate::acts::{Act, ActStanding, Action, JobAction};
+use crate::acts::{Act, ActStanding, Action, JobAction, Scope};
 use crate::doctor::Mark;
 use crate::evidence::Record;
 use crate::filter::{EntryType, Filter};
@@ -28,6 +29,7 @@ pub struct PersonActs {
     acts: Vec<UnsignedAct>,
     /// The operations among all acts, including those of clients.
     pub operations: OperationList,
+    pub(super) unexamined: UnexaminedEntries,
     /// Selects the acts that the reader asked about, in a log that ends at the entry `last`.
     filter: Filter,
     last: Index,
@@ -89,6 +91,15 @@ impl PersonActs {
             sender: shared(&mut self.senders, Arc::new(SenderName { by: event.by, accessor: event.accessor })),
             target: shared(&mut self.targets, Arc::new(LaneKey::of_target(act.target()))),
         });
+    }
+
+    /// Takes an act of an entry without a state, and keeps it if it is a failure that the reader asked about.
+    pub(super) fn add_failure(&mut self, act: &Act) {
+        if let Some(failure) = ReportedFailure::of(act)
+            && self.filter.matches_act(act, EntryType::Snapshot, self.last)
+        {
+            self.unexamined.failures.add(failure);
+        }
     }
 
     /// The acts up to the entry `last`, each with its sender, and one line for each operation.
@@ -154,6 +165,10 @@ pub struct PersonActReader<'b> {
     /// The runs that have ended.
     runs: Vec<Act>,
     entries: u64,
+    /// The first entry that was asked for.
+    since: Index,
+    /// The entry of the latest state that the replay has had.
+    last_state: Index,
 }
 
 impl<'b> PersonActReader<'b> {
@@ -162,17 +177,24 @@ impl<'b> PersonActReader<'b> {
         let wanted = Wanted::default();
         let mut history = ActHistory::answering(&wanted, replay, bodies);
         history.operations = Some(OperationList::default());
+        let since = replay.since().unwrap_or_default();
         PersonActReader {
             history,
-            folding: Folding::of(&wanted, replay.since().unwrap_or_default()),
+            folding: Folding::of(&wanted, since),
             acts: PersonActs::new(filter, replay.last()),
             possible_steps: Vec::new(),
             runs: Vec::new(),
             entries: 0,
+            since,
+            last_state: Index(0),
         }
     }
 
-    pub fn finish(mut self) -> PersonActs {
+    pub fn finish(mut self, replay: &Replay) -> PersonActs {
+        if replay.reached.stopped_by.is_some() {
+            self.skip_to(Index(u64::MAX));
+        }
+        self.note_waiting_acts();
         self.runs.extend(self.history.stretches().into_iter().map(|run| run.act));
         let runs = Summaries::new(self.runs, self.folding);
         for act in self.possible_steps.iter().chain(&self.history.acts).filter(|act| !runs.stand_for(act)) {
@@ -183,7 +205,22 @@ impl<'b> PersonActReader<'b> {
         self.acts
     }
 
+    /// Notes that the replay has no state between its latest one and the one at `index`.
+    fn skip_to(&mut self, index: Index) {
+        if index > self.last_state {
+            self.acts.unexamined.ranges.push(self.last_state.next()..=index);
+            self.last_state = index;
+        }
+    }
+
+    fn note_waiting_acts(&mut self) {
+        for act in &self.history.acts {
+            self.acts.unexamined.note_act(act);
+        }
+    }
+
     fn drain(&mut self, state: &State) {
+        self.note_waiting_acts();
         let has_runs = self.history.may_revise();
         let can_be_step = |act: &Act| matches!(act.action, Action::Alloc(..) | Action::Object(..));
         for of_entry in std::mem::take(&mut self.history.acts).chunk_by(|a, b| a.index() == b.index()) {
@@ -202,16 +239,30 @@ impl Subscriber for PersonActReader<'_> {
         self.history.wants_unreplayed()
     }
 
+    /// Only the history of a job has failures. That scope is slower to read, so the other entries do without it.
     fn unreplayed(&mut self, record: &Record<'_>) {
+        let known = self.history.acts.len();
+        let scope = std::mem::replace(&mut self.history.reader.scope, Scope::Job);
         self.history.unreplayed(record);
+        self.history.reader.scope = scope;
+        for act in self.history.acts.split_off(known) {
+            if act.index() >= self.since {
+                self.acts.add_failure(&act);
+            }
+            if act.listed_in() <= scope {
+                self.history.acts.push(act);
+            }
+        }
     }
 
     fn base(&mut self, state: &State, index: Index, term: Term) {
         self.history.base(state, index, term);
+        self.skip_to(index);
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
         self.history.entry(entry);
+        self.last_state = entry.record.index;
         self.entries += 1;
         if self.entries.is_multiple_of(ENTRIES_PER_DRAIN) {
             self.drain(entry.state);
@@ -220,9 +271,11 @@ impl Subscriber for PersonActReader<'_> {
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         self.history.rebase(rebased);
+        self.skip_to(rebased.index);
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
         self.history.restore(restored);
+        self.last_state = restored.index;
     }
 }

@@ -7,7 +7,8 @@ use super::basis::ReportBasis;
 use super::fit::Allowance;
 use super::length::{ReportLength, SECOND};
 use super::outline::{NumberedIncident, ReportClock, numbers};
-use crate::doctor::{JobStop, Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity, check_words};
+use super::postmortem::PostMortem;
+use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity, check_words};
 use crate::health::thresholds::FIRST_ATTEMPT;
 use crate::health::timeline::{Capacity, OutageMeasure, ServiceState};
 use crate::words::counted;
@@ -40,7 +41,7 @@ struct AffectedJob<'p> {
 /// The jobs that have had a problem, in the order of their first incidents. The worst of each incident comes first.
 pub(super) struct JobImpact<'p> {
     jobs: Vec<(String, AffectedJob<'p>)>,
-    stops: &'p [JobStop],
+    mortem: &'p PostMortem,
     clock: ReportClock,
     basis: ReportBasis,
     /// The table has only the jobs of the incidents up to this number. The totals cover every job.
@@ -48,12 +49,7 @@ pub(super) struct JobImpact<'p> {
 }
 
 impl<'p> JobImpact<'p> {
-    pub fn of(
-        incidents: &[NumberedIncident<'p>],
-        stops: &'p [JobStop],
-        clock: ReportClock,
-        basis: ReportBasis,
-    ) -> Self {
+    pub fn of(incidents: &[NumberedIncident<'p>], mortem: &'p PostMortem, clock: ReportClock) -> Self {
         let mut by_name = BTreeMap::<String, AffectedJob<'p>>::new();
         for NumberedIncident { number, incident, is_minor, .. } in incidents {
             for problem in incident.problems.iter().filter(|problem| problem.object_kind == ProblemObject::Job) {
@@ -72,7 +68,7 @@ impl<'p> JobImpact<'p> {
             let nanos = count.unwrap_or_else(|| job.length(now).nanos);
             (job.incidents.first().copied(), !job.was_down(), count.is_none(), Reverse(nanos))
         });
-        JobImpact { jobs, stops, clock, basis, last_listed_incident: incidents.len() }
+        JobImpact { jobs, mortem, clock, basis: mortem.basis(), last_listed_incident: incidents.len() }
     }
 
     pub fn job_count(&self) -> usize {
@@ -114,7 +110,8 @@ impl<'p> JobImpact<'p> {
     pub fn table(&self, parts: usize) -> Option<ImpactTable> {
         let is_listed = |job: &AffectedJob<'_>| job.incidents.iter().any(|number| *number <= self.last_listed_incident);
         let listed = Vec::from_iter(self.jobs.iter().filter(|(_, job)| is_listed(job)));
-        if listed.is_empty() && self.stops.is_empty() {
+        let stops = &self.mortem.stops;
+        if listed.is_empty() && stops.is_empty() {
             return None;
         }
         let mut rows = Vec::new();
@@ -124,11 +121,16 @@ impl<'p> JobImpact<'p> {
             rows.extend(own.iter().map(|(name, job)| job.row(name, self.clock)));
             rows.extend(is_folded.then(|| self.shared_row(&Vec::from_iter(folded.iter().map(|(_, job)| job)))));
         }
-        rows.extend(self.stops.iter().map(|stop| stop.impact_row(self.clock)));
+        rows.extend(stops.iter().map(|stop| stop.impact_row(self.clock)));
         let (shown, rest) = Allowance::new(ROWS, parts).take(&rows);
         let mut notes = self.basis.definition_of_count();
-        if self.stops.is_empty() {
+        if stops.is_empty() {
             notes += " The times in which a job was stopped are left out.";
+        } else if self.mortem.omits_stops {
+            notes += " The other times in which a job was stopped are left out.";
+        }
+        if !self.mortem.unexamined.is_empty() {
+            notes += " The table can lack problems and stops of the time that was not examined.";
         }
         if listed.iter().flat_map(|(_, job)| job.lowest_counts(self.clock.today)).any(|count| count.is_range()) {
             notes += " A range includes the time in which it is unknown whether a lost or unhealthy allocation worked.";
@@ -146,7 +148,7 @@ impl<'p> JobImpact<'p> {
         if !rest.is_empty() {
             notes += &format!(" There is no room for {}.", counted(rest.len(), "more row"));
         }
-        if shown.len() < self.jobs.len() + self.stops.len() {
+        if shown.len() < self.jobs.len() + stops.len() {
             notes += " `raftscope report NAME` has the figures of any one job.";
         }
         let fewest = if self.basis == ReportBasis::Live { "Fewest working" } else { "Fewest running" };

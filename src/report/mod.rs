@@ -38,6 +38,7 @@ mod thinning;
 mod timeline;
 mod title;
 pub mod track;
+mod unexamined;
 
 use track::{CountChange, EntryTally};
 

@@ -69,7 +69,7 @@ impl<'p> ReportOutline<'p> {
         let (routine_drains, others) = all.partition(|one| !is_filtered && one.is_routine_drain());
         let incidents = numbered(others, mortem);
         let clock = ReportClock { today: mortem.doctor.at };
-        let impact = JobImpact::of(&incidents, &mortem.doctor.stops, clock, mortem.basis());
+        let impact = JobImpact::of(&incidents, mortem, clock);
         let mut outline = ReportOutline {
             title: String::new(),
             incidents,

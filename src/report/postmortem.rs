@@ -1,7 +1,7 @@
 //! The first half of the page: the doctor's problems, and what people did around them.
 
 use std::borrow::Cow;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -9,6 +9,8 @@ use jiff::Timestamp;
 use super::acts::PersonActs;
 use super::basis::{ReportBasis, checks_in_words};
 use super::review::PeriodReview;
+use super::stops::{ReportStop, StopEnd};
+use super::unexamined::{ExaminedPeriod, UnexaminedTime};
 use crate::acts::object::ObjectKind;
 use crate::acts::{Act, Subject, Target, TargetKind};
 use crate::audit::fault::negative::NegativeChildren;
@@ -37,6 +39,11 @@ pub struct PostMortem {
     operations_of_causes: HashMap<Index, Index>,
     /// The timeline begins no earlier.
     pub(super) start: Option<Mark>,
+    /// The stops that the summary and the impact have, the oldest first.
+    pub(super) stops: Vec<ReportStop>,
+    /// The period has further stops that the reader could expect in the impact.
+    pub(super) omits_stops: bool,
+    pub(super) unexamined: UnexaminedTime,
     /// Only a report on a ledger has a review.
     pub(super) review: Option<PeriodReview>,
     /// Only a report on a running cluster says which health checks it has read.
@@ -174,6 +181,7 @@ impl PostMortem {
             }
         }
         acts.sort_by_key(|act| act.at.index);
+        let stops = std::mem::take(&mut doctor.stops).into_iter().map(ReportStop::from).collect();
         PostMortem {
             doctor,
             unlisted,
@@ -184,6 +192,9 @@ impl PostMortem {
             acts,
             operations_of_causes,
             start,
+            stops,
+            omits_stops: false,
+            unexamined: UnexaminedTime::default(),
             review: None,
             checks_read: None,
         }
@@ -201,6 +212,23 @@ impl PostMortem {
         PostMortem { checks_read: checks.map(|checks| checks_in_words(checks)), ..self }
     }
 
+    /// Adds the stops that only entries show. The doctor knows those that a later state still has.
+    pub(super) fn add_stops(&mut self, mut found: Vec<ReportStop>) {
+        let start = |stop: &ReportStop| (stop.job.clone(), stop.method, stop.at.index);
+        let end = |stop: &ReportStop| (stop.job.clone(), stop.method, stop.until().map(|until| until.index));
+        let starts = BTreeSet::from_iter(self.stops.iter().map(start));
+        let ends = BTreeSet::from_iter(self.stops.iter().map(end));
+        found.retain(|stop| !starts.contains(&start(stop)) && !ends.contains(&end(stop)));
+        for stop in &mut found {
+            // The report knows the cluster only up to its last state.
+            if stop.end == StopEnd::Open && stop.at.index > self.doctor.at.index {
+                stop.end = StopEnd::Unknown;
+            }
+        }
+        self.stops.append(&mut found);
+        self.stops.sort_by_cached_key(|stop| (stop.at.index, stop.job.clone()));
+    }
+
     pub(super) fn basis(&self) -> ReportBasis {
         ReportBasis::of(&self.doctor)
     }
@@ -216,17 +244,38 @@ impl PostMortem {
             (_, Some(sender)) => ReportSubject::Sender(sender.to_owned()),
             _ => ReportSubject::Cluster,
         };
+        self.select_stops(filter);
+        self
+    }
+
+    /// Keeps the stops that the reader asked about. A report on the whole cluster keeps those that did harm, and lists
+    /// those that were not examined apart from them, because they may have done harm too.
+    fn select_stops(&mut self, filter: &Filter) {
+        let is_on_everything = self.subject == ReportSubject::Cluster && filter.is_empty();
         let asked: HashSet<Index> = self.acts.iter().filter(|act| act.is_asked).map(|act| act.at.index).collect();
         let first = self.start.unwrap_or_default().index;
         let causes = self.doctor.problems.iter().flat_map(Problem::all_causes);
         let passed_on = causes.filter(|cause| cause.is_proven() && cause.through.is_some());
         let harmful: HashSet<Index> = passed_on.map(|cause| cause.index).collect();
-        self.doctor.stops.retain(|stop| match &self.subject {
-            ReportSubject::Cluster if filter.is_empty() => harmful.contains(&stop.act.at.index),
-            ReportSubject::Job(job) => stop.job == *job && stop.until.is_none_or(|until| until.index >= first),
-            _ => stop.act.at.index >= first && asked.contains(&stop.act.at.index),
-        });
-        self
+        let starts_of_problems: HashSet<Index> =
+            self.doctor.problems.iter().map(|problem| problem.since.index).collect();
+        for stop in std::mem::take(&mut self.stops) {
+            let index = stop.at.index;
+            let is_in_period = stop.until().is_none_or(|until| until.index >= first);
+            let is_kept = match &self.subject {
+                _ if is_on_everything => harmful.contains(&index),
+                ReportSubject::Job(job) => stop.job == *job && is_in_period,
+                _ => index >= first && asked.contains(&index),
+            };
+            if is_kept {
+                self.stops.push(stop);
+                continue;
+            }
+            self.omits_stops |= is_in_period && !matches!(self.subject, ReportSubject::Job(_));
+            if is_on_everything && self.unexamined.contains(index) && !starts_of_problems.contains(&index) {
+                self.unexamined.stops.push(stop);
+            }
+        }
     }
 
     /// True if the audit has checked nothing, although the question is also about counts.
@@ -254,8 +303,25 @@ impl PostMortem {
 
     /// The words that follow "This report": `covers 2026-11-30 15:30:00 to 15:40:00 UTC, entries 1 to 90`.
     pub(super) fn extent(&self) -> String {
+        let Some(asked) = self.start else { return self.extent_since(None) };
+        let last = self.doctor.at.index;
+        match self.unexamined.examined(asked, last) {
+            ExaminedPeriod::Nothing => format!("has only the acts of entries {} to {last}", asked.index),
+            ExaminedPeriod::Since { start, has_gaps: false } => self.extent_since(Some(start)),
+            ExaminedPeriod::Since { start, has_gaps: true } => {
+                self.extent_since(Some(start)) + ", apart from the time that was not examined"
+            }
+        }
+    }
+
+    /// Returns true if the report has a period, and has examined all of it. A backup has only one moment.
+    pub(super) fn has_examined_period(&self) -> bool {
+        self.unexamined.is_empty() && self.start.is_some_and(|start| start.index < self.doctor.at.index)
+    }
+
+    fn extent_since(&self, start: Option<Mark>) -> String {
         let end = self.doctor.at;
-        match (self.start.filter(|start| start.index < end.index), end.time) {
+        match (start.filter(|start| start.index < end.index), end.time) {
             (Some(Mark { index, time: Some(from), .. }), Some(to)) => {
                 format!("covers {}, entries {index} to {}", times::span(from, to), end.index)
             }

@@ -9,6 +9,7 @@ pub(super) enum ReportSection {
     Summary,
     Impact,
     Incidents,
+    Unexamined,
     Review,
     Timeline,
 }

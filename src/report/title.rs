@@ -8,11 +8,28 @@ use crate::words::counted;
 
 /// Returns a sentence without its full stop. It is not escaped.
 pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
-    let stops = match &mortem.doctor.stops[..] {
+    let mut clauses = Vec::from_iter(incidents(&mortem.subject, outline).into_iter().chain(stops(mortem, outline)));
+    // The headline of an open incident is about the present, so it claims nothing about the rest of the period.
+    if let [only] = &clauses[..]
+        && outline.incidents.iter().any(|one| one.view.is_open && one.view.headline.to_string() == *only)
+    {
+        return only.clone();
+    }
+    if clauses.is_empty() && (!mortem.unexamined.has_findings() || mortem.doctor.has_relevant_gap()) {
+        clauses.push(without_incident(mortem, outline));
+    }
+    clauses.extend(mortem.unexamined.title_clause(outline.clock));
+    clauses.join("; ")
+}
+
+fn stops(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Option<String> {
+    match &mortem.stops[..] {
         [] => None,
         // A report on the whole cluster has only the stops that caused its incidents.
         _ if mortem.subject == ReportSubject::Cluster && !outline.is_filtered => None,
-        [first, others @ ..] if others.iter().all(|other| (&other.job, other.until) == (&first.job, first.until)) => {
+        [first, others @ ..]
+            if others.iter().all(|other| (&other.job, other.until()) == (&first.job, first.until())) =>
+        {
             Some(first.headline(outline.clock))
         }
         [first, others @ ..] if others.iter().all(|other| other.job == first.job) => Some(format!(
@@ -21,13 +38,14 @@ pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
             others.len() + 1
         )),
         stops => Some(format!("jobs were stopped, purged or scaled to 0 on {} occasions", stops.len())),
-    };
-    let clauses = Vec::from_iter(incidents(&mortem.subject, outline).into_iter().chain(stops));
+    }
+}
+
+fn without_incident(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
     match &mortem.subject {
-        _ if !clauses.is_empty() => clauses.join("; "),
         _ if mortem.has_no_entries() => "There are no entries to examine".to_owned(),
         _ if mortem.doctor.has_relevant_gap() => "The evidence is incomplete".to_owned(),
-        ReportSubject::Job(job) if mortem.doctor.is_live() => format!("{} has no open incident", job_name(job)),
+        ReportSubject::Job(job) if !mortem.has_examined_period() => format!("{} has no open incident", job_name(job)),
         ReportSubject::Job(job) => format!("The evidence shows no incident of {} in this period", job_name(job)),
         ReportSubject::Sender(sender) => format!("The evidence links no incident to {sender}"),
         ReportSubject::Cluster if outline.is_filtered || mortem.unlisted > 0 => {

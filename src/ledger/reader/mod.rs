@@ -17,6 +17,7 @@ mod standing;
 mod stops;
 mod summaries;
 mod times;
+mod unexamined;
 mod unreplayed;
 mod whole;
 

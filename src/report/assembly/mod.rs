@@ -11,6 +11,8 @@ mod entries;
 use std::path::Path;
 use std::sync::Arc;
 
+use jiff::Timestamp;
+
 use super::acts::{PersonActReader, PersonActs};
 use super::html::{self, LedgerEvidence};
 use super::markdown::{self, ReportSource};
@@ -29,6 +31,7 @@ use crate::ledger::{LedgerFile, LedgerSpan};
 use crate::replay::Replay;
 use crate::replay::clock::EntryTime;
 use crate::rows::LogBodies;
+use crate::types::Index;
 pub use charts::ChartChoice;
 
 /// A page stays below this size, so that it can be sent around.
@@ -79,6 +82,14 @@ pub enum ReportReach {
     NothingChecked,
 }
 
+/// The entries that a report was asked about.
+struct AskedPeriod<'p> {
+    /// This is `None` if the evidence has no log.
+    first: Option<Index>,
+    last: Index,
+    time_of: &'p dyn Fn(Index) -> Result<Option<Timestamp>, Error>,
+}
+
 /// What a kind of evidence adds to the post-mortem.
 enum EvidenceDetails<'e> {
     Nothing,
@@ -124,14 +135,12 @@ impl ReportRequest<'_> {
         let source = DiagnosisSource::Log { replay, request, companion: Some(&mut history) };
         let mut diagnosis = diagnose(source, &self.question(), driver)?;
         let mut audit = diagnosis.audit.take().ok_or_else(|| Error::Internal("the log was not audited".into()))?;
-        let start = match evidence.log.bounds() {
-            Some((first, _)) => {
-                let index = replay.since().unwrap_or_default().max(first);
-                Some(start_at(index, |index| EntryTime::at(&*evidence.log, index).map(|at| at.map(|at| at.time)))?)
-            }
-            None => None,
+        let period = AskedPeriod {
+            first: evidence.log.bounds().map(|(first, _)| replay.since().unwrap_or_default().max(first)),
+            last: replay.range.1.min(replay.last()),
+            time_of: &|index| Ok(EntryTime::at(&*evidence.log, index)?.map(|at| at.time)),
         };
-        let mut mortem = self.post_mortem(diagnosis, history.finish(), start);
+        let mut mortem = self.post_mortem(diagnosis, history.finish(replay), &period)?;
         mortem.negatives = std::mem::take(&mut audit.children);
         Ok((mortem, EvidenceDetails::Replay { replay, audit: Box::new(audit) }))
     }
@@ -148,24 +157,44 @@ impl ReportRequest<'_> {
         let mut doubts = ledger.excerpt().map(crate::words::json_log::assumptions).unwrap_or_default();
         doubts.append(&mut diagnosis.doubts);
         let wanted = Wanted::default();
-        let mut acts = PersonActs::new(self.filter, diagnosis.report.at.index);
+        let (first, last) = (diagnosis.since.unwrap_or_default(), diagnosis.report.at.index);
+        let mut acts = PersonActs::new(self.filter, last);
+        acts.unexamined.ranges = ledger.unexamined_ranges()?;
+        acts.unexamined.is_of_ledger = true;
         acts.operations = ledger.operations(None, span)?;
         ledger.acts(&wanted, span, &mut |page| {
-            page.iter().filter(|act| wanted.takes_act(act)).for_each(|act| acts.add(act));
+            for act in page.iter().filter(|act| wanted.takes_act(act)) {
+                acts.unexamined.note_act(act);
+                acts.add(act);
+            }
             Ok(())
         })?;
-        let start = start_at(diagnosis.since.unwrap_or_default(), |index| ledger.mark(index).map(|mark| mark.time))?;
-        let mortem = self.post_mortem(diagnosis, acts, Some(start)).with_review(review);
+        for entries in acts.unexamined.within(first, last) {
+            ledger.each_act_in(entries, &mut |act| acts.add_failure(act))?;
+        }
+        let period = AskedPeriod { first: Some(first), last, time_of: &|index| Ok(ledger.mark(index)?.time) };
+        let mortem = self.post_mortem(diagnosis, acts, &period)?.with_review(review);
         Ok((mortem, EvidenceDetails::Ledger { ledger, span, doubts }))
     }
 
-    fn post_mortem(&self, diagnosis: ClusterDiagnosis, acts: PersonActs, start: Option<Mark>) -> PostMortem {
+    fn post_mortem(
+        &self,
+        diagnosis: ClusterDiagnosis,
+        mut acts: PersonActs,
+        period: &AskedPeriod<'_>,
+    ) -> Result<PostMortem, Error> {
         let ClusterDiagnosis { mut report, unlisted, since, .. } = diagnosis;
         let first = since.unwrap_or_default();
         report.problems.retain(|problem| problem.until.is_none_or(|until| until.index >= first));
-        PostMortem::of_person_acts(report, unlisted, acts, start)
-            .with_checks(self.checks)
-            .about(self.filter, self.limit)
+        let start = period.first.map(|first| start_at(first, period.time_of)).transpose()?;
+        let entries = std::mem::take(&mut acts.unexamined);
+        let mut mortem = PostMortem::of_person_acts(report, unlisted, acts, start);
+        if let Some(start) = start {
+            let (unexamined, stops) = entries.finish(start, period.last, period.time_of)?;
+            mortem.unexamined = unexamined;
+            mortem.add_stops(stops);
+        }
+        Ok(mortem.with_checks(self.checks).about(self.filter, self.limit))
     }
 
     fn as_markdown(&self, mortem: &PostMortem, details: EvidenceDetails<'_>) -> Result<String, Error> {

@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 
 use super::text::{folding, visible};
+use super::unexamined;
 use crate::audit::answer::scope::AuditScope;
 use crate::audit::finding::Finding;
 use crate::audit::words;
@@ -42,6 +43,7 @@ pub(super) fn of_problems(page: &ReportPage, mortem: &PostMortem, outline: &Repo
     // A filter can select a wrong count as a problem, but not as a fault of the audit.
     let is_about_counts = mortem.is_about_counts() && report.wrong_now > 0;
     let is_unchecked = mortem.lacks_counts(report) && doctor.problems.is_empty();
+    let base = report.evidence.base.index;
     html! {
         @if let Some(caution) = mortem.basis().caution() { p.warn { (caution) } }
         @if is_unchecked || is_about_counts { (of_audit(page)) } @else { (diagnosis(page, mortem, &outline.title)) }
@@ -52,14 +54,14 @@ pub(super) fn of_problems(page: &ReportPage, mortem: &PostMortem, outline: &Repo
             p.warn { strong { "Some stored rows cannot be read." } " A problem could hide there." }
         }
         @if let Some(omission) = outline.omission(mortem) { p.warn { (omission) } }
-        @if report.evidence.base.index > Index(0) && !doctor.is_live() {
+        (unexamined::warning(mortem, outline.clock))
+        @if page.log.range.0 < base && mortem.start.is_some() {
             p.quiet {
-                "Problems that ended before entry " (report.evidence.base.index) " are not listed"
-                @if page.log.range.0 < report.evidence.base.index {
-                    ", apart from wrong counts of children. Those counts were reconstructed where the evidence proves them"
-                }
-                "."
+                "Wrong counts of children are also listed before entry " (base)
+                ". Those counts were reconstructed where the evidence proves them."
             }
+        } @else if base > Index(0) && mortem.unexamined.is_empty() && !doctor.is_live() {
+            p.quiet { "Problems that ended before entry " (base) " are not listed." }
         }
     }
 }
@@ -76,10 +78,12 @@ pub(super) fn diagnosis(page: &ReportPage, mortem: &PostMortem, title: &str) -> 
         Outlook::Warning
     } else if doctor.has_relevant_gap() || hides_some {
         Outlook::Unknown
-    } else if totals.ended > 0 || !doctor.stops.is_empty() {
+    } else if totals.ended > 0 || !mortem.stops.is_empty() {
         Outlook::Over
-    } else {
+    } else if mortem.unexamined.is_empty() {
         Outlook::Good
+    } else {
+        Outlook::Unknown
     };
     let mut more = format!("This report {}.{}", mortem.extent(), open_problems(mortem));
     if is_on_cluster && let Some(ended) = totals.ended_words() {

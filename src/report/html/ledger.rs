@@ -2,7 +2,7 @@
 
 use maud::html;
 
-use super::{frame, header, story, text};
+use super::{frame, header, story, text, unexamined};
 use crate::audit::report::{AuditReport, EvidenceSummary, FailOn, MissingEntries, NothingChecked};
 use crate::ledger::LedgerGap;
 use crate::report::outline::ReportOutline;
@@ -37,6 +37,7 @@ pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, parts: usiz
             Some(review_title) => (header::of_review(&page, mortem, review_title, title)),
             None => (header::diagnosis(&page, mortem, title)),
         }
+        (unexamined::warning(mortem, outline.clock))
         @if !outline.beyond_limit.is_empty() { p.warn { (outline.omission(mortem).unwrap_or_default()) } }
         @for warning in gap_warnings(evidence.gaps) { p.warn { (warning) } }
         @for doubt in evidence.doubts { p.warn { strong { "Incomplete: " } (doubt) "." } }

@@ -29,6 +29,7 @@ mod problems;
 mod review;
 mod text;
 mod timeline;
+mod unexamined;
 
 #[doc(hidden)]
 pub use ledger::{LedgerEvidence, of_ledger};
@@ -93,6 +94,7 @@ fn story(
         (ReportSection::Impact, impact::section(&outline.impact, parts)),
         (ReportSection::Review, review::section(mortem, parts)),
         (ReportSection::Incidents, problems::section(mortem, outline, told, moments, parts)),
+        (ReportSection::Unexamined, unexamined::section(mortem, outline.clock, parts)),
         (ReportSection::Timeline, timeline::section(page, mortem, outline, moments, parts)),
     ];
     sections.retain(|(_, markup)| !markup.0.is_empty());
@@ -108,6 +110,7 @@ fn link(section: ReportSection) -> Markup {
         ReportSection::Summary => ("#overview", "Overview"),
         ReportSection::Impact => ("#impact", "Impact by job"),
         ReportSection::Incidents => ("#problems", "Incidents"),
+        ReportSection::Unexamined => ("#unexamined", "Not examined"),
         ReportSection::Review => ("#review", "Review of the period"),
         ReportSection::Timeline => ("#timeline", "Timeline"),
     };

@@ -5,10 +5,11 @@ use maud::{Markup, html};
 use super::grid::{SHORTEST, TimeGrid, percent};
 use super::problems::{ENDED, ERROR, INCIDENTS, WARNING, look_of};
 use super::text::{counted, visible};
-use crate::doctor::{JobStop, Mark};
+use crate::doctor::Mark;
 use crate::report::ReportPage;
 use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
 use crate::report::postmortem::PostMortem;
+use crate::report::stops::ReportStop;
 
 const MAX_STOPS: usize = 10;
 
@@ -62,15 +63,15 @@ impl<'p> OverviewRow<'p> {
         }
     }
 
-    fn of_stop(stop: &JobStop, clock: ReportClock) -> Self {
+    fn of_stop(stop: &ReportStop, clock: ReportClock) -> Self {
         OverviewRow {
             number: None,
             headline: Some(stop.headline(clock)),
             when: stop.span(clock),
             explanation: Vec::new(),
             class: ENDED.class,
-            since: stop.act.at,
-            until: stop.until,
+            since: stop.at,
+            until: stop.until(),
             cause: None,
             repair: None,
         }
@@ -97,12 +98,12 @@ pub fn section(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'
     if outline.has_one_incident() {
         rows.iter_mut().for_each(OverviewRow::leave_words_to_details);
     }
-    rows.extend(mortem.doctor.stops.iter().take(MAX_STOPS).map(|stop| OverviewRow::of_stop(stop, outline.clock)));
+    rows.extend(mortem.stops.iter().take(MAX_STOPS).map(|stop| OverviewRow::of_stop(stop, outline.clock)));
     if rows.is_empty() {
         return html! {};
     }
     let grid = TimeGrid::spanning(&extent(&rows, mortem.doctor.at), page, mortem, 1);
-    let more_stops = mortem.doctor.stops.len().saturating_sub(MAX_STOPS);
+    let more_stops = mortem.stops.len().saturating_sub(MAX_STOPS);
     let rest = outline.incidents.len() - shown.len();
     html! {
         section #overview aria-label="Overview" {
@@ -111,7 +112,7 @@ pub fn section(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'
             @for row in &rows { (bar(row, &grid)) }
             p.legend {
                 @for look in [ERROR, WARNING] { span { span.key.(look.class) {} (look.name) } }
-                @if !mortem.doctor.stops.is_empty() { span { span.key.(ENDED.class) {} "stopped" } }
+                @if !mortem.stops.is_empty() { span { span.key.(ENDED.class) {} "stopped" } }
                 span { "▸ still open" }
                 span { span.dot { "●" } " cause" }
                 span { span.dot { "○" } " came before" }

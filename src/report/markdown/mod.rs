@@ -5,6 +5,7 @@ mod review;
 mod summary;
 mod text;
 mod timeline;
+mod unexamined;
 mod unknown;
 
 use super::impact::JobImpact;
@@ -36,6 +37,7 @@ pub fn post_mortem(mortem: &PostMortem, source: &ReportSource) -> String {
             (ReportSection::Impact, impact_section(&outline.impact, parts)),
             (ReportSection::Review, review::section(mortem.review.as_ref(), parts)),
             (ReportSection::Incidents, incidents::section(&outline, title, parts)),
+            (ReportSection::Unexamined, unexamined::section(mortem, outline.clock, parts)),
             (ReportSection::Timeline, timeline::section(mortem, &outline, parts)),
         ];
         sections.sort_by_key(|(section, _)| section.place(mortem, &outline));

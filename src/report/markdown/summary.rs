@@ -1,6 +1,7 @@
 //! The summary: how the cluster stands, how much was affected, and the serious incidents.
 
 use super::text::plain;
+use super::unexamined;
 use crate::acts::job_name;
 use crate::report::basis::ReportBasis;
 use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
@@ -41,13 +42,14 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Strin
     }
     scope.extend(mortem.checks_read.iter().map(|checks| format!(" {}", plain(checks))));
     let list = if items.is_empty() { String::new() } else { items.concat() + "\n" };
-    let stops = mortem.doctor.stops.iter().take(INCIDENTS);
+    let stops = mortem.stops.iter().take(INCIDENTS);
     let mut stops =
         String::from_iter(stops.map(|stop| format!("{} ({}).\n\n", plain(&stop.headline(clock)), stop.span(clock))));
-    if let more @ 1.. = mortem.doctor.stops.len().saturating_sub(INCIDENTS) {
+    if let more @ 1.. = mortem.stops.len().saturating_sub(INCIDENTS) {
         stops += &format!("This summary leaves out {}.\n\n", counted(more, "more stop"));
     }
-    format!("## Summary\n\n{answer}\n\n{list}{stops}{scope}\n")
+    let unexamined = unexamined::paragraph(mortem, clock);
+    format!("## Summary\n\n{answer}\n\n{list}{stops}{unexamined}{scope}\n")
 }
 
 /// The counts are those of the last line of `doctor`.

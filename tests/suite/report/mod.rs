@@ -7,3 +7,4 @@ pub mod markdown;
 pub mod page;
 mod selection;
 mod subjects;
+mod unexamined;

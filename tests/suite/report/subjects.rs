@@ -6,7 +6,7 @@ use crate::support::story::{Story, service};
 
 const WEEK: &str = "incidents/first-week/raft.tar.xz";
 
-fn title(report: &str) -> &str {
+pub fn title(report: &str) -> &str {
     report.lines().next().unwrap().split_once(": ").unwrap().1
 }
 

@@ -1,0 +1,132 @@
+//! Finds the failures among acts, and folds those of one kind.
+
+use std::collections::BTreeMap;
+
+use crate::acts::trouble::Trouble;
+use crate::acts::{
+    Act, ActStanding, Action, AllocAction, DeploymentAction, EvalAction, JobAction, NodeAction, NodeLoss, RunEnding,
+    TaskRestart, job_name, parent_by_name,
+};
+use crate::doctor::Mark;
+use crate::model::statuses::{DeploymentStatus, EvalStatus, NodeStatus};
+use crate::report::postmortem::mark;
+use crate::types::JobKey;
+
+/// A failure of a job or a node that one act shows.
+pub(in crate::report) struct ReportedFailure {
+    object: String,
+    /// A colon separates the kind of failure from its details, which can differ each time.
+    text: String,
+    at: Mark,
+}
+
+/// The failures of one kind that one job or node had. They are not counted, because a client can omit some.
+#[derive(Debug)]
+pub(super) struct FailureSeries {
+    pub object: String,
+    /// The text of the first failure.
+    pub text: String,
+    pub first: Mark,
+    pub last: Mark,
+}
+
+/// Keeps one series for each object and each kind of failure.
+#[derive(Default)]
+pub(in crate::report) struct FailureList(BTreeMap<(String, String), FailureSeries>);
+
+impl FailureList {
+    /// The failures must come in order of index.
+    pub fn add(&mut self, ReportedFailure { object, text, at }: ReportedFailure) {
+        let kind = text.split_once(": ").map_or(&*text, |(kind, _)| kind).to_owned();
+        let series = self.0.entry((object.clone(), kind));
+        series.or_insert(FailureSeries { object, text, first: at, last: at }).last = at;
+    }
+
+    pub(super) fn finish(self) -> Vec<FailureSeries> {
+        let mut all = Vec::from_iter(self.0.into_values());
+        all.sort_by_key(|series| series.first.index);
+        all
+    }
+}
+
+impl ReportedFailure {
+    pub fn of(act: &Act) -> Option<Self> {
+        if !act.effect.has_entry() || act.standing > ActStanding::Unproven {
+            return None;
+        }
+        let (text, object) = match &act.action {
+            Action::Job(job, action) => (of_job(action)?, owner_name(Some(&job.key))),
+            Action::Alloc(alloc, action) => (of_alloc(action)?, owner_name(alloc.job.as_ref())),
+            Action::Eval(eval, action) => (of_eval(action)?, owner_name(eval.job.as_ref())),
+            Action::Deployment(deployment, DeploymentAction::Ended { status, description })
+                if DeploymentStatus::named(status.as_str()) == DeploymentStatus::Failed =>
+            {
+                (format!("a deployment failed: {description}"), owner_name(deployment.job.as_ref()))
+            }
+            Action::Node(node, NodeAction::Status(status)) if NodeStatus::named(status.as_str()).is_lost() => {
+                (format!("its status became {}", status.as_str()), format!("node {}", node.name))
+            }
+            _ => return None,
+        };
+        Some(ReportedFailure { object, text, at: mark(act.index(), act.at.time.map(|at| at.time)) })
+    }
+}
+
+/// The failures of a run belong to its parent, and those of a dispatched schedule to the job that was dispatched.
+fn owner_name(job: Option<&JobKey>) -> String {
+    let Some(job) = job else { return "an unknown job".to_owned() };
+    let parent = parent_by_name(job);
+    let grandparent = parent.as_ref().and_then(parent_by_name);
+    job_name(grandparent.as_ref().or(parent.as_ref()).unwrap_or(job))
+}
+
+fn of_job(action: &JobAction) -> Option<String> {
+    match action {
+        JobAction::RunEnded { ending, .. } => of_ending("a run", ending),
+        JobAction::LostAllocs { node, how: how @ (NodeLoss::Down | NodeLoss::Disconnected), .. } => {
+            let participle = if *how == NodeLoss::Down { "lost" } else { "disconnected" };
+            let node = node.as_ref().map(|node| format!(": {}", node.name)).unwrap_or_default();
+            Some(format!("allocations were {participle} with their node{node}"))
+        }
+        _ => None,
+    }
+}
+
+fn of_alloc(action: &AllocAction) -> Option<String> {
+    match action {
+        AllocAction::TaskTrouble(trouble) => Some(of_task(&trouble.task, &trouble.what)),
+        AllocAction::TaskRestart(TaskRestart { task, trouble: Some(trouble), .. }) => Some(of_task(task, trouble)),
+        AllocAction::Unhealthy(verdict) => {
+            let message = verdict.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
+            Some(format!("task {} was reported as unhealthy{message}", verdict.task))
+        }
+        AllocAction::TimedOut => of_ending("an allocation", &RunEnding::TimedOut),
+        AllocAction::Ended { ending, .. } => of_ending("an allocation", ending),
+        _ => None,
+    }
+}
+
+fn of_task(task: &str, trouble: &Trouble) -> String {
+    format!("task {task} {}", trouble.words())
+}
+
+fn of_ending(subject: &str, ending: &RunEnding) -> Option<String> {
+    match ending {
+        RunEnding::Failed(_) => Some(format!("{subject} failed")),
+        RunEnding::TimedOut => Some(format!("{subject} exceeded max_run_duration")),
+        RunEnding::Lost => Some(format!("{subject} was lost with its node")),
+        RunEnding::Succeeded | RunEnding::Completed | RunEnding::Stopped => None,
+    }
+}
+
+fn of_eval(eval: &EvalAction) -> Option<String> {
+    if let Some(group) = eval.unplaced.first() {
+        let reasons = Vec::from_iter(group.obstacles.iter().map(ToString::to_string)).join(", ");
+        let colon = if reasons.is_empty() { "" } else { ": " };
+        return Some(format!("group {} could not be placed{colon}{reasons}", group.name));
+    }
+    if EvalStatus::named(eval.status.as_str()) != EvalStatus::Failed {
+        return None;
+    }
+    Some(format!("an evaluation failed{}", eval.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default()))
+}

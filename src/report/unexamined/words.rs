@@ -1,0 +1,108 @@
+//! What the title and the summary say of the time that was not examined.
+
+use std::collections::{BTreeSet, HashSet};
+
+use super::{UnexaminedStretch, UnexaminedTime};
+use crate::acts::job_name;
+use crate::report::outline::ReportClock;
+use crate::report::stops::participle_of;
+use crate::words::first_of;
+
+/// The summary gives the times of at most this many stretches.
+const STRETCHES: usize = 5;
+
+/// The sentences of a summary, in the order in which they are printed.
+pub(in crate::report) struct UnexaminedNotice {
+    pub claim: String,
+    pub consequence: &'static str,
+    /// This sentence has names from the log, and is not escaped.
+    pub findings: Option<String>,
+    /// This sentence has commands in backticks.
+    pub remedy: &'static str,
+}
+
+impl UnexaminedTime {
+    /// Returns true if the entries of this time show something that the rest of the report lacks.
+    pub fn has_findings(&self) -> bool {
+        !self.failures.is_empty() || !self.stops.is_empty()
+    }
+
+    /// Returns the last clause of the title, or `None` if the whole period was examined.
+    pub fn title_clause(&self, clock: ReportClock) -> Option<String> {
+        let (time, verb) = match &self.stretches[..] {
+            [] => return None,
+            [only] if only.is_leading => (format!("the time before {}", clock.time(only.last)), "was"),
+            [only] => (format!("the time from {} to {}", clock.time(only.first), clock.time(only.last)), "was"),
+            all => (format!("{} periods", all.len()), "were"),
+        };
+        Some(match self.findings(2).first() {
+            Some(finding) => format!("{finding} in {time}, which {verb} not examined"),
+            None => format!("{time} {verb} not examined"),
+        })
+    }
+
+    pub fn notice(&self, clock: ReportClock) -> Option<UnexaminedNotice> {
+        let spans = Vec::from_iter(self.stretches.iter().map(|stretch| stretch.words(clock)));
+        let claim = match &spans[..] {
+            [] => return None,
+            [only] => format!("The time {only} was not examined."),
+            all => format!("{} periods were not examined: {}.", all.len(), first_of(all, STRETCHES)),
+        };
+        let findings = self.findings(5);
+        let findings =
+            (!findings.is_empty()).then(|| format!("Its entries show that {}.", findings.join(", and that ")));
+        let consequence = "The evidence has no state of the cluster for that time, so its problems are unknown unless \
+                           the next state still shows them.";
+        let remedy = if self.is_of_ledger {
+            "To examine it, give `raftscope audit --db` a log of that time, with `--backup` if its snapshots are newer."
+        } else if self.stretches.iter().all(|stretch| stretch.is_leading) {
+            "If you have a backup from that time, give it with `--backup` to examine the entries after it."
+        } else {
+            "Another server's log may cover that time. If you have a backup from it, give that with `--backup`."
+        };
+        Some(UnexaminedNotice { claim, consequence, findings, remedy })
+    }
+
+    /// Returns a clause about the failures and one about the stops, each with at most `most` names.
+    fn findings(&self, most: usize) -> Vec<String> {
+        let failed = distinct(self.failures.iter().map(|series| series.object.clone()));
+        let stops = Vec::from_iter(self.stops.iter().filter(|stop| stop.is_certain));
+        let stopped = distinct(stops.iter().map(|stop| job_name(&stop.job)));
+        let mut clauses = Vec::new();
+        if !failed.is_empty() {
+            clauses.push(format!("{} had failures", enumeration(&failed, most)));
+        }
+        if !stopped.is_empty() {
+            let verb = if stopped.len() == 1 { "was" } else { "were" };
+            let methods = BTreeSet::from_iter(stops.iter().map(|stop| stop.method));
+            let participles = Vec::from_iter(methods.into_iter().map(participle_of)).join(" or ");
+            clauses.push(format!("{} {verb} {participles}", enumeration(&stopped, most)));
+        }
+        clauses
+    }
+}
+
+impl UnexaminedStretch {
+    /// `from 18:18:32 to 18:20:47 (entries 28 to 77)`.
+    fn words(&self, clock: ReportClock) -> String {
+        let (first, last) = (self.first.index, self.last.index);
+        let entries = if first == last { format!("entry {first}") } else { format!("entries {first} to {last}") };
+        if self.first.time.is_none() || self.last.time.is_none() {
+            return format!("of {entries}");
+        }
+        format!("from {} to {} ({entries})", clock.time(self.first), clock.time(self.last))
+    }
+}
+
+fn distinct(names: impl Iterator<Item = String>) -> Vec<String> {
+    let mut known = HashSet::new();
+    names.filter(|name| known.insert(name.clone())).collect()
+}
+
+/// `a`, `a and b`, or `a, b and 3 more`.
+fn enumeration(names: &[String], most: usize) -> String {
+    match names {
+        [others @ .., last] if (2..=most).contains(&names.len()) => format!("{} and {last}", others.join(", ")),
+        _ => first_of(names, most),
+    }
+}

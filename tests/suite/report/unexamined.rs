@@ -1,0 +1,196 @@
+//! A report gives no all-clear for a time without a state, and lists what the entries of that time show.
+
+use std::fs;
+use std::ops::RangeInclusive;
+
+use tempfile::TempDir;
+
+use super::markdown::{markdown, rows, section};
+use super::page::{page, text};
+use super::subjects::title;
+use crate::support::commands::{fixture, run, run_to};
+use crate::support::parts::RecordedLog;
+
+/// The job api crashes from entry 39 to 61. The log begins at entry 28, and its oldest snapshot is at 77.
+const OUTAGE: &str = "reports/outage-before-snapshot/raft.tar.xz";
+const WHOLE_OUTAGE: &str = "reports/outage-before-snapshot/whole.tar.xz";
+/// The job basket is stopped at entry 44, and started at 52. The oldest snapshot is at 89.
+const STOP: &str = "reports/stop-before-snapshot/raft.tar.xz";
+const LIST: &str = "In the time that was not examined";
+
+fn path(folder: &TempDir) -> &str {
+    folder.path().to_str().unwrap()
+}
+
+/// Returns the entries that the summary says were not examined.
+fn unexamined(report: &str) -> Vec<RangeInclusive<u64>> {
+    let claims = section(report, "Summary").split("**").skip(1).step_by(2);
+    let spans = claims.filter(|claim| claim.contains("not examined")).flat_map(|claim| claim.split("entries ").skip(1));
+    let range = |span: &str| {
+        let mut numbers = span.split(|c: char| !c.is_ascii_digit()).filter_map(|word| word.parse().ok());
+        numbers.next().unwrap()..=numbers.next().unwrap()
+    };
+    spans.map(range).collect()
+}
+
+#[track_caller]
+fn assert_lists_the_crashes(report: &str) {
+    let crashes = ["20:27:22", "39", "prod/api: task app ended with exit code 64"];
+    assert!(rows(section(report, LIST)).iter().any(|row| row[..3] == crashes), "{report}");
+    assert!(!report.contains("## Impact by job"), "{report}");
+}
+
+#[test]
+fn an_outage_before_the_snapshot_gets_no_all_clear_and_no_figures() {
+    let report = markdown(&["api", &fixture(OUTAGE)]);
+    assert_eq!(title(&report), "prod/api had failures in the time before 20:28:54, which was not examined");
+    assert_eq!(unexamined(&report), [28..=77]);
+    let summary = section(&report, "Summary");
+    assert!(summary.contains("`--backup`") && summary.contains("UTC, entries 78 to 80."), "{summary}");
+    assert_lists_the_crashes(&report);
+}
+
+#[test]
+fn the_page_has_the_warning_and_the_failures() {
+    let page = text(&page(0, &fixture(OUTAGE), &[]));
+    for words in ["? prod/api had failures", "(entries 28 to 77) was not examined", "--backup", "exit code 64"] {
+        assert!(page.contains(words), "{words}: {page}");
+    }
+}
+
+#[test]
+fn a_period_after_the_snapshot_is_examined_in_full() {
+    let report = markdown(&["api", "--since", "78", &fixture(OUTAGE)]);
+    assert_eq!(title(&report), "The evidence shows no incident of prod/api in this period");
+    assert!(!report.contains("not examined"), "{report}");
+}
+
+#[test]
+fn a_backup_has_no_period_to_clear() {
+    let log = RecordedLog::open(OUTAGE);
+    let report = markdown(&["api", log.snapshots[&79].to_str().unwrap()]);
+    assert_eq!(title(&report), "prod/api has no open incident");
+}
+
+#[test]
+fn a_stop_before_the_snapshot_has_its_length_but_no_count() {
+    let report = markdown(&["basket", &fixture(STOP)]);
+    let stop = "prod/basket was stopped by on-call, and was started again after 1 min 40 s";
+    assert!(title(&report).starts_with(stop) && title(&report).ends_with("was not examined"), "{report}");
+    let impact = section(&report, "Impact by job");
+    assert_eq!(rows(impact)[0][..3], ["prod/basket", "", "1 min 40 s"]);
+    assert!(impact.contains("can lack problems and stops"), "{impact}");
+}
+
+#[test]
+fn a_stop_whose_end_can_be_in_a_hole_has_no_length() {
+    let log = RecordedLog::open(STOP).part(|index| index != 48, &[89, 90]);
+    let report = markdown(&["--allow-incomplete", "basket", path(&log)]);
+    assert!(title(&report).starts_with("prod/basket was stopped by on-call, for an unknown time"), "{report}");
+    assert!(!report.contains("1 min 40 s"), "{report}");
+}
+
+#[test]
+fn a_mass_purge_before_the_snapshot_comes_before_the_timeline() {
+    let report = markdown(&[&fixture("reports/mass-purge-before-snapshot/raft.tar.xz")]);
+    assert!(!title(&report).contains("No problem is open"), "{report}");
+    assert!(report.split_once("## Timeline").unwrap().0.contains("cleanup-script purged 5 jobs"), "{report}");
+}
+
+#[test]
+fn the_time_after_a_hole_is_not_examined_up_to_the_next_snapshot() {
+    let compacted = RecordedLog::open(OUTAGE);
+    let mut whole = RecordedLog::open(WHOLE_OUTAGE);
+    whole.snapshots.clone_from(&compacted.snapshots);
+    for (snapshots, last) in [(&[77][..], 77), (&[], 80)] {
+        let log = whole.part(|index| index != 29, snapshots);
+        let report = markdown(&["--allow-incomplete", "api", path(&log)]);
+        assert_eq!(unexamined(&report), [29..=last], "{report}");
+        assert_lists_the_crashes(&report);
+    }
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_ledger_says_the_same_as_its_compacted_log() {
+    for (job, log) in [("api", OUTAGE), ("basket", STOP)] {
+        let folder = TempDir::new().unwrap();
+        let ledger = format!("{}/ledger.db", path(&folder));
+        run_to(0, &["audit", "--db", &ledger, &fixture(log)]);
+        let [of_ledger, of_log] = [ledger, fixture(log)].map(|evidence| markdown(&[job, &evidence]));
+        assert_eq!(title(&of_ledger), title(&of_log));
+        assert_eq!(unexamined(&of_ledger), unexamined(&of_log));
+        assert_eq!(section(&of_ledger, LIST), section(&of_log, LIST));
+    }
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_gap_of_a_ledger_is_not_examined_until_a_log_fills_it() {
+    let folder = TempDir::new().unwrap();
+    let ledger = format!("{}/ledger.db", path(&folder));
+    run_to(0, &["audit", "--db", &ledger, "--until", "25", &fixture(WHOLE_OUTAGE)]);
+    run_to(0, &["audit", "--allow-incomplete", "--db", &ledger, &fixture(OUTAGE)]);
+    let report = markdown(&["--allow-incomplete", "api", &ledger]);
+    assert_eq!(unexamined(&report), [26..=77], "{report}");
+    assert_lists_the_crashes(&report);
+    assert!(text(&page(3, &ledger, &[])).contains("(entries 26 to 77) was not examined"));
+
+    run_to(0, &["audit", "--db", &ledger, &fixture(WHOLE_OUTAGE)]);
+    assert_eq!(title(&markdown(&["api", &ledger])), "prod/api was down for 1 min 21 s");
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_table_of_impact_with_some_stops_says_that_it_lacks_others() {
+    let impact = |args: &[&str]| section(&markdown(args), "Impact by job").to_owned();
+    let log = fixture("reports/stop-before-snapshot/whole.tar.xz");
+    assert!(
+        impact(&["--filter", "job=bask*", &log]).contains("The other times in which a job was stopped are left out")
+    );
+    assert!(!impact(&["basket", &log]).contains("left out"));
+}
+
+/// Returns each `whole.tar.xz` of the fixtures with each other log in its folder.
+fn whole_and_compacted_logs() -> Vec<[String; 2]> {
+    let names_in = |folder: &str| {
+        let entries = fs::read_dir(fixture(folder)).into_iter().flatten();
+        Vec::from_iter(entries.map(|entry| format!("{folder}/{}", entry.unwrap().file_name().to_str().unwrap())))
+    };
+    let mut pairs = Vec::new();
+    for case in names_in(".").iter().flat_map(|group| names_in(group)) {
+        let (files, whole) = (names_in(&case), format!("{case}/whole.tar.xz"));
+        if files.contains(&whole) {
+            let others = files.into_iter().filter(|file| file.ends_with(".tar.xz") && *file != whole);
+            pairs.extend(others.map(|compacted| [whole.clone(), compacted]));
+        }
+    }
+    pairs
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_compacted_log_has_each_incident_of_the_whole_one_or_says_that_it_did_not_look() {
+    let pairs = whole_and_compacted_logs();
+    assert!(pairs.len() >= 8, "{pairs:?}");
+    let mut compared = 0;
+    for [whole, compacted] in pairs {
+        let log = RecordedLog::open(&compacted);
+        let entries = log.entries[0].index..=log.entries.last().unwrap().index;
+        let report = markdown(&[&fixture(&compacted)]);
+        let unexamined = unexamined(&report);
+        for problem in run(&["doctor", "--all", "--json", &fixture(&whole)]).json()["problems"].as_array().unwrap() {
+            let since = problem["since"]["index"].as_u64().unwrap().max(*entries.start());
+            let until = problem["until"]["index"].as_u64().unwrap_or(u64::MAX).min(*entries.end());
+            if since > until {
+                continue;
+            }
+            compared += 1;
+            let object = problem["object"].as_str().unwrap();
+            let is_listed = report.contains("\n## Causes\n") && section(&report, "Causes").contains(object);
+            let is_excused = unexamined.iter().any(|range| range.contains(&since));
+            assert!(is_listed || is_excused, "{compacted} lacks {problem}: {report}");
+        }
+    }
+    assert!(compared >= 10, "{compared}");
+}
