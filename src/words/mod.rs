@@ -101,7 +101,7 @@ pub fn abridged(mut lines: Vec<String>, omission: impl FnOnce(usize) -> String) 
 }
 
 /// `: reason`, or nothing.
-fn colon(reason: Option<&str>) -> String {
+pub(crate) fn colon(reason: Option<&str>) -> String {
     reason.filter(|reason| !reason.is_empty()).map(|reason| format!(": {reason}")).unwrap_or_default()
 }
 

@@ -11,13 +11,26 @@ use crate::doctor::Mark;
 use crate::model::statuses::{DeploymentStatus, EvalStatus, NodeStatus};
 use crate::report::postmortem::mark;
 use crate::types::JobKey;
+use crate::words::colon;
 
 /// A failure of a job or a node that one act shows.
 pub(in crate::report) struct ReportedFailure {
     object: String,
-    /// A colon separates the kind of failure from its details, which can differ each time.
-    text: String,
+    words: FailureWords,
     at: Mark,
+}
+
+struct FailureWords {
+    /// The failures of one kind have the same words here.
+    kind: String,
+    /// The details can differ each time.
+    details: Option<String>,
+}
+
+impl FailureWords {
+    fn new(kind: impl Into<String>, details: Option<String>) -> Self {
+        FailureWords { kind: kind.into(), details }
+    }
 }
 
 /// The failures of one kind that one job or node had. They are not counted, because a client can omit some.
@@ -36,9 +49,9 @@ pub(in crate::report) struct FailureList(BTreeMap<(String, String), FailureSerie
 
 impl FailureList {
     /// The failures must come in order of index.
-    pub fn add(&mut self, ReportedFailure { object, text, at }: ReportedFailure) {
-        let kind = text.split_once(": ").map_or(&*text, |(kind, _)| kind).to_owned();
-        let series = self.0.entry((object.clone(), kind));
+    pub fn add(&mut self, ReportedFailure { object, words, at }: ReportedFailure) {
+        let text = format!("{}{}", words.kind, colon(words.details.as_deref()));
+        let series = self.0.entry((object.clone(), words.kind));
         series.or_insert(FailureSeries { object, text, first: at, last: at }).last = at;
     }
 
@@ -54,21 +67,25 @@ impl ReportedFailure {
         if !act.effect.has_entry() || act.standing > ActStanding::Unproven {
             return None;
         }
-        let (text, object) = match &act.action {
+        let (words, object) = match &act.action {
             Action::Job(job, action) => (of_job(action)?, owner_name(Some(&job.key))),
             Action::Alloc(alloc, action) => (of_alloc(action)?, owner_name(alloc.job.as_ref())),
             Action::Eval(eval, action) => (of_eval(action)?, owner_name(eval.job.as_ref())),
             Action::Deployment(deployment, DeploymentAction::Ended { status, description })
                 if DeploymentStatus::named(status.as_str()) == DeploymentStatus::Failed =>
             {
-                (format!("a deployment failed: {description}"), owner_name(deployment.job.as_ref()))
+                (
+                    FailureWords::new("a deployment failed", Some(description.clone())),
+                    owner_name(deployment.job.as_ref()),
+                )
             }
-            Action::Node(node, NodeAction::Status(status)) if NodeStatus::named(status.as_str()).is_lost() => {
-                (format!("its status became {}", status.as_str()), format!("node {}", node.name))
-            }
+            Action::Node(node, NodeAction::Status(status)) if NodeStatus::named(status.as_str()).is_lost() => (
+                FailureWords::new(format!("its status became {}", status.as_str()), None),
+                format!("node {}", node.name),
+            ),
             _ => return None,
         };
-        Some(ReportedFailure { object, text, at: mark(act.index(), act.at.time.map(|at| at.time)) })
+        Some(ReportedFailure { object, words, at: mark(act.index(), act.at.time.map(|at| at.time)) })
     }
 }
 
@@ -80,25 +97,26 @@ fn owner_name(job: Option<&JobKey>) -> String {
     job_name(grandparent.as_ref().or(parent.as_ref()).unwrap_or(job))
 }
 
-fn of_job(action: &JobAction) -> Option<String> {
+fn of_job(action: &JobAction) -> Option<FailureWords> {
     match action {
         JobAction::RunEnded { ending, .. } => of_ending("a run", ending),
         JobAction::LostAllocs { node, how: how @ (NodeLoss::Down | NodeLoss::Disconnected), .. } => {
             let participle = if *how == NodeLoss::Down { "lost" } else { "disconnected" };
-            let node = node.as_ref().map(|node| format!(": {}", node.name)).unwrap_or_default();
-            Some(format!("allocations were {participle} with their node{node}"))
+            let node = node.as_ref().map(|node| node.name.clone());
+            Some(FailureWords::new(format!("allocations were {participle} with their node"), node))
         }
         _ => None,
     }
 }
 
-fn of_alloc(action: &AllocAction) -> Option<String> {
+fn of_alloc(action: &AllocAction) -> Option<FailureWords> {
     match action {
-        AllocAction::TaskTrouble(trouble) => Some(of_task(&trouble.task, &trouble.what)),
-        AllocAction::TaskRestart(TaskRestart { task, trouble: Some(trouble), .. }) => Some(of_task(task, trouble)),
+        AllocAction::TaskTrouble(trouble) => Some(of_task(&trouble.task, trouble.what.clone())),
+        AllocAction::TaskRestart(TaskRestart { task, trouble: Some(trouble), .. }) => {
+            Some(of_task(task, trouble.clone()))
+        }
         AllocAction::Unhealthy(verdict) => {
-            let message = verdict.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
-            Some(format!("task {} was reported as unhealthy{message}", verdict.task))
+            Some(FailureWords::new(format!("task {} was reported as unhealthy", verdict.task), verdict.message.clone()))
         }
         AllocAction::TimedOut => of_ending("an allocation", &RunEnding::TimedOut),
         AllocAction::Ended { ending, .. } => of_ending("an allocation", ending),
@@ -106,27 +124,31 @@ fn of_alloc(action: &AllocAction) -> Option<String> {
     }
 }
 
-fn of_task(task: &str, trouble: &Trouble) -> String {
-    format!("task {task} {}", trouble.words())
+fn of_task(task: &str, mut trouble: Trouble) -> FailureWords {
+    let details = match &mut trouble {
+        Trouble::Killed { message } | Trouble::NotStarted { message, .. } | Trouble::WaitsForTemplate { message } => {
+            message.take()
+        }
+        Trouble::Exit { .. } | Trouble::OutOfMemory | Trouble::NotRestored => None,
+    };
+    FailureWords::new(format!("task {task} {}", trouble.words()), details)
 }
 
-fn of_ending(subject: &str, ending: &RunEnding) -> Option<String> {
-    match ending {
-        RunEnding::Failed(_) => Some(format!("{subject} failed")),
-        RunEnding::TimedOut => Some(format!("{subject} exceeded max_run_duration")),
-        RunEnding::Lost => Some(format!("{subject} was lost with its node")),
-        RunEnding::Succeeded | RunEnding::Completed | RunEnding::Stopped => None,
-    }
+fn of_ending(subject: &str, ending: &RunEnding) -> Option<FailureWords> {
+    let predicate = match ending {
+        RunEnding::Failed(_) => "failed",
+        RunEnding::TimedOut => "exceeded max_run_duration",
+        RunEnding::Lost => "was lost with its node",
+        RunEnding::Succeeded | RunEnding::Completed | RunEnding::Stopped => return None,
+    };
+    Some(FailureWords::new(format!("{subject} {predicate}"), None))
 }
 
-fn of_eval(eval: &EvalAction) -> Option<String> {
+fn of_eval(eval: &EvalAction) -> Option<FailureWords> {
     if let Some(group) = eval.unplaced.first() {
         let reasons = Vec::from_iter(group.obstacles.iter().map(ToString::to_string)).join(", ");
-        let colon = if reasons.is_empty() { "" } else { ": " };
-        return Some(format!("group {} could not be placed{colon}{reasons}", group.name));
+        return Some(FailureWords::new(format!("group {} could not be placed", group.name), Some(reasons)));
     }
-    if EvalStatus::named(eval.status.as_str()) != EvalStatus::Failed {
-        return None;
-    }
-    Some(format!("an evaluation failed{}", eval.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default()))
+    let has_failed = EvalStatus::named(eval.status.as_str()) == EvalStatus::Failed;
+    has_failed.then(|| FailureWords::new("an evaluation failed", eval.error.clone()))
 }
