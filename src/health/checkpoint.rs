@@ -39,7 +39,17 @@ impl HealthRecord {
     /// what happened in the past. The next snapshot supplies the rest, as it does after the first entries of any log.
     pub fn without_counts(self) -> HealthRecord {
         let HealthRecord {
-            mut allocs, mut jobs, mut graph, removed_nodes, acts, restore, only_job, listener, now, ..
+            mut allocs,
+            mut jobs,
+            mut graph,
+            node_contacts,
+            removed_nodes,
+            acts,
+            restore,
+            only_job,
+            listener,
+            now,
+            ..
         } = self;
         for alloc in allocs.values_mut() {
             alloc.phase = None;
@@ -53,6 +63,16 @@ impl HealthRecord {
             job.worked_before_collection = old.worked_before_collection;
             job.steady_version = old.steady_version;
         }
-        HealthRecord { allocs, jobs, graph, removed_nodes, acts, restore, now, ..HealthRecord::new(only_job, listener) }
+        HealthRecord {
+            allocs,
+            jobs,
+            graph,
+            node_contacts,
+            removed_nodes,
+            acts,
+            restore,
+            now,
+            ..HealthRecord::new(only_job, listener)
+        }
     }
 }

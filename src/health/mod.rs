@@ -11,6 +11,7 @@
 //!   says what took an allocation away, and `hindsight.rs` what a later report corrects.
 //! - `runs.rs` says how the runs of batch jobs ended, and `run_tally.rs` how often they fail. `restores.rs` keeps the
 //!   ends that a restore has undone.
+//! - `nodes.rs` reads a node, and `node_contacts.rs` says when it was silent.
 //! - `fit/` compares what a group needs with what a node has.
 //! - `graph.rs` says which jobs provide each service and CSI plugin.
 //!
@@ -33,6 +34,7 @@ pub mod joint_exits;
 pub mod live_checks;
 pub mod losses;
 mod lost_events;
+mod node_contacts;
 mod node_pool;
 pub mod nodes;
 pub mod outages;
@@ -92,6 +94,7 @@ pub struct HealthRecord {
     #[serde(with = "crate::acts::pairs")]
     stopping: HashMap<JobKey, BTreeSet<Id>>,
     pub nodes: HashMap<Id, TrackedNode>,
+    pub node_contacts: node_contacts::NodeContacts,
     /// The IDs of the nodes with each name.
     pub node_ids: HashMap<String, BTreeSet<Id>>,
     /// The jobs that have lost an allocation with each node. Some of them may have recovered.
@@ -203,6 +206,7 @@ impl HealthRecord {
     }
 
     pub fn request(&mut self, request: TrackedRequest<'_>) {
+        self.node_contacts.request(request, self.now);
         match request.message {
             Message::ApplyPlanResults(plan) => self.plan(plan, request),
             Message::AllocClientUpdate(update) => update.allocs.iter().for_each(|alloc| self.report(alloc, request)),
@@ -224,7 +228,8 @@ impl HealthRecord {
             if let RowChange::Node { id, before } = change
                 && is_changed(before.as_deref(), state.node(id).map(|node| &**node))
             {
-                self.set_node(id, state.node(id).map(|node| TrackedNode::read(node, stored)));
+                let node = self.read_node(id, state, stored);
+                self.set_node(id, node);
                 self.node_changed(id, state);
                 self.changes.nodes.push(id.clone());
             }
@@ -324,7 +329,7 @@ impl HealthRecord {
         (self.now, self.replayed_from) = (now, now);
         self.node_classes = NodeClasses::default();
         (self.nodes, self.node_ids, self.traits, self.on_node, self.stopping) = Default::default();
-        state.nodes().for_each(|node| self.set_node(&node.id, Some(TrackedNode::read(node, stored))));
+        self.load_nodes(state, stored);
         state.allocs().for_each(|alloc| self.locate(None, Some(alloc)));
         self.load_allocs(state, stored);
         self.judge_live_checks(state, stored);

@@ -47,7 +47,7 @@ pub struct TrackedNode {
     pub equipment: NodeEquipment,
     #[serde(skip)]
     pub usage: UsageCache,
-    /// Oldest first.
+    /// Oldest first. `node_contacts.rs` corrects and completes the missed heartbeats and the returns.
     pub turns: Vec<NodeTurn>,
 }
 
@@ -177,14 +177,17 @@ impl TrackedNode {
         !self.drivers.is_empty() && self.drivers.iter().all(|driver| !self.can_run(&driver.name))
     }
 
-    /// The last event by which it began to take work.
+    /// The last turn by which it began to take work, among those whose entry is known.
     pub fn last_arrival(&self) -> Option<NodeTurn> {
-        self.last(&[
-            NodeTurnKind::Joined,
-            NodeTurnKind::Returned,
-            NodeTurnKind::MadeEligible,
-            NodeTurnKind::DrainChanged,
-        ])
+        use NodeTurnKind::{DrainChanged, Joined, MadeEligible, Returned};
+        let mut exact = self.turns.iter().filter(|turn| !turn.at.or_earlier);
+        exact.rfind(|turn| matches!(turn.kind, Joined | Returned | MadeEligible | DrainChanged)).copied()
+    }
+
+    /// Since when a ready node has taken work. It is a bound if a snapshot shows only that the node has returned.
+    pub fn ready_since(&self) -> Option<Mark> {
+        let turns = [self.last_arrival(), self.last(&[NodeTurnKind::Returned])].into_iter().flatten();
+        turns.map(|turn| turn.at).reduce(|arrival, back| if back.is_after(arrival) { back } else { arrival })
     }
 
     /// The newest event of one of these kinds.
@@ -192,10 +195,9 @@ impl TrackedNode {
         self.turns.iter().rfind(|turn| kinds.contains(&turn.kind)).copied()
     }
 
-    /// Each time that the node went silent. A disconnected node misses a second heartbeat before it counts as down.
+    /// The last times that the node fell silent.
     pub fn silences(&self) -> impl Iterator<Item = Mark> {
-        let absences = self.turns.split(|turn| turn.kind == NodeTurnKind::Returned);
-        absences.filter_map(|turns| Some(turns.iter().find(|turn| turn.kind == NodeTurnKind::MissedHeartbeat)?.at))
+        self.turns.iter().filter(|turn| turn.kind == NodeTurnKind::MissedHeartbeat).map(|turn| turn.at)
     }
 }
 
