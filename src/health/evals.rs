@@ -1,7 +1,8 @@
-//! What each job's evaluations have shown: failed placements, failures of the scheduler, and floods.
+//! What each job's evaluations have shown: failed placements, failures of the scheduler, floods and long waits.
 
 use std::collections::VecDeque;
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::HealthRecord;
@@ -9,14 +10,14 @@ use super::Mark;
 use super::jobs::TrackedJob;
 use super::stored::StoredValues;
 use super::thresholds::FLOOD_WINDOW;
-use crate::acts::job_key;
+use crate::acts::{job_key, short};
 use crate::entry::body::details::EvalDetails;
 use crate::entry::body::eval::EvalBody;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Eval, Job};
 use crate::fsm::state::State;
 use crate::model::statuses::{EvalStatus, HasStatus};
-use crate::types::Index;
+use crate::types::{Index, JobKey};
 
 /// So many evaluations of one job within [`FLOOD_WINDOW`] are a flood.
 const FLOOD: usize = 50;
@@ -57,6 +58,22 @@ pub struct Flood {
     pub since: Mark,
     pub count: usize,
     pub trigger: String,
+}
+
+/// An evaluation that keeps a job pending, although the job has stopped or finished. Ledgers store this type.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StatusHold {
+    pub evaluation: Id,
+    pub trigger: String,
+    /// The time for which the evaluation waits. A blocked one has none.
+    pub until: Option<Timestamp>,
+}
+
+impl StatusHold {
+    /// Returns `evaluation 9f6c1f16 (max-disconnect-timeout)`.
+    pub fn name(&self) -> String {
+        format!("evaluation {} ({})", short(&self.evaluation), self.trigger)
+    }
 }
 
 impl TrackedJob {
@@ -114,6 +131,13 @@ impl TrackedJob {
 }
 
 impl HealthRecord {
+    /// Returns the runs of a parent that an evaluation is most likely to hold: one that has finished without being dead,
+    /// and the launch that keeps others from starting.
+    pub fn runs_that_may_be_held(&self, parent: &JobKey) -> impl Iterator<Item = &JobKey> + use<'_> {
+        let runs = self.job(parent).runs();
+        runs.ended_early.first().into_iter().chain(&runs.live_launch)
+    }
+
     pub(super) fn evaluated(&mut self, eval: &EvalBody<'_>) {
         let (key, now) = (job_key(&eval.namespace, &eval.job_id), self.now);
         let is_refusal = eval.failed_groups.0 && matches!(eval.status(), EvalStatus::Blocked | EvalStatus::Complete);

@@ -36,11 +36,14 @@ pub struct RunEnd {
     /// The restore that brought the run back after it had ended before. Only a verdict sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revived: Option<Mark>,
+    /// The evaluation that still keeps the job pending. Only a verdict sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<Box<super::evals::StatusHold>>,
 }
 
 impl RunEnd {
     pub fn new(outcome: RunOutcome, at: Mark, alloc: Id) -> Self {
-        RunEnd { outcome, at, alloc, duplicate: None, resubmitted: None, revived: None }
+        RunEnd { outcome, at, alloc, duplicate: None, resubmitted: None, revived: None, hold: None }
     }
 }
 

@@ -8,7 +8,9 @@ use crate::acts::{job_name, short};
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::fsm::id::Id;
 use crate::health::acts::Intervention;
-use crate::words::{counted, first_few, first_job_changes, first_of, job_changes, node_changes, time_bound, time_span};
+use crate::words::{
+    counted, first_few, first_job_changes, first_of, job_changes, node_changes, time_bound, time_span, times,
+};
 
 /// A cause names this many changes, and counts the rest.
 const NAMED_CHANGES: usize = 3;
@@ -106,6 +108,13 @@ impl CauseAct {
             }
             (ActChange::SwitchedOn { setting, .. }, _) => done("saved", &format!(" with {setting} on")),
             (ActChange::Restored, _) => done("restored", ""),
+            (ActChange::HeldByEvaluation(hold), _) => {
+                let wait = match hold.until {
+                    Some(until) => format!("until {}", times::in_utc(until)),
+                    None => "while it is blocked".to_owned(),
+                };
+                format!("Nomad made {}, which keeps the ended run {object} pending {wait}", hold.name())
+            }
             (ActChange::Started, _) => done("started", " again"),
             (ActChange::Intervened { how }, _) => match how {
                 Intervention::Restart => done_to("requested", &format!("a restart of {object}"), ""),

@@ -15,6 +15,7 @@ use crate::acts::senders::Sender;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
 use crate::health::acts::{ActTarget, Intervention, RecentAct};
+use crate::health::evals::StatusHold;
 use crate::types::{Index, JobKey};
 
 /// A request or an event that the evidence shows.
@@ -140,6 +141,8 @@ pub(crate) enum ActChange {
         is_exact: bool,
     },
     Restored,
+    /// Nomad made the evaluation that keeps this run pending after its end.
+    HeldByEvaluation(StatusHold),
     /// A job that had been stopped was started again.
     Started,
     Intervened {

@@ -3,6 +3,7 @@
 pub mod acts;
 pub mod errors;
 pub mod failures;
+mod holds;
 pub mod job;
 pub mod nodes;
 pub mod placement;
