@@ -63,8 +63,11 @@ impl Check for NodeDown {
 }
 
 fn down_since(node: CheckedNode<'_>, silence: Option<&KnownAct>) -> Mark {
-    let updated = node.row.status_updated_at.saturating_mul(1_000_000_000);
-    silence.map_or_else(|| node.cluster.onset(node.row.indexes.modify, updated), KnownAct::at)
+    let Some(act) = silence else {
+        return node.cluster.onset(node.row.indexes.modify, node.row.status_updated_at.saturating_mul(1_000_000_000));
+    };
+    // An act does not say whether its time is only a bound.
+    node.tracked.silences().find(|at| at.index == act.index).unwrap_or(act.at())
 }
 
 /// To drain a node and then shut it down is how one retires it, so such a node has not failed.

@@ -1,7 +1,6 @@
 //! A node keeps going down and coming back.
 
 use super::*;
-use crate::health::series::EventSeries;
 
 /// A node flaps once it has gone down this many times in one series.
 const TIMES: usize = 3;
@@ -10,6 +9,9 @@ const TIMES: usize = 3;
 pub struct NodeFlapping {
     count: usize,
     nanos: i64,
+    /// The series may have begun before the evidence does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_partial: bool,
 }
 
 impl Check for NodeFlapping {
@@ -21,19 +23,22 @@ impl Check for NodeFlapping {
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
-        let series = EventSeries::last_of(node.tracked.silences(), NODE_FAILURES)?;
+        let series = node.cluster.health.node_contacts.last_series(&node.row.id)?;
         if series.count < TIMES || node.cluster.has_passed(series.calm(), series.last) {
             return None;
         }
         found(move || {
-            Diagnosis::new(series.first, NodeFlapping { count: series.count, nanos: series.span() })
+            let symptom =
+                NodeFlapping { count: series.count, nanos: series.span(), is_partial: series.first.or_earlier };
+            Diagnosis::new(series.first, symptom)
                 .effect(SymptomEffect::failures(series))
                 .extent(series.count)
-                .set_by(move || nodes::silence(node, series.first.index))
+                .set_by(move || Some(nodes::missed_heartbeat(node.into(), series.first)))
         })
     }
 
     fn words(&self, tense: Tense) -> String {
-        format!("{} flapping: it went down {} times in {}", tense.is(), self.count, time_span(self.nanos))
+        let bound = if self.is_partial { "at least " } else { "" };
+        format!("{} flapping: it went down {bound}{} times in {}", tense.is(), self.count, time_span(self.nanos))
     }
 }

@@ -64,13 +64,16 @@ pub fn silence<'e>(node: impl Into<KnownNode<'e>>, by: Index) -> Option<KnownAct
     let is_back =
         |at: Mark| node.tracked.last(&[Returned]).is_some_and(|turn| (at.index..=by).contains(&turn.at.index));
     let acts = node.cluster.health.acts.on(&ActTarget::NodeLoss(node.id.clone()));
-    let (at, change) = match (missed, acts.iter().rfind(|act| act.at.index <= by)) {
-        (missed, Some(down)) if missed.is_none_or(|missed| missed.index < down.at.index && is_back(missed)) => {
-            (down.at, ActChange::MarkedDown)
+    match acts.iter().rfind(|act| act.at.index <= by) {
+        Some(down) if missed.is_none_or(|missed| missed.index < down.at.index && is_back(missed)) => {
+            Some(node.cluster.event(down.at, node.object(), ActChange::MarkedDown))
         }
-        (missed, _) => (missed?, ActChange::MissedHeartbeat { restore: restore_before_silence(node, missed?) }),
-    };
-    Some(node.cluster.event(at, node.object(), change))
+        _ => Some(missed_heartbeat(node, missed?)),
+    }
+}
+
+pub fn missed_heartbeat(node: KnownNode<'_>, at: Mark) -> KnownAct {
+    node.cluster.event(at, node.object(), ActChange::MissedHeartbeat { restore: restore_before_silence(node, at) })
 }
 
 /// The index of the restore that brought the node back, if the node did not reconnect between then and `missed`. Such a
