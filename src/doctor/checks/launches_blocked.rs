@@ -7,6 +7,8 @@ use jiff::SignedDuration;
 use super::support::schedule::WrittenSchedule;
 use super::*;
 use crate::fsm::row::Job;
+use crate::health::evals::StatusHold;
+use crate::model::schedule::PeriodicModel;
 use crate::types::ChildId;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -62,21 +64,12 @@ impl Check for LaunchesBlocked {
             let schedule = Some(WrittenSchedule::of(periodic));
             let is_partial = job.tracked.submitted.time > Some(start);
             let symptom = LaunchesBlocked { count, is_partial, run: id.name.to_owned(), status, schedule };
-            let pause = cluster
-                .tracker
-                .scheduler
-                .paused
-                .as_ref()
-                .filter(|_| cluster.state.allocs_of(&child.key).next().is_none());
             let diagnosis = Diagnosis::new(since, symptom)
                 .extent(count)
                 .effect(SymptomEffect::SkippedLaunches(count))
                 .in_child(&child.key)
                 .next_nomad("job status", &key.namespace, &child.key.id);
-            match pause {
-                Some(pause) => diagnosis.set_by(|| Some(cluster.switch(pause, scheduler_paused::SETTING))),
-                None => diagnosis.about(job, JobInquiry::BlockingRun(child)),
-            }
+            with_cause(diagnosis, job, child, periodic)
         })
     }
 
@@ -92,6 +85,43 @@ impl Check for LaunchesBlocked {
             .unwrap_or_default();
         Some(format!("it prohibits overlap, and {} {} still {}{schedule}", self.run, tense.is(), self.status))
     }
+}
+
+/// Says why the run does not end. If that changes, the new reason makes the doctor look for the cause again.
+fn with_cause<'e>(
+    diagnosis: Diagnosis<'e>,
+    job: &'e CheckedJob<'e>,
+    child: &'e Job,
+    periodic: PeriodicModel<'_>,
+) -> Diagnosis<'e> {
+    let cluster = job.cluster;
+    let run = CheckedJob::new(cluster, child);
+    if let Some(hold) = blocking_hold(job, &run, periodic) {
+        let reason = hold.evaluation.to_string();
+        let diagnosis = diagnosis.in_eval(&hold.evaluation).for_reason(reason);
+        return diagnosis.set_by(move || run.act_of_hold(hold));
+    }
+    // The end of the run also removes what held it, so the problem keeps the reason that it had.
+    let diagnosis = if job.open.is_looking_back { diagnosis } else { diagnosis.for_reason("it goes on".to_owned()) };
+    if let Some(pause) = &cluster.tracker.scheduler.paused
+        && cluster.state.allocs_of(&child.key).next().is_none()
+    {
+        return diagnosis.set_by(move || Some(cluster.switch(pause, scheduler_paused::SETTING)));
+    }
+    match cluster.health.revived(child) {
+        Some(revived) => {
+            diagnosis.set_by(move || Some(cluster.event(revived.restore, ChangedObject::Cluster, ActChange::Restored)))
+        }
+        None => diagnosis.about(job, JobInquiry::BlockingRun(child)),
+    }
+}
+
+/// Returns the evaluation that holds the run, if a launch has been due since the run ended.
+fn blocking_hold(job: &CheckedJob<'_>, run: &CheckedJob<'_>, periodic: PeriodicModel<'_>) -> Option<StatusHold> {
+    let hold = run.status_hold()?;
+    let end = run.held_since()?;
+    let due = launches_missed::unmade_launches(job, periodic, end.time?).next()?;
+    job.cluster.has_passed(TIME_TO_LAUNCH, Mark { time: Some(due), ..end }).then_some(hold)
 }
 
 fn has_finished_before(child: &Job, cluster: &ClusterView<'_>) -> bool {

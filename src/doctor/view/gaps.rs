@@ -127,7 +127,7 @@ impl EndEvidence {
     fn time_well(&self) -> Option<SignedDuration> {
         match self.standing.as_ref()? {
             HealthStanding::Working(working) => working.steady_time(self.unchanged_until),
-            HealthStanding::ReadyNode { since } => {
+            HealthStanding::ReadyNode { since, .. } => {
                 Some(self.unchanged_until.elapsed(*since).unwrap_or_default().max(SignedDuration::ZERO))
             }
             HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => Some(SignedDuration::MAX),
@@ -202,8 +202,8 @@ mod tests {
             (Unplaceable, EndEvidence { standing: None, ..working(600) }, false),
             (DeploymentFailed, working(600), false),
             (DeploymentFailed, EndEvidence { has_new_version: true, ..working(60) }, true),
-            (NodeDown, evidence(HealthStanding::ReadyNode { since: ago(1) }), true),
-            (NodeFlapping, evidence(HealthStanding::ReadyNode { since: ago(1) }), false),
+            (NodeDown, evidence(HealthStanding::ReadyNode { since: ago(1), is_backdated: false }), true),
+            (NodeFlapping, evidence(HealthStanding::ReadyNode { since: ago(1), is_backdated: false }), false),
             (SchedulerPaused, EndEvidence { standing: None, ..working(0) }, true),
             (FrequentRestarts, working(600), false),
         ];

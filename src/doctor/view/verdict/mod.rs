@@ -30,6 +30,7 @@ use crate::doctor::cluster::view::{ClusterView, Occasion};
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::settings::DecidingSetting;
 use crate::fsm::state::State;
+use crate::health::evals::StatusHold;
 use crate::health::restart_history::RestartTrigger;
 use crate::health::restores::{RevivedChildren, RevivedRun};
 use crate::health::runs::{RunEnd, RunOutcome};
@@ -80,6 +81,9 @@ pub(crate) enum HealthStanding {
     Idle(Box<Idle>),
     ReadyNode {
         since: Mark,
+        /// The node was ready before the first state that was examined, and may have had other problems until then.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_backdated: bool,
     },
     UnreadyNode {
         status: String,
@@ -158,6 +162,8 @@ pub(crate) struct ParentStanding {
     failed: Option<FailedChild>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     revived: Option<RevivedChildren>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    held: Option<HeldRun>,
     /// How many seconds after its time the last launch came, if it was late.
     late_by: Option<i64>,
     /// `None` if a run of the current version has ended.
@@ -172,6 +178,13 @@ pub(crate) struct ParentStanding {
     next_launch: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     no_launch: Option<NoLaunch>,
+}
+
+/// A run that has stopped or finished, and that Nomad still calls pending.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct HeldRun {
+    id: String,
+    hold: StatusHold,
 }
 
 /// Why a job with a `periodic` block has no next launch.
@@ -210,6 +223,8 @@ pub(crate) struct Idle {
     /// How a batch job had ended before it was removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<Box<RunEnd>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<StatusHold>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -274,7 +289,7 @@ pub(crate) struct Verdict {
 
 impl HealthStanding {
     pub fn idle(reason: IdleReason, act: Option<IdleAct>) -> Self {
-        HealthStanding::Idle(Box::new(Idle { reason, act, stopping: 0, live_children: 0, end: None }))
+        HealthStanding::Idle(Box::new(Idle { reason, act, stopping: 0, live_children: 0, end: None, hold: None }))
     }
 
     pub fn is_idle(&self) -> bool {
@@ -342,6 +357,10 @@ impl HealthStanding {
                 }))
             }
             (HealthStanding::Running { .. }, HealthStanding::Running { .. }) => earlier.clone(),
+            (
+                HealthStanding::ReadyNode { since, is_backdated: true },
+                HealthStanding::ReadyNode { since: known, .. },
+            ) if since == *known => earlier.clone(),
             (own, _) => own,
         }
     }
@@ -351,6 +370,7 @@ impl HealthStanding {
         match self {
             HealthStanding::Working(own) => own.since.or_earlier,
             HealthStanding::Parent(own) => own.since.or_earlier,
+            HealthStanding::ReadyNode { is_backdated, .. } => *is_backdated,
             other => {
                 matches!(other, HealthStanding::Ended(None) | HealthStanding::Idle(_) | HealthStanding::Running { .. })
             }
@@ -501,12 +521,20 @@ impl Verdict {
             report.answer.do_facts_answer = self.facts.iter().any(|fact| fact.kind == PlainFactKind::Wait);
         }
         match (first, &self.standing) {
-            (Some(_), Some(HealthStanding::Parent(parent))) => {
+            (Some(problem), Some(HealthStanding::Parent(parent))) => {
+                report.answer.do_facts_answer |=
+                    parent.revived.as_ref().is_some_and(|runs| problem.evidence.jobs.contains(&runs.example.id));
                 report.answer.facts.extend(parent.revival(report.clock()).map(|clause| capitalized(&clause) + "."));
                 report.answer.facts.extend(parent.outlook(self.scheduled, report.clock()));
             }
             (Some(_), Some(HealthStanding::Revived(run))) => {
                 report.answer.facts.push(format!("{} {}.", run.id, words::revival(run, report.clock())));
+                report.answer.do_facts_answer = true;
+            }
+            (Some(_), Some(HealthStanding::Ended(Some(end)))) => {
+                if let Some(hold) = &end.hold {
+                    report.answer.facts.push(capitalized(&words::holding(hold, "the job", report.clock())) + ".");
+                }
             }
             _ => {}
         }
@@ -517,7 +545,7 @@ impl Verdict {
         let since = match self.standing.as_ref()? {
             HealthStanding::Working(working) if working.is_steady(report.at) => working.since,
             HealthStanding::Parent(parent) if parent.has_succeeded => parent.since,
-            HealthStanding::ReadyNode { since } => *since,
+            HealthStanding::ReadyNode { since, .. } => *since,
             HealthStanding::Unrecorded { since } => *since,
             _ => return None,
         };

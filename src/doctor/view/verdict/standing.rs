@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 
 use super::{
-    DisconnectedCopies, FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, NoLaunch, ParentStanding,
-    VersionTrial, Working, WorkingChecks,
+    DisconnectedCopies, FailedChild, HealthStanding, HeldRun, Idle, IdleAct, IdleReason, LastRestart, NoLaunch,
+    ParentStanding, VersionTrial, Working, WorkingChecks,
 };
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::short;
@@ -85,7 +85,8 @@ fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     });
     let (stopping, runs) = (cluster.health.stopping(&row.key).count(), cluster.health.job(&row.key).runs());
     let live_children = runs.under_way() + runs.schedules.len();
-    HealthStanding::Idle(Box::new(Idle { reason, act, stopping, live_children, end: None }))
+    let hold = if row.stop { CheckedJob::new(cluster, row).status_hold() } else { None };
+    HealthStanding::Idle(Box::new(Idle { reason, act, stopping, live_children, end: None, hold }))
 }
 
 fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
@@ -116,6 +117,7 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         since: failed.iter().fold(submitted, |since, failed| since.max_by_entry(failed.end.at)),
         live_runs: runs.under_way(),
         revived: cluster.health.revived_children(&row.key, cluster.state.untraced()),
+        held: cluster.state.as_far_as_known(|| held_run(&row.key, cluster)),
         schedules: NameList::of(runs.schedules.iter().map(|child| child.id.to_string())),
         has_succeeded: cluster.health.has_successful_run(row),
         failed,
@@ -126,6 +128,13 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         next_launch,
         no_launch,
     }))
+}
+
+fn held_run(parent: &JobKey, cluster: &ClusterView<'_>) -> Option<HeldRun> {
+    cluster.health.runs_that_may_be_held(parent).find_map(|key| {
+        let hold = CheckedJob::new(cluster, cluster.state.job(key)?).status_hold()?;
+        Some(HeldRun { id: key.id.to_string(), hold })
+    })
 }
 
 fn reason_not_to_launch(job: &CheckedJob<'_>, periodic: PeriodicModel<'_>) -> Option<NoLaunch> {
@@ -285,6 +294,7 @@ fn of_ended_job(job: &CheckedJob<'_>) -> HealthStanding {
         end.resubmitted = Some(tracked.rollout.resubmitted);
     }
     end.revived = cluster.health.revived(row).map(|run| run.restore);
+    end.hold = job.status_hold().map(Box::new);
     HealthStanding::Ended(Some(end))
 }
 
@@ -333,8 +343,9 @@ pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStanding {
     };
     match node.row.status() {
         NodeStatus::Ready => {
-            let arrival = node.tracked.last_arrival().map(|turn| turn.at);
-            HealthStanding::ReadyNode { since: arrival.unwrap_or(cluster.health.replayed_from.at_the_latest()) }
+            let (arrival, base) = (node.tracked.ready_since(), cluster.health.replayed_from);
+            let is_backdated = arrival.is_some_and(|at| !cluster.has_seen_all_since(at.index));
+            HealthStanding::ReadyNode { since: arrival.unwrap_or(base.at_the_latest()), is_backdated }
         }
         _ => HealthStanding::UnreadyNode { status: node.row.status.to_string(), is_retired: node.is_down() },
     }

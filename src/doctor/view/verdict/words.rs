@@ -12,6 +12,7 @@ use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::doctor::view::incident::ViewClock;
 use crate::health::Mark;
+use crate::health::evals::StatusHold;
 use crate::health::restores::RevivedRun;
 use crate::health::runs::{RunEnd, RunOutcome};
 use crate::health::timeline::Supply;
@@ -73,6 +74,27 @@ fn lasting(state: &str, since: Mark, clock: ViewClock) -> String {
     }
 }
 
+/// For a start that only a snapshot shows. Its rows say how long the object has been in this state, but not which other
+/// problems have come and gone since.
+fn healthy_now(state: &str, since: Mark, clock: ViewClock) -> String {
+    if clock.is_unknown(since) {
+        return "is healthy".to_owned();
+    }
+    format!("is healthy, and {}", lasting(state, since, clock))
+}
+
+/// Returns the clause about the evaluation that keeps `job` pending.
+pub(super) fn holding(hold: &StatusHold, job: &str, clock: ViewClock) -> String {
+    let wait = match hold.until {
+        Some(until) if clock.now.time.is_some_and(|now| now > until) => {
+            format!(", and was due at {}", times::beside(until, clock.today))
+        }
+        Some(until) => format!(" until {}", times::beside(until, clock.today)),
+        None => " while it is blocked".to_owned(),
+    };
+    format!("{} keeps {job} pending{wait}", hold.name())
+}
+
 fn with_supply(words: &str, supply: Option<&Supply>) -> String {
     supply.map_or_else(|| words.to_owned(), |supply| format!("{words}: {}", supply.words(Tense::Present)))
 }
@@ -106,6 +128,9 @@ fn remarks_on(end: &RunEnd, clock: ViewClock) -> String {
         let request =
             if clock.cites_entries { format!("the request in entry {entry}") } else { "a later request".into() };
         text += &format!("; {request} did not change the job, so Nomad did not run it again");
+    }
+    if let Some(hold) = &end.hold {
+        text += &format!("; {}", holding(hold, "the job", clock));
     }
     text
 }
@@ -149,7 +174,9 @@ impl HealthStanding {
             HealthStanding::Ended(None) => "has ended, but no allocation shows whether it did its work".to_owned(),
             HealthStanding::Parent(parent) => parent.words(healthy, clock),
             HealthStanding::Idle(idle) => idle.words(clock),
-            HealthStanding::ReadyNode { .. } => {
+            HealthStanding::ReadyNode { since, is_backdated } => {
+                let is_unexamined = *is_backdated && healthy_since == Some(*since);
+                let healthy = if is_unexamined { Some(healthy_now("ready", *since, clock)) } else { healthy };
                 let allocs = allocs.map(|count| format!(": it has {}", counted(count, "allocation")));
                 healthy.unwrap_or_default() + &allocs.unwrap_or_default()
             }
@@ -166,6 +193,9 @@ impl HealthStanding {
 impl Working {
     fn words(&self, steady_since: Option<Mark>, is_all_clear: bool, clock: ViewClock) -> String {
         let state = match (steady_since, &self.checks) {
+            (Some(since), WorkingChecks::None) if is_all_clear && since.or_earlier => {
+                healthy_now("running", since, clock)
+            }
             (Some(since), WorkingChecks::None) if is_all_clear => lasting("healthy", since, clock),
             (Some(since), _) => lasting("running", since, clock),
             (None, WorkingChecks::None) => {
@@ -260,6 +290,9 @@ impl ParentStanding {
         if let Some(clause) = self.revival(clock) {
             text += &format!("; {clause}");
         }
+        if let Some(run) = &self.held {
+            text += &format!("; {}", holding(&run.hold, &format!("its ended run {}", run.id), clock));
+        }
         if let Some(success) = self.last_success {
             text += &format!("; it last succeeded at {}", moment(success, clock));
         }
@@ -313,6 +346,9 @@ impl Idle {
         }
         if self.live_children > 0 {
             text += &format!("; {} of its children {} not ended", self.live_children, verb(self.live_children));
+        }
+        if let Some(hold) = &self.hold {
+            text += &format!("; {}", holding(hold, "the job", clock));
         }
         text
     }
