@@ -116,6 +116,8 @@ pub use view::gate_verdict::{GateOutcome, GateVerdict};
 pub use view::incident::{IncidentView, ProblemTotals, ProblemView, ViewClock, ViewPeriod};
 #[doc(hidden)]
 pub use view::lookup::IdPrefix;
+#[doc(hidden)]
+pub use view::repeats::RepeatSummary;
 pub use view::report::DoctorReport;
 #[doc(hidden)]
 pub use view::screen::{IncidentClaim, IncidentDetail, share_lines};

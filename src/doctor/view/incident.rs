@@ -7,6 +7,7 @@ use jiff::Timestamp;
 
 use super::attribution::CauseAttribution;
 use super::ending::EndingView;
+use super::repeats::RepeatSummary;
 use super::report::DoctorReport;
 use super::screen::IncidentClaim;
 use crate::doctor::checks::support::terms::ProblemSeverity;
@@ -118,8 +119,14 @@ pub struct IncidentView<'p> {
     pub repairs: Vec<&'p ProblemRepair>,
     pub hints: Vec<ProblemHint>,
     /// The listed problems apart from `lead`. There can be thousands, so [`IncidentView::members`] words them on demand.
-    others: Vec<&'p Problem>,
-    clock: ViewClock,
+    pub(super) others: Vec<&'p Problem>,
+    /// Set if the view also stands for later incidents with the same problems.
+    pub repeats: Option<RepeatSummary>,
+    /// The listed problems that also stand for others of this incident.
+    pub(super) folded: Vec<(&'p Problem, RepeatSummary)>,
+    /// The period of all listed problems, of which `period` can be a part.
+    pub(super) whole_period: ViewPeriod,
+    pub(super) clock: ViewClock,
     pub(super) is_short: bool,
     pub(super) omits_settings: bool,
 }
@@ -216,7 +223,7 @@ impl ViewPeriod {
         ViewPeriod { since, until, earliest_end: None, may_have_continued: false, seconds }
     }
 
-    fn of(problem: &Problem, clock: ViewClock) -> Self {
+    pub(super) fn of(problem: &Problem, clock: ViewClock) -> Self {
         ViewPeriod {
             earliest_end: problem.earliest_end,
             may_have_continued: problem.may_have_continued,
@@ -270,6 +277,7 @@ impl<'p> Incident<'p> {
         let is_open = self.problems.iter().any(|problem| problem.open);
         let current = self.problems.iter().filter(|problem| problem.open == is_open);
         let repairs = self.repairs();
+        let period = self.period(is_open, clock);
         let whole = IncidentView {
             id: self.id,
             severity: current.map(|problem| problem.severity).min().unwrap_or(self.severity),
@@ -277,7 +285,7 @@ impl<'p> Incident<'p> {
             headline: ViewHeadline::of_clause(self.brief.map_or(self.text, |brief| &brief.headline).to_owned()),
             reason: None,
             lead: None,
-            period: self.period(is_open, clock),
+            period,
             earlier_start: None,
             later_end: None,
             attributions: Vec::new(),
@@ -289,6 +297,9 @@ impl<'p> Incident<'p> {
             repairs,
             hints: self.hints(),
             others: self.problems.clone(),
+            repeats: None,
+            folded: Vec::new(),
+            whole_period: period,
             clock,
             is_short: false,
             omits_settings: false,

@@ -12,6 +12,7 @@ pub mod next;
 mod plain_facts;
 #[cfg(feature = "live")]
 mod quotes;
+pub mod repeats;
 pub mod report;
 pub mod screen;
 pub mod verdict;

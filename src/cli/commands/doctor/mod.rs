@@ -352,6 +352,8 @@ impl ProblemListing<'_> {
                 let mut words = ProblemText::new(&report, &output.style);
                 if reporter.is_verbose() {
                     words.keep_everything();
+                } else {
+                    words.fold_repeats();
                 }
                 if !reporter.is_quiet() {
                     words.verdict();

@@ -11,6 +11,8 @@ pub struct ProblemTally {
     pub unlisted: Option<String>,
     /// Counts the problems that ended, unless they were asked for.
     pub ended: Option<String>,
+    /// Names the jobs whose problems keep returning, unless the ended problems are listed.
+    pub returning: Option<String>,
     /// Says which running cluster was read.
     pub origin: Option<String>,
 }
@@ -27,6 +29,7 @@ impl ProblemTally {
             outcome: report.outcome_words(possibly_open),
             origin: None,
             unlisted: open_and_ended(filtered + cut_open, cut_ended),
+            returning: if lists_ended { None } else { report.returning_words() },
             ended: if lists_ended { None } else { report.totals().ended_words() },
         }
     }

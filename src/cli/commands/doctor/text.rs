@@ -2,7 +2,8 @@
 
 use raftscope::doctor::{
     CauseAttribution, DoctorReport, EndingView, Incident, IncidentDetail, IncidentView, Mark, OutputOrigin, Problem,
-    ProblemHint, ProblemObject, ProblemSeverity, ProblemView, QuotedOutput, ViewClock, ViewPeriod, share_lines,
+    ProblemHint, ProblemObject, ProblemSeverity, ProblemView, QuotedOutput, RepeatSummary, ViewClock, ViewPeriod,
+    share_lines,
 };
 use raftscope::quoting::{MOST_LINES, SHORT_LINES};
 use raftscope::render::text::{visible, wrapped};
@@ -30,6 +31,7 @@ pub struct ProblemText<'t> {
     style: &'t Style,
     clock: ViewClock,
     is_verbose: bool,
+    folds_repeats: bool,
     /// The rows that commands and quoted lines take beyond their first.
     continued_rows: usize,
     pub text: String,
@@ -37,7 +39,15 @@ pub struct ProblemText<'t> {
 
 impl<'t> ProblemText<'t> {
     pub fn new(report: &'t DoctorReport, style: &'t Style) -> Self {
-        ProblemText { report, style, clock: report.clock(), is_verbose: false, continued_rows: 0, text: String::new() }
+        ProblemText {
+            report,
+            style,
+            clock: report.clock(),
+            is_verbose: false,
+            folds_repeats: false,
+            continued_rows: 0,
+            text: String::new(),
+        }
     }
 
     /// For output that has no totals, which would give the date and the zone.
@@ -49,6 +59,11 @@ impl<'t> ProblemText<'t> {
     pub fn keep_everything(&mut self) {
         self.is_verbose = true;
         self.clock.cites_entries = true;
+    }
+
+    /// Prints only one of the ended incidents or problems that are alike, and counts the others.
+    pub fn fold_repeats(&mut self) {
+        self.folds_repeats = true;
     }
 
     /// Prints the verdict on the named object, and the facts that no problem will show.
@@ -171,7 +186,10 @@ impl<'t> ProblemText<'t> {
     }
 
     pub fn resolved(&mut self) {
-        let views = self.views(false);
+        let mut views = self.views(false);
+        if self.folds_repeats {
+            views = IncidentView::fold_repeats(views);
+        }
         if !views.is_empty() {
             self.heading("Ended:");
         }
@@ -205,11 +223,14 @@ impl<'t> ProblemText<'t> {
         if detail >= IncidentDetail::Causes {
             self.times_and_causes(view, if lists_members { &[] } else { view.names }, detail);
         }
+        self.repeats(2, "This problem", view.lead.and_then(|lead| view.repeats_of(lead)));
         if lists_members {
             for member in view.members() {
                 self.member(&member);
+                self.repeats(4, "This problem", view.repeats_of(member.problem));
             }
         }
+        self.repeats(2, "An incident like this", view.repeats);
         if detail == IncidentDetail::MemberReasons {
             for reason in view.members().filter_map(|member| member.reason).take(NAMES) {
                 self.line(2, &reason);
@@ -222,6 +243,13 @@ impl<'t> ProblemText<'t> {
         }
         if detail >= IncidentDetail::Commands {
             self.commands(view, detail);
+        }
+    }
+
+    fn repeats(&mut self, indent: usize, subject: &str, repeats: Option<RepeatSummary>) {
+        if let Some(repeats) = repeats {
+            let words = repeats.words(|mark| self.mark(mark));
+            self.line(indent, &format!("{subject} {words}. -v lists them all."));
         }
     }
 
@@ -457,6 +485,9 @@ impl<'t> ProblemText<'t> {
         words.push('.');
         if let Some(unlisted) = &tally.unlisted {
             words += &format!(" Not listed: {unlisted}.");
+        }
+        if let Some(returning) = &tally.returning {
+            words += &format!(" {returning}");
         }
         if let Some(ended) = &tally.ended {
             words += &format!(" {ended}; see --all.");

@@ -1,0 +1,202 @@
+//! Problems that happen again and again. A list folds them, and the totals name the jobs in which they go on.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::Hash;
+use std::mem::{Discriminant, discriminant};
+
+use foldhash::HashMap;
+use jiff::SignedDuration;
+
+use super::incident::{IncidentView, ViewClock, ViewPeriod};
+use super::report::DoctorReport;
+use crate::doctor::checks::Symptom;
+use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
+use crate::doctor::checks::support::wording::{Audience, Wording};
+use crate::doctor::cluster::acts::{ActChange, ChangedObject};
+use crate::doctor::problems::identity::ProblemKey;
+use crate::doctor::problems::problem::Problem;
+use crate::health::Mark;
+use crate::health::series::EventSeries;
+use crate::health::thresholds::SeriesLimits;
+use crate::words::{Tense, first_few};
+
+/// Fewer repeats than this are easy to read one by one.
+const FEWEST_FOLDED: usize = 4;
+/// A problem keeps returning once one series has it this many times.
+const FEWEST_RETURNS: usize = 3;
+/// The longest gap allows for a daily job that fails in every other run.
+const RETURNS: SeriesLimits =
+    SeriesLimits { longest_gap: SignedDuration::from_hours(72), shortest_calm: SignedDuration::from_mins(5) };
+
+/// How often an incident or a problem has happened, of which a list shows only one.
+#[derive(Clone, Copy, Debug)]
+pub struct RepeatSummary {
+    count: usize,
+    since: Mark,
+    until: Mark,
+    longest: ViewPeriod,
+}
+
+impl RepeatSummary {
+    /// Returns `None` if the periods are too few to fold.
+    fn of(periods: &[ViewPeriod]) -> Option<Self> {
+        if periods.len() < FEWEST_FOLDED {
+            return None;
+        }
+        Some(RepeatSummary {
+            count: periods.len(),
+            since: periods.iter().map(|period| period.since).min_by_key(|at| at.index)?,
+            until: periods.iter().filter_map(|period| period.until).max_by_key(|at| at.index)?,
+            longest: *periods.iter().max_by_key(|period| period.seconds)?,
+        })
+    }
+
+    /// Returns the words that follow a subject, such as `happened 50 times between …`.
+    pub fn words(&self, moment: impl Fn(Mark) -> String) -> String {
+        let longest = self.longest.length().map(|length| format!("; the longest lasted {length}")).unwrap_or_default();
+        format!("happened {} times between {}, and {}{longest}", self.count, moment(self.since), moment(self.until))
+    }
+}
+
+/// What two problems must share to be repeats of each other. Their times, counts and versions may differ.
+#[derive(PartialEq, Eq, Hash)]
+struct ProblemLikeness<'p> {
+    key: ProblemKey,
+    check: &'p str,
+    is_outage: bool,
+    error: Option<String>,
+    cause: Option<CauseLikeness<'p>>,
+}
+
+#[derive(PartialEq, Eq, Hash)]
+struct CauseLikeness<'p> {
+    is_proven: bool,
+    sender: Option<&'p str>,
+    act: Option<(&'p ChangedObject, Discriminant<ActChange>)>,
+}
+
+impl<'p> ProblemLikeness<'p> {
+    fn of(problem: &'p Problem) -> Self {
+        let cause = problem.cause.as_ref().map(|cause| CauseLikeness {
+            is_proven: cause.is_proven(),
+            sender: cause.accessor.as_deref().or(cause.by.as_deref()),
+            act: cause.act.as_deref().map(|act| (&act.object, discriminant(&act.change))),
+        });
+        let error = error_of(problem);
+        ProblemLikeness { key: problem.key(), check: &problem.check, is_outage: problem.outage, error, cause }
+    }
+}
+
+/// Returns the pattern of the problem's error, or else the way in which its task or its run ended.
+fn error_of(problem: &Problem) -> Option<String> {
+    if let Some(error) = &problem.links.clues.error {
+        return Some(error.pattern.clone());
+    }
+    let wording = Wording { tense: Tense::Past, audience: Audience::Program };
+    problem.stage_facts().find_map(|stage| match &stage.symptom {
+        Symptom::RunsFailing(runs) => Some(runs.outcome.words()),
+        other => Some(wording.failure(other.failure()?)),
+    })
+}
+
+/// Groups the items that have the same key. Both the groups and their items keep their order.
+fn grouped<T, K: Eq + Hash>(items: impl Iterator<Item = T>, mut key_of: impl FnMut(&T) -> K) -> Vec<Vec<T>> {
+    let mut positions: HashMap<K, usize> = HashMap::default();
+    let mut groups: Vec<Vec<T>> = Vec::new();
+    for item in items {
+        let position = *positions.entry(key_of(&item)).or_insert(groups.len());
+        match groups.get_mut(position) {
+            Some(group) => group.push(item),
+            None => groups.push(vec![item]),
+        }
+    }
+    groups
+}
+
+impl<'p> IncidentView<'p> {
+    /// Keeps only the first of the ended incidents that have the same problems, and of the same problems in each.
+    pub fn fold_repeats(views: Vec<Self>) -> Vec<Self> {
+        let mut numbers: HashMap<ProblemLikeness<'p>, usize> = HashMap::default();
+        let mut number_of = |problem: &'p Problem| {
+            let next = numbers.len();
+            *numbers.entry(ProblemLikeness::of(problem)).or_insert(next)
+        };
+        let numbered = views.into_iter().enumerate();
+        let mut kept = Vec::new();
+        for mut alike in grouped(numbered, |(_, view)| BTreeSet::from_iter(view.problems().map(&mut number_of))) {
+            let repeats = RepeatSummary::of(&Vec::from_iter(alike.iter().map(|(_, view)| view.whole_period)));
+            if repeats.is_some() {
+                alike.truncate(1);
+            }
+            for (position, mut view) in alike {
+                view.repeats = repeats;
+                view.fold_problems();
+                kept.push((position, view));
+            }
+        }
+        kept.sort_by_key(|(position, _)| *position);
+        kept.into_iter().map(|(_, view)| view).collect()
+    }
+
+    fn fold_problems(&mut self) {
+        let mut hidden: BTreeSet<&str> = BTreeSet::new();
+        for alike in grouped(self.problems(), |problem| ProblemLikeness::of(problem)) {
+            let periods = Vec::from_iter(alike.iter().map(|problem| ViewPeriod::of(problem, self.clock)));
+            if let Some(repeats) = RepeatSummary::of(&periods)
+                && let Some((&shown, rest)) = alike.split_first()
+            {
+                self.folded.push((shown, repeats));
+                hidden.extend(rest.iter().map(|&problem| problem.id.as_str()));
+            }
+        }
+        self.others.retain(|problem| !hidden.contains(problem.id.as_str()));
+    }
+
+    /// Returns the summary of the incident's problems that were folded into this one.
+    pub fn repeats_of(&self, problem: &Problem) -> Option<RepeatSummary> {
+        self.folded.iter().find(|(shown, _)| std::ptr::eq(*shown, problem)).map(|(_, repeats)| *repeats)
+    }
+}
+
+impl DoctorReport {
+    /// Returns a sentence that names the jobs whose problems keep returning, if there are any.
+    #[doc(hidden)]
+    pub fn returning_words(&self) -> Option<String> {
+        let faults = self
+            .distinct_problems()
+            .filter(|problem| problem.object_kind == ProblemObject::Job && has_gone_wrong(problem));
+        let mut jobs: BTreeMap<String, EventSeries> = BTreeMap::new();
+        for mut problems in grouped(faults, |problem| problem.key()) {
+            problems.sort_by_key(|problem| problem.since.index);
+            let (Some(series), Some(last)) = (self.ongoing_series(&problems), problems.last()) else { continue };
+            let longest = jobs.entry(last.object_name()).or_insert(series);
+            if series.count > longest.count {
+                *longest = series;
+            }
+        }
+        if jobs.is_empty() {
+            return None;
+        }
+        let mut jobs = Vec::from_iter(jobs);
+        jobs.sort_by_key(|(_, series)| Reverse(series.count));
+        let clock = ViewClock { cites_entries: false, ..self.clock() };
+        let names = Vec::from_iter(jobs.into_iter().map(|(name, series)| {
+            let since = clock.moment(series.first).map(|time| format!(" since {time}")).unwrap_or_default();
+            format!("{name} ({} times{since})", series.count)
+        }));
+        Some(format!("Problems keep returning in {}.", first_few(&names)))
+    }
+
+    /// Returns the last series among these problems, which are in order, unless it is short or has clearly stopped.
+    fn ongoing_series(&self, problems: &[&Problem]) -> Option<EventSeries> {
+        let series = EventSeries::last_of(problems.iter().map(|problem| problem.since), RETURNS)?;
+        let last_seen = problems.last()?.until.unwrap_or(self.at);
+        (series.count >= FEWEST_RETURNS && self.at.is_within(series.calm(), last_seen)).then_some(series)
+    }
+}
+
+/// A wait that is part of each deploy, such as that for a promotion, returns by design.
+fn has_gone_wrong(problem: &Problem) -> bool {
+    problem.links.is_fault || problem.outage || problem.severity == ProblemSeverity::Error
+}
