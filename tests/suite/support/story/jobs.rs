@@ -1,9 +1,10 @@
 //! Steps that submit and stop jobs, and that create and finish their evaluations.
 
+use jiff::Span;
 use serde_json::{Value, json};
 
-use super::wire::{Request, merge};
-use super::{JobSpec, SECOND, Story};
+use super::wire::{Request, go_time, merge};
+use super::{JobSpec, SECOND, Story, nanos};
 
 #[derive(Clone)]
 pub(super) struct SubmittedJob {
@@ -67,6 +68,13 @@ impl Story {
 
     pub fn evaluate_for(&mut self, job: &str, trigger: &str) -> &mut Self {
         let eval = self.new_eval(job, trigger);
+        self.write(Request::EvalUpdate, json!({"Evals": [eval]}))
+    }
+
+    /// Makes an evaluation that the scheduler leaves alone for this long.
+    pub fn delay_eval(&mut self, job: &str, trigger: &str, delay: Span) -> &mut Self {
+        let mut eval = self.new_eval(job, trigger);
+        eval["WaitUntil"] = go_time(self.now + nanos(delay));
         self.write(Request::EvalUpdate, json!({"Evals": [eval]}))
     }
 

@@ -51,6 +51,16 @@ impl Story {
         self.set_status(node, "ready", self.node_event("Cluster", "Node reregistered by heartbeat"))
     }
 
+    /// A node that stays disconnected gets this entry for each heartbeat that it misses.
+    pub fn disconnect(&mut self, node: &str) -> &mut Self {
+        self.set_status(node, "disconnected", self.node_event("Cluster", "Node heartbeat missed"))
+    }
+
+    /// Nomad writes no event when a disconnected node returns.
+    pub fn reconnect(&mut self, node: &str) -> &mut Self {
+        self.set_status(node, "initializing", Value::Null).set_status(node, "ready", Value::Null)
+    }
+
     pub fn make_ineligible(&mut self, node: &str) -> &mut Self {
         self.set_eligibility(node, "ineligible")
     }

@@ -1,0 +1,79 @@
+//! Jobs that have ended, and that an evaluation or a restore keeps from being dead.
+
+use std::fs;
+
+use jiff::ToSpan;
+use serde_json::json;
+
+use super::{DOCKER, assert_prints};
+use crate::support::parts::RecordedLog;
+use crate::support::run::raftscope;
+use crate::support::story::{Alloc, Story, periodic};
+use crate::support::synth::history::{Entry, LogType};
+use crate::support::synth::server::{Backend, StandInServer};
+
+#[test]
+fn a_stopped_job_names_the_evaluation_that_keeps_it_pending() {
+    let clause = "evaluation 9f6c1f16 (max-disconnect-timeout) keeps the job pending until 2027-01-03 20:02:19 UTC";
+    assert_prints("doctor cache", "reports/stopped-job-stays-pending/raft.tar.xz", &[clause]);
+}
+
+#[test]
+fn a_finished_run_and_its_parent_name_that_evaluation() {
+    for job in ["sync", "sync/dispatch-1798804830-97320d1f"] {
+        let parts = ["succeeded", "evaluation f06b520b", "pending until 2027-01-01 13:0"];
+        assert_prints(&format!("doctor {job}"), "reports/finished-run-called-starting/raft.tar.xz", &parts);
+    }
+}
+
+/// Starts the first run of an hourly job that prohibits overlap. The run has an evaluation that waits for five hours.
+fn run_with_delayed_eval() -> (Story, String, Alloc) {
+    let mut story = Story::new();
+    story.submit(&periodic("backup", "0 * * * *").schedule(json!({"ProhibitOverlap": true}))).wait(1.hour());
+    let run = story.launch("backup");
+    let alloc = story.place(&run, "ash");
+    story.start(alloc).delay_eval(&run, "max-disconnect-timeout", 5.hours());
+    (story, run, alloc)
+}
+
+#[test]
+fn the_evaluation_is_the_cause_of_the_launches_that_its_run_blocks() {
+    let (mut story, run, alloc) = run_with_delayed_eval();
+    let cause = "(max-disconnect-timeout), which keeps the ended run";
+    let text = story.succeed(alloc).wait(61.minutes()).ask(&["doctor"]).stdout;
+    assert!(text.contains(cause) && text.contains("pending until 2026-01-01 06:00:00 UTC"), "{text}");
+
+    let text = story.wait(4.hours()).complete_evals(&run).ask(&["doctor", "--all"]).stdout;
+    assert!(text.contains("- backup skipped 5 launches") && text.contains(cause), "{text}");
+}
+
+#[test]
+fn the_evaluation_is_not_blamed_for_launches_that_were_due_while_its_run_worked() {
+    let (mut story, _, alloc) = run_with_delayed_eval();
+    let text = story.wait(61.minutes()).succeed(alloc).wait(1.minute()).ask(&["doctor"]).stdout;
+    assert!(text.contains("skipped 1 launch") && !text.contains("Cause:"), "{text}");
+
+    let text = story.wait(1.hour()).ask(&["doctor"]).stdout;
+    assert!(text.contains("skipped 2 launches") && text.contains("Cause: Nomad made evaluation"), "{text}");
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_restore_is_the_cause_of_the_launches_that_a_revived_run_blocks() {
+    const MINUTE: i64 = 60_000_000_000;
+    let log = RecordedLog::open(DOCKER);
+    let last = log.entries.last().unwrap();
+    let (restore, time) = (last.index + 1, last.appended_at.unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let mut server = StandInServer::new(folder.path(), Backend::Bolt);
+    server.append(&log.entries);
+    let backup = fs::read(log.snapshots[&1067].join("state.bin")).unwrap();
+    server.snapshot_with_id(format!("{}-{restore}-{}", last.term, time / 1_000_000), restore, last.term, &backup);
+    for (index, minutes) in [(restore + 1, 0), (restore + 2, 3)] {
+        let appended_at = Some(time + minutes * MINUTE);
+        server.append(&[Entry { index, term: last.term, kind: LogType::Barrier, data: Vec::new(), appended_at }]);
+    }
+    let query = r#".problems[] | select(.check == "launches_blocked") | .cause.text"#;
+    let cause = raftscope(["doctor", "--jq", query, "dump", folder.path().to_str().unwrap()]).stdout;
+    assert!(cause.contains("a backup was restored"), "{cause}");
+}
