@@ -69,9 +69,10 @@ fn a_restore_is_the_cause_of_the_launches_that_a_revived_run_blocks() {
     server.append(&log.entries);
     let backup = fs::read(log.snapshots[&1067].join("state.bin")).unwrap();
     server.snapshot_with_id(format!("{}-{restore}-{}", last.term, time / 1_000_000), restore, last.term, &backup);
-    for (index, minutes) in [(restore + 1, 0), (restore + 2, 3)] {
+    // The leader writes a no-op right after a restore.
+    for (index, kind, minutes) in [(restore + 1, LogType::Noop, 0), (restore + 2, LogType::Barrier, 3)] {
         let appended_at = Some(time + minutes * MINUTE);
-        server.append(&[Entry { index, term: last.term, kind: LogType::Barrier, data: Vec::new(), appended_at }]);
+        server.append(&[Entry { index, term: last.term, kind, data: Vec::new(), appended_at }]);
     }
     let query = r#".problems[] | select(.check == "launches_blocked") | .cause.text"#;
     let cause = raftscope(["doctor", "--jq", query, "dump", folder.path().to_str().unwrap()]).stdout;
