@@ -198,5 +198,5 @@ impl DoctorReport {
 
 /// A wait that is part of each deploy, such as that for a promotion, returns by design.
 fn has_gone_wrong(problem: &Problem) -> bool {
-    problem.links.is_fault || problem.outage || problem.severity == ProblemSeverity::Error
+    problem.links.is_fault || problem.is_outage() || problem.severity == ProblemSeverity::Error
 }
