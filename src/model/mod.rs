@@ -30,6 +30,7 @@ pub mod needs;
 pub mod networks;
 #[cfg(feature = "live")]
 pub mod outline;
+pub mod registrations;
 pub(crate) mod replacements;
 pub mod resources;
 pub mod schedule;

@@ -11,6 +11,7 @@ use crate::evidence::Record;
 use crate::filter::{Facts, JobFact};
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
+use crate::model::registrations::registered_alloc;
 use crate::replay::Replayed;
 use crate::types::{ChildId, JobKey};
 
@@ -181,6 +182,5 @@ pub(super) fn key_of(job: &JobFact<'_>) -> Option<JobKey> {
 
 /// Returns the allocation of a service registration. Clients put its UUID into the ID of the registration.
 pub(super) fn service_alloc(registration: &str) -> Option<Id> {
-    const UUID_LENGTH: usize = 36;
-    registration.strip_prefix("_nomad-task-")?.get(..UUID_LENGTH).map(Id::new)
+    registered_alloc(registration).map(Id::new)
 }

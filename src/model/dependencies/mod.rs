@@ -80,6 +80,19 @@ impl From<Facility> for FacilityNeed {
 }
 
 impl JobOffer {
+    /// Returns the offer of a Nomad service of which only a registration is known, and not the job's block.
+    pub fn of_registration(namespace: &str, name: &str) -> Self {
+        JobOffer {
+            facility: Facility::NomadService { namespace: namespace.to_owned(), name: name.to_owned() },
+            name: name.to_owned(),
+            group: String::new(),
+            task: None,
+            tags: Vec::new(),
+            has_unknown_tags: true,
+            datacenters: Vec::new(),
+        }
+    }
+
     /// Ignores the datacenter, which depends on the nodes.
     pub fn may_meet(&self, need: &FacilityNeed) -> bool {
         self.facility == need.facility && need.tag.is_none_or(|tag| self.has_unknown_tags || self.tags.contains(&tag))
