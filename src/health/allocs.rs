@@ -154,8 +154,19 @@ impl TrackedAlloc {
     }
 
     /// Whether the client stopped a task that was still at work, or one that had yet to start.
-    pub(super) fn was_killed(&self, row: &Alloc) -> bool {
-        self.kill_message().is_some() || (row.is_server_terminal() && !self.has_run && !self.tasks.is_empty())
+    pub(super) fn was_killed(&self, was_told_to_stop: bool) -> bool {
+        self.kill_message().is_some() || (was_told_to_stop && !self.has_run && !self.tasks.is_empty())
+    }
+
+    /// Returns when the client began to stop the tasks that were still at work.
+    pub(super) fn killed_at(&self) -> Option<Mark> {
+        let killed = self.tasks.iter().filter(|task| task.killed.is_some());
+        killed.filter_map(|task| task.down_since).reduce(Mark::earliest)
+    }
+
+    /// Returns the status that the last plan, report or snapshot gave the allocation.
+    pub(super) fn client_status(&self) -> ClientStatus {
+        ClientStatus::named(self.status.as_str())
     }
 
     /// What the client said when it began to stop a task of this allocation.
@@ -327,7 +338,7 @@ impl HealthRecord {
     }
 
     fn continue_failures(&mut self, id: &Id, previous: &Id) {
-        if ClientStatus::named(self.alloc(previous).status.as_str()) != ClientStatus::Failed {
+        if self.alloc(previous).client_status() != ClientStatus::Failed {
             return;
         }
         let earlier = self.alloc(previous).tasks.clone();
@@ -490,6 +501,5 @@ impl HealthRecord {
             self.doubt_first_failures(&alloc.id, &details.reschedules);
             self.continue_failures(&alloc.id, &alloc.previous);
         }
-        self.allocs.retain(|id, _| state.alloc(id).is_some());
     }
 }

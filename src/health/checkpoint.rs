@@ -33,13 +33,24 @@ impl HealthRecord {
         }
         self.only_job = replayed.only_job;
         self.listener = replayed.listener;
+        self.stateless = replayed.stateless;
     }
 
     /// Keeps only what stays true while entries without a state change the cluster: what the requests have shown, and
     /// what happened in the past. The next snapshot supplies the rest, as it does after the first entries of any log.
     pub fn without_counts(self) -> HealthRecord {
         let HealthRecord {
-            mut allocs, mut jobs, mut graph, removed_nodes, acts, restore, only_job, listener, now, ..
+            mut allocs,
+            mut jobs,
+            mut graph,
+            removed_nodes,
+            acts,
+            restore,
+            only_job,
+            listener,
+            now,
+            stateless,
+            ..
         } = self;
         for alloc in allocs.values_mut() {
             alloc.phase = None;
@@ -53,6 +64,16 @@ impl HealthRecord {
             job.worked_before_collection = old.worked_before_collection;
             job.steady_version = old.steady_version;
         }
-        HealthRecord { allocs, jobs, graph, removed_nodes, acts, restore, now, ..HealthRecord::new(only_job, listener) }
+        HealthRecord {
+            allocs,
+            jobs,
+            graph,
+            removed_nodes,
+            acts,
+            restore,
+            now,
+            stateless,
+            ..HealthRecord::new(only_job, listener)
+        }
     }
 }

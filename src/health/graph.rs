@@ -70,6 +70,11 @@ impl DependencyGraph {
         });
     }
 
+    /// Returns true if the current version of any job offers the facility.
+    pub fn is_offered(&self, facility: &Facility) -> bool {
+        self.providers.get(facility).is_some_and(|all| all.iter().any(|provider| provider.withdrawn.is_none()))
+    }
+
     pub fn offered_by(&self, job: &JobKey) -> impl Iterator<Item = &Facility> + use<'_> {
         self.offered.get(job).into_iter().flatten()
     }

@@ -190,14 +190,26 @@ impl HealthRecord {
         }
         let mut jobs = Vec::from_iter(state.jobs().filter(|job| self.covers(&job.key)));
         jobs.sort_by_key(|job| job.indexes.create);
+        let removed_runs = self.take_removed_runs(state);
+        if let Some(known_after) = self.stateless.began_after {
+            self.note_unknown_runs(&jobs, &removed_runs, known_after, state);
+        }
+        let mut removed_runs = removed_runs.into_iter().peekable();
         for job in jobs.iter().copied() {
+            while let Some(removed) = removed_runs.next_if(|removed| removed.run.launch < job.indexes.create) {
+                self.count_removed_run(removed, state);
+            }
             if is_live(job) {
                 self.child_changed(job, true, state);
             }
-            let is_counted = |parent: JobKey| {
-                self.job(&parent).runs().failing.as_ref().is_some_and(|runs| runs.last.launch >= job.indexes.create)
+            let is_counted = |parent: &JobKey| {
+                self.job(parent).runs().failing.as_ref().is_some_and(|runs| runs.last.launch >= job.indexes.create)
             };
-            if !job.parent().is_some_and(is_counted) {
+            // A parent that was purged and registered again does not answer for the runs that had ended by then.
+            let is_inherited = |parent: &JobKey| {
+                !is_live(job) && state.job(parent).is_some_and(|parent| job.indexes.modify < parent.indexes.create)
+            };
+            if !job.parent().is_some_and(|parent| is_counted(&parent) || is_inherited(&parent)) {
                 self.note_run_end(job, state);
             }
             // A sysbatch run that finds no node is dead at once.
@@ -214,6 +226,9 @@ impl HealthRecord {
                 tracked.rollout.load(state.deployments_of(&job.key).map(|row| &**row), tracked.submitted, now);
                 tracked.rollout.load_resubmission(job, state);
             }
+        }
+        for removed in removed_runs {
+            self.count_removed_run(removed, state);
         }
         for job in jobs.into_iter().filter(|job| job.periodic.is_some()) {
             let changed = overlaps.get(&job.key).copied().or_else(|| self.last_overlap_change(job, state));

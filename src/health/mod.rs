@@ -14,8 +14,9 @@
 //! - `fit/` compares what a group needs with what a node has.
 //! - `graph.rs` says which jobs provide each service and CSI plugin.
 //!
-//! Requests fill the record, so entries that are older than every snapshot count too. `backdating.rs` adds what a
-//! snapshot shows of the past. A ledger stores the record in its checkpoints, within the limits of `checkpoint.rs`.
+//! Requests fill the record, so entries that are older than every snapshot count too. `stateless/` keeps what they show
+//! of jobs that are gone by the snapshot, and `backdating.rs` adds what a snapshot shows of the past. A ledger stores
+//! the record in its checkpoints, within the limits of `checkpoint.rs`.
 
 pub mod acts;
 pub mod allocs;
@@ -43,6 +44,7 @@ pub mod rollouts;
 pub mod run_tally;
 pub mod runs;
 pub mod series;
+mod stateless;
 pub mod stored;
 pub mod tasks;
 pub mod thresholds;
@@ -73,6 +75,7 @@ use jobs::TrackedJob;
 use live_checks::LiveChecks;
 use nodes::{RemovedNode, TrackedNode};
 use outages::ShortfallQueue;
+use stateless::{StatelessRecord, WorkingTakedown};
 use stored::StoredValues;
 use thresholds::{RECENT_CHANGE, WITHDRAWN_SERVICE_MEMORY};
 
@@ -126,6 +129,8 @@ pub struct HealthRecord {
     only_job: Option<JobKey>,
     now: Mark,
     #[serde(skip)]
+    stateless: StatelessRecord,
+    #[serde(skip)]
     blank_alloc: TrackedAlloc,
     #[serde(skip)]
     blank_job: TrackedJob,
@@ -137,6 +142,8 @@ pub struct HealthChanges {
     pub jobs: Vec<JobKey>,
     pub nodes: Vec<Id>,
     pub node_differences: NodeDifferences,
+    /// After a snapshot, these are the takedowns in the entries without a state that led to it.
+    pub takedowns: Vec<WorkingTakedown>,
 }
 
 /// A command in the log.
@@ -199,6 +206,7 @@ impl HealthRecord {
         if !self.has_reached(entry.index.prev()) {
             self.start_over();
         }
+        self.stateless.began_after.get_or_insert(entry.index.prev());
         self.now = entry;
     }
 
@@ -209,6 +217,9 @@ impl HealthRecord {
             Message::AllocUpdateDesiredTransition(transitions) => self.transitions(transitions),
             Message::EvalUpdate(update) => update.evals.iter().for_each(|eval| self.evaluated(eval)),
             _ => {}
+        }
+        if request.state.is_none() {
+            self.note_stateless(request);
         }
     }
 
@@ -320,6 +331,7 @@ impl HealthRecord {
     pub fn load(&mut self, state: &State, stored: &StoredValues<'_>, now: Mark) {
         if !self.has_reached(now.index) {
             self.start_over();
+            self.stateless.began_after = Some(now.index);
         }
         (self.now, self.replayed_from) = (now, now);
         self.node_classes = NodeClasses::default();
@@ -329,7 +341,10 @@ impl HealthRecord {
         self.load_allocs(state, stored);
         self.judge_live_checks(state, stored);
         self.load_jobs(state, stored);
-        self.changes = HealthChanges { node_differences: NodeDifferences::ANY, ..HealthChanges::default() };
+        let takedowns = self.judge_takedowns(state, stored);
+        self.allocs.retain(|id, _| state.alloc(id).is_some());
+        self.stateless = StatelessRecord::default();
+        self.changes = HealthChanges { node_differences: NodeDifferences::ANY, takedowns, ..HealthChanges::default() };
     }
 }
 

@@ -7,6 +7,7 @@ use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use super::run_tally::RunTally;
+use super::stateless::RemovedRun;
 use super::{HealthRecord, Mark};
 use crate::acts::trouble::Trouble;
 use crate::acts::{Act, Action, JobAction, JobTarget, job_name, short};
@@ -42,6 +43,41 @@ impl RunEnd {
     pub fn new(outcome: RunOutcome, at: Mark, alloc: Id) -> Self {
         RunEnd { outcome, at, alloc, duplicate: None, resubmitted: None, revived: None }
     }
+
+    /// The end with the highest rank decides a run: the last one that is no success, or else the last success.
+    pub(super) fn rank(&self) -> (bool, Index, Id) {
+        (self.outcome != RunOutcome::Succeeded, self.at.index, self.alloc.clone())
+    }
+}
+
+/// The facts from a row or from requests that, together with its record, decide how an allocation ended.
+pub(super) struct AllocEnding<'a> {
+    pub id: &'a Id,
+    pub node: &'a Id,
+    pub status: ClientStatus,
+    pub has_timed_out: bool,
+    pub was_told_to_stop: bool,
+    pub preemption: Option<KillReason>,
+    pub last_change: Mark,
+}
+
+impl<'a> AllocEnding<'a> {
+    fn of_row(alloc: &'a Alloc, state: &State) -> Self {
+        let winner = || state.alloc(&alloc.preempted_by).map(|winner| job_name(&winner.job_key));
+        AllocEnding {
+            id: &alloc.id,
+            node: &alloc.node_id,
+            status: alloc.client_status(),
+            has_timed_out: has_timed_out(&alloc.client_description),
+            was_told_to_stop: alloc.is_server_terminal(),
+            preemption: (!alloc.preempted_by.is_empty()).then(|| KillReason::Preemption(winner())),
+            last_change: Mark::at(alloc.indexes.modify, alloc.modify_time),
+        }
+    }
+}
+
+pub(super) fn has_timed_out(client_description: &str) -> bool {
+    client_description.contains("exceeded max_run_duration")
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -80,7 +116,26 @@ pub struct FailedRuns {
     pub since: Mark,
     pub first_launch: Index,
     pub count: usize,
+    pub certainty: RunCountCertainty,
     pub last: ChildRun,
+}
+
+/// How much a count of failed runs proves.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RunCountCertainty {
+    #[default]
+    Exact,
+    /// The runs failed in a row, and unknown runs before them may have failed too.
+    AtLeast,
+    /// There may be unknown runs among or after those that were counted.
+    WithGaps,
+}
+
+impl RunCountCertainty {
+    pub fn is_exact(&self) -> bool {
+        *self == RunCountCertainty::Exact
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -106,6 +161,11 @@ pub struct ParentRuns {
     pub succeeded_at: Option<Mark>,
     /// The child whose success was counted last.
     pub successful_run: Option<JobKey>,
+    /// Runs that were launched up to this entry may have been collected unseen. It is `None` if every run is known.
+    pub unknown_through: Option<Index>,
+    /// The entries that ended the failed runs which the last snapshot no longer had.
+    #[serde(skip)]
+    removed_failures: Vec<Index>,
     pub tally: RunTally,
     /// The longest time that an allocation of a child took to succeed.
     pub longest_success: Option<SignedDuration>,
@@ -141,6 +201,43 @@ impl ParentRuns {
 
     pub fn launch_ended_at(&self, now: Mark) -> Option<&EndedLaunch> {
         self.ended_launch.as_ref().filter(|ended| ended.entry == now.index)
+    }
+
+    /// Returns true if the record has seen every run that was launched after this entry.
+    pub fn are_known_after(&self, entry: Index) -> bool {
+        self.unknown_through.is_none_or(|unknown| unknown <= entry)
+    }
+
+    /// Counts a run that has ended. `lasted` is the time since the placement of the allocation that decided it.
+    fn count(&mut self, run: ChildRun, lasted: Option<SignedDuration>) {
+        let (launch, at) = (run.launch, run.end.at);
+        self.tally.count(launch, run.end.outcome != RunOutcome::Succeeded);
+        if run.end.outcome == RunOutcome::Succeeded {
+            self.succeeded_at = Some(self.succeeded_at.map_or(at, |earlier| earlier.max_by_entry(at)));
+            self.successful_run = Some(run.child);
+            self.longest_success = self.longest_success.max(lasted);
+            self.last_success = self.last_success.max(launch);
+            self.failing.take_if(|failing| failing.last.launch <= launch && !self.tally.is_mostly_failing);
+            self.last_failed.take_if(|failed| failed.launch == launch);
+            return;
+        }
+        if self.last_failed.as_ref().is_none_or(|failed| failed.launch <= launch) {
+            self.last_failed = Some(run.clone());
+        }
+        match &mut self.failing {
+            _ if launch < self.last_success && !self.tally.is_mostly_failing => {}
+            Some(failing) => {
+                failing.count += usize::from(failing.last.launch != launch);
+                if failing.last.launch <= launch {
+                    failing.last = run;
+                }
+            }
+            None => {
+                let is_start_known = self.last_success > Index(0) || self.unknown_through.is_none();
+                let certainty = if is_start_known { RunCountCertainty::Exact } else { RunCountCertainty::AtLeast };
+                self.failing = Some(FailedRuns { since: at, first_launch: launch, count: 1, certainty, last: run });
+            }
+        }
     }
 }
 
@@ -239,7 +336,7 @@ impl HealthRecord {
         };
         let mut ends = Vec::new();
         for alloc in &allocs {
-            match self.end_of(alloc, state) {
+            match self.end_of(AllocEnding::of_row(alloc, state)) {
                 Some(end) if end.outcome == RunOutcome::Succeeded => ends.push(end),
                 _ if is_superseded(alloc) => {}
                 end => ends.push(end?),
@@ -247,9 +344,7 @@ impl HealthRecord {
         }
         let duplicates = ends.iter().filter(|end| self.was_repeated(end, state));
         let duplicate = duplicates.min_by_key(|end| (end.at.index, &end.alloc)).cloned().map(Box::new);
-        let last = ends
-            .into_iter()
-            .max_by_key(|end| (end.outcome != RunOutcome::Succeeded, end.at.index, end.alloc.clone()))?;
+        let last = ends.into_iter().max_by_key(RunEnd::rank)?;
         Some(RunEnd { duplicate, ..last })
     }
 
@@ -261,7 +356,7 @@ impl HealthRecord {
             && next.indexes.create > alloc.indexes.create
             && version(next) == version(alloc)
         {
-            if self.end_of(next, state).is_some_and(|end| end.outcome == RunOutcome::Succeeded) {
+            if self.end_of(AllocEnding::of_row(next, state)).is_some_and(|end| end.outcome == RunOutcome::Succeeded) {
                 return end.outcome == RunOutcome::Succeeded;
             }
             alloc = next;
@@ -270,33 +365,31 @@ impl HealthRecord {
     }
 
     /// `None` until the client has reported the end of the allocation.
-    fn end_of(&self, alloc: &Alloc, state: &State) -> Option<RunEnd> {
-        let tracked = self.alloc(&alloc.id);
-        let node = || self.nodes.get(&alloc.node_id).map_or_else(|| short(&alloc.node_id), |node| node.name.clone());
+    pub(super) fn end_of(&self, alloc: AllocEnding<'_>) -> Option<RunEnd> {
+        let tracked = self.alloc(alloc.id);
         let failing = tracked.tasks.iter().find_map(|task| Some((task, task.run.as_deref()?)));
-        let (mut at, was_killed) = (tracked.changed, tracked.was_killed(alloc));
-        let outcome = match alloc.client_status() {
-            ClientStatus::Complete | ClientStatus::Failed
-                if alloc.client_description.contains("exceeded max_run_duration") =>
-            {
-                RunOutcome::TimedOut
-            }
+        let mut at = tracked.changed;
+        let outcome = match alloc.status {
+            ClientStatus::Complete | ClientStatus::Failed if alloc.has_timed_out => RunOutcome::TimedOut,
             ClientStatus::Failed => {
                 at = failing.map_or(at, |(_, run)| run.first);
                 RunOutcome::Failed(failing.map(|(task, run)| run.facts(&task.name)))
             }
-            ClientStatus::Lost => RunOutcome::Killed(KillReason::LostNode(node())),
-            ClientStatus::Complete if !was_killed => RunOutcome::Succeeded,
-            ClientStatus::Complete if !alloc.preempted_by.is_empty() => {
-                let winner = state.alloc(&alloc.preempted_by).map(|winner| job_name(&winner.job_key));
-                RunOutcome::Killed(KillReason::Preemption(winner))
-            }
-            ClientStatus::Complete if tracked.is_drained => RunOutcome::Killed(KillReason::Drain(node())),
-            ClientStatus::Complete => RunOutcome::Killed(KillReason::Stop),
+            ClientStatus::Lost => RunOutcome::Killed(KillReason::LostNode(self.node_name(alloc.node))),
+            ClientStatus::Complete if !tracked.was_killed(alloc.was_told_to_stop) => RunOutcome::Succeeded,
+            ClientStatus::Complete => RunOutcome::Killed(match alloc.preemption {
+                Some(preemption) => preemption,
+                None if tracked.is_drained => KillReason::Drain(self.node_name(alloc.node)),
+                None => KillReason::Stop,
+            }),
             _ => return None,
         };
-        let at = if at.index == Index(0) { Mark::at(alloc.indexes.modify, alloc.modify_time) } else { at };
+        let at = if at.index == Index(0) { alloc.last_change } else { at };
         Some(RunEnd::new(outcome, at, alloc.id.clone()))
+    }
+
+    pub(super) fn node_name(&self, node: &Id) -> String {
+        self.nodes.get(node).map_or_else(|| short(node), |node| node.name.clone())
     }
 
     fn runs_of_parent(&mut self, child: &Job, state: &State) -> Option<&mut ParentRuns> {
@@ -380,34 +473,49 @@ impl HealthRecord {
     }
 
     fn count_run(&mut self, job: &Job, end: RunEnd, state: &State) {
-        let launch = job.indexes.create;
         let group = state.alloc(&end.alloc).map(|alloc| (*alloc.task_group).into()).unwrap_or_default();
         let lasted = end.at.elapsed(self.alloc(&end.alloc).placed);
         self.changes.jobs.extend(job.parent());
-        let Some(runs) = self.runs_of_parent(job, state) else { return };
-        runs.tally.count(launch, end.outcome != RunOutcome::Succeeded);
-        if end.outcome == RunOutcome::Succeeded {
-            runs.succeeded_at = Some(runs.succeeded_at.map_or(end.at, |earlier| earlier.max_by_entry(end.at)));
-            runs.successful_run = Some(job.key.clone());
-            runs.longest_success = runs.longest_success.max(lasted);
-            runs.last_success = runs.last_success.max(launch);
-            runs.failing.take_if(|failing| failing.last.launch <= launch && !runs.tally.is_mostly_failing);
-            runs.last_failed.take_if(|failed| failed.launch == launch);
+        if let Some(runs) = self.runs_of_parent(job, state) {
+            runs.count(ChildRun { child: job.key.clone(), launch: job.indexes.create, group, end }, lasted);
+        }
+    }
+
+    /// Counts a run that a snapshot no longer shows, unless it had ended before its parent was registered.
+    pub(super) fn count_removed_run(&mut self, removed: RemovedRun, state: &State) {
+        let RemovedRun { parent_id, run, ended, lasted, .. } = removed;
+        let parent = JobKey::new(run.child.namespace.clone(), parent_id);
+        if !self.covers(&parent) || state.job(&parent).is_none_or(|job| ended < job.indexes.create) {
             return;
         }
-        let run = ChildRun { child: job.key.clone(), launch, group, end };
-        if runs.last_failed.as_ref().is_none_or(|failed| failed.launch <= launch) {
-            runs.last_failed = Some(run.clone());
+        let runs = self.job_mut(&parent).runs.get_or_insert_default();
+        runs.last_launch = runs.last_launch.max(run.launch);
+        if run.end.outcome != RunOutcome::Succeeded {
+            runs.removed_failures.push(ended);
         }
-        match &mut runs.failing {
-            _ if launch < runs.last_success && !runs.tally.is_mostly_failing => {}
-            Some(failing) => {
-                failing.count += usize::from(failing.last.launch != launch);
-                if failing.last.launch <= launch {
-                    failing.last = run;
-                }
+        runs.count(run, lasted);
+    }
+
+    /// Notes which parents in a snapshot have had runs that neither it nor the entries after `known_after` show.
+    pub(super) fn note_unknown_runs(
+        &mut self,
+        jobs: &[&Arc<Job>],
+        removed_runs: &[RemovedRun],
+        known_after: Index,
+        state: &State,
+    ) {
+        let mut removed = foldhash::HashMap::<(&str, &str), usize>::default();
+        for RemovedRun { parent_id, run, .. } in removed_runs.iter().filter(|own| state.job(&own.run.child).is_none()) {
+            *removed.entry((&*run.child.namespace, &**parent_id)).or_default() += 1;
+        }
+        for parent in jobs.iter().filter(|job| job.is_parent() && job.indexes.create <= known_after) {
+            let key = &parent.key;
+            let known = state.children(key).count() + removed.get(&(&*key.namespace, &*key.id)).copied().unwrap_or(0);
+            let counts = state.summary(key).and_then(|summary| summary.children);
+            let launched = counts.map(|counts| counts.as_array().into_iter().fold(0, i64::saturating_add));
+            if launched != i64::try_from(known).ok() {
+                self.job_mut(key).runs.get_or_insert_default().unknown_through = Some(known_after);
             }
-            None => runs.failing = Some(FailedRuns { since: run.end.at, first_launch: launch, count: 1, last: run }),
         }
     }
 
@@ -422,14 +530,21 @@ impl HealthRecord {
         };
         let later = state.children(parent).filter(has_ended_since).count();
         let runs = self.job_mut(parent).runs.get_or_insert_default();
+        let count = recorded.count + later + runs.removed_failures.iter().filter(|end| **end > known_through).count();
+        // Garbage collection removes the oldest runs first, so a run that both replays know leaves none hidden after it.
+        let has_no_gap = runs.are_known_after(known_through)
+            || runs.failing.as_ref().is_some_and(|own| own.since.index <= known_through);
+        let certainty = if has_no_gap { recorded.certainty } else { RunCountCertainty::WithGaps };
         match &mut runs.failing {
             _ if runs.last_success > recorded.since.index => {}
             Some(own) => {
                 own.since = recorded.since;
                 own.first_launch = own.first_launch.min(recorded.first_launch);
-                own.count = own.count.max(recorded.count + later);
+                if own.count < count || (own.count == count && !own.certainty.is_exact()) {
+                    (own.count, own.certainty) = (count, certainty);
+                }
             }
-            None => runs.failing = Some(recorded),
+            None => runs.failing = Some(FailedRuns { certainty, ..recorded }),
         }
         if let Some(failing) = &runs.failing {
             runs.tally.streak = failing.count.try_into().unwrap_or(u32::MAX);

@@ -59,6 +59,8 @@ pub const FIRST_ATTEMPT: SignedDuration = seconds(5);
 pub const TIME_TO_PASS_CHECKS: SignedDuration = seconds(30);
 /// An allocation may take this long to end after it was told to stop.
 pub const TIME_TO_STOP: SignedDuration = minutes(1);
+/// A client usually begins to stop the tasks of a purged job within this time.
+pub const TIME_TO_NOTICE_PURGE: SignedDuration = seconds(1);
 /// A client may take this long to deregister the services of an allocation that has ended.
 pub const TIME_TO_DEREGISTER: SignedDuration = seconds(10);
 /// A task that has run for this long should have its services registered.

@@ -109,6 +109,23 @@ impl TrackedAlloc {
                 && doubtful.all(|task| task.last_good_run(JobType::Service).is_some_and(TaskRun::may_have_worked)))
     }
 
+    /// Returns true if the allocation was still working when this entry took its job down.
+    pub(super) fn was_working_until(&self, takedown: Index) -> bool {
+        let was_live = match self.client_status() {
+            ClientStatus::Running => true,
+            ClientStatus::Complete => self.changed.index > takedown,
+            _ => false,
+        };
+        let is_sound = |task: &TrackedTask| {
+            !task.has_failed_here || (task.run.is_none() && self.ended_run(task, STEADY_RUN).is_some())
+        };
+        was_live
+            && self.placed.index < takedown
+            && self.stopped.is_none_or(|stopped| stopped.index >= takedown)
+            && self.tasks.iter().any(|task| task.good.is_some() || task.running_since.is_some())
+            && self.tasks.iter().all(is_sound)
+    }
+
     /// Returns the run of a task that lasted for `probation` in this allocation, and ended without a failure.
     pub fn ended_run(&self, task: &TrackedTask, probation: SignedDuration) -> Option<TaskRun> {
         task.good.filter(|run| run.placed == self.placed.index && run.lasted.unwrap_or_default() >= probation)

@@ -1,11 +1,13 @@
 //! The newest children of a periodic or parameterized job all failed, were killed or timed out.
 
 use super::*;
-use crate::health::runs::{FailedRuns, RunOutcome};
+use crate::health::runs::{FailedRuns, RunCountCertainty, RunOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunsFailing {
     pub count: usize,
+    #[serde(default, skip_serializing_if = "RunCountCertainty::is_exact")]
+    pub(in crate::doctor) certainty: RunCountCertainty,
     /// How the last of these runs ended.
     pub outcome: RunOutcome,
     /// A few runs have succeeded between these failures.
@@ -31,6 +33,7 @@ impl Check for RunsFailing {
             let message = failure.and_then(|failure| failure.trouble.message());
             let symptom = RunsFailing {
                 count: runs.count,
+                certainty: runs.certainty,
                 outcome: last.end.outcome.clone(),
                 has_successes: tally.is_mostly_failing,
             };
@@ -54,12 +57,15 @@ impl Check for RunsFailing {
     }
 
     fn words(&self, tense: Tense) -> String {
+        let has_gaps = self.certainty == RunCountCertainty::WithGaps;
         let runs = match (self.count, tense) {
-            (1, Tense::Present) => "its last run".to_owned(),
-            (1, Tense::Past) => "one run".to_owned(),
+            (1, Tense::Present) if !has_gaps => "its last run".to_owned(),
+            (1, _) => "one run".to_owned(),
+            (count, _) if has_gaps => format!("{count} runs"),
             (count, Tense::Present) => format!("its last {count} runs"),
             (count, Tense::Past) => format!("{count} runs in a row"),
         };
+        let runs = if self.certainty.is_exact() { runs } else { format!("at least {runs}") };
         match &self.outcome {
             _ if self.has_successes => "failed in most of its recent runs".to_owned(),
             RunOutcome::Failed(_) => format!("failed in {runs}"),

@@ -6,6 +6,9 @@ use crate::acts::operations::StopMethod;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StoppedInBulk {
     pub method: StopMethod,
+    /// The evidence shows that some of the purged jobs were working, but not that this one was.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(in crate::doctor) is_unconfirmed: bool,
 }
 
 impl Check for StoppedInBulk {
@@ -22,14 +25,16 @@ impl Check for StoppedInBulk {
         };
         let stop = cluster.tracker.stops.in_burst(key).filter(|stop| !cluster.has_passed(BULK_STOP_MEMORY, stop.at))?;
         found(move || {
-            Diagnosis::new(stop.at, StoppedInBulk { method: stop.method }).set_by(move || {
-                let change = match stop.method {
-                    StopMethod::Stopped => ActChange::Stopped,
-                    StopMethod::Purged => ActChange::Deleted,
-                    StopMethod::ScaledToZero => ActChange::Scaled { changes: stop.changes.clone() },
-                };
-                Some(cluster.act(stop.at, stop.by.as_ref(), ChangedObject::Job(key.clone()), change))
-            })
+            Diagnosis::new(stop.at, StoppedInBulk { method: stop.method, is_unconfirmed: stop.is_unconfirmed }).set_by(
+                move || {
+                    let change = match stop.method {
+                        StopMethod::Stopped => ActChange::Stopped,
+                        StopMethod::Purged => ActChange::Deleted,
+                        StopMethod::ScaledToZero => ActChange::Scaled { changes: stop.changes.clone() },
+                    };
+                    Some(cluster.act(stop.at, stop.by.as_ref(), ChangedObject::Job(key.clone()), change))
+                },
+            )
         })
     }
 
@@ -39,6 +44,9 @@ impl Check for StoppedInBulk {
             StopMethod::Purged => "purged",
             StopMethod::ScaledToZero => "scaled to 0",
         };
+        if self.is_unconfirmed {
+            return format!("was {done} together with other services, and may have been working");
+        }
         format!("was {done} while it was working, together with other services")
     }
 }

@@ -14,7 +14,7 @@ use crate::acts::operations::Operation;
 use crate::acts::senders::Sender;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
-use crate::health::acts::{ActTarget, Intervention, RecentAct};
+use crate::health::acts::{ActReason, ActTarget, Intervention, RecentAct};
 use crate::types::{Index, JobKey};
 
 /// A request or an event that the evidence shows.
@@ -230,6 +230,13 @@ impl ClusterView<'_> {
         let act = self.health.acts.at(&target, job.job_modify_index);
         let (at, by) = act.map_or((stored, None), |act| (act.at, act.by.as_ref()));
         job.stop.then(|| self.act(at, by, object, ActChange::Stopped))
+    }
+
+    /// Returns the act that stopped a job at this entry, even if the job was purged or collected afterwards.
+    pub fn job_stop_at(&self, key: &JobKey, entry: Index) -> Option<KnownAct> {
+        let act = self.health.acts.at(&ActTarget::Job(key.clone()), entry)?;
+        matches!(act.reason, Some(ActReason::JobStopped))
+            .then(|| self.act(act.at, act.by.as_ref(), ChangedObject::Job(key.clone()), ActChange::Stopped))
     }
 
     /// `setting` is the name of the switch in the scheduler's configuration.

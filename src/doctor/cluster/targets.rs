@@ -53,6 +53,7 @@ pub(crate) fn all(state: &State, tracker: &Tracker) -> Vec<CheckTarget> {
     by_age
         .into_iter()
         .map(|(_, target)| target)
+        .chain(tracker.stops.removed_in_bursts(state).into_iter().map(CheckTarget::Job))
         .chain(others)
         .chain([CheckTarget::Scheduler, CheckTarget::Servers])
         .collect()

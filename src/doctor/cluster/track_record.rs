@@ -51,34 +51,26 @@ pub fn has_never_worked(job: &CheckedJob<'_>) -> bool {
 }
 
 fn has_no_successful_run(cluster: &ClusterView<'_>, parent: &JobKey) -> bool {
-    let Some(row) = cluster.state.job(parent) else { return false };
+    if cluster.state.job(parent).is_none() {
+        return false;
+    }
     let counts = cluster.state.summary(parent).and_then(|summary| summary.children);
     let runs = cluster.health.job(parent).runs();
     // The runs that are under way may yet succeed, which is unlikely once more than that have failed.
     let failed = runs.failing.as_ref().map_or(0, |failing| failing.count as i64);
     runs.last_success.0 == 0
         && counts.is_some_and(|counts| counts.running == 0 || counts.running < failed)
-        && (row.indexes.create > cluster.health.replayed_from.index || has_all_children(cluster, parent))
-}
-
-/// Whether garbage collection has removed none of the children of a periodic or parameterized job.
-pub fn has_all_children(cluster: &ClusterView<'_>, parent: &JobKey) -> bool {
-    let launched = cluster.state.summary(parent).and_then(|summary| summary.children).map(|counts| counts.as_array());
-    launched.is_some_and(|counts| {
-        counts.into_iter().fold(0, i64::saturating_add) == cluster.state.children(parent).count() as i64
-    })
+        && runs.unknown_through.is_none()
 }
 
 /// Whether the evidence shows that no run of a periodic or parameterized job has succeeded since this version.
 pub fn has_no_success(cluster: &ClusterView<'_>, parent: &JobKey, version: JobVersion<'_>) -> bool {
     let at = version.at().index;
-    cluster.health.job(parent).runs().last_success < at
-        && (at > cluster.health.replayed_from.index
-            || cluster
-                .state
-                .children(parent)
-                .any(|child| child.indexes.create < at && child.status() == JobStatus::Dead)
-            || has_all_children(cluster, parent))
+    let runs = cluster.health.job(parent).runs();
+    // Garbage collection removes the oldest runs first.
+    let has_older_run =
+        || cluster.state.children(parent).any(|child| child.indexes.create < at && child.status() == JobStatus::Dead);
+    runs.last_success < at && (runs.are_known_after(at) || has_older_run())
 }
 
 /// Whether the evidence shows that the group has never been placed in full since this version. The version of a child is
@@ -86,7 +78,9 @@ pub fn has_no_success(cluster: &ClusterView<'_>, parent: &JobKey, version: JobVe
 pub fn is_unplaced(job: &CheckedJob<'_>, group: &str, version: JobVersion<'_>, since: Mark) -> bool {
     if let Some(parent) = job.row.parent() {
         let mut runs = job.cluster.state.children(&parent).filter(|run| run.indexes.create > version.at().index);
+        let last_failed = job.cluster.health.job(&parent).runs().last_failed.as_ref();
         return has_no_success(job.cluster, &parent, version)
+            && last_failed.is_none_or(|run| run.launch < version.at().index)
             && !runs.any(|run| job.cluster.state.allocs_of(&run.key).next().is_some());
     }
     let at = version.at();

@@ -10,7 +10,7 @@ use crate::doctor::problems::facts::{ProblemFacts, StageFacts};
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
-use crate::health::runs::{ChildRun, FailedRuns, RunEnd, RunOutcome};
+use crate::health::runs::{ChildRun, FailedRuns, RunCountCertainty, RunEnd, RunOutcome};
 use crate::types::{Index, JobKey};
 
 impl Tracker {
@@ -20,7 +20,11 @@ impl Tracker {
         match facts.stages.last().map(|stage| &stage.symptom) {
             Some(Symptom::VoterLost(lost)) => self.voters.recall(lost.loss(problem.since)),
             Some(Symptom::StoppedInBulk(stopped)) => {
-                self.stops.recall(problem.object_key(), recorded_stop(problem, stopped.method), state);
+                self.stops.recall(
+                    problem.object_key(),
+                    recorded_stop(problem, stopped.method, stopped.is_unconfirmed),
+                    state,
+                );
             }
             _ => self.recall_failures(problem, &facts, known_through, state),
         }
@@ -42,10 +46,10 @@ impl Tracker {
 
     /// Garbage collection removes failed runs, but they still count.
     fn recall_failed_runs(&mut self, problem: &Problem, facts: &ProblemFacts, known_through: Index, state: &State) {
-        let (count, outcome) = match facts.stages.first().map(|stage| &stage.symptom) {
-            Some(Symptom::RunsFailing(runs)) => (runs.count, runs.outcome.clone()),
+        let (count, certainty, outcome) = match facts.stages.first().map(|stage| &stage.symptom) {
+            Some(Symptom::RunsFailing(runs)) => (runs.count, runs.certainty, runs.outcome.clone()),
             Some(Symptom::Older(older)) if older.check == CheckId::RunsFailing => {
-                (older.failed_runs(), RunOutcome::Failed(None))
+                (older.failed_runs(), RunCountCertainty::Exact, RunOutcome::Failed(None))
             }
             _ => return,
         };
@@ -57,12 +61,12 @@ impl Tracker {
         let end = RunEnd::new(outcome, since, Id::new(alloc));
         // The launches have been collected, and the first failure is the closest entry that is known.
         let last = ChildRun { child, launch: since.index, group: Box::default(), end };
-        let runs = FailedRuns { since, first_launch: since.index, count, last };
+        let runs = FailedRuns { since, first_launch: since.index, count, certainty, last };
         self.health.recall_failed_runs(&parent, runs, known_through, state);
     }
 }
 
-fn recorded_stop(problem: &Problem, method: StopMethod) -> ServiceStop {
+fn recorded_stop(problem: &Problem, method: StopMethod, is_unconfirmed: bool) -> ServiceStop {
     let cause = problem.cause.as_ref();
     let by =
         cause.and_then(|cause| Some(released::sender(cause.by.as_ref()?, cause.accessor.as_deref().unwrap_or(""))));
@@ -70,5 +74,5 @@ fn recorded_stop(problem: &Problem, method: StopMethod) -> ServiceStop {
         Some(ActChange::Scaled { changes }) => changes.clone(),
         _ => Vec::new(),
     };
-    ServiceStop { at: problem.since, by, method, changes, is_in_burst: true }
+    ServiceStop { at: problem.since, by, method, changes, is_in_burst: true, is_unconfirmed }
 }

@@ -13,11 +13,9 @@ use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
-use crate::doctor::cluster::track_record::has_all_children;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
 use crate::health::Mark;
 use crate::health::thresholds::{FLOOD_WINDOW, UNRELATED_FAILURES};
-use crate::types::Index;
 
 /// Opens an episode for symptoms that no open one has.
 pub fn begin(
@@ -64,7 +62,7 @@ fn may_have_begun_unseen(target: &CheckTarget, found: &Description, cluster: &Cl
         {
             true
         }
-        CheckId::RunsFailing => job.tracked.runs().last_success == Index(0) && !has_all_children(cluster, key),
+        CheckId::RunsFailing => job.tracked.runs().failing.as_ref().is_some_and(|runs| !runs.certainty.is_exact()),
         CheckId::EvalFlood => found.finding.since.is_within(FLOOD_WINDOW, base),
         CheckId::Unplaceable => {
             let earlier = job.tracked.unplaced.as_ref().and_then(|unplaced| unplaced.earlier_failure);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::members::IncidentMember;
 use super::{count_objects, object_of};
+use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::excerpt::{common_words, excerpt};
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::harm::JobHarm;
@@ -124,10 +125,16 @@ pub(super) fn state(members: &[&IncidentMember<'_>], tense: Tense) -> String {
     let check = members.first().and_then(|first| first.check);
     let check = check.filter(|check| count > 1 && members.iter().all(|member| member.check == Some(*check)));
     match check.and_then(|check| check.info().plural_words(tense)) {
+        Some(_) if members.iter().any(|member| is_unconfirmed_stop(member)) => "may have been working".to_owned(),
         Some(phrase) => phrase.to_owned() + &reason_of_deployments(members).unwrap_or_default(),
         None if count > 1 && members.iter().all(|member| fails(member)) => tense.pick("fail", "failed").to_owned(),
         None => format!("{} affected", are(count, tense)),
     }
+}
+
+fn is_unconfirmed_stop(member: &IncidentMember<'_>) -> bool {
+    let mut stages = member.problem.links.facts.iter().flat_map(|facts| &facts.stages);
+    stages.any(|stage| matches!(&stage.symptom, Symptom::StoppedInBulk(stop) if stop.is_unconfirmed))
 }
 
 /// Returns ` (unhealthy allocations)`, if these are all failed deployments for which Nomad gives the same reason.

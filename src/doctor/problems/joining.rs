@@ -10,6 +10,7 @@ use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::severity::{self, ProblemCourse};
 use crate::health::run_tally::SUCCESSES_TO_RECOVER;
+use crate::health::runs::RunCountCertainty;
 use crate::types::Index;
 
 /// Evidence that a problem has ended.
@@ -39,6 +40,12 @@ pub(crate) enum EndingSign {
     RunsSucceeded(u32),
     /// The servers have enough voters again.
     VotersRestored,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct FailedRunCount {
+    count: usize,
+    certainty: RunCountCertainty,
 }
 
 impl Problem {
@@ -91,7 +98,9 @@ impl Problem {
             whole.links.closed = later.links.closed;
         }
         whole.severity = severity::of_problem(later.severity, self.course_with(later));
-        whole.set_failed_runs(self.failed_runs().max(later.failed_runs()));
+        if let Some(failed) = self.failed_runs_with(later) {
+            whole.set_failed_runs(failed);
+        }
         whole
     }
 
@@ -105,26 +114,39 @@ impl Problem {
         }
     }
 
-    /// Adds the failed runs of an earlier problem. This problem must not have counted any of them.
-    pub(crate) fn add_failed_runs_of(&mut self, earlier: &Problem) {
-        self.set_failed_runs(self.failed_runs().saturating_add(earlier.failed_runs()));
+    /// Adds the failed runs of an earlier problem. This problem must not have counted any of them. `has_gap` is true if
+    /// unknown runs can lie between the two.
+    pub(crate) fn add_failed_runs_of(&mut self, earlier: &Problem, has_gap: bool) {
+        let Some((first, rest)) = earlier.failed_runs().zip(self.failed_runs()) else { return };
+        let has_gap = has_gap || rest.certainty == RunCountCertainty::WithGaps;
+        let certainty = if has_gap { RunCountCertainty::WithGaps } else { first.certainty };
+        self.set_failed_runs(FailedRunCount { count: first.count.saturating_add(rest.count), certainty });
     }
 
-    /// Returns 0 unless the problem is that runs fail.
-    fn failed_runs(&self) -> usize {
-        match self.stage_facts().next().map(|stage| &stage.symptom) {
-            Some(Symptom::RunsFailing(runs)) => runs.count,
-            _ => 0,
+    /// Returns the larger of two counts that can have runs in common.
+    fn failed_runs_with(&self, later: &Problem) -> Option<FailedRunCount> {
+        let (first, rest) = self.failed_runs().zip(later.failed_runs())?;
+        if first.count > rest.count {
+            // The earlier count lacks the runs that only the later replay saw.
+            return Some(FailedRunCount { certainty: RunCountCertainty::WithGaps, ..first });
         }
+        let has_same_start = self.since.index == later.since.index && rest.certainty == RunCountCertainty::AtLeast;
+        Some(if has_same_start { FailedRunCount { certainty: first.certainty, ..rest } } else { rest })
     }
 
-    fn set_failed_runs(&mut self, count: usize) {
-        if count != self.failed_runs()
+    /// Returns `None` unless the problem is that runs fail.
+    fn failed_runs(&self) -> Option<FailedRunCount> {
+        let Symptom::RunsFailing(runs) = &self.stage_facts().next()?.symptom else { return None };
+        Some(FailedRunCount { count: runs.count, certainty: runs.certainty })
+    }
+
+    fn set_failed_runs(&mut self, failed: FailedRunCount) {
+        if Some(failed) != self.failed_runs()
             && let Some(facts) = &mut self.links.facts
             && let Some(stage) = Arc::make_mut(facts).stages.first_mut()
             && let Symptom::RunsFailing(runs) = &mut stage.symptom
         {
-            runs.count = count;
+            (runs.count, runs.certainty) = (failed.count, failed.certainty);
             self.word();
         }
     }

@@ -67,7 +67,8 @@ impl RootSearch {
         let ProviderOutage { provider, since } = outage;
         let group = &*provider.offer.group;
         let Some(row) = cluster.state.job(&provider.job).filter(|job| !job.stop) else {
-            return Vec::from_iter(cluster.job_removal(&provider.job).map(super::of_state));
+            let stop = provider.withdrawn.and_then(|at| cluster.job_stop_at(&provider.job, at.index));
+            return Vec::from_iter(stop.or_else(|| cluster.job_removal(&provider.job)).map(super::of_state));
         };
         let job = &CheckedJob::new(cluster, row);
         let history = job.history();

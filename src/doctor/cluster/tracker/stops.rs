@@ -1,5 +1,8 @@
 //! The services and system jobs that were working when somebody stopped them, purged them or scaled them to 0.
 
+use std::collections::BTreeMap;
+use std::mem::take;
+
 use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
@@ -9,11 +12,10 @@ use crate::acts::operations::{Operation, StopMethod};
 use crate::acts::senders::Sender;
 use crate::acts::{Act, Action, Effect, JobAction};
 use crate::doctor::cluster::targets::CheckTarget;
-use crate::fsm::row::{Alloc, Job};
+use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::health::Mark;
 use crate::health::thresholds::BULK_STOP_MEMORY;
-use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 
@@ -24,9 +26,9 @@ const FEWEST_IN_BURST: usize = 3;
 pub struct TrackedStops {
     #[serde(with = "crate::acts::pairs")]
     jobs: HashMap<JobKey, ServiceStop>,
-    /// The stops in entries without a state. The next snapshot can show that their jobs were working.
-    #[serde(with = "crate::acts::pairs")]
-    unjudged: HashMap<JobKey, ServiceStop>,
+    /// The stops in entries without a state, by their entries. The next snapshot can show that their jobs were working.
+    #[serde(skip)]
+    unjudged: HashMap<Index, ServiceStop>,
     /// The last entry that had a state.
     replayed: Index,
     /// The working job that the current entry has stopped.
@@ -41,6 +43,8 @@ pub struct ServiceStop {
     /// The changes of a scaling.
     pub changes: Vec<JobChange>,
     pub is_in_burst: bool,
+    /// The evidence shows only that the job may have been working.
+    pub is_unconfirmed: bool,
 }
 
 impl TrackedStops {
@@ -50,6 +54,14 @@ impl TrackedStops {
         if !has_later_stop && state.job(&job).is_none_or(|job| wants_nothing(job)) {
             self.jobs.insert(job, stop);
         }
+    }
+
+    /// Returns the jobs that a burst has stopped and that the state no longer has, in the order of their stops.
+    pub fn removed_in_bursts(&self, state: &State) -> Vec<JobKey> {
+        let mut stops =
+            Vec::from_iter(self.jobs.iter().filter(|(job, stop)| stop.is_in_burst && state.job(job).is_none()));
+        stops.sort_by_key(|(_, stop)| stop.at.index);
+        stops.into_iter().map(|(job, _)| job.clone()).collect()
     }
 
     /// The job's stop, if the job has not been started since, and if enough other services were stopped with it.
@@ -91,12 +103,13 @@ impl Tracker {
         let Some(method) = StopMethod::of(action).filter(|_| is_stop) else { return };
         let changes = if let JobAction::Changed(_, Some(changes)) = action { changes.clone() } else { Vec::new() };
         let by = Some(act.sender.clone()).filter(Sender::is_user);
-        let stop = ServiceStop { at: self.health.now(), by, method, changes, is_in_burst: false };
+        let stop =
+            ServiceStop { at: self.health.now(), by, method, changes, is_in_burst: false, is_unconfirmed: false };
         if self.stops.just_stopped.take_if(|key| *key == job.key).is_some() {
             self.stops.jobs.insert(job.key.clone(), stop);
             self.find_burst(act.at.index);
         } else if self.stops.replayed != act.at.index {
-            self.stops.unjudged.insert(job.key.clone(), stop);
+            self.stops.unjudged.insert(act.at.index, stop);
         }
     }
 
@@ -115,31 +128,23 @@ impl Tracker {
         }
     }
 
-    /// Judges the earlier stops by a snapshot. A job was working if its stop ended an allocation that had run, and that
-    /// had never failed. A purge leaves no such evidence.
+    /// Goes through the stops in the entries before a snapshot, now that the record of health has judged them.
     pub(super) fn load_stops(&mut self, state: &State) {
-        self.stops.jobs.retain(|key, _| state.job(key).is_none_or(|job| wants_nothing(job)));
-        let mut earlier = std::mem::take(&mut self.stops.unjudged);
-        earlier.retain(|key, stop| {
-            let was_working = |alloc: &Alloc| {
-                let tasks = &self.health.alloc(&alloc.id).tasks;
-                alloc.is_server_terminal()
-                    && alloc.alloc_modify_index >= stop.at.index
-                    && matches!(alloc.client_status(), ClientStatus::Running | ClientStatus::Complete)
-                    && tasks.iter().any(|task| task.good.is_some() || task.running_since.is_some())
-                    && tasks.iter().all(|task| !task.has_failed_here)
-            };
-            let is_stopped_service = |job: &Job| {
-                job.job_type().is_long_running() && wants_nothing(job) && job.job_modify_index == stop.at.index
-            };
-            state.job(key).is_some_and(|job| is_stopped_service(job))
-                && state.allocs_of(key).any(|alloc| was_working(alloc))
-        });
-        let indexes = Vec::from_iter(earlier.values().map(|stop| stop.at.index));
-        self.stops.jobs.extend(earlier);
-        for index in indexes {
-            self.find_burst(index);
+        let mut unjudged = take(&mut self.stops.unjudged);
+        let mut restarts = BTreeMap::<Index, JobKey>::new();
+        for takedown in take(&mut self.health.changes.takedowns) {
+            let Some(stop) = unjudged.remove(&takedown.at) else { continue };
+            while let Some(restart) = restarts.first_entry().filter(|restart| *restart.key() < takedown.at) {
+                self.stops.jobs.remove(&restart.remove());
+            }
+            restarts.extend(takedown.restarted.map(|entry| (entry, takedown.job.clone())));
+            self.stops.jobs.insert(takedown.job, ServiceStop { is_unconfirmed: takedown.is_unconfirmed, ..stop });
+            self.find_burst(takedown.at);
         }
+        for job in restarts.values() {
+            self.stops.jobs.remove(job);
+        }
+        self.stops.jobs.retain(|key, _| state.job(key).is_none_or(|job| wants_nothing(job)));
     }
 
     pub(super) fn forget_old_stops(&mut self) {

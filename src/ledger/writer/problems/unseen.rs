@@ -39,7 +39,8 @@ impl<'r> UnseenProblems<'r> {
         if let Some(later) = self.noticed_later(&own.problem, end.idx, ended.unwrap_or(NEVER))? {
             let mut rest = later.problem.clone();
             if rest.since.index > end.idx {
-                rest.add_failed_runs_of(&own.problem);
+                let gap = signs::find(self.run.conn(), EndingSign::Gap, &own.problem, self.run.ranges.end)?;
+                rest.add_failed_runs_of(&own.problem, gap.is_some_and(|gap| gap <= later.found));
             }
             *own = own.continued(&rest);
             chain.stored.push(later);

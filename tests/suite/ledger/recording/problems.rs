@@ -87,11 +87,11 @@ fn ledger_of_failing_runs(copies: &[&str]) -> TestLedger {
 }
 
 #[track_caller]
-fn assert_five_runs_have_failed(copies: &[&str]) {
+fn assert_runs_have_failed(runs: &str, copies: &[&str]) {
     let ledger = ledger_of_failing_runs(copies);
     assert_eq!(
         ledger.ask("SELECT severity, idx, until_idx, text FROM problem WHERE object = 'backup'"),
-        "error|20||backup failed in its last 5 runs: task t ended with exit code 3\n",
+        format!("error|20||backup failed in {runs}: task t ended with exit code 3\n"),
         "{copies:?}"
     );
     ledger.run(1, &["doctor", "backup"]);
@@ -99,14 +99,14 @@ fn assert_five_runs_have_failed(copies: &[&str]) {
 
 #[test]
 fn a_launch_in_a_later_copy_does_not_end_failing_runs() {
-    assert_five_runs_have_failed(&["third", "second", "first"]);
-    assert_five_runs_have_failed(&["third", "first", "second"]);
+    assert_runs_have_failed("its last 5 runs", &["third", "second", "first"]);
+    assert_runs_have_failed("at least 5 runs", &["third", "first", "second"]);
 }
 
 #[test]
 fn a_gap_does_not_end_failing_runs_in_either_order() {
-    assert_five_runs_have_failed(&["first", "third"]);
-    assert_five_runs_have_failed(&["third", "first"]);
+    assert_runs_have_failed("its last 5 runs", &["first", "third"]);
+    assert_runs_have_failed("at least 5 runs", &["third", "first"]);
 }
 
 #[test]

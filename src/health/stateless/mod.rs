@@ -1,0 +1,39 @@
+//! Keeps what the requests without a state show of jobs that the next snapshot may no longer have.
+//!
+//! The record follows every allocation through those requests, but only a state says which job an allocation belongs
+//! to. A purge or garbage collection removes that link before the snapshot. So this module takes the links from the
+//! requests themselves, and hands its findings to the record when the snapshot is loaded:
+//!
+//! - `runs.rs` says how the runs of periodic and parameterized jobs ended.
+//! - `takedowns.rs` says which jobs were working when somebody stopped or purged them, and what they provided.
+//! - `owners.rs` finds the purged job of an allocation that is older than the log.
+//!
+//! The findings go where a replay would have put them, so the checks and the causes need no rules of their own.
+
+mod owners;
+mod runs;
+mod takedowns;
+
+use super::{HealthRecord, TrackedRequest};
+use crate::types::Index;
+pub(super) use runs::RemovedRun;
+use runs::StatelessRuns;
+use takedowns::StatelessTakedowns;
+pub use takedowns::WorkingTakedown;
+
+/// It is empty whenever the record has a state, so a checkpoint does not hold it.
+#[derive(Default)]
+pub(super) struct StatelessRecord {
+    /// The entry or the snapshot after which the record has seen every request, if it has had no state since.
+    pub began_after: Option<Index>,
+    runs: StatelessRuns,
+    takedowns: StatelessTakedowns,
+}
+
+impl HealthRecord {
+    /// Takes a request without a state, after the records of its allocations have.
+    pub(super) fn note_stateless(&mut self, request: TrackedRequest<'_>) {
+        self.note_stateless_runs(request.message);
+        self.note_stateless_takedowns(request);
+    }
+}
