@@ -2,6 +2,7 @@
 //! between the tests.
 
 mod batch_runs;
+mod before_snapshot;
 mod bulk_stops;
 mod causes;
 mod checks;

@@ -8,6 +8,8 @@ use super::{JobSpec, SECOND, Story};
 #[derive(Clone)]
 pub(super) struct SubmittedJob {
     pub spec: JobSpec,
+    /// The versions before the current one.
+    pub earlier: Vec<JobSpec>,
     /// The last version whose deployment succeeded.
     pub stable: Option<JobSpec>,
     /// The ID of the current version's deployment.
@@ -124,9 +126,10 @@ impl Story {
             Some(old) => {
                 let version = old.spec.0["Version"].as_u64().unwrap() + 1;
                 spec = spec.job(json!({"Version": version, "CreateIndex": old.spec.0["CreateIndex"]}));
-                SubmittedJob { spec, deployment: None, ..old }
+                let earlier = [old.earlier, vec![old.spec]].concat();
+                SubmittedJob { spec, earlier, deployment: None, ..old }
             }
-            None => SubmittedJob { spec, stable: None, deployment: None, evals: Vec::new() },
+            None => SubmittedJob { spec, earlier: Vec::new(), stable: None, deployment: None, evals: Vec::new() },
         };
         self.names.insert(job.name());
         self.jobs.insert(job.name(), submitted);

@@ -9,6 +9,7 @@ mod job_spec;
 mod jobs;
 mod nodes;
 mod servers;
+mod snapshots;
 mod storage;
 mod tasks;
 
@@ -73,7 +74,7 @@ impl Story {
         self.names.contains(name)
     }
 
-    fn next_index(&self) -> u64 {
+    pub fn next_index(&self) -> u64 {
         self.entries.len() as u64 + 1
     }
 

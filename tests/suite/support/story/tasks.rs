@@ -133,7 +133,8 @@ impl Story {
         self
     }
 
-    fn report(&mut self, alloc: Alloc, client_status: &str) -> &mut Self {
+    /// The client reports the allocation with this status, and with the events that its task has so far.
+    pub fn report(&mut self, alloc: Alloc, client_status: &str) -> &mut Self {
         let alloc = &mut self.allocs[alloc.0];
         let state = match client_status {
             "complete" | "failed" => json!({"State": "dead", "FinishedAt": go_time(self.now)}),

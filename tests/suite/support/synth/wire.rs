@@ -46,6 +46,11 @@ impl Request {
     }
 }
 
+/// Appends a value without the type of a request before it.
+pub fn encode_value(value: &Value, out: &mut Vec<u8>) {
+    GoValue(value).encode(out);
+}
+
 const TIME_KEY: &str = "$time";
 
 /// Returns a placeholder for a Go `time.Time`, whose bytes JSON cannot hold.
