@@ -33,6 +33,7 @@ impl HealthRecord {
         }
         self.only_job = replayed.only_job;
         self.listener = replayed.listener;
+        self.stateless = replayed.stateless;
     }
 
     /// Keeps only what stays true while entries without a state change the cluster: what the requests have shown, and
@@ -49,6 +50,7 @@ impl HealthRecord {
             only_job,
             listener,
             now,
+            stateless,
             ..
         } = self;
         for alloc in allocs.values_mut() {
@@ -72,6 +74,7 @@ impl HealthRecord {
             acts,
             restore,
             now,
+            stateless,
             ..HealthRecord::new(only_job, listener)
         }
     }
