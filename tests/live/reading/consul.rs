@@ -203,7 +203,7 @@ fn maintenance_and_checks_of_the_node_count(lab: &Lab) {
     let instances = lab.consul("GET", "catalog/service/fine", &Value::Null);
     let path = format!("agent/service/maintenance/{}", text(&instances[0], "ServiceID"));
     Withdrawal::maintenance(&path, "service fine is in maintenance").affects(lab, &["fine"]);
-    lab.expect("bare", 0, "has been healthy");
+    lab.expect("bare", 0, "is healthy");
 }
 
 fn a_partial_view_is_not_taken_for_the_whole(lab: &Lab) {

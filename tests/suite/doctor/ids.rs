@@ -92,7 +92,7 @@ fn without_the_incident_a_page_gets_the_verdict_on_its_job() {
     let page = page(&["--until", "140", "checkout"], POST_MORTEM);
     let ran = run_to(0, &["doctor", &page, &fixture("post-mortem/before.snap")]);
     assert!(ran.stderr.contains("named after job shop/checkout, but the evidence shows no problem"), "{}", ran.stderr);
-    assert!(ran.stdout.contains("shop/checkout has been healthy"), "{}", ran.stdout);
+    assert!(ran.stdout.contains("shop/checkout is healthy"), "{}", ran.stdout);
 }
 
 #[test]
