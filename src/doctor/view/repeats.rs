@@ -14,6 +14,7 @@ use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
+use crate::doctor::problems::ending::EndingKind;
 use crate::doctor::problems::identity::ProblemKey;
 use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
@@ -23,6 +24,9 @@ use crate::words::{Tense, first_few};
 
 /// Fewer repeats than this are easy to read one by one.
 const FEWEST_FOLDED: usize = 4;
+/// Two problems are alike only if none of these seconds lies between their lengths. A long outage thus never hides among
+/// short ones.
+const LENGTH_LIMITS: [i64; 3] = [60, 600, 3600];
 /// A problem keeps returning once one series has it this many times.
 const FEWEST_RETURNS: usize = 3;
 /// The longest gap allows for a daily job that fails in every other run.
@@ -65,6 +69,9 @@ struct ProblemLikeness<'p> {
     key: ProblemKey,
     check: &'p str,
     is_outage: bool,
+    is_error: bool,
+    /// The number of `LENGTH_LIMITS` that the problem has outlasted.
+    length: usize,
     error: Option<String>,
     cause: Option<CauseLikeness<'p>>,
 }
@@ -83,8 +90,15 @@ impl<'p> ProblemLikeness<'p> {
             sender: cause.accessor.as_deref().or(cause.by.as_deref()),
             act: cause.act.as_deref().map(|act| (&act.object, discriminant(&act.change))),
         });
-        let error = error_of(problem);
-        ProblemLikeness { key: problem.key(), check: &problem.check, is_outage: problem.outage, error, cause }
+        ProblemLikeness {
+            key: problem.key(),
+            check: &problem.check,
+            is_outage: problem.outage,
+            is_error: problem.severity == ProblemSeverity::Error,
+            length: LENGTH_LIMITS.partition_point(|limit| *limit <= problem.seconds.unwrap_or(0)),
+            error: error_of(problem),
+            cause,
+        }
     }
 }
 
@@ -191,7 +205,11 @@ impl DoctorReport {
     /// Returns the last series among these problems, which are in order, unless it is short or has clearly stopped.
     fn ongoing_series(&self, problems: &[&Problem]) -> Option<EventSeries> {
         let series = EventSeries::last_of(problems.iter().map(|problem| problem.since), RETURNS)?;
-        let last_seen = problems.last()?.until.unwrap_or(self.at);
+        let last = problems.last()?;
+        if last.ending.as_ref().is_some_and(|ending| ending.kind == EndingKind::GivenUp) {
+            return None;
+        }
+        let last_seen = last.until.unwrap_or(self.at);
         (series.count >= FEWEST_RETURNS && self.at.is_within(series.calm(), last_seen)).then_some(series)
     }
 }

@@ -49,3 +49,13 @@ fn the_same_problems_of_one_incident_fold() {
     let text = story.ask(&["doctor", "--all"]).stdout;
     assert!(text.matches("node ash was down").count() == 1 && text.contains("problem happened 6 times"), "{text}");
 }
+
+#[test]
+fn a_long_outage_does_not_fold_into_short_ones() {
+    let mut story = Story::new();
+    for seconds in [30, 30, 30, 30, 7200] {
+        story.go_down("ash").wait(seconds.seconds()).come_back("ash").wait(30.seconds());
+    }
+    let text = story.ask(&["doctor", "--all"]).stdout;
+    assert!(text.matches("node ash was down").count() == 2 && text.contains("problem happened 4 times"), "{text}");
+}
