@@ -82,7 +82,10 @@ impl Follower {
     fn recorder(dir: &Path) -> Self {
         let address = std::env::var("RAFTSCOPE_BENCH_METRICS").ok().map(|port| format!("127.0.0.1:{port}"));
         let flags = Vec::from_iter(address.iter().map(|address| format!("--metrics-listen={address}")));
-        let (follower, sender) = Follower::start("record ledger", &flags, dir);
+        let (mut follower, sender) = Follower::start("record ledger", &flags, dir);
+        // The recorder prints each finding, and would wait at a full pipe.
+        let mut findings = follower.process.stdout.take().unwrap();
+        spawn(move || io::copy(&mut findings, &mut io::sink()));
         if let Some(address) = address {
             spawn(move || scrape(&address));
         }
