@@ -29,6 +29,8 @@ pub(in crate::ledger) struct Authority {
     pub latest: Side,
     /// The index of that entry.
     pub last: Index,
+    /// True if the run has read that entry too.
+    pub has_run_read_all: bool,
 }
 
 impl Authority {

@@ -223,7 +223,13 @@ mod tests {
 
     fn merged(states: &[(Side, u64, u64)], periods: &[Period]) -> Vec<(u64, u64)> {
         let states = states.iter().map(|&(side, first, last)| SideRange { side, indexes: Index(first)..=Index(last) });
-        let authority = Authority { states: states.collect(), withdrawn: Vec::new(), latest: Ledger, last: Index(END) };
+        let authority = Authority {
+            states: states.collect(),
+            withdrawn: Vec::new(),
+            latest: Ledger,
+            last: Index(END),
+            has_run_read_all: false,
+        };
         merge(periods, &[], &authority).iter().map(|one| (one.start.0, one.end.map_or(END, |end| end.0))).collect()
     }
 

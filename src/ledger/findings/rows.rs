@@ -73,10 +73,16 @@ pub(in crate::ledger) struct FindingRow {
 }
 
 impl FaultRow {
-    /// A query adds its conditions to this text.
-    pub const SELECT: &str =
-        "SELECT *, json_object('index', idx, 'term', term, 'entry', coalesce(entry, ''), 'time', time,
-                                                    'time_from', time_from) AS since FROM fault";
+    /// A query adds its conditions to this text. The row's own times are rounded, so those of its entries come first.
+    pub const SELECT: &str = "
+        SELECT *, json_object('index', idx, 'term', term, 'entry', coalesce(entry, ''), 'time_from', time_from,
+                              'time', coalesce((SELECT appended_at FROM entry AS own
+                                                 WHERE own.idx = fault.idx AND fault.time NOT NULL
+                                                   AND fault.time_from IS NULL AND fault.entry != 'snapshot'), time)) AS since,
+               coalesce((SELECT appended_at FROM entry AS own
+                          WHERE own.idx = fault.until_idx AND fault.until_time NOT NULL
+                            AND fault.until_entry != 'snapshot'), until_time) AS exact_until_time
+          FROM fault";
 
     pub(super) fn found(fault: &Fault) -> Self {
         let named = |index, name: &str| EntryRef { index, entry: name.into(), ..EntryRef::default() };
@@ -104,7 +110,7 @@ impl FaultRow {
     pub fn read(row: &Row<'_>) -> Sqlite<Self> {
         let mut until = None;
         if let Some(until_idx) = row.get("until_idx")? {
-            let time = row.get_ref("until_time")?.as_str_or_null()?.and_then(|time| time.parse().ok());
+            let time = row.get_ref("exact_until_time")?.as_str_or_null()?.and_then(|time| time.parse().ok());
             let time = time.map(|time| EntryTime { time, time_from: None });
             until = Some(EntryRef { time, ..entry_ref(until_idx, 0, row.get("until_entry")?) });
         }
@@ -176,11 +182,11 @@ impl MergedRow for FaultRow {
             stored(since.at.index).into(),
             int(since.at.term.0).into(),
             non_empty(&since.at.entry).map(text).into(),
-            since.time.map(|at| time_text(at.time)).into(),
+            since.time.map(rounded_time).into(),
             since.time.and_then(|at| at.time_from).map(|source| name_of(&source)).into(),
             self.end().map(stored).into(),
             until.as_ref().and_then(|until| non_empty(&until.entry)).map(text).into(),
-            until.as_ref().and_then(|until| until.time).map(|at| time_text(at.time)).into(),
+            until.as_ref().and_then(|until| until.time).map(rounded_time).into(),
             until.is_none().into(),
             json(&self.counters).into(),
             json(&self.groups).into(),
@@ -345,6 +351,11 @@ fn committed_named(name: &str) -> Committed {
         "inferred" => Committed::Inferred,
         _ => Committed::Unknown,
     }
+}
+
+/// Every release has stored the times of a fault to the millisecond.
+fn rounded_time(at: EntryTime) -> String {
+    time_text(at.time.round(jiff::Unit::Millisecond).unwrap_or(at.time))
 }
 
 fn known_counters(counts: BTreeMap<String, WrongCount>) -> NamedCounts {

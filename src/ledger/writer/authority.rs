@@ -41,7 +41,8 @@ pub(super) fn merge_scope<'h>(
     // Damage after the last entry is news even if the ledger has all entries.
     let first_new =
         first_better.unwrap_or(if ranges.ledger_last == Some(ranges.end) { ranges.end.next() } else { NEVER });
-    let authority = Authority { states, withdrawn, latest, last: last_read.max(ranges.last_known()) };
+    let last = last_read.max(ranges.last_known());
+    let authority = Authority { states, withdrawn, latest, last, has_run_read_all: last_read == last };
     Ok(MergeScope { authority, first, first_new, judged_at: &handover.judged_at })
 }
 

@@ -91,7 +91,7 @@ impl FindingWriter {
         earlier_alarms.list_newer_as_unreported(conn, &jobs)?;
         if let Some(version) = version {
             for job in merged.iter().filter(|job| job.has_changed || scope.authority.has_states_of(Side::Run)) {
-                wrong_counts::write(conn, job, scope.first, version)?;
+                wrong_counts::write(run, job, scope.first, version)?;
             }
         }
         findings::recall(conn, &mut batch.audited.faults, batch.complete_from)

@@ -3,6 +3,7 @@
 use rusqlite::{Connection, Result as Sqlite, params};
 
 use super::problem_rows::{ProblemRow, delete_problem, insert_problem};
+use super::run::Run;
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd, WrongCount};
 use crate::audit::finding::{Counter, Finding, FindingKind, UNKNOWN_RESULT};
 use crate::doctor::{Problem, final_pass, wrong_count};
@@ -12,7 +13,8 @@ use crate::ledger::sql::{CachedQueries, stored};
 use crate::types::{Index, Version};
 
 /// Writes the problems of a job's merged faults, none of which had ended before the index `first`.
-pub(super) fn write(conn: &Connection, merged: &MergedJob, first: Index, version: Version) -> Sqlite<()> {
+pub(super) fn write(run: &Run<'_>, merged: &MergedJob, first: Index, version: Version) -> Sqlite<()> {
+    let conn = run.conn();
     let Some(job) = &merged.job else { return Ok(()) };
     let sql = "SELECT id, found_idx, json FROM problem
                 WHERE object = ?1 AND check_name = ?2 AND namespace = ?3 AND until_idx >= ?4
@@ -38,7 +40,7 @@ pub(super) fn write(conn: &Connection, merged: &MergedJob, first: Index, version
             keep_from(&earlier.problem, &mut problem, fault);
         }
         let row = ProblemRow { id: earlier.and_then(|row| row.id), found: problem.since.index, problem };
-        if own.len() != 1 || earlier.is_some_and(|earlier| !is_stored_alike(&earlier.problem, &row.problem)) {
+        if own.len() != 1 || earlier.is_some_and(|earlier| !is_stored_alike(run, &earlier.problem, &row.problem)) {
             outdated.extend(own);
             due.push(row);
         }
@@ -51,8 +53,16 @@ pub(super) fn write(conn: &Connection, merged: &MergedJob, first: Index, version
     due.iter().try_for_each(|row| insert_problem(conn, row))
 }
 
-fn is_stored_alike(one: &Problem, other: &Problem) -> bool {
-    serde_json::to_string(&one.as_stored()).ok() == serde_json::to_string(&other.as_stored()).ok()
+/// A migration keeps an ended problem in the words of its release, as long as its entries stay.
+fn is_stored_alike(run: &Run<'_>, stored: &Problem, found: &Problem) -> bool {
+    if run.ledger.is_migrating && !stored.open {
+        let entries = |problem: &Problem| {
+            let cause = problem.cause.as_ref().map(|cause| cause.index);
+            [Some(problem.since.index), problem.until.map(|until| until.index), cause]
+        };
+        return entries(stored) == entries(found);
+    }
+    serde_json::to_string(&stored.as_stored()).ok() == serde_json::to_string(&found.as_stored()).ok()
 }
 
 /// A problem keeps its ID when its start moves. It also keeps its advice, unless this run has tried the remedy.
