@@ -47,7 +47,7 @@ impl RunEnd {
         RunEnd { outcome, at, alloc, duplicate: None, resubmitted: None, revived: None, hold: None }
     }
 
-    /// The end with the highest rank decides a run: the last one that is no success, or else the last success.
+    /// The end with the highest rank decides a run: the last unsuccessful one, or else the last success.
     pub(super) fn rank(&self) -> (bool, Index, Id) {
         (self.outcome != RunOutcome::Succeeded, self.at.index, self.alloc.clone())
     }

@@ -124,7 +124,7 @@ pub struct IncidentView<'p> {
     pub repeats: Option<RepeatSummary>,
     /// The listed problems that also stand for others of this incident.
     pub(super) folded: Vec<(&'p Problem, RepeatSummary)>,
-    /// The period of all listed problems, of which `period` can be a part.
+    /// This period covers all listed problems. `period` can be shorter.
     pub(super) whole_period: ViewPeriod,
     pub(super) clock: ViewClock,
     pub(super) is_short: bool,

@@ -33,7 +33,7 @@ const FEWEST_RETURNS: usize = 3;
 const RETURNS: SeriesLimits =
     SeriesLimits { longest_gap: SignedDuration::from_hours(72), shortest_calm: SignedDuration::from_mins(5) };
 
-/// How often an incident or a problem has happened, of which a list shows only one.
+/// Sums up the repeats of an incident or a problem. A list shows only the first.
 #[derive(Clone, Copy, Debug)]
 pub struct RepeatSummary {
     count: usize,

@@ -1,6 +1,6 @@
 //! Notices that a copy of the log contradicts the ledger, and words the warnings for the next commit.
 //!
-//! Other bytes alone are no disagreement, because a log in JSON has other bytes in every command. The same bytes can
+//! Different bytes prove nothing, because a log in JSON has different bytes in every command. The same bytes can
 //! have another effect, if an earlier entry or the snapshot differs. So each entry that both have replayed is compared
 //! with the ledger's rows.
 

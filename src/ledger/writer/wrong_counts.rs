@@ -12,7 +12,7 @@ use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, stored};
 use crate::types::{Index, Version};
 
-/// Writes the problems of a job's merged faults, none of which had ended before the index `first`.
+/// Writes the problems of a job's merged faults. Faults that ended before the index `first` are not among them.
 pub(super) fn write(run: &Run<'_>, merged: &MergedJob, first: Index, version: Version) -> Sqlite<()> {
     let conn = run.conn();
     let Some(job) = &merged.job else { return Ok(()) };

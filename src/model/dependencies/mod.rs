@@ -80,7 +80,7 @@ impl From<Facility> for FacilityNeed {
 }
 
 impl JobOffer {
-    /// Returns the offer of a Nomad service of which only a registration is known, and not the job's block.
+    /// Returns the offer of a Nomad service that is known only from a registration.
     pub fn of_registration(namespace: &str, name: &str) -> Self {
         JobOffer {
             facility: Facility::NomadService { namespace: namespace.to_owned(), name: name.to_owned() },

@@ -60,7 +60,7 @@ fn events(text: &str) -> Parser<'_> {
     Parser::new_ext(text, Options::ENABLE_TABLES)
 }
 
-/// What a command of a session prints. `--jq` stands in for a pipe into `jq -c`, so that the test needs no tool.
+/// Returns the output of an example. It uses `--jq` in place of a pipe into `jq -c`, so the test needs no tool.
 fn printed(command: &str) -> String {
     let mut words = arguments(command).unwrap_or_else(|| panic!("{command}"));
     if let Some((_, filter)) = command.split_once(" | jq -c ") {
