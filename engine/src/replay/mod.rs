@@ -3,11 +3,13 @@
 //!
 //! `ReplaySource` opens the evidence, `backups` adds further states to it, and `whatif` alters the log if the user asks
 //! "what if". `range` finds the entries that were asked for, and `moments` says what they lack. `rules` and `infer`
-//! choose the rules of a Nomad version, and `base` chooses the state to start from. `steps` has the loop that applies
-//! the entries and calls the subscribers. `committed` says how certain it is that an entry was committed, and `follow`
-//! continues a replay beside a running server. `counts` describes what an entry does to the children of a parent, and
-//! `reconstruct` works that out for the entries that have no state. `excerpt` lets a replay pass deliberate gaps,
-//! and `unused` notes the entries of a JSON log that had no effect.
+//! choose the rules of a Nomad version, and `base` chooses the state to start from. `setup` makes those choices in
+//! order, and `steps` has the loop that applies the entries and calls the subscribers.
+//!
+//! `committed` says how certain it is that an entry was committed, and `follow` continues a replay beside a running
+//! server. `counts` describes what an entry does to the children of a parent, and `reconstruct` works that out for the
+//! entries that have no state. `excerpt` lets a replay pass deliberate gaps, and `unused` notes the entries of a JSON
+//! log that had no effect.
 //!
 //! The module does not know what subscribers are looking for, and prints nothing: remarks go to [`notes::Notes`].
 //!
@@ -24,11 +26,9 @@ use std::mem;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use crate::entry::body::restart;
 use crate::entry::message_type::{MessageTypes, number_of};
 use crate::error::Error;
-use crate::evidence::snapshot::Integrity;
-use crate::evidence::{self, Damage, DamageKind, Evidence, EvidenceError, LogType, NoLog, Record, Scanned};
+use crate::evidence::{self, Damage, DamageKind, Evidence, EvidenceError, NoLog, Record};
 use crate::fsm::Fsm;
 use crate::fsm::state::{State, StateMismatch};
 use crate::types::{Index, Position};
@@ -53,6 +53,7 @@ pub mod range;
 #[doc(hidden)]
 pub mod reconstruct;
 pub mod rules;
+mod setup;
 pub mod snapshots;
 pub mod start;
 mod steps;
@@ -62,12 +63,11 @@ mod unused;
 pub mod whatif;
 
 use base::{Base, Holdings};
-use infer::LogSurvey;
-use infer::trial::{ReplayCourse, Trial, infer_lazily};
+use infer::trial::Trial;
 use notes::Notes;
-use range::{EntryBounds, Range};
+use range::Range;
 use reconstruct::Reconstruction;
-use rules::{Chosen, RulesFrom, RulesName};
+use rules::{Chosen, RulesName};
 use snapshots::SnapshotCache;
 use start::Later;
 use submissions::SubmissionTrail;
@@ -202,174 +202,6 @@ impl ReplaySource {
     pub fn replay_counts(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
         self.start(plan, StartOptions { extent: ReplayExtent::Counts, ..StartOptions::default() }, notes)
     }
-
-    /// Brings a replay to its base. Returns `None` for an empty range, which the notes explain.
-    #[doc(hidden)]
-    pub fn start(
-        self,
-        plan: &ReplayPlan,
-        options: StartOptions<'_>,
-        mut notes: impl Notes,
-    ) -> Result<Option<Replay>, Error> {
-        let StartOptions { extent, infers_lazily, preview } = options;
-        let ReplaySource { mut evidence, proven, altered } = self;
-        let mut snapshots = start::decode_ahead(&evidence, plan);
-        let proven = proven.max(committed::by_snapshots(&evidence));
-        let (holdings, survey) = first_pass(&mut evidence, plan, preview, &mut notes)?;
-        let path = &evidence.window.path;
-        let Some(last) = holdings.last() else {
-            if let Some(Integrity::Bad(why)) = evidence.snapshots.last().map(|snapshot| snapshot.verify()) {
-                let detail = format!("there is no log, and no snapshot that can be used: {why}");
-                return Err(EvidenceError::Unreadable { path: path.clone(), detail }.into());
-            }
-            evidence::check_empty(&*evidence.log, path)?;
-            notes.note(format!("{path}: the log is empty"));
-            return Ok(None);
-        };
-        // The last state starts from the newest snapshot. Older ones then only serve to infer the version.
-        if plan.purpose == Purpose::State && plan.range.until.is_none() {
-            snapshots.first_needed = holdings.snapshots.last().copied().unwrap_or_default();
-        }
-        let named_rules = plan.rules.rules(&mut notes);
-        let times = plan.range.times(&*evidence.log, last)?;
-        let end = plan.range.until.and_then(|until| until.entry_among(&times));
-        let oldest = match holdings.oldest_up_to(&evidence, end.unwrap_or(last)) {
-            Some(oldest) => oldest,
-            None if extent == ReplayExtent::Entries => Base::Nothing(last),
-            None => base_without_state(&evidence, plan, last, &mut notes)?,
-        };
-        let first_entry = holdings.bounds.map_or(last, |(first, _)| first);
-        let least = match (oldest, plan.purpose) {
-            (Base::Nothing(index), _) if extent != ReplayExtent::Entries => index.next(),
-            (_, Purpose::State) if extent != ReplayExtent::Entries => {
-                holdings.reachable().first().map_or(oldest.index(), |run| run.0)
-            }
-            _ if extent == ReplayExtent::States => oldest.index(),
-            _ => first_entry.min(oldest.index()),
-        };
-        if let Some(end) = end.filter(|end| *end < least && holdings.run_start(*end).is_some()) {
-            return Err(holdings.before_base(end, least));
-        }
-        let missing_at_end = match plan.range.until.zip(end) {
-            Some((until, end)) => until.missing_after(&evidence, end)?,
-            None => None,
-        };
-        let bounds = EntryBounds::of(&*evidence.log, least.max(Index(1)));
-        let Some(range) = plan.range.within(&times, bounds, &mut notes)? else {
-            return missing_at_end.map_or(Ok(None), |gap| Err(Error::OutOfEvidence(gap.detail)));
-        };
-        let base = match (oldest, plan.purpose) {
-            (Base::Empty | Base::Snapshot(_), Purpose::State) => holdings.base_for(range.1)?,
-            _ => oldest,
-        };
-        let course = ReplayCourse { purpose: plan.purpose, base, last: range.1 };
-        let (mut chosen, trial) = match named_rules {
-            Some(rules) => (Chosen::new(rules, RulesFrom::Flag), None),
-            None if infers_lazily => infer_lazily(&evidence, &holdings, survey, &mut snapshots, course)?,
-            None => (infer::infer(&evidence, &holdings, survey, &mut snapshots)?, None),
-        };
-        chosen.rules.restart_type = plan.types.lookup(restart::NAME);
-        chosen.keep_dissents_in(base.index().next()..=range.1);
-        chosen.explain(&mut notes);
-        snapshots.forget_before(base.index());
-        if let Base::Snapshot(index) = base
-            && evidence.coverage().is_none()
-        {
-            let earlier = match extent {
-                ReplayExtent::Entries if range.0 < index => "; earlier entries show less detail",
-                ReplayExtent::Counts if range.0 < index && plan.range.since.is_some() => {
-                    "; to see all that earlier entries did, give an older backup with --backup FILE"
-                }
-                _ => "",
-            };
-            let name = backups::backup_at(&evidence, index).map_or("snapshot".into(), |path| format!("backup {path}"));
-            notes.note(format!("the replay starts from the {name} at index {index}{earlier}"));
-        }
-        if plan.purpose == Purpose::History {
-            backups::warn_of_unused(&evidence, base.index(), &mut notes);
-        }
-        let (fsm, (index, term)) = start::under(&chosen, &evidence, base, &mut snapshots, &mut notes)?;
-        let mut replay = Replay {
-            submissions: SubmissionTrail::at_base(fsm.state(), index),
-            unused: UnusedEntries::new(evidence.log.facts().json.is_some(), !matches!(base, Base::Nothing(_))),
-            fsm,
-            reached: Reached { index, term, passed: Vec::from_iter(missing_at_end.clone()), ..Reached::default() },
-            evidence: Arc::new(evidence),
-            proven,
-            altered,
-            chosen,
-            trial: trial.map(Box::new),
-            continues_trial: false,
-            holdings,
-            base,
-            range,
-            asked: plan.range,
-            missing_at_end,
-            extent,
-            snapshots,
-            base_state: None,
-            mismatches: Vec::new(),
-            reconstruction: OnceLock::new(),
-            warned_up_to: Index(0),
-            doubts_stated_up_to: Index(0),
-        };
-        replay.note_damaged_snapshots();
-        replay.check_backup(notes)?;
-        Ok(Some(replay))
-    }
-}
-
-/// Returns the base of a log whose first entry no snapshot precedes. Fails unless the plan allows that.
-fn base_without_state(
-    evidence: &Evidence,
-    plan: &ReplayPlan,
-    last: Index,
-    mut notes: impl Notes,
-) -> Result<Base, Error> {
-    let path = &evidence.window.path;
-    let first = evidence.log.bounds().map_or(last, |(first, _)| first);
-    let text = format!("{path}: the log begins at index {first}, and no snapshot has the state before that entry");
-    if !plan.from_nothing {
-        let advice = match evidence.log.facts().json {
-            Some(_) => "give the server's snapshots folder or a backup with --backup",
-            None => "copy the server's snapshots folder as well, give a backup with --backup FILE",
-        };
-        return Err(Error::OutOfEvidence(format!("{text}; {advice}, or start from nothing with --allow-incomplete")));
-    }
-    notes.warn(format!("{text}; the replay starts from nothing, so counts and statuses may be wrong"));
-    Ok(Base::Nothing(first.prev()))
-}
-
-/// Reads the log for its holes, for the signs of its version and for the caller's `preview`, as far as those are needed.
-fn first_pass<'p>(
-    evidence: &mut Evidence,
-    plan: &'p ReplayPlan,
-    mut preview: Option<EntryPreview<'_>>,
-    notes: impl Notes,
-) -> Result<(Holdings, LogSurvey<'p>), EvidenceError> {
-    let mut survey = LogSurvey::new(&plan.types);
-    // A history includes the counts after every hole, so it must know them all.
-    if plan.rules != RulesName::Auto && preview.is_none() && plan.purpose == Purpose::State {
-        return Ok((start::holdings(evidence, notes)?, survey));
-    }
-    let mut noops = Vec::new();
-    let mut observe = |scanned: &Scanned<'_>| {
-        if plan.rules == RulesName::Auto {
-            survey.add(scanned);
-        }
-        let Scanned::Entry(record) = scanned else { return };
-        if record.kind == LogType::Noop {
-            noops.push(record.index);
-        }
-        if let Some(preview) = &mut preview {
-            preview(record);
-        }
-    };
-    let holdings = start::holdings_with(evidence, Some(&mut observe), notes)?;
-    if !holdings.holes.is_empty() {
-        evidence.remember_noops(noops);
-    }
-    Ok((holdings, survey))
 }
 
 pub struct Replay {
