@@ -51,7 +51,7 @@ impl<P: Patch> Alterations<P> {
             altered.patch(altered.resolve(*at)?, patch)?;
         }
         // What a server kept further on belongs to the history that did happen.
-        if let Some(first) = altered.changes.keys().next() {
+        if let Some(first) = altered.patched.keys().chain(&altered.skipped).min() {
             evidence.snapshots.retain(|snapshot| snapshot.info().index < *first);
         }
         let told = altered.told.clone();
@@ -65,8 +65,9 @@ pub struct Altered<L> {
     log: L,
     /// Entries behind this one are left out.
     last: Index,
-    /// The payloads that entries have instead of their own; `None` for a noop of raft's, which keeps only the index.
-    changes: BTreeMap<Index, Option<Vec<u8>>>,
+    /// The payloads that entries have instead of their own.
+    patched: BTreeMap<Index, Vec<u8>>,
+    /// A no-op takes the place of each of these entries.
     skipped: Vec<Index>,
     /// What was altered, a phrase each, in the order in which it was asked for: `skip 5`.
     pub told: Vec<String>,
@@ -75,7 +76,7 @@ pub struct Altered<L> {
 impl<L: Log> Altered<L> {
     /// The log as it is.
     pub fn new(log: L) -> Self {
-        Altered { log, last: Index(u64::MAX), changes: BTreeMap::new(), skipped: Vec::new(), told: Vec::new() }
+        Altered { log, last: Index(u64::MAX), patched: BTreeMap::new(), skipped: Vec::new(), told: Vec::new() }
     }
 
     /// The log as it was when it ended at `last`.
@@ -86,10 +87,9 @@ impl<L: Log> Altered<L> {
     /// Leaves an entry out: its index is kept by a noop of raft's.
     pub fn skip(&mut self, index: Index) -> Result<(), Error> {
         self.entry("--skip", index)?;
-        if self.changes.contains_key(&index) {
+        if self.skipped.contains(&index) || self.patched.contains_key(&index) {
             return Err(Error::Usage(format!("--skip {index}: the entry is altered by another option already")));
         }
-        self.changes.insert(index, None);
         self.skipped.push(index);
         self.told.push(format!("skip {index}"));
         Ok(())
@@ -117,7 +117,7 @@ impl<L: Log> Altered<L> {
         {
             return Err(fault(format!("what the expression makes of the body is none of its type: {error}")));
         }
-        self.changes.insert(index, Some(payload));
+        self.patched.insert(index, payload);
         self.told.push(format!("patch {index}: {}", patch.code()));
         Ok(())
     }
@@ -157,19 +157,20 @@ impl<L: Log> Log for Altered<L> {
             return Ok(());
         }
         self.log.scan(range, &mut |scanned| match scanned {
-            Scanned::Entry(record) => sink(Scanned::Entry(match self.changes.get(&record.index) {
+            Scanned::Entry(record) => sink(Scanned::Entry(match self.patched.get(&record.index) {
+                Some(data) => Record { data, ..record },
+                None if self.skipped.contains(&record.index) => Record { kind: LogType::Noop, data: &[], ..record },
                 None => record,
-                Some(None) => Record { kind: LogType::Noop, data: &[], ..record },
-                Some(Some(data)) => Record { data, ..record },
             })),
             damaged => sink(damaged),
         })
     }
 
     fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
-        match self.changes.get(&index) {
+        match self.patched.get(&index) {
             _ if index > self.last => Ok(None),
-            Some(payload) => Ok(Some(payload.clone().unwrap_or_default())),
+            Some(payload) => Ok(Some(payload.clone())),
+            None if self.skipped.contains(&index) => Ok(Some(Vec::new())),
             None => self.log.data(index),
         }
     }
