@@ -181,7 +181,9 @@ impl Follower {
         self.tail.add_backups(&std::mem::take(&mut self.backups), &mut notes)?;
         self.tail.mirror().hold_snapshots_from(Index(0));
         let evidence = self.tail.evidence();
-        evidence.window.notes.iter().for_each(|note| notes.note(note.as_str()));
+        for note in &evidence.window.notes {
+            notes.note(note.as_str());
+        }
         let since = self.since(&evidence, &mut notes)?;
         let source = ReplaySource { evidence, proven: self.tail.proven, altered: Vec::new() };
         let plan = ReplayPlan { range: Range::default(), ..self.plan.replay.clone() };
@@ -238,7 +240,9 @@ impl Follower {
         let holes = replay.take_in(self.tail.evidence(), new.clone())?;
         replay.proven = self.tail.proven;
         self.bodies.read_from(&replay.evidence);
-        subscribers.iter_mut().for_each(|subscriber| subscriber.refreshed(&replay.evidence));
+        for subscriber in subscribers.iter_mut() {
+            subscriber.refreshed(&replay.evidence);
+        }
         let has_lost_entries = holes.iter().any(|hole| !replay.evidence.restored_at(hole.last));
         self.has_waited = !self.has_waited && has_lost_entries;
         if self.has_waited {
@@ -256,7 +260,9 @@ impl Follower {
             self.tail.mirror().hold_snapshots_from(heard);
         }
         if has_lost_entries && let Some(reconstruction) = replay.reconstruct_ahead(last) {
-            subscribers.iter_mut().for_each(|subscriber| subscriber.reconstructed(&reconstruction));
+            for subscriber in subscribers.iter_mut() {
+                subscriber.reconstructed(&reconstruction);
+            }
         }
         let mut all: Vec<&mut dyn Subscriber> = Vec::from_iter(is_inferred.then_some(&mut self.version as _));
         all.extend(subscribers.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
