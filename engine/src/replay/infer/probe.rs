@@ -214,3 +214,53 @@ impl Probe {
         self.branches.iter().map(dissent).filter(|dissent| !dissent.entries.is_empty()).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::evidence::LogType;
+    use crate::replay::rules::releases;
+
+    /// Tries all releases on the first entries of a recording, and calls `between` before each entry.
+    fn probe(fixture: &str, mut between: impl FnMut(&mut Probe)) -> Probe {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fixtures").join(fixture);
+        let evidence = crate::replay::open(&path).unwrap();
+        let lookup = LogLookup::new(&*evidence.log, &evidence.snapshots);
+        let mut probe = Probe::new(releases().map(Rules::for_version).collect(), Version::NEWEST, Index(1));
+        let entries = Index(1)..=Index(150);
+        let scan = evidence.log.entries(entries, &mut |record| {
+            between(&mut probe);
+            let message = if record.kind == LogType::Command { Message::read(record.data) } else { None };
+            probe.entry(&record, message.as_ref(), &lookup);
+        });
+        scan.unwrap();
+        probe
+    }
+
+    /// Returns each version that fits, with the entries on which it differs from the newest of them.
+    fn conclusion(probe: &Probe) -> Vec<(Version, Vec<(Index, DissentKind)>)> {
+        let fitting = probe.fitting();
+        let dissents = probe.dissents(*fitting.last().unwrap());
+        let differences = |version: Version| {
+            let dissent = dissents.iter().find(|dissent| dissent.versions.contains(&version));
+            (version, dissent.map(|dissent| dissent.entries.clone()).unwrap_or_default())
+        };
+        fitting.into_iter().map(differences).collect()
+    }
+
+    #[test]
+    fn rejoining_branches_does_not_change_the_inferred_versions() {
+        let mut rejoined = 0;
+        for fixture in ["horizontal_hey", "oracles/real-2.0.5/s1"] {
+            let with_rejoins = probe(fixture, |probe| {
+                let before = probe.branches.len();
+                probe.rejoin_twins();
+                rejoined += before - probe.branches.len();
+            });
+            assert_eq!(conclusion(&with_rejoins), conclusion(&probe(fixture, |_| {})), "{fixture}");
+        }
+        assert!(rejoined > 0);
+    }
+}
