@@ -9,13 +9,11 @@ use raftscope::replay::Replay;
 use raftscope::shell::quote;
 use raftscope::words::json_log;
 
+use super::abilities::Ability;
 use super::options::CommandLine;
 use crate::cli::output::terminal::Reporter;
 
 pub const OPTION: &str = "ignore-gaps";
-
-/// These commands have the option.
-const COMMANDS: [&str; 6] = ["audit", "state", "logs", "timeline", "why", "find"];
 
 /// The source reads this option from the command line, so the command has nothing to pass on.
 #[derive(Args, Debug, Default)]
@@ -69,7 +67,7 @@ pub(super) fn advice_on_gaps(evidence: &Evidence, path: &Path, line: &CommandLin
     if path.is_file() && beside.is_dir() && !line.has("backup") {
         advice = format!("to use the snapshots beside the log, add `--backup {}`; ", quote(&beside.to_string_lossy()));
     }
-    let remedy = if COMMANDS.contains(&line.command.as_str()) { "add" } else { "give it to `raftscope audit` with" };
+    let remedy = if line.has_ability(Ability::ReadsExcerpt) { "add" } else { "give it to `raftscope audit` with" };
     Some(format!("{advice}if you filtered this log or wrote it by hand, {remedy} --{OPTION}"))
 }
 

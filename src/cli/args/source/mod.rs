@@ -3,6 +3,7 @@
 //! A command turns its operands into an [`EvidenceSource`] with a [`SourceRequest`], which also gives the
 //! [`Selection`] its name. `options.rs` has the table of the options that a kind of source cannot honour.
 
+mod abilities;
 pub mod backup;
 mod commitment;
 pub mod flags;
@@ -37,21 +38,13 @@ use super::mistake::{OperandFlaw, OperandMistake};
 use super::operands::OperandForm;
 use super::selection::Selection;
 use crate::cli::output::terminal::Reporter;
+use abilities::Ability;
 use flags::ReplayFlags;
 use live::{GateOptions, LiveAnswer, LiveFlag, LiveNeed};
 use options::CommandLine;
 
 /// The name that stands for a command in `raftscope PATH`.
 const FRONT_PAGE: &str = "raftscope";
-
-/// These commands can answer from a ledger, and so can the front page.
-const LEDGER_COMMANDS: [&str; 9] =
-    ["audit", "timeline", "doctor", "history", "why", "spec", "report", "info", "export"];
-
-const HEALTH_COMMANDS: [&str; 2] = ["doctor", "report"];
-
-/// These commands can answer from the lists of a debug bundle, which has no job specifications.
-const BUNDLE_COMMANDS: [&str; 3] = ["audit", "state", "info"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SourceKind {
@@ -181,7 +174,7 @@ impl EvidenceSource {
         paths: Vec<PathBuf>,
         reporter: &Reporter,
     ) -> Result<Self, Error> {
-        let takes_ledger = line.command == FRONT_PAGE || LEDGER_COMMANDS.contains(&line.command.as_str());
+        let takes_ledger = line.command == FRONT_PAGE || line.has_ability(Ability::ReadsLedger);
         let mut content = Content::Files;
         for path in &paths {
             match LedgerFile::open(path) {
@@ -209,7 +202,7 @@ impl EvidenceSource {
             if let Some(excerpt) = ledger.excerpt() {
                 json_log::state_assumptions(excerpt, line, reporter);
                 // The health of a job depends on far more than the entries that count its children.
-                if HEALTH_COMMANDS.contains(&line.command.as_str()) && !flags.allow_incomplete {
+                if line.has_ability(Ability::JudgesHealth) && !flags.allow_incomplete {
                     reporter.make_unsure();
                 }
             }
@@ -415,7 +408,7 @@ impl EvidenceSource {
 
     /// Checks that the command and its options suit the files that were opened, and warns of a change of identity.
     fn accept(&self, evidence: &Evidence, reporter: &Reporter) -> Result<(), Error> {
-        if !BUNDLE_COMMANDS.contains(&self.line.command.as_str()) {
+        if !self.line.has_ability(Ability::ReadsBundle) {
             partial::require_specifications(evidence)?;
         }
         if !self.line.has("follow") {
@@ -436,7 +429,8 @@ impl EvidenceSource {
 }
 
 fn refusal_of_ledger(path: &Path) -> Error {
-    let [others @ .., last] = LEDGER_COMMANDS;
+    let mut others = Vec::from_iter(Ability::ReadsLedger.commands());
+    let last = others.pop().unwrap_or_default();
     Error::from(OperandMistake {
         kind: OperandFlaw::Ledger,
         complaint: format!("{}: this is a ledger, but this command needs a raft log or a backup", path.display()),

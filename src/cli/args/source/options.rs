@@ -12,6 +12,7 @@ use raftscope::audit::report::FailOn;
 use raftscope::error::Error;
 
 use super::SourceKind::{self, Cluster, Ledger, Log, State};
+use super::abilities::Ability;
 use super::{FRONT_PAGE, json_log, live};
 use crate::cli::output::terminal::Reporter;
 
@@ -166,6 +167,10 @@ impl CommandLine {
 
     pub fn has(&self, option: &str) -> bool {
         self.options.contains(option)
+    }
+
+    pub(super) fn has_ability(&self, ability: Ability) -> bool {
+        ability.commands().any(|command| command == self.command)
     }
 
     /// Refuses the options that the source cannot honour, or warns of them.
