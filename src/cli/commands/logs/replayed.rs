@@ -147,7 +147,10 @@ impl<'l, 'p> Listing<'l, 'p> {
         next: Index,
     ) -> Result<Self, Error> {
         pass.attribution = Some(Attribution::of_whole_log(replay)?);
-        pass.reconstruction = replay.reconstruction();
+        // Only the rows of entries without a state need the reconstruction. A followed log can get a hole at any time.
+        if next <= replay.base.index() || !replay.holdings.holes.is_empty() || pass.command.follow {
+            pass.reconstruction = replay.reconstruction();
+        }
         // A followed log can start over, and its table keeps the columns that it began with.
         if pass.counts.is_none() && pass.printed == 0 {
             pass.add_count_columns(replay, roster)?;
