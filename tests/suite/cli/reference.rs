@@ -10,13 +10,15 @@ use crate::support::declared;
 const INTRODUCTION: &str = "\
 # Commands
 
-This page lists the commands of `raftscope`, and the options that many of them share. A test makes it from the program's help, so do not edit it by hand.
+This page has the options of [`audit`](#options-of-audit), [`state`](#options-of-state) and [`logs`](#options-of-logs), \
+and [those that many commands share](#shared-options). For all options of any command, with examples, run \
+`raftscope help COMMAND` or `raftscope man COMMAND | man -l -`. The older commands `watch` and `blame` still work.
 
-`raftscope COMMAND --help` lists the main options of a command, and `raftscope help COMMAND` describes them all. \
-Both have examples. `raftscope man COMMAND` prints a manual page.
-
-The older commands `watch` and `blame` still work, and `raftscope help COMMAND` describes them too.
+A test makes this page from the program's help, so do not edit it by hand.
 ";
+
+/// Each of these commands gets a section with the options that are not shared.
+const MAIN_COMMANDS: [&str; 3] = ["audit", "state", "logs"];
 
 /// An option is described under "Shared options" if this many commands describe it in the same words.
 const SHARED_BY: usize = 4;
@@ -127,8 +129,13 @@ fn page() -> String {
     for CommandHelp { name, summary, .. } in commands.iter().filter(|command| place(&command.name).is_some()) {
         writeln!(page, "| `{name}` | {summary} |").unwrap();
     }
-    for paragraph in overview.split_once("Options of every command:").unwrap().1.split("\n\n").skip(1) {
-        writeln!(page, "\n{}", with_code(&one_line(paragraph))).unwrap();
+    let about_paths = overview.split("\n\n").find(|paragraph| paragraph.starts_with("PATH is ")).unwrap();
+    writeln!(page, "\n{}", with_code(&one_line(about_paths))).unwrap();
+    page += "\nThe reference lists [the exit codes](reference.md#exit-codes).\n";
+    for name in MAIN_COMMANDS {
+        let command = commands.iter().find(|command| command.name == name).unwrap();
+        writeln!(page, "\n## Options of `{name}`\n").unwrap();
+        page.extend(command.options.iter().filter(|option| !shared.contains(option)).map(HelpItem::line));
     }
     page +=
         "\n## Shared options\n\nEvery command also takes `--help`, and `raftscope --version` prints the version.\n\n";
