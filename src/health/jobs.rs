@@ -7,9 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use super::counts::JobAllocs;
 use super::evals::{EvalRate, FailedEvals, Unplaced};
+use super::parent_runs::ParentRuns;
 use super::recount::is_finished_run;
 use super::rollouts::Rollout;
-use super::runs::{ParentRuns, RunEnd};
+use super::runs::RunEnd;
 use super::stored::StoredValues;
 use super::thresholds::REPORT_DELAY;
 use super::timeline::Timeline;

@@ -9,8 +9,8 @@
 //! - `counts.rs` counts them for each group, and `recount.rs` keeps those counts up to date.
 //! - `timeline/` keeps the counts over time, and derives outages from them. `outages.rs` gives it its steps, `losses.rs`
 //!   says what took an allocation away, and `hindsight.rs` what a later report corrects.
-//! - `runs.rs` says how the runs of batch jobs ended, and `run_tally.rs` how often they fail. `restores.rs` keeps the
-//!   ends that a restore has undone.
+//! - `runs.rs` says how the runs of batch jobs ended. `parent_runs.rs` sums them up for each parent, and `run_tally.rs`
+//!   says how often they fail. `restores.rs` keeps the ends that a restore has undone.
 //! - `nodes.rs` reads a node, and `node_contacts.rs` says when it was silent.
 //! - `fit/` compares what a group needs with what a node has.
 //! - `graph.rs` says which jobs provide each service and CSI plugin.
@@ -39,6 +39,7 @@ mod node_contacts;
 mod node_pool;
 pub mod nodes;
 pub mod outages;
+pub mod parent_runs;
 pub mod recount;
 pub mod restart_history;
 pub mod restores;

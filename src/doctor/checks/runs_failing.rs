@@ -1,7 +1,8 @@
 //! The newest children of a periodic or parameterized job all failed, were killed or timed out.
 
 use super::*;
-use crate::health::runs::{FailedRuns, RunCountCertainty, RunOutcome};
+use crate::health::parent_runs::{FailedRuns, RunCountCertainty};
+use crate::health::runs::RunOutcome;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunsFailing {

@@ -10,7 +10,7 @@ use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
-use crate::health::runs::parent_while_live;
+use crate::health::parent_runs::parent_while_live;
 use crate::model::statuses::{EvalStatus, HasStatus, JobStatus};
 use crate::replay::Replayed;
 use crate::types::JobKey;

@@ -10,7 +10,8 @@ use crate::doctor::problems::facts::{ProblemFacts, StageFacts};
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
-use crate::health::runs::{ChildRun, FailedRuns, RunCountCertainty, RunEnd, RunOutcome};
+use crate::health::parent_runs::{ChildRun, FailedRuns, RunCountCertainty};
+use crate::health::runs::{RunEnd, RunOutcome};
 use crate::types::{Index, JobKey};
 
 impl Tracker {

@@ -9,8 +9,8 @@ use super::problem::Problem;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::severity::{self, ProblemCourse};
+use crate::health::parent_runs::RunCountCertainty;
 use crate::health::run_tally::SUCCESSES_TO_RECOVER;
-use crate::health::runs::RunCountCertainty;
 use crate::types::Index;
 
 /// Evidence that a problem has ended.

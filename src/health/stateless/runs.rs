@@ -15,7 +15,8 @@ use crate::fsm::id::Id;
 use crate::fsm::state::State;
 use crate::health::HealthRecord;
 use crate::health::jobs::is_live;
-use crate::health::runs::{AllocEnding, ChildRun, KillReason, RunEnd, RunOutcome, has_timed_out};
+use crate::health::parent_runs::ChildRun;
+use crate::health::runs::{AllocEnding, KillReason, RunEnd, RunOutcome, has_timed_out};
 use crate::model::statuses::HasJobType;
 use crate::types::{Index, JobKey};
 

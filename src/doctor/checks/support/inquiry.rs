@@ -10,7 +10,7 @@ use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment, Job};
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
-use crate::health::runs::FailedRuns;
+use crate::health::parent_runs::FailedRuns;
 use crate::types::Index;
 
 pub enum Inquiry<'e> {
