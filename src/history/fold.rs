@@ -8,7 +8,7 @@ use std::hash::{Hash, Hasher};
 
 use jiff::SignedDuration;
 
-use super::likeness::Likeness;
+use super::likeness::{ActInstance, ActPatterns};
 use super::routines::{FoldedRoutines, fold_routines};
 use crate::acts::tasks::RestartReason;
 use crate::acts::trouble::Trouble;
@@ -88,15 +88,16 @@ impl Hash for SeriesObject<'_> {
 pub fn fold(mut acts: Vec<Act>) -> impl Iterator<Item = Folded> {
     put_kills_first(&mut acts);
     remove_restated_failures(&mut acts);
+    let patterns = ActPatterns::new(&acts);
     let mut all_series = Vec::new();
-    for series in find_series(&acts) {
+    for series in find_series(&acts, &patterns) {
         if series.len() >= FEWEST {
             all_series.push(series);
         } else {
             all_series.extend(series.into_iter().map(|line| vec![line]));
         }
     }
-    let FoldedRoutines { series: all_series, closing } = fold_routines(all_series, &acts);
+    let FoldedRoutines { series: all_series, closing } = fold_routines(all_series, &acts, &patterns);
     let mut counts = HashMap::new();
     let mut is_repeat = vec![false; acts.len()];
     for series in all_series {
@@ -120,7 +121,7 @@ pub fn fold(mut acts: Vec<Act>) -> impl Iterator<Item = Folded> {
     })
 }
 
-fn find_series(acts: &[Act]) -> Vec<RepeatSeries> {
+fn find_series(acts: &[Act], patterns: &ActPatterns<'_>) -> Vec<RepeatSeries> {
     let mut all_series: Vec<RepeatSeries> = Vec::new();
     let mut latest: HashMap<SeriesObject<'_>, usize> = HashMap::new();
     let mut of_tasks: HashMap<[String; 2], HashMap<u64, usize>> = HashMap::new();
@@ -133,7 +134,7 @@ fn find_series(acts: &[Act]) -> Vec<RepeatSeries> {
         let Target { namespace, job, .. } = act.target();
         let job_key = [namespace, job];
         if is_common_report(act) {
-            let report = Likeness::of(act).pattern;
+            let report = patterns.at(line);
             let at = *of_tasks.entry(job_key).or_default().entry(report).or_insert(all_series.len());
             match all_series.get_mut(at) {
                 Some(series) => series.push(line),
@@ -182,9 +183,10 @@ fn count_repeats(series: &[usize], acts: &[Act]) -> RepeatCount {
         count.times = count.times.saturating_add(times);
         count.total_nanos = count.total_nanos.zip(nanos).map(|(total, nanos)| total.saturating_add(nanos));
         count.last = act.at;
-        instances.extend(Likeness::of(act).instance);
+        instances.extend(ActInstance::of(act));
     }
-    count.instances = instances.iter().next().map(|instance| (instances.len(), instance.noun));
+    count.instances = instances.len();
+    count.instance_kind = instances.iter().next().map(|instance| instance.kind);
     count
 }
 

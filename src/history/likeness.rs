@@ -1,5 +1,6 @@
 //! What the repeats of an act have in common, and in what they can differ.
 
+use std::cell::OnceCell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use crate::acts::trouble::Trouble;
@@ -8,25 +9,46 @@ use crate::acts::{
     RunEnding, ShortfallCause, ShortfallCourse, ShortfallSummary, TaskRestart, TaskTrouble, parent_by_name,
 };
 use crate::fsm::id::Id;
+use crate::words::{InstanceKind, length_class};
 
-/// Durations are alike unless one of these limits lies between them, so a long outage never hides among short ones.
-const LIMITS_IN_SECONDS: [i64; 3] = [60, 600, 3600];
+/// A pattern is a hash of an act without the details that each repeat has anew, such as IDs, versions and durations.
+/// It is slow to compute, so each act gets its pattern on demand, and only once.
+pub(super) struct ActPatterns<'a> {
+    acts: &'a [Act],
+    patterns: Vec<OnceCell<u64>>,
+}
 
-pub(super) struct Likeness {
-    /// A hash of the act without the details that each repeat has anew, such as IDs, versions and durations.
-    pub pattern: u64,
-    pub instance: Option<ActInstance>,
+impl<'a> ActPatterns<'a> {
+    pub fn new(acts: &'a [Act]) -> Self {
+        ActPatterns { acts, patterns: vec![OnceCell::new(); acts.len()] }
+    }
+
+    pub fn at(&self, position: usize) -> u64 {
+        *self.patterns[position].get_or_init(|| {
+            let act = &self.acts[position];
+            let mut action = act.action.clone();
+            blank(&mut action);
+            // Actions have no `Hash`, but their debug form has every field.
+            hash_of(format!("{:?}", (action, &act.sender, act.effect, act.standing)))
+        })
+    }
 }
 
 /// The allocation, run or the like that an act names, and in whose place a repeat can name another.
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct ActInstance {
-    pub noun: &'static str,
+    pub kind: InstanceKind,
     id: String,
 }
 
-fn instance(noun: &'static str, id: impl ToString) -> Option<ActInstance> {
-    Some(ActInstance { noun, id: id.to_string() })
+impl ActInstance {
+    pub fn of(act: &Act) -> Option<Self> {
+        blank(&mut act.action.clone())
+    }
+}
+
+fn instance(kind: InstanceKind, id: impl ToString) -> Option<ActInstance> {
+    Some(ActInstance { kind, id: id.to_string() })
 }
 
 pub(super) fn hash_of(value: impl Hash) -> u64 {
@@ -35,49 +57,40 @@ pub(super) fn hash_of(value: impl Hash) -> u64 {
     hasher.finish()
 }
 
-impl Likeness {
-    pub fn of(act: &Act) -> Self {
-        let mut action = act.action.clone();
-        let instance = match &mut action {
-            Action::Job(target, action) => blank_job(target, action),
-            Action::Alloc(part, action) => blank_alloc(part, action),
-            Action::Eval(part, action) => {
-                blank_eval(action);
-                blank_part("evaluation", part)
-            }
-            Action::Deployment(part, action) => {
-                blank_deployment(action);
-                blank_part("deployment", part)
-            }
-            Action::Summary(_, ActSummary::Shortfall(shortfall)) => blank_shortfall(shortfall),
-            Action::Summary(_, ActSummary::Restarted(restart)) => {
-                restart.id.clear();
-                restart.steps.clear();
-                (restart.nanos, restart.record) = (None, None);
-                None
-            }
-            _ => None,
-        };
-        // Actions have no `Hash`, but their debug form has every field.
-        let pattern = hash_of(format!("{:?}", (action, &act.sender, act.effect, act.standing)));
-        Likeness { pattern, instance }
+/// Removes the details in which repeats can differ, and returns the instance that the action named.
+fn blank(action: &mut Action) -> Option<ActInstance> {
+    match action {
+        Action::Job(target, action) => blank_job(target, action),
+        Action::Alloc(part, action) => blank_alloc(part, action),
+        Action::Eval(part, action) => {
+            blank_eval(action);
+            blank_part(InstanceKind::Evaluation, part)
+        }
+        Action::Deployment(part, action) => {
+            blank_deployment(action);
+            blank_part(InstanceKind::Deployment, part)
+        }
+        Action::Summary(_, ActSummary::Shortfall(shortfall)) => blank_shortfall(shortfall),
+        Action::Summary(_, ActSummary::Restarted(restart)) => {
+            restart.id.clear();
+            restart.steps.clear();
+            (restart.nanos, restart.record) = (None, None);
+            None
+        }
+        _ => None,
     }
 }
 
-fn magnitude(seconds: i64) -> i64 {
-    LIMITS_IN_SECONDS.into_iter().rfind(|limit| *limit <= seconds).unwrap_or(0)
-}
-
-fn blank_part(noun: &'static str, part: &mut JobPart) -> Option<ActInstance> {
+fn blank_part(kind: InstanceKind, part: &mut JobPart) -> Option<ActInstance> {
     if let Some(parent) = part.job.as_ref().and_then(parent_by_name) {
         part.job = Some(parent);
     }
-    instance(noun, std::mem::take(&mut part.id))
+    instance(kind, std::mem::take(&mut part.id))
 }
 
 fn blank_node(node: &mut NodeTarget) -> Option<ActInstance> {
     node.name.clear();
-    instance("node", std::mem::take(&mut node.id))
+    instance(InstanceKind::Node, std::mem::take(&mut node.id))
 }
 
 fn blank_job(target: &mut JobTarget, action: &mut JobAction) -> Option<ActInstance> {
@@ -87,14 +100,14 @@ fn blank_job(target: &mut JobTarget, action: &mut JobAction) -> Option<ActInstan
             // A system job stays absent from a node, so the reader needs its name.
             return if *is_absent { None } else { blank_node(node.as_mut()?) };
         }
-        JobAction::BackOnNode { alloc, .. } => return instance("allocation", std::mem::take(alloc)),
-        JobAction::LaunchedLate { seconds } => *seconds = magnitude(*seconds),
+        JobAction::BackOnNode { alloc, .. } => return instance(InstanceKind::Allocation, std::mem::take(alloc)),
+        JobAction::LaunchedLate { seconds } => *seconds = length_class(*seconds),
         JobAction::RunEnded { ending, nanos, .. } => blank_ending(ending, nanos),
         JobAction::Launched | JobAction::LaunchForced | JobAction::Dispatched | JobAction::Collected => {}
         _ => return None,
     }
     let run = std::mem::replace(&mut target.key, target.parent.clone()?);
-    instance("run", &run.id)
+    instance(InstanceKind::Run, &run.id)
 }
 
 fn blank_alloc(part: &mut JobPart, action: &mut AllocAction) -> Option<ActInstance> {
@@ -121,7 +134,7 @@ fn blank_alloc(part: &mut JobPart, action: &mut AllocAction) -> Option<ActInstan
         AllocAction::Ended { ending, nanos, .. } => blank_ending(ending, nanos),
         _ => {}
     }
-    blank_part("allocation", part)
+    blank_part(InstanceKind::Allocation, part)
 }
 
 fn blank_ending(ending: &mut RunEnding, nanos: &mut Option<i64>) {
@@ -158,17 +171,17 @@ fn blank_deployment(action: &mut DeploymentAction) {
 fn blank_shortfall(shortfall: &mut ShortfallSummary) -> Option<ActInstance> {
     (shortfall.times, shortfall.has_varied) = (0, false);
     if let ShortfallCourse::Lasted { nanos: Some(nanos) } = &mut shortfall.course {
-        *nanos = magnitude(*nanos / 1_000_000_000);
+        *nanos = length_class(*nanos / 1_000_000_000);
     }
     match shortfall.cause.as_mut()? {
         ShortfallCause::Drain(node) | ShortfallCause::LostNode(node) => blank_node(node),
-        ShortfallCause::Deployment { version, .. } => instance("deployment", std::mem::take(version)),
+        ShortfallCause::Deployment { version, .. } => instance(InstanceKind::Deployment, std::mem::take(version)),
         ShortfallCause::StoppedByScheduler(id)
         | ShortfallCause::Preemption(id)
         | ShortfallCause::Request(id)
         | ShortfallCause::Failure(id)
         | ShortfallCause::Restart(id)
         | ShortfallCause::End(id)
-        | ShortfallCause::FailedChecks(id) => instance("allocation", std::mem::take(id)),
+        | ShortfallCause::FailedChecks(id) => instance(InstanceKind::Allocation, std::mem::take(id)),
     }
 }

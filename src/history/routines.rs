@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use jiff::SignedDuration;
 
 use super::fold::{RepeatSeries, is_within};
-use super::likeness::{Likeness, hash_of};
+use super::likeness::{ActPatterns, hash_of};
 use crate::acts::{Act, Action, ClusterAction, Scope, Target};
 use crate::types::ChildId;
 
@@ -35,16 +35,12 @@ struct TableLine {
 }
 
 /// Joins the series of routine acts. Each act is in exactly one of `all_series`.
-pub(super) fn fold_routines(all_series: Vec<RepeatSeries>, acts: &[Act]) -> FoldedRoutines {
+pub(super) fn fold_routines(all_series: Vec<RepeatSeries>, acts: &[Act], patterns: &ActPatterns<'_>) -> FoldedRoutines {
     let breaks = Vec::from_iter((0..acts.len()).filter(|&position| ends_every_period(&acts[position])));
     let mut lines = Vec::from_iter(all_series.into_iter().map(|series| {
         let first = series[0];
         let breaks_before = breaks.partition_point(|&position| position <= first);
-        TableLine {
-            object: object_of(&acts[first], breaks_before),
-            pattern: Likeness::of(&acts[first]).pattern,
-            series,
-        }
+        TableLine { object: object_of(&acts[first], breaks_before), pattern: patterns.at(first), series }
     }));
     lines.sort_unstable_by_key(|line| (line.object, line.series[0]));
     let mut folded = FoldedRoutines::default();

@@ -25,7 +25,7 @@ pub mod times;
 pub(crate) use changes::{first_job_changes, job_changes, node_changes, object_change};
 pub use event::Event;
 pub(crate) use event::kind;
-pub(crate) use repeats::{RepeatCount, repeats};
+pub(crate) use repeats::{InstanceKind, RepeatCount, length_class, repeats};
 pub(crate) use summaries::run_change;
 pub(crate) use tense::Tense;
 

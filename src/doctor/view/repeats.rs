@@ -20,13 +20,11 @@ use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
 use crate::health::series::EventSeries;
 use crate::health::thresholds::SeriesLimits;
-use crate::words::{Tense, first_few};
+use crate::types::JobKey;
+use crate::words::{Tense, first_few, length_class};
 
 /// Fewer repeats than this are easy to read one by one.
 const FEWEST_FOLDED: usize = 4;
-/// Two problems are alike only if none of these seconds lies between their lengths. A long outage thus never hides among
-/// short ones.
-const LENGTH_LIMITS: [i64; 3] = [60, 600, 3600];
 /// A problem keeps returning once one series has it this many times.
 const FEWEST_RETURNS: usize = 3;
 /// The longest gap allows for a daily job that fails in every other run.
@@ -70,8 +68,7 @@ struct ProblemLikeness<'p> {
     check: &'p str,
     is_outage: bool,
     is_error: bool,
-    /// The number of `LENGTH_LIMITS` that the problem has outlasted.
-    length: usize,
+    length_class: i64,
     error: Option<String>,
     cause: Option<CauseLikeness<'p>>,
 }
@@ -95,7 +92,7 @@ impl<'p> ProblemLikeness<'p> {
             check: &problem.check,
             is_outage: problem.outage,
             is_error: problem.severity == ProblemSeverity::Error,
-            length: LENGTH_LIMITS.partition_point(|limit| *limit <= problem.seconds.unwrap_or(0)),
+            length_class: length_class(problem.seconds.unwrap_or(0)),
             error: error_of(problem),
             cause,
         }
