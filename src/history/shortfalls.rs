@@ -97,7 +97,8 @@ impl ShortfallLine {
     fn append_to(self, lines: &mut Vec<ShortfallLine>) {
         let Some(last) = lines.last_mut().filter(|last| last.is_continued_by(&self)) else { return lines.push(self) };
         let is_unbroken = last.until == Some(self.from);
-        last.has_varied |= self.has_varied || !is_unbroken || self.fewest.varies_from(&last.fewest);
+        last.has_varied |=
+            self.has_varied || !is_unbroken || !self.fewest.capacity().is_same_known_count(last.fewest.capacity());
         (last.until, last.times) = (self.until, last.times + usize::from(!is_unbroken));
         last.lasted = Some(last.lasted.unwrap_or(0).saturating_add(self.lasted.unwrap_or(0)));
         if self.fewest.is_worse_than(&last.fewest) {
@@ -108,7 +109,9 @@ impl ShortfallLine {
 
 impl JobLines {
     fn settle(&mut self, count: usize) {
-        self.recent.drain(..count).for_each(|line| line.append_to(&mut self.settled));
+        for line in self.recent.drain(..count) {
+            line.append_to(&mut self.settled);
+        }
     }
 
     fn add(&mut self, line: ShortfallLine, now: Stamp) {
@@ -159,7 +162,11 @@ impl<'b> Shortfalls<'b> {
         for JobShortfalls { job, news } in self.queue.take() {
             match news.corrected_from {
                 Some(from) => self.replace(job, from, news.shortfalls),
-                None => news.shortfalls.into_iter().for_each(|shortfall| self.note(&job, shortfall, accepts_new)),
+                None => {
+                    for shortfall in news.shortfalls {
+                        self.note(&job, shortfall, accepts_new);
+                    }
+                }
             }
         }
     }
@@ -221,7 +228,9 @@ impl<'b> Shortfalls<'b> {
             }
             _ => {}
         }
-        new.into_iter().for_each(|line| lines.add(line, now));
+        for line in new {
+            lines.add(line, now);
+        }
         self.jobs.insert(job, lines);
     }
 
@@ -247,7 +256,9 @@ impl<'b> Shortfalls<'b> {
         let Some(JobLines { settled, recent, current }) = self.jobs.get(job) else { return Vec::new() };
         let mut lines = settled[settled.partition_point(|line| line.from.index < since)..].to_vec();
         let current = current.as_ref().and_then(|current| current.listed(self.now));
-        recent.iter().cloned().chain(current).for_each(|line| line.append_to(&mut lines));
+        for line in recent.iter().cloned().chain(current) {
+            line.append_to(&mut lines);
+        }
         lines
     }
 

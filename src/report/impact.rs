@@ -248,12 +248,8 @@ impl AffectedJob<'_> {
     fn lowest_count<'g>(&self, group: Option<&'g str>, now: Mark) -> Option<LowestCount<'g>> {
         let capacity = self.lowest(group)?.capacity;
         let least = self.sum_of(group, now, |own| own.capacity.is_same_count(capacity), OutageMeasure::nanos_by);
-        let most = self.sum_of(
-            group,
-            now,
-            |own| Capacity { unknown: capacity.unknown, ..own.capacity }.is_same_count(capacity),
-            OutageMeasure::most_nanos_by,
-        );
+        let most =
+            self.sum_of(group, now, |own| own.capacity.is_same_known_count(capacity), OutageMeasure::most_nanos_by);
         Some(LowestCount { group, capacity, least, most })
     }
 

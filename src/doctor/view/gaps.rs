@@ -43,7 +43,10 @@ impl StateGap {
             .chain(problem.stages.iter_mut().map(|stage| (&mut stage.since, &mut stage.until)))
             .chain([(&mut problem.since, &mut problem.until)]);
         for (since, until) in periods {
-            until.iter_mut().chain([since]).for_each(|mark| StateGap::correct_time(gaps, mark));
+            StateGap::correct_time(gaps, since);
+            if let Some(until) = until {
+                StateGap::correct_time(gaps, until);
+            }
         }
     }
 

@@ -100,9 +100,14 @@ impl Capacity {
         self.wanted.saturating_sub(self.working).saturating_sub(self.unknown).max(0)
     }
 
-    /// Returns true if the time at one count also stands for the other. A job that is down is so whatever it wants.
+    /// Returns true if the time at one count also stands for the other.
     pub fn is_same_count(self, other: Self) -> bool {
-        self.level() == other.level() && (self.working == 0 || self.wanted == other.wanted)
+        self.is_same_known_count(other) && self.unknown == other.unknown
+    }
+
+    /// Ignores the allocations whose state is unknown. If none works, the number that the job wants does not matter.
+    pub fn is_same_known_count(self, other: Self) -> bool {
+        self.working == other.working && (self.working == 0 || self.wanted == other.wanted)
     }
 
     /// Sorts the lowest count first. A count that is known to be low is lower than one that may be.

@@ -121,7 +121,7 @@ impl Outage {
         if let Some(current) = self.shortfall.as_mut().filter(|current| current.goes_on(step, &supply)) {
             if supply.is_worse_than(&current.fewest) {
                 current.fewest = supply;
-            } else if current.has_varied || !supply.varies_from(&current.fewest) {
+            } else if current.has_varied || supply.capacity().is_same_known_count(current.fewest.capacity()) {
                 return;
             }
             current.has_varied = true;

@@ -60,11 +60,6 @@ impl Supply {
         self.capacity().is_short()
     }
 
-    /// Returns true if the words for one count would be wrong for the other. A job that is down is so whatever it wants.
-    pub fn varies_from(&self, other: &Supply) -> bool {
-        self.running != other.running || (self.running > 0 && self.wanted != other.wanted)
-    }
-
     pub fn is_worse_than(&self, other: &Supply) -> bool {
         let rank = |supply: &Supply| {
             let capacity = supply.capacity();

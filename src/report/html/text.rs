@@ -67,10 +67,6 @@ pub fn more(title: &str, rest: Markup) -> Markup {
     html! { details.more { summary { (title) } (rest) } }
 }
 
-pub fn counted(number: usize, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
-}
-
 /// Writes points in the log.
 pub struct Moments<'m> {
     pub explained: &'m EntrySet,
