@@ -1,9 +1,10 @@
 //! Finds the purged job of each allocation that no request has linked to a job.
 //!
 //! A purge deletes the allocations of its job without a plan, and their clients then report them without naming the job.
-//! So an allocation that was killed without a plan, and that the snapshot lacks, belongs to a purge just before the kill.
-//! Among several such purges, the name of the allocation's service decides, and then the time. If neither does, the
-//! allocation shows only that one of those jobs was working.
+//! So an allocation that was killed without a plan, and that the snapshot lacks, may belong to a purge before the kill.
+//! The name of the allocation's service decides that, or else a kill that follows a single purge at once. A later kill
+//! proves nothing, because its own purge or plan can be older than the log. Such an allocation shows only that a purged
+//! job may have been working.
 
 use jiff::SignedDuration;
 
@@ -39,6 +40,14 @@ struct NearbyPurge {
     position: usize,
     /// The time between the purge and the kill.
     distance: SignedDuration,
+    /// The allocation had a service with the name of the purged job.
+    is_namesake: bool,
+}
+
+impl NearbyPurge {
+    fn explains_kill(self) -> bool {
+        self.is_namesake || self.distance < TIME_TO_NOTICE_PURGE + CLOCK_TOLERANCE
+    }
 }
 
 impl StatelessTakedowns {
@@ -50,7 +59,7 @@ impl StatelessTakedowns {
         for (id, killed) in self.killed_without_plan(record, state) {
             let purges = self.likely_purges(id, killed);
             match purges[..] {
-                [only] => self.list[only.position].allocs.push(id.clone()),
+                [only] if only.explains_kill() => self.list[only.position].allocs.push(id.clone()),
                 _ => undecided.push((id, killed)),
             }
         }
@@ -97,7 +106,7 @@ impl StatelessTakedowns {
             let Some(delay) = killed.elapsed(takedown.at).filter(|delay| *delay < TIME_TO_STOP) else { break };
             let is_in_namespace = namespace.is_none_or(|namespace| *namespace == *takedown.job.namespace);
             if takedown.is_purge && is_in_namespace && delay > -CLOCK_TOLERANCE {
-                purges.push(NearbyPurge { position, distance: delay.abs() });
+                purges.push(NearbyPurge { position, distance: delay.abs(), is_namesake: false });
             }
         }
         purges.sort_by_key(|purge| purge.distance);
@@ -107,7 +116,7 @@ impl StatelessTakedowns {
         let job_of = |purge: &NearbyPurge| &*self.list[purge.position].job.id;
         let namesakes = purges.iter().rev().filter(|purge| services.contains(&job_of(purge)));
         if let Some(namesake) = namesakes.max_by_key(|purge| job_of(purge).len()) {
-            return vec![*namesake];
+            return vec![NearbyPurge { is_namesake: true, ..*namesake }];
         }
         if let Some(nearest) = purges.first().copied() {
             purges.retain(|purge| purge.distance - nearest.distance < TIME_TO_NOTICE_PURGE);

@@ -59,7 +59,7 @@ pub(super) struct Takedown {
     pub is_purge: bool,
     /// The allocations that are known to have belonged to the job.
     pub allocs: Vec<Id>,
-    /// A working allocation was killed for this purge or for another one at about the same time.
+    /// A working allocation was killed soon after this purge, but may have belonged to another job.
     pub may_have_killed: bool,
     spec: Option<RequestedSpec>,
     restarted: Option<Index>,
@@ -71,7 +71,7 @@ pub struct WorkingTakedown {
     pub at: Index,
     /// The entry that started the job again.
     pub restarted: Option<Index>,
-    /// The allocation that was working may have belonged to another job that was purged at about the same time.
+    /// The allocation that was working may have belonged to another job.
     pub is_unconfirmed: bool,
 }
 
@@ -138,7 +138,9 @@ impl HealthRecord {
                 if parent_by_name(&key).is_some() {
                     return;
                 }
-                if let Some(eval) = stop.eval.as_ref().filter(|_| stop.purge) {
+                if stop.purge
+                    && let Some(eval) = &stop.eval
+                {
                     takedowns.purge_evals.insert(Id::new(&eval.id), key.clone());
                 }
                 takedowns.take_down(key, now, stop.purge);

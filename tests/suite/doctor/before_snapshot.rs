@@ -161,6 +161,22 @@ fn allocations_without_a_known_job_confirm_only_a_purge_that_stands_alone() {
 }
 
 #[test]
+fn a_kill_long_after_a_purge_does_not_confirm_that_the_purged_job_was_working() {
+    let mut story = Story::new();
+    let [cart, mail, search, shop] = healthy_services(&mut story);
+    story.stop_job(shop).shut_down(shop);
+    let slow = story.run(&service("slow").update(json!({})));
+    let first = story.purge("slow").next_index();
+    for (name, alloc) in SERVICES.into_iter().zip([cart, mail, search]) {
+        story.purge(name).shut_down(alloc).wait(3.seconds());
+    }
+    story.purge("shop").wait(30.seconds()).shut_down(slow);
+    let problems = problems_after_compaction(&mut story, first, &[]);
+    says(&problems[2], "search was purged while it was working");
+    says(&problems[3], "shop was purged together with other services, and may have been working");
+}
+
+#[test]
 fn purging_jobs_that_were_stopped_before_the_log_is_no_problem() {
     let mut story = Story::new();
     let allocs = healthy_services(&mut story);
