@@ -15,7 +15,7 @@ use crate::words::colon;
 
 /// A failure of a job or a node that one act shows.
 pub(in crate::report) struct ReportedFailure {
-    object: String,
+    object: Option<String>,
     words: FailureWords,
     at: Mark,
 }
@@ -25,18 +25,22 @@ struct FailureWords {
     kind: String,
     /// The details can differ each time.
     details: Option<String>,
+    is_wait: bool,
 }
 
 impl FailureWords {
     fn new(kind: impl Into<String>, details: Option<String>) -> Self {
-        FailureWords { kind: kind.into(), details }
+        FailureWords { kind: kind.into(), details, is_wait: false }
     }
 }
 
 /// The failures of one kind that one job or node had. They are not counted, because a client can omit some.
 #[derive(Debug)]
 pub(super) struct FailureSeries {
-    pub object: String,
+    /// `None` if no entry shows which job it was.
+    pub object: Option<String>,
+    /// A task only waited for a template. That can be an outage, or a part of an ordinary start.
+    pub is_wait: bool,
     /// The text of the first failure.
     pub text: String,
     pub first: Mark,
@@ -45,14 +49,14 @@ pub(super) struct FailureSeries {
 
 /// Keeps one series for each object and each kind of failure.
 #[derive(Default)]
-pub(in crate::report) struct FailureList(BTreeMap<(String, String), FailureSeries>);
+pub(in crate::report) struct FailureList(BTreeMap<(Option<String>, String), FailureSeries>);
 
 impl FailureList {
     /// The failures must come in order of index.
     pub fn add(&mut self, ReportedFailure { object, words, at }: ReportedFailure) {
         let text = format!("{}{}", words.kind, colon(words.details.as_deref()));
         let series = self.0.entry((object.clone(), words.kind));
-        series.or_insert(FailureSeries { object, text, first: at, last: at }).last = at;
+        series.or_insert(FailureSeries { object, is_wait: words.is_wait, text, first: at, last: at }).last = at;
     }
 
     pub(super) fn finish(self) -> Vec<FailureSeries> {
@@ -81,7 +85,7 @@ impl ReportedFailure {
             }
             Action::Node(node, NodeAction::Status(status)) if NodeStatus::named(status.as_str()).is_lost() => (
                 FailureWords::new(format!("its status became {}", status.as_str()), None),
-                format!("node {}", node.name),
+                Some(format!("node {}", node.name)),
             ),
             _ => return None,
         };
@@ -90,11 +94,11 @@ impl ReportedFailure {
 }
 
 /// The failures of a run belong to its parent, and those of a dispatched schedule to the job that was dispatched.
-fn owner_name(job: Option<&JobKey>) -> String {
-    let Some(job) = job else { return "an unknown job".to_owned() };
+fn owner_name(job: Option<&JobKey>) -> Option<String> {
+    let job = job?;
     let parent = parent_by_name(job);
     let grandparent = parent.as_ref().and_then(parent_by_name);
-    job_name(grandparent.as_ref().or(parent.as_ref()).unwrap_or(job))
+    Some(job_name(grandparent.as_ref().or(parent.as_ref()).unwrap_or(job)))
 }
 
 fn of_job(action: &JobAction) -> Option<FailureWords> {
@@ -131,7 +135,8 @@ fn of_task(task: &str, mut trouble: Trouble) -> FailureWords {
         }
         Trouble::Exit { .. } | Trouble::OutOfMemory | Trouble::NotRestored => None,
     };
-    FailureWords::new(format!("task {task} {}", trouble.words()), details)
+    let is_wait = matches!(trouble, Trouble::WaitsForTemplate { .. });
+    FailureWords { kind: format!("task {task} {}", trouble.words()), details, is_wait }
 }
 
 fn of_ending(subject: &str, ending: &RunEnding) -> Option<FailureWords> {

@@ -36,7 +36,7 @@ impl UnexaminedTable {
         rows.extend(mortem.unexamined.failures.iter().map(|series| UnexaminedRow {
             first: series.first,
             last: series.last,
-            text: format!("{}: {}", series.object, series.text),
+            text: format!("{}: {}", series.object.as_deref().unwrap_or("an unknown job"), series.text),
             is_operation: false,
         }));
         if rows.is_empty() {

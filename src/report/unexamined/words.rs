@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use super::failures::FailureSeries;
 use super::{UnexaminedStretch, UnexaminedTime};
 use crate::acts::job_name;
 use crate::report::outline::ReportClock;
@@ -63,20 +64,27 @@ impl UnexaminedTime {
         Some(UnexaminedNotice { claim, consequence, findings, remedy })
     }
 
-    /// Returns a clause about the failures and one about the stops, each with at most `most` names.
+    /// Returns clauses about the failures, the stops and the waits, each with at most `most` names.
     fn findings(&self, most: usize) -> Vec<String> {
-        let failed = distinct(self.failures.iter().map(|series| series.object.clone()));
+        let (waits, failures): (Vec<_>, Vec<_>) = self.failures.iter().partition(|series| series.is_wait);
         let stops = Vec::from_iter(self.stops.iter().filter(|stop| stop.is_certain));
         let stopped = distinct(stops.iter().map(|stop| job_name(&stop.job)));
         let mut clauses = Vec::new();
-        if !failed.is_empty() {
-            clauses.push(format!("{} had failures", enumeration(&failed, most)));
+        if !failures.is_empty() {
+            clauses.push(match known_objects(&failures, most) {
+                Some(names) => format!("{names} had failures"),
+                None => "failures occurred".to_owned(),
+            });
         }
         if !stopped.is_empty() {
             let verb = if stopped.len() == 1 { "was" } else { "were" };
             let methods = BTreeSet::from_iter(stops.iter().map(|stop| stop.method));
             let participles = Vec::from_iter(methods.into_iter().map(participle_of)).join(" or ");
             clauses.push(format!("{} {verb} {participles}", enumeration(&stopped, most)));
+        }
+        if !waits.is_empty() {
+            clauses
+                .push(format!("{} waited for a template", known_objects(&waits, most).as_deref().unwrap_or("a task")));
         }
         clauses
     }
@@ -92,6 +100,12 @@ impl UnexaminedStretch {
         }
         format!("from {} to {} ({entries})", clock.time(self.first), clock.time(self.last))
     }
+}
+
+/// A series without a name is left out, because it can belong to one of the named jobs or to several others.
+fn known_objects(series: &[&FailureSeries], most: usize) -> Option<String> {
+    let names = distinct(series.iter().filter_map(|series| series.object.clone()));
+    (!names.is_empty()).then(|| enumeration(&names, most))
 }
 
 fn distinct(names: impl Iterator<Item = String>) -> Vec<String> {

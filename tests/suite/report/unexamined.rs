@@ -3,6 +3,7 @@
 use std::fs;
 use std::ops::RangeInclusive;
 
+use jiff::ToSpan;
 use tempfile::TempDir;
 
 use super::markdown::{markdown, rows, section};
@@ -10,6 +11,7 @@ use super::page::{page, text};
 use super::subjects::title;
 use crate::support::commands::{fixture, run, run_to};
 use crate::support::parts::RecordedLog;
+use crate::support::story::{Story, service};
 
 /// The job api crashes from entry 39 to 61. The log begins at entry 28, and its oldest snapshot is at 77.
 const OUTAGE: &str = "reports/outage-before-snapshot/raft.tar.xz";
@@ -56,6 +58,37 @@ fn the_page_has_the_warning_and_the_failures() {
     for words in ["? prod/api had failures", "(entries 28 to 77) was not examined", "--backup", "exit code 64"] {
         assert!(page.contains(words), "{words}: {page}");
     }
+}
+
+/// Returns the report on a story whose log begins at `first`, and ends just after a snapshot without jobs.
+fn report_after_compaction(story: &mut Story, first: u64) -> String {
+    let snapshot = story.wait(1.minute()).snapshot(&[]);
+    story.wait(1.second()).ask_compacted(first, &snapshot, &["report", "--format=markdown"]).stdout
+}
+
+#[test]
+fn a_wait_for_a_template_is_not_called_a_failure() {
+    let mut story = Story::new();
+    let first = story.next_index();
+    let alloc = story.submit(&service("web")).place("web", "ash");
+    story.wait_for_variable(alloc, "nomad/jobs/web").wait(5.seconds()).start(alloc);
+    let report = report_after_compaction(&mut story, first);
+    assert!(title(&report).starts_with("web waited for a template in the time before"), "{report}");
+    assert!(!report.contains("had failures"), "{report}");
+}
+
+#[test]
+fn only_the_list_mentions_a_job_whose_name_is_unknown() {
+    let mut story = Story::new();
+    let old = story.run(&service("old"));
+    let first = story.next_index();
+    let report = report_after_compaction(story.wait(1.second()).crash_and_restart(old), first);
+    assert!(title(&report).starts_with("failures occurred in the time before"), "{report}");
+
+    let new = story.run(&service("new"));
+    let report = report_after_compaction(story.crash_and_restart(new), first);
+    assert!(title(&report).starts_with("new had failures in the time before"), "{report}");
+    assert!(section(&report, LIST).contains("an unknown job: task"), "{report}");
 }
 
 #[test]
