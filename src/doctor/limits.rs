@@ -86,7 +86,7 @@ impl Doctor<'_> {
             }
             report.coverage = Some(limits);
         }
-        report.suggesting_backups(&replay.evidence)
+        report.suggesting_log(replay)
     }
 
     /// Returns the topics that could add a problem to this answer, or a reason or a cause to one of its problems.

@@ -125,7 +125,7 @@ impl IncidentWatch {
         let recoveries = advice::recoveries(&report.problems);
         let needed: HashSet<_> = needed.map(|problem| &problem.id).chain(&recoveries).collect();
         self.earlier.retain(|id, _| needed.contains(id));
-        report.suggesting_backups(&replay.evidence)
+        report.suggesting_log(replay)
     }
 }
 

@@ -6,7 +6,8 @@ use std::path::Path;
 use crate::doctor::checks::support::commands::{NextCommand, NomadCommand};
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::problem::Problem;
-use crate::evidence::Evidence;
+use crate::replay::Replay;
+use crate::replay::base::Base;
 use crate::shell;
 use crate::types::Index;
 
@@ -26,16 +27,25 @@ pub(super) struct CommandEvidence {
     path: String,
     /// Each option follows a space.
     backup_options: String,
+    /// No snapshot precedes the log, so a replay needs `--allow-incomplete`.
+    lacks_base: bool,
     /// The entries for which a replay can give the states before and after them.
     pub replayable: Option<RangeInclusive<Index>>,
 }
 
 impl CommandEvidence {
     pub fn at(path: &Path) -> Self {
-        CommandEvidence { path: path.to_string_lossy().into_owned(), backup_options: String::new(), replayable: None }
+        CommandEvidence {
+            path: path.to_string_lossy().into_owned(),
+            backup_options: String::new(),
+            lacks_base: false,
+            replayable: None,
+        }
     }
 
-    pub fn add_log(&mut self, evidence: &Evidence) {
+    pub fn add_log(&mut self, replay: &Replay) {
+        let evidence = &replay.evidence;
+        self.lacks_base = matches!(replay.base, Base::Nothing(_));
         self.backup_options = shell::backup_options(evidence);
         let Some((first, last)) = evidence.log.bounds() else { return };
         let bases = evidence.snapshots.iter().map(|snapshot| snapshot.info().index).chain([Index(0)]);
@@ -53,6 +63,7 @@ impl CommandEvidence {
             NextCommand::Released(line) if !line.starts_with("raftscope ") => return command.line(),
             NextCommand::Released(line) if line.starts_with("raftscope info") => "",
             NextCommand::EntryTypes => "",
+            _ if self.lacks_base => &format!("{} --allow-incomplete", self.backup_options),
             _ => &self.backup_options,
         };
         format!("{} {}{options}", command.line(), shell::quote(&self.path))

@@ -24,8 +24,8 @@ use crate::doctor::problems::operations::complete_operations;
 use crate::doctor::problems::output::RolledBackOutput;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::wrong_count;
+use crate::evidence::EvidenceError;
 use crate::evidence::coverage::PartialSource;
-use crate::evidence::{Evidence, EvidenceError};
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::health::Mark;
 use crate::replay::Replay;
@@ -158,10 +158,10 @@ impl DoctorReport {
         self.coverage.as_ref().map_or(self.complete, |limits| limits.answered)
     }
 
-    /// Suggests the commands that need this log, and adds its backups to the commands that replay it.
+    /// Suggests the commands that need this log, and adds the options that they need to replay it.
     #[doc(hidden)]
-    pub fn suggesting_backups(mut self, evidence: &Evidence) -> Self {
-        self.evidence.add_log(evidence);
+    pub fn suggesting_log(mut self, replay: &Replay) -> Self {
+        self.evidence.add_log(replay);
         self.suggest(if self.is_live() { CommandSource::Cluster { has_output: false } } else { CommandSource::Files });
         self
     }

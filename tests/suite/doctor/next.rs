@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::{FIRST_WEEK, NIGHT_1, problems};
 use crate::support::cases::fixtures;
 use crate::support::commands::{fixture, run, run_to};
+use crate::support::parts::RecordedLog;
 use crate::support::{full, sampling};
 
 /// Without `RAFTSCOPE_FULL`, so many commands of each recording are run.
@@ -115,4 +116,13 @@ fn without_a_log_nomad_compares_the_versions() {
         let text = run_to(0, &["doctor", "frontend", &path]).stdout;
         assert!(text.contains("  Next: nomad job history -p -version=1 -namespace=prod frontend\n"), "{text}");
     }
+}
+
+#[test]
+fn a_suggestion_works_on_a_log_that_no_snapshot_precedes() {
+    let log = RecordedLog::open("reports/outage-before-snapshot/whole.tar.xz").part(|index| index > 1, &[]);
+    let report = run(&["doctor", "--all", "--json", "--allow-incomplete", log.path().to_str().unwrap()]).json();
+    let next = report["problems"][0]["next"].as_str().unwrap();
+    assert!(next.ends_with(" --allow-incomplete"), "{next}");
+    run_to(0, &Vec::from_iter(next.split(' ').skip(1)));
 }

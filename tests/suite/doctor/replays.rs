@@ -113,7 +113,7 @@ fn replay(log: &str) -> BTreeMap<u64, Value> {
     let mut collector = ReportCollector { path, doctor, entries, reports: Vec::new() };
     replay.run_to(last, &mut [&mut collector]).unwrap();
     assert!(replay.reached.is_sure(), "{log} is incomplete");
-    let reports = collector.reports.into_iter().map(|report| report.suggesting_backups(&evidence));
+    let reports = collector.reports.into_iter().map(|report| report.suggesting_log(&replay));
     reports.map(|report| (report.at.index.0, serde_json::to_value(&report).unwrap())).collect()
 }
 
