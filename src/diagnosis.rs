@@ -128,6 +128,11 @@ pub fn diagnose(
             doubts.extend(span.unreplayed.reasons());
             let mut report =
                 DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, question.path);
+            for job in report.jobs_with_repeats() {
+                if ledger.standing(&Subject::Job(job.clone()), last)?.is_some_and(|standing| standing.is_taken_down()) {
+                    report.taken_down.insert(job);
+                }
+            }
             if question.wants_stops {
                 report.stops = ledger.stops(last)?;
             }

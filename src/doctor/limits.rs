@@ -46,6 +46,8 @@ impl Doctor<'_> {
         let (state, complete) = (replay.state(), audit.complete && self.is_complete());
         let problems = self.problems_after(Duration::ZERO, state, DescriptionSource::Checks);
         let mut report = DoctorReport::new(problems, &audit.faults, self.now, complete, path);
+        report.taken_down =
+            report.jobs_with_repeats().into_iter().filter(|job| self.is_taken_down(job, state)).collect();
         let scope = match question.subject {
             Some(Subject::Job(key)) => QuestionScope::Job(key),
             _ => question.scope,

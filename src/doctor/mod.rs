@@ -262,6 +262,12 @@ impl<'b> Doctor<'b> {
         cluster.state.known(|| Verdict::in_cluster(subject, standing, &cluster))?
     }
 
+    fn is_taken_down(&self, job: &JobKey, state: &State) -> bool {
+        let cluster =
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
+        cluster.state.known(|| view::verdict::standing::of_job(job, &cluster).is_taken_down()) == Some(true)
+    }
+
     /// Returns what the gate needs to know of a job, or `None` if the evidence lacks the job or one of its tables.
     #[cfg(feature = "live")]
     pub(crate) fn deploy_moment(&self, key: &JobKey, state: &State) -> Option<DeployMoment> {

@@ -171,14 +171,23 @@ impl<'p> IncidentView<'p> {
 }
 
 impl DoctorReport {
-    /// Returns a sentence that names the jobs whose problems keep returning, if there are any.
-    #[doc(hidden)]
-    pub fn returning_words(&self) -> Option<String> {
+    /// Returns the occurrences of each problem that a job has had often enough to count as returning.
+    fn repeated_problems(&self) -> impl Iterator<Item = Vec<&Problem>> {
         let faults = self
             .distinct_problems()
             .filter(|problem| problem.object_kind == ProblemObject::Job && has_gone_wrong(problem));
+        grouped(faults, |problem| problem.key()).into_iter().filter(|alike| alike.len() >= FEWEST_RETURNS)
+    }
+
+    pub(crate) fn jobs_with_repeats(&self) -> BTreeSet<JobKey> {
+        self.repeated_problems().filter_map(|alike| Some(alike.first()?.object_key())).collect()
+    }
+
+    /// Returns a sentence that names the jobs whose problems keep returning, if there are any.
+    #[doc(hidden)]
+    pub fn returning_words(&self) -> Option<String> {
         let mut jobs: BTreeMap<String, EventSeries> = BTreeMap::new();
-        for mut problems in grouped(faults, |problem| problem.key()) {
+        for mut problems in self.repeated_problems() {
             problems.sort_by_key(|problem| problem.since.index);
             let (Some(series), Some(last)) = (self.ongoing_series(&problems), problems.last()) else { continue };
             let longest = jobs.entry(last.object_name()).or_insert(series);
@@ -203,7 +212,8 @@ impl DoctorReport {
     fn ongoing_series(&self, problems: &[&Problem]) -> Option<EventSeries> {
         let series = EventSeries::last_of(problems.iter().map(|problem| problem.since), RETURNS)?;
         let last = problems.last()?;
-        if last.ending.as_ref().is_some_and(|ending| ending.kind == EndingKind::GivenUp) {
+        let was_given_up = last.ending.as_ref().is_some_and(|ending| ending.kind == EndingKind::GivenUp);
+        if was_given_up || (!last.open && self.taken_down.contains(&last.object_key())) {
             return None;
         }
         let last_seen = last.until.unwrap_or(self.at);

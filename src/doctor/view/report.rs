@@ -1,6 +1,6 @@
 //! The problems that somebody asked for, in the order in which to read them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Serialize, Serializer};
@@ -51,6 +51,8 @@ pub struct DoctorReport {
     pub is_examined: bool,
     /// The stops of all jobs. It is empty unless somebody has asked for them.
     pub(crate) stops: Vec<JobStop>,
+    /// The jobs with repeated problems that somebody has since stopped, purged or scaled to 0.
+    pub(crate) taken_down: BTreeSet<JobKey>,
     /// Those of all problems, also of the ones that were removed since.
     incidents: Vec<IncidentSummary>,
     evidence: CommandEvidence,
@@ -130,6 +132,7 @@ impl DoctorReport {
             answer: SubjectAnswer::default(),
             is_examined: true,
             stops: Vec::new(),
+            taken_down: BTreeSet::new(),
             incidents,
             evidence: CommandEvidence::at(path),
         };

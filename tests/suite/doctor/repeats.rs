@@ -2,6 +2,7 @@
 
 use jiff::ToSpan;
 
+use crate::support::commands::run_to;
 use crate::support::story::{Story, periodic};
 
 /// Every other run of the hourly job `etl` fails, and the last one succeeds.
@@ -27,9 +28,23 @@ fn a_job_is_named_while_its_problem_keeps_returning() {
     let text = story.ask(&["doctor"]).expect_code(0).stdout;
     assert!(text.contains("Problems keep returning in etl (3 times since 01:00:00)."), "{text}");
 
-    let text = story.purge("etl").wait(7.hours()).ask(&["doctor"]).stdout;
+    let text = story.wait(7.hours()).ask(&["doctor"]).stdout;
     assert!(!text.contains("returning"), "{text}");
     assert!(!alternating_runs(2).ask(&["doctor"]).stdout.contains("returning"));
+}
+
+#[test]
+fn a_job_that_was_purged_after_its_last_problem_is_not_named() {
+    let mut story = alternating_runs(3);
+    let before_purge = (story.next_index() - 1).to_string();
+    let text = story.purge("etl").ask(&["doctor"]).expect_code(0).stdout;
+    assert!(!text.contains("returning"), "{text}");
+
+    let folder = tempfile::tempdir().unwrap();
+    let ledger = folder.path().join("ledger.db").display().to_string();
+    story.ask(&["audit", "--db", &ledger]).expect_code(0);
+    assert!(!run_to(0, &["doctor", &ledger]).stdout.contains("returning"));
+    assert!(run_to(0, &["doctor", "--until", &before_purge, &ledger]).stdout.contains("returning in etl"));
 }
 
 #[test]

@@ -296,6 +296,12 @@ impl HealthStanding {
         matches!(self, HealthStanding::Idle(_))
     }
 
+    /// Returns true if somebody has stopped the job, purged it or scaled it to 0. Garbage collection does not count.
+    pub fn is_taken_down(&self) -> bool {
+        use IdleReason::{HasZero, Purged, ScaledToZero, Stopped};
+        matches!(self, HealthStanding::Idle(idle) if matches!(idle.reason, Stopped | Purged | ScaledToZero | HasZero))
+    }
+
     /// Says whether a job has health checks. Only the standing of one whose tasks all run can show that.
     pub fn has_checks(&self) -> Option<bool> {
         let HealthStanding::Working(working) = self else { return None };
