@@ -24,7 +24,8 @@ const RUNS_IN_REACH: usize = 3;
 const NEVER: Index = Index(u64::MAX);
 
 /// The restarts of a job that begin at the entry `since` or later. Its earlier restarts have not changed.
-pub(crate) struct RecentRestarts {
+#[doc(hidden)]
+pub struct RecentRestarts {
     pub since: Index,
     pub restarts: Vec<Restart>,
 }
@@ -133,7 +134,8 @@ impl RestartTraces {
 
 impl Collector {
     /// Returns the restarts of a job that may have changed since the last call for that job, in order.
-    pub(crate) fn recent_restarts(&mut self, job: &JobKey) -> RecentRestarts {
+    #[doc(hidden)]
+    pub fn recent_restarts(&mut self, job: &JobKey) -> RecentRestarts {
         let mut judged = self.jobs.get_mut(job).map(|traces| std::mem::take(&mut traces.judged)).unwrap_or_default();
         let mut recent = self.judge_recent(job, &mut judged);
         recent.restarts.sort_by_key(|restart| (restart.first, restart.kind));

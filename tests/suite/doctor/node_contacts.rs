@@ -1,6 +1,7 @@
 //! A node's silences and returns, where its own ten events do not show them.
 
 use jiff::ToSpan;
+use serde_json::json;
 
 use super::{all_of, all_problems, assert_prints, open_of, report, says};
 use crate::support::story::Story;
@@ -32,6 +33,23 @@ fn flaps_are_counted_beyond_the_events_of_a_node() {
     }
     let text = story.ask(&["doctor"]).stdout;
     assert!(text.contains("it went down 23 times in 22 min"), "{text}");
+}
+
+#[test]
+fn a_count_of_flaps_is_a_bound_unless_the_log_shows_the_calm_before_them() {
+    for (calm, words) in [(1.minute(), "it went down at least 4 times"), (20.minutes(), "it went down 4 times")] {
+        let mut story = Story::new();
+        // These events have pushed every missed heartbeat out of the node's row in the snapshot.
+        let events = vec![json!({"Subsystem": "Driver", "Message": "Healthy"}); 10];
+        let first = story.change_node("ash", json!({"Events": events})).next_index();
+        story.make_eligible("birch").wait(calm);
+        for _ in 0..4 {
+            story.go_down("ash").wait(30.seconds()).come_back("ash").wait(10.seconds());
+        }
+        let snapshot = story.snapshot(&[]);
+        let text = story.wait(1.second()).ask_compacted(first, &snapshot, &["doctor"]).stdout;
+        assert!(text.contains(words), "{text}");
+    }
 }
 
 #[test]
