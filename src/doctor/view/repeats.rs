@@ -20,13 +20,11 @@ use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
 use crate::health::series::EventSeries;
 use crate::health::thresholds::SeriesLimits;
-use crate::words::{Tense, first_few};
+use crate::types::JobKey;
+use crate::words::{Tense, first_few, length_class};
 
 /// Fewer repeats than this are easy to read one by one.
 const FEWEST_FOLDED: usize = 4;
-/// Two problems are alike only if none of these seconds lies between their lengths. A long outage thus never hides among
-/// short ones.
-const LENGTH_LIMITS: [i64; 3] = [60, 600, 3600];
 /// A problem keeps returning once one series has it this many times.
 const FEWEST_RETURNS: usize = 3;
 /// The longest gap allows for a daily job that fails in every other run.
@@ -70,8 +68,7 @@ struct ProblemLikeness<'p> {
     check: &'p str,
     is_outage: bool,
     is_error: bool,
-    /// The number of `LENGTH_LIMITS` that the problem has outlasted.
-    length: usize,
+    length_class: i64,
     error: Option<String>,
     cause: Option<CauseLikeness<'p>>,
 }
@@ -95,7 +92,7 @@ impl<'p> ProblemLikeness<'p> {
             check: &problem.check,
             is_outage: problem.outage,
             is_error: problem.severity == ProblemSeverity::Error,
-            length: LENGTH_LIMITS.partition_point(|limit| *limit <= problem.seconds.unwrap_or(0)),
+            length_class: length_class(problem.seconds.unwrap_or(0)),
             error: error_of(problem),
             cause,
         }
@@ -174,14 +171,23 @@ impl<'p> IncidentView<'p> {
 }
 
 impl DoctorReport {
-    /// Returns a sentence that names the jobs whose problems keep returning, if there are any.
-    #[doc(hidden)]
-    pub fn returning_words(&self) -> Option<String> {
+    /// Returns the occurrences of each problem that a job has had often enough to count as returning.
+    fn repeated_problems(&self) -> impl Iterator<Item = Vec<&Problem>> {
         let faults = self
             .distinct_problems()
             .filter(|problem| problem.object_kind == ProblemObject::Job && has_gone_wrong(problem));
+        grouped(faults, |problem| problem.key()).into_iter().filter(|alike| alike.len() >= FEWEST_RETURNS)
+    }
+
+    pub(crate) fn jobs_with_repeats(&self) -> BTreeSet<JobKey> {
+        self.repeated_problems().filter_map(|alike| Some(alike.first()?.object_key())).collect()
+    }
+
+    /// Returns a sentence that names the jobs whose problems keep returning, if there are any.
+    #[doc(hidden)]
+    pub fn returning_words(&self) -> Option<String> {
         let mut jobs: BTreeMap<String, EventSeries> = BTreeMap::new();
-        for mut problems in grouped(faults, |problem| problem.key()) {
+        for mut problems in self.repeated_problems() {
             problems.sort_by_key(|problem| problem.since.index);
             let (Some(series), Some(last)) = (self.ongoing_series(&problems), problems.last()) else { continue };
             let longest = jobs.entry(last.object_name()).or_insert(series);
@@ -206,7 +212,8 @@ impl DoctorReport {
     fn ongoing_series(&self, problems: &[&Problem]) -> Option<EventSeries> {
         let series = EventSeries::last_of(problems.iter().map(|problem| problem.since), RETURNS)?;
         let last = problems.last()?;
-        if last.ending.as_ref().is_some_and(|ending| ending.kind == EndingKind::GivenUp) {
+        let was_given_up = last.ending.as_ref().is_some_and(|ending| ending.kind == EndingKind::GivenUp);
+        if was_given_up || (!last.open && self.taken_down.contains(&last.object_key())) {
             return None;
         }
         let last_seen = last.until.unwrap_or(self.at);

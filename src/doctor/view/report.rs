@@ -1,6 +1,6 @@
 //! The problems that somebody asked for, in the order in which to read them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Serialize, Serializer};
@@ -24,8 +24,8 @@ use crate::doctor::problems::operations::complete_operations;
 use crate::doctor::problems::output::RolledBackOutput;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::wrong_count;
+use crate::evidence::EvidenceError;
 use crate::evidence::coverage::PartialSource;
-use crate::evidence::{Evidence, EvidenceError};
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::health::Mark;
 use crate::replay::Replay;
@@ -51,6 +51,8 @@ pub struct DoctorReport {
     pub is_examined: bool,
     /// The stops of all jobs. It is empty unless somebody has asked for them.
     pub(crate) stops: Vec<JobStop>,
+    /// The jobs with repeated problems that somebody has since stopped, purged or scaled to 0.
+    pub(crate) taken_down: BTreeSet<JobKey>,
     /// Those of all problems, also of the ones that were removed since.
     incidents: Vec<IncidentSummary>,
     evidence: CommandEvidence,
@@ -130,6 +132,7 @@ impl DoctorReport {
             answer: SubjectAnswer::default(),
             is_examined: true,
             stops: Vec::new(),
+            taken_down: BTreeSet::new(),
             incidents,
             evidence: CommandEvidence::at(path),
         };
@@ -158,10 +161,10 @@ impl DoctorReport {
         self.coverage.as_ref().map_or(self.complete, |limits| limits.answered)
     }
 
-    /// Suggests the commands that need this log, and adds its backups to the commands that replay it.
+    /// Suggests the commands that need this log, and adds the options that they need to replay it.
     #[doc(hidden)]
-    pub fn suggesting_backups(mut self, evidence: &Evidence) -> Self {
-        self.evidence.add_log(evidence);
+    pub fn suggesting_log(mut self, replay: &Replay) -> Self {
+        self.evidence.add_log(replay);
         self.suggest(if self.is_live() { CommandSource::Cluster { has_output: false } } else { CommandSource::Files });
         self
     }
