@@ -1,4 +1,4 @@
-//! Every length of time by which raftscope judges health. `docs/internals/` states the ones that users can notice.
+//! Every length of time by which raftscope judges health.
 
 use jiff::SignedDuration;
 
