@@ -118,13 +118,10 @@ pub(crate) fn child_name<'c>(parent: &JobKey, child: &'c str) -> &'c str {
     child.strip_prefix(&*parent.id).and_then(|rest| rest.strip_prefix('/')).unwrap_or(child)
 }
 
-/// Words a negative count for a text that has just named its entry and the child `named`. Returns `None` unless the
-/// entry subtracted only that child.
-pub(crate) fn sequel(finding: &Finding, children: &[SubtractedChild], named: &str) -> Option<String> {
+/// Words a negative count for a text that has just named its entry and its child. Returns `None` unless the entry
+/// subtracted exactly one child.
+pub(crate) fn sequel(finding: &Finding, children: &[SubtractedChild]) -> Option<String> {
     let [child] = children else { return None };
-    if *child.job != *named {
-        return None;
-    }
     Some(format!("That took {} to {}: the child {}.", finding.counter?, finding.value?, child.change()))
 }
 
@@ -168,5 +165,31 @@ impl NegativeChildren {
     /// The list is empty unless the finding is a negative count of children whose entry is known.
     pub fn of(&self, finding: &Finding) -> &[SubtractedChild] {
         NegativeStart::of(finding).and_then(|start| self.0.get(&start)).map_or(&[], Vec::as_slice)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::replay::counts::{ChildCounts, ChildMove};
+
+    fn change_from_running(after: KnownStatus) -> Option<String> {
+        let stored = -ChildCounts::one(&Word::RUNNING);
+        let moved = ChildMove {
+            child: JobKey::new("default", "cron/periodic-1"),
+            before: KnownStatus::Is(Word::RUNNING),
+            after,
+            stored,
+            actual: stored,
+            error: ChildCounts::ZERO,
+            miscount: None,
+        };
+        Some(subtracted_children(Counter::Running, &[CountEvent::ChildMoved(moved)])?[0].change())
+    }
+
+    #[test]
+    fn a_child_with_an_unknown_status_is_not_called_purged() {
+        assert_eq!(change_from_running(KnownStatus::Absent).as_deref(), Some("went from running to purged"));
+        assert_eq!(change_from_running(KnownStatus::Unknown), None);
     }
 }

@@ -61,7 +61,7 @@ pub(super) fn cause_with_negative(fault: &Fault, is_brief: bool, negatives: &Neg
     if !is_brief {
         sentences.push(never_counted(status));
     }
-    sentences.push(negative::sequel(finding, negatives.of(finding), child)?);
+    sentences.push(negative::sequel(finding, negatives.of(finding))?);
     Some(sentences.join(" "))
 }
 
