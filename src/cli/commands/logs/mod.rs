@@ -113,7 +113,12 @@ impl LogsCommand {
         let flags = ReplayFlags { committed_only: false, ..self.replay_flags() };
         let request = SourceRequest::new(line, &flags, &self.operands.operands, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
-        if !self.rules.is_empty() && (self.salvage || !self.needs_replay()) {
+        if !self.rules.is_empty() && self.salvage {
+            return Err(Error::Usage("--rules does not work with --salvage; leave one of them out".into()));
+        }
+        // JOB becomes a part of the filter only after it has been looked up.
+        let will_replay = self.needs_replay() || self.selection.name.is_some();
+        if !self.rules.is_empty() && !will_replay {
             return Err(Error::Usage("--rules needs a replay; add --resolve, or a filter by job".into()));
         }
         if self.follow || self.salvage {
