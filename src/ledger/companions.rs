@@ -132,3 +132,15 @@ fn rename_without_overwriting(from: &Path, to: &Path) -> io::Result<()> {
     }
     renamed
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_rename_leaves_no_empty_file() {
+        let folder = tempfile::tempdir().unwrap();
+        assert_eq!(rename_as_old(&folder.path().join("gone.db-wal")).unwrap_err().kind(), ErrorKind::NotFound);
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
+    }
+}

@@ -287,3 +287,23 @@ fn create(conn: &Connection, page_bytes: i64) -> rusqlite::Result<()> {
     conn.pragma_update(None, "application_id", APPLICATION_ID)?;
     conn.pragma_update(None, "user_version", SCHEMA_VERSION)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recorder_that_fails_keeps_its_deferred_commits_and_nothing_later() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("ledger.db");
+        let mut ledger = Ledger::open_to_record(&path).unwrap();
+        ledger.commit(Durability::Flushed).unwrap();
+        ledger.conn.execute_batch("INSERT INTO meta VALUES ('step', 'committed')").unwrap();
+        ledger.commit(Durability::Deferred).unwrap();
+        ledger.conn.execute_batch("UPDATE meta SET value = 'unfinished' WHERE key = 'step'").unwrap();
+        drop(ledger);
+        let sql = "SELECT value FROM meta WHERE key = 'step'";
+        let step: String = Connection::open(path).unwrap().query_row(sql, [], |row| row.get(0)).unwrap();
+        assert_eq!(step, "committed");
+    }
+}

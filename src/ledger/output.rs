@@ -90,3 +90,20 @@ impl OutputFile {
         done.map(drop).map_err(|e| e.error)
     }
 }
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_database_that_cannot_get_its_name_puts_the_earlier_files_back() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("ledger.db");
+        let old_log = folder.path().join("ledger.db-wal");
+        fs::write(&old_log, "pages").unwrap();
+        let output = OutputFile::create(&path, |_| false).unwrap();
+        std::os::unix::fs::symlink("nowhere", &path).unwrap();
+        assert_eq!(output.finish_database().unwrap_err().kind(), ErrorKind::AlreadyExists);
+        assert_eq!(fs::read_to_string(old_log).unwrap(), "pages");
+    }
+}

@@ -1,11 +1,14 @@
 //! `audit --follow` beside a log that grows: each finding once, as it comes, and the summary at Ctrl-C.
 
 use crate::follow::program::Following;
-use crate::support::commands::fixture;
+use crate::follow::server;
+use crate::support::commands::{fixture, refused, run_to};
 use crate::support::synth::bolt::{Db, Layout, Transaction};
 use crate::support::synth::history::{Entry, History, LogType, Plot};
+use crate::support::synth::server::Backend;
 use crate::support::synth::{put, write_bolt, write_entries};
-use serde_json::Value;
+use crate::support::typed_log::{EMPTY_STATE, RULES, TypedLog, barrier, launch_as_running, parent};
+use serde_json::{Value, json};
 
 #[test]
 fn each_group_that_one_entry_breaks_is_printed() {
@@ -123,4 +126,51 @@ fn a_log_that_is_exchanged_for_another_one_is_told() {
     std::fs::rename(&new, &path).unwrap();
     following.waits_for("the log was replaced: it ended with entry 300 ");
     following.end();
+}
+
+#[test]
+fn an_altered_log_is_audited_again_after_it_was_unreadable() {
+    let entries = [parent("cron"), launch_as_running("cron", 2), launch_as_running("cron", 3)];
+    let log = TypedLog::new(entries[..2].to_vec());
+    let following = Following::with(&["watch", "--interval=10ms", "--skip=2", RULES], log.path.as_ref());
+    std::fs::remove_file(&log.path).unwrap();
+    following.waits_for("it is tried again");
+    std::fs::rename(&TypedLog::new(entries).path, &log.path).unwrap();
+    assert_eq!(Vec::from_iter(following.take(2).iter().map(|finding| &finding["index"])), [3, 3]);
+    assert!(following.end().is_empty());
+}
+
+#[test]
+fn a_follower_that_must_replay_each_time_refuses_a_ledger_and_standard_input() {
+    let log = TypedLog::new([parent("cron")]);
+    let ledger = format!("{}.db", log.path);
+    refused(
+        &["audit", "--follow", "--db", &ledger, "--until=1", &log.path],
+        &["--follow --db records one server's log"],
+    );
+    refused(&["audit", "--follow", &log.path, "-"], &["--follow cannot watch standard input"]);
+}
+
+#[test]
+fn the_text_says_which_faults_the_baseline_has() {
+    let log = TypedLog::new([parent("old"), launch_as_running("old", 2), parent("new"), launch_as_running("new", 4)]);
+    let baseline = format!("{}.baseline", log.path);
+    run_to(0, &["audit", "--exit-zero", RULES, "--until=2", "--write-baseline", &baseline, &log.path]);
+    let following = Following::in_format("table", &["watch", RULES, "--baseline", &baseline], log.path.as_ref());
+    following.prints("In the baseline: old");
+    following.prints("New since the baseline: ");
+}
+
+#[test]
+fn the_first_entry_after_an_installed_snapshot_is_not_taken_for_the_election() {
+    let after_gap = json!({"LogType": "LogBarrier", "Index": 10, "Term": 3});
+    let entries =
+        TypedLog::new([barrier(), barrier(), after_gap, parent("cron"), launch_as_running("cron", 1)]).entries();
+    let (folder, mut server) = server(Backend::Bolt);
+    server.append(&entries[..2]);
+    let following = Following::with(&["watch", "--interval=10ms", RULES], folder.path());
+    server.snapshot(9, 3, EMPTY_STATE);
+    server.append(&entries[2..]);
+    let drift = std::iter::repeat_with(|| following.next()).find(|finding| finding["kind"] == "drift").unwrap();
+    assert_eq!((&drift["index"], &drift["leader_change"]), (&json!(12), &Value::Null));
 }

@@ -10,6 +10,8 @@ mod holes;
 mod investigation;
 #[cfg(target_os = "linux")]
 mod lost_output;
+#[cfg(unix)]
+mod min_running;
 mod mutations;
 mod negative;
 mod production;
@@ -21,3 +23,4 @@ mod selection;
 mod summary;
 mod survivors;
 mod verdict;
+mod wording;

@@ -6,6 +6,7 @@ use rusqlite::Connection;
 
 use crate::ledger::file::released;
 use crate::support::commands::{fixture, refused, run_to};
+use crate::support::typed_log::{RULES, TypedLog, cluster_id, parent};
 
 #[test]
 fn a_flipped_bit_in_an_index_is_named_and_nothing_is_added() {
@@ -50,4 +51,24 @@ fn the_backup_of_a_recorders_ledger_is_read_where_no_file_can_be_created_beside_
     fs::set_permissions(&folder, fs::Permissions::from_mode(0o755)).unwrap();
     assert!(read.stdout.contains("ACL policy lister created"));
     assert_eq!(read.stdout, run_to(0, &["history", &db]).stdout);
+}
+
+#[cfg(unix)]
+#[test]
+fn a_write_ahead_log_that_cannot_be_used_is_not_ignored() {
+    let (_dir, db) = released(9, "dot-backup");
+    fs::write(format!("{db}-wal"), "pages").unwrap();
+    // Permissions do not stop root, but SQLite follows no link.
+    std::os::unix::fs::symlink("nowhere", format!("{db}-shm")).unwrap();
+    refused(&["history", &db], &["a part of the ledger is in its -wal file; copy both to a folder that is writable"]);
+}
+
+#[test]
+fn a_dropped_table_is_not_blamed_on_a_trigger() {
+    let log = TypedLog::new([cluster_id(), parent("cron")]);
+    let db = format!("{}.db", log.path);
+    run_to(0, &["audit", RULES, "--until=1", "--db", &db, &log.path]);
+    Connection::open(&db).unwrap().execute_batch("DROP TABLE count_row").unwrap();
+    let error = run_to(2, &["audit", RULES, "--db", &db, &log.path]).stderr;
+    assert_eq!(error, format!("error: {db}: no such table: count_row\n"));
 }

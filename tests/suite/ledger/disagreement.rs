@@ -9,6 +9,7 @@ use tempfile::TempDir;
 use crate::ledger::queries::rows;
 use crate::support::commands::{check_schema, fixture, refused, run_to};
 use crate::support::parts::RecordedLog;
+use crate::support::typed_log::{purge, register};
 
 const CLUSTER: &str = "0ebc9057-9fba-aa82-a700-b98c7dacddfd";
 const CHILD: &str = "etl/dispatch-1800000000-0000000a";
@@ -46,16 +47,6 @@ impl Folder {
         check_schema("audit", &answer);
         answer["disputed_entries"].clone()
     }
-}
-
-fn register(mut job: Value) -> Value {
-    job["Namespace"] = json!("default");
-    job["Type"] = json!("batch");
-    json!({"CommandType": "JobRegisterRequestType", "Body": {"Namespace": "default", "Job": job}})
-}
-
-fn purge(job: &str) -> Value {
-    json!({"CommandType": "JobDeregisterRequestType", "Body": {"Namespace": "default", "JobID": job, "Purge": true}})
 }
 
 /// A parent is purged while it has a child, which leaves Pending at -1. The entries are an hour apart.

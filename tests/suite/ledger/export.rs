@@ -3,6 +3,7 @@
 use std::fs;
 
 use crate::support::commands::{fixture, refused, run_to};
+use crate::support::typed_log::{RULES, TypedLog, cluster_id, launch, parent};
 
 #[test]
 fn a_file_is_not_taken_for_the_folder_to_write_to() {
@@ -34,22 +35,22 @@ fn tables_are_exported_as_text_and_replace_only_earlier_exports() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_sqlite_export_replaces_an_export_but_not_a_kept_ledger() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/real-2.0.5/s1"));
+    let dir = tempfile::tempdir().unwrap();
+    let log = TypedLog::new([cluster_id(), parent("cron"), launch("cron", 3)]);
     let db = dir.path().join("ledger.db");
     let db = db.to_str().unwrap();
     let last = || -> i64 {
         rusqlite::Connection::open(db).unwrap().query_row("SELECT max(idx) FROM entry", [], |row| row.get(0)).unwrap()
     };
-    run_to(0, &["export", "--skip", "16", "-o", db, &log]);
-    assert_eq!(last(), 303);
-    refused(&["audit", "-q", "--db", db, &log], &["altered history"]);
-    run_to(0, &["export", "--until", "200", "-o", db, &log]);
-    assert_eq!(last(), 200);
-    run_to(0, &["audit", "--db", db, &log]);
-    refused(&["export", "-q", "--format", "sqlite", "--until", "200", "-o", db, &log], &["kept with --db"]);
-    assert_eq!(last(), 303);
+    run_to(0, &["export", "--skip", "3", "-o", db, RULES, &log.path]);
+    assert_eq!(last(), 3);
+    refused(&["audit", "-q", "--db", db, RULES, &log.path], &["altered history"]);
+    run_to(0, &["export", "--until", "2", "-o", db, RULES, &log.path]);
+    assert_eq!(last(), 2);
+    run_to(0, &["audit", "--db", db, RULES, &log.path]);
+    refused(&["export", "-q", "--format", "sqlite", "--until", "2", "-o", db, RULES, &log.path], &["kept with --db"]);
+    assert_eq!(last(), 3);
 }
 
 #[cfg(not(feature = "parquet"))]

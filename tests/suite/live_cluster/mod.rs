@@ -4,6 +4,7 @@ mod answers;
 mod checks;
 mod connections;
 mod consul;
+mod counts;
 mod dependencies;
 mod faults;
 mod guesses;

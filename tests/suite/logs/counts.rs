@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use crate::cli::terminal::shown;
 use crate::follow::recordings::Playback;
 use crate::support::commands::{fixture, run_to};
+use crate::support::printed::assert_has;
 use crate::support::run::Output;
 use crate::support::synth::server::{Backend, StandInServer};
+use crate::support::typed_log::{RULES, TypedLog, launch_as_running, parent};
 
 /// The parents etl and tick are purged and registered again while their children run. Entry 48 takes a count of etl
 /// below zero, and entry 49 one of tick.
@@ -113,4 +116,42 @@ fn filters_on_the_status_and_the_sender_do_not_miss_a_row_silently() {
     assert!(run("logs --filter status=dead", &log).stderr.contains("only the status that an entry carries"));
     assert!(indexes(&run("logs --filter by=client", &log).stdout).contains(&48));
     assert!(!indexes(&run("logs --filter by!=client", &log).stdout).contains(&48));
+}
+
+#[test]
+fn rules_apply_to_the_table_of_a_named_job() {
+    let log = TypedLog::new([parent("cron"), launch_as_running("cron", 2)]);
+    assert_eq!(counts(&log.run(0, "logs cron").stdout), BTreeMap::from([(1, vec![0, 0, 0]), (2, vec![1, -1, 0])]));
+}
+
+#[test]
+fn rules_that_cannot_apply_are_refused_with_advice_that_works() {
+    let log = TypedLog::new([parent("cron")]);
+    assert_eq!(log.run(2, "logs").stderr, "error: --rules needs a replay; add --resolve, or a filter by job\n");
+    assert_eq!(
+        log.run(2, "logs --salvage cron").stderr,
+        "error: --rules does not work with --salvage; leave one of them out\n"
+    );
+}
+
+#[test]
+fn the_notes_name_five_parents_and_count_the_others() {
+    let names = ["a", "b", "c", "d", "e", "f", "g"];
+    let log = TypedLog::new(names.into_iter().flat_map(|name| [parent(name), launch_as_running(name, 1)]));
+    let listed = log.run(0, "logs --filter parent=*");
+    assert_eq!(marked(&listed.stdout), [2, 4, 6, 8, 10, 12, 14]);
+    assert_has(
+        &listed.stderr,
+        "note: ✗ marks the first negative count of e, at entry 10 \
+         note: 2 more parents had a negative count; see `raftscope audit --all`",
+    );
+}
+
+#[test]
+#[ignore = "runs in CI; needs script from util-linux"]
+fn a_terminal_gets_the_first_negative_count_as_a_heading_and_short_names_of_children() {
+    let log = TypedLog::new([parent("cron"), launch_as_running("cron", 2)]);
+    let text = shown(80, 24, &[("NO_COLOR", "1")], &["logs", RULES, "cron", &log.path]);
+    assert_eq!(text.lines().next(), Some("A count of cron goes negative at entry 2, marked ✗."));
+    assert_has(&text, "2 JobRegister periodic-2 \"running\" 1 -1 0 ✗");
 }

@@ -3,4 +3,6 @@
 mod bodies;
 mod command;
 mod counts;
+mod following;
+mod incomplete;
 mod job_filters;

@@ -13,6 +13,7 @@ pub mod findings;
 pub mod memo;
 pub mod memory;
 pub mod parts;
+pub mod printed;
 pub mod readable;
 pub mod recorded_entry;
 #[cfg(unix)]
@@ -30,6 +31,7 @@ pub mod story;
 pub mod suggestions;
 pub mod synth;
 pub mod table_judge;
+pub mod typed_log;
 
 pub use sampling::full;
 

@@ -9,6 +9,7 @@ mod following;
 mod gaps;
 mod handovers;
 mod merging;
+mod missing_entries;
 mod old_faults;
 mod problems;
 mod rebuilds;
@@ -16,9 +17,11 @@ mod restarts;
 mod retention;
 mod reused_secret;
 mod review;
+mod rival_copies;
 mod running_counts;
 mod same_answers;
 mod stepping;
+mod stored_facts;
 
 use std::fs::{self, Permissions};
 

@@ -1,0 +1,16 @@
+//! `audit --live` vouches only for the counts that it has read.
+
+use super::server::{PlayedCluster, Token, plain, unpacked};
+use super::text;
+use crate::support::commands::fixture;
+use crate::support::printed::assert_has;
+
+#[test]
+fn the_verdict_on_one_job_is_only_about_its_counts() {
+    let recording = unpacked(&fixture("servers/live-named/answers.json.xz"));
+    let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
+        let own = &recording["answers"][plain(path)];
+        answer.set(own["status"].as_u64().unwrap_or(501) as u16, text(&own["body"]));
+    });
+    assert_has(&cluster.run(0, "audit good").stdout, "Every matching count is right.");
+}
