@@ -6,7 +6,7 @@
 use super::Audit;
 use crate::fsm::state::State;
 use crate::replay::reconstruct::CountedStretch;
-use crate::types::Index;
+use crate::types::{Index, Term};
 
 impl Audit<'_> {
     /// Returns the last entry that was replayed or counted.
@@ -20,12 +20,13 @@ impl Audit<'_> {
     }
 
     /// Counts the entries since the last one that was read, up to the state at `snapshot`.
-    pub(super) fn count_up_to(&mut self, snapshot: Index, state: &State) {
+    pub(super) fn count_up_to(&mut self, snapshot: Index, term: Term, state: &State) {
         let reconstruction = self.reconstruction.clone();
         for stretch in reconstruction.between(self.last_read(), snapshot) {
             self.count_stretch(stretch, self.unless_restored(stretch.end.index, snapshot, state));
         }
         self.cross_gap(snapshot, self.unless_restored(self.last_read(), snapshot, state));
+        self.skip_to_term(term);
     }
 
     /// Returns the state at `snapshot`, unless a restore after the entry `last` has made it part of another history.
@@ -48,13 +49,18 @@ impl Audit<'_> {
             self.children.replace_counts(&stretch.start, &mut self.findings);
         }
         self.commit_signs.skip_to(stretch.start.index);
-        if stretch.start.term > self.term {
-            // The election is among the missing entries.
-            self.findings.leader_change = None;
-        }
+        self.skip_to_term(stretch.start.term);
         self.children.reconstructed(stretch, next_state, &mut self.findings);
         self.term = self.term.max(stretch.end.term);
         self.last_counted = stretch.end.index;
+    }
+
+    /// Forgets the last election if a later one is among the missing entries.
+    fn skip_to_term(&mut self, term: Term) {
+        if term > self.term {
+            self.term = term;
+            self.findings.leader_change = None;
+        }
     }
 
     /// Notes that the entries after the last one that was read are missing, up to `last_missing`.

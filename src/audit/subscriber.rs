@@ -25,7 +25,7 @@ impl Subscriber for Audit<'_> {
             // The replay is yet to come to the elections among those entries.
             self.findings.leader_change = None;
         } else {
-            self.count_up_to(index, state);
+            self.count_up_to(index, term, state);
         }
         self.term = term;
         if index > Index(0) {
@@ -89,7 +89,7 @@ impl Subscriber for Audit<'_> {
         };
         let at = EntryRef { time, ..EntryRef::snapshot(rebased.index, rebased.term) };
         self.findings.senders.base(rebased.state);
-        self.count_up_to(at.index, rebased.state);
+        self.count_up_to(at.index, at.term, rebased.state);
         // The accounts of the parents show whether a wrong count of children lasts up to the snapshot.
         let goes_on = |finding: &Finding| stretch.is_some() && finding.children_counter().is_some();
         if stretch.is_none() {
@@ -107,11 +107,6 @@ impl Subscriber for Audit<'_> {
             }
         }
         self.last = at.index;
-        if at.term > self.term {
-            // The election is among the lost entries.
-            self.term = at.term;
-            self.findings.leader_change = None;
-        }
         if !rebased.differences.is_empty() {
             let detail = Some(mismatch(rebased.differences));
             self.findings.add(Finding { detail, ..Finding::new(FindingKind::SnapshotMismatch, at.clone()) });

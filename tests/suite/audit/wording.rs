@@ -88,6 +88,18 @@ fn the_last_election_is_not_named_if_a_gap_hides_it() {
 }
 
 #[test]
+fn an_election_among_counted_entries_is_not_the_last_if_the_snapshot_has_a_later_term() {
+    let election = json!({"LogType": "LogNoop", "Term": 3});
+    let after_gap = json!({"LogType": "LogBarrier", "Index": 10, "Term": 4});
+    let before_gap = [barrier(), barrier(), election, at(5, barrier())];
+    let log = TypedLog::new(before_gap.into_iter().chain([after_gap, parent("cron"), launch_as_running("cron", 1)]));
+    let server = log.with_empty_snapshot(9, 4);
+    let backup = server.path().join("snapshots");
+    let answer = run_to(1, &["audit", "--json", RULES, "--backup", backup.to_str().unwrap(), &log.path]).json();
+    assert_eq!(answer["faults"][0].get("leader_change"), Some(&Value::Null));
+}
+
+#[test]
 fn a_negative_count_of_an_older_copy_has_ended_if_the_count_goes_negative_again() {
     // Running is negative from entry 55 to entry 78, and again from entry 81.
     let log = RecordedLog::open("oracles/compacted_with_overlap");
