@@ -28,7 +28,7 @@ use crate::evidence::{Evidence, EvidenceError, Record};
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
 use crate::fsm::table::{Detail, RowKey, TableName, TableRow};
-use crate::replay::{Replay, Replayed};
+use crate::replay::{Rebased, Replay, Replayed};
 use crate::rows::{LogBodies, StateRow};
 use crate::types::{ChildId, JobKey};
 use owners::{OwnedRow, Owners, key_in, key_of, service_alloc};
@@ -79,6 +79,12 @@ impl Attribution {
     /// Prepares for more entries without a state, after the replay has stopped.
     pub fn continue_without_state(&mut self, replay: &Replay) -> Result<(), EvidenceError> {
         self.survey.add_rest(replay)
+    }
+
+    /// Prepares for the entries between a hole and the snapshot from which the replay continues.
+    #[doc(hidden)]
+    pub fn cross_hole(&mut self, rebased: &Rebased<'_>) -> Result<(), EvidenceError> {
+        self.survey.add_hole(&self.evidence, rebased)
     }
 
     /// Switches to newer evidence of a followed log.

@@ -6,12 +6,12 @@ use std::ops::RangeInclusive;
 use super::owners::{OwnedRow, Owners, key_of, service_alloc};
 use crate::acts::decode;
 use crate::entry::message::Message;
-use crate::evidence::{EvidenceError, Record};
+use crate::evidence::{Evidence, EvidenceError, Record};
 use crate::filter::{EntryType, carried};
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
-use crate::replay::Replay;
 use crate::replay::rules::Chosen;
+use crate::replay::{Rebased, Replay};
 use crate::types::{Index, JobKey};
 
 pub(super) const JOB_REGISTER: EntryType = EntryType::Command(4);
@@ -44,7 +44,7 @@ impl JobSurvey {
             survey.add_rest(replay)?;
         } else if replay.holdings.bounds.is_some_and(|(first, _)| first <= base) {
             survey.add_state(replay.state(), base);
-            survey.add_entries(replay, base)?;
+            survey.add_entries(&replay.evidence, base)?;
         }
         Ok(survey)
     }
@@ -54,7 +54,17 @@ impl JobSurvey {
         if self.last_state.replace(replay.reached.index) != Some(replay.reached.index) {
             self.add_state(replay.state(), replay.reached.index);
         }
-        self.add_entries(replay, replay.last())
+        self.add_entries(&replay.evidence, replay.last())
+    }
+
+    /// Adds the states on both sides of a hole, and the entries between them, unless the hole was known at the start.
+    pub fn add_hole(&mut self, evidence: &Evidence, rebased: &Rebased<'_>) -> Result<(), EvidenceError> {
+        if rebased.index <= self.last_entry {
+            return Ok(());
+        }
+        self.owners.add_state(rebased.before);
+        self.add_state(rebased.state, rebased.index);
+        self.add_entries(evidence, rebased.index)
     }
 
     /// Returns the jobs that are known to exist both before and after an entry, sorted.
@@ -86,14 +96,14 @@ impl JobSurvey {
         }
     }
 
-    fn add_entries(&mut self, replay: &Replay, until: Index) -> Result<(), EvidenceError> {
-        let Some((first, last)) = replay.evidence.log.bounds() else { return Ok(()) };
+    fn add_entries(&mut self, evidence: &Evidence, until: Index) -> Result<(), EvidenceError> {
+        let Some((first, last)) = evidence.log.bounds() else { return Ok(()) };
         let range = first.max(self.last_entry.next())..=last.min(until);
         if range.is_empty() {
             return Ok(());
         }
         self.last_entry = *range.end();
-        replay.evidence.log.entries(range, &mut |record| self.add_entry(&record))
+        evidence.log.entries(range, &mut |record| self.add_entry(&record))
     }
 
     fn add_entry(&mut self, record: &Record<'_>) {

@@ -44,7 +44,7 @@ fn counts_are_reconstructed_between_a_new_hole_and_the_next_snapshot() {
         add_snapshot(&mut server, 24);
         server.append(&entries(19..=28));
     });
-    assert_eq!(listed[..2], [PURGE, REGISTRATION]);
+    assert_eq!(listed, [PURGE, REGISTRATION, FIRST_NEGATIVE]);
 }
 
 #[test]

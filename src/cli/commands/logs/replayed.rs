@@ -229,6 +229,12 @@ impl Subscriber for Listing<'_, '_> {
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
+        if self.next <= rebased.index
+            && let Some(attribution) = &mut self.pass.attribution
+            && let Err(error) = attribution.cross_hole(&rebased)
+        {
+            self.pass.failed = Some(error.into());
+        }
         if let Some(counts) = &mut self.pass.counts {
             counts.continue_from_snapshot(rebased.state, rebased.index);
         }
