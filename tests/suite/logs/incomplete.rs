@@ -103,6 +103,13 @@ fn a_restore_has_a_row_with_or_without_its_snapshot() {
 }
 
 #[test]
+fn a_restore_without_its_snapshot_is_not_taken_for_missing_entries() {
+    let (folder, _) = server_with(1..=35);
+    let notes = logs(0, "--filter parent=etl", folder.path()).stderr;
+    assert!(notes.contains("unknown after index 32, because the restored snapshot is missing\n"), "{notes}");
+}
+
+#[test]
 fn an_undecodable_entry_puts_the_later_counts_in_doubt() {
     let listed = TypedLog::new([parent("cron"), undecodable(), launch("cron", 3)]).run(0, "logs --since 3 cron");
     assert_eq!(rows(&listed.stdout), ["3 JobRegister cron/periodic-3 \"\" 1 0 0"]);

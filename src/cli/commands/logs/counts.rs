@@ -63,8 +63,6 @@ pub(super) struct ParentCounts<'f> {
     /// The reconstructed entry that first took a count of each parent below zero.
     reconstructed_firsts: BTreeMap<JobKey, Index>,
     first_listed: Index,
-    /// False while the replay has no real state to count from.
-    has_state: bool,
     /// True if the replay has applied every entry since the first one.
     is_whole: bool,
     /// The changes of the entry that is being listed.
@@ -102,7 +100,6 @@ impl<'f> ParentCounts<'f> {
             last_searched: Index(0),
             reconstructed_firsts: BTreeMap::new(),
             first_listed: Index(0),
-            has_state: false,
             is_whole: false,
             changes: Vec::new(),
             resets: BTreeSet::new(),
@@ -115,7 +112,6 @@ impl<'f> ParentCounts<'f> {
     /// The replay must be at its base.
     pub fn start(&mut self, replay: &Replay, first_listed: Index) {
         self.first_listed = first_listed;
-        self.has_state = !matches!(replay.base, Base::Nothing(_));
         self.is_whole = replay.base.index() == Index(0);
         self.reconstruction = replay.reconstruction();
         self.last_searched = Index(0);
@@ -128,7 +124,6 @@ impl<'f> ParentCounts<'f> {
     }
 
     pub fn continue_from_snapshot(&mut self, state: &State, index: Index) {
-        self.has_state = true;
         self.is_whole = false;
         self.read_state(state, index);
     }
@@ -229,9 +224,6 @@ impl<'f> ParentCounts<'f> {
 
     /// Finds the changes of a replayed entry, before its row is made.
     pub fn begin_entry(&mut self, entry: &Replayed<'_>) {
-        if !self.has_state {
-            return;
-        }
         for row in &entry.net.summaries {
             let before = row.before.and_then(|summary| summary.children);
             let children = row.after.and_then(|summary| summary.children);
@@ -380,7 +372,9 @@ pub(super) fn note_limits(replay: &Replay, first_printed: Option<Index>, reporte
     if let Some(first) = reached.undecodable.iter().chain(&reached.unknown_type).min() {
         reporter.note(format!("entry {first} cannot be replayed, so later counts may be wrong"));
     }
-    if reached.stopped_by.is_some() {
-        reporter.note(format!("most counts are unknown after index {}, because entries are missing", reached.index));
+    if let Some(hole) = &reached.stopped_by {
+        let reason =
+            if replay.evidence.is_restore(hole) { "the restored snapshot is missing" } else { "entries are missing" };
+        reporter.note(format!("most counts are unknown after index {}, because {reason}", reached.index));
     }
 }
