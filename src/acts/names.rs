@@ -8,7 +8,7 @@ pub(crate) fn short(id: &impl ToString) -> String {
 }
 
 pub(crate) fn job_key(namespace: &str, id: &str) -> JobKey {
-    JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
+    JobKey::canonical(namespace, id)
 }
 
 /// Servers name children `PARENT/periodic-TIME` and `PARENT/dispatch-…`.

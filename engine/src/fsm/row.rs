@@ -289,7 +289,11 @@ impl Alloc {
 
     /// `unknown` is not terminal: the client may come back.
     pub fn is_client_terminal(&self) -> bool {
-        matches!(self.client_status.as_str(), "complete" | "failed" | "lost")
+        Alloc::is_terminal_client_status(self.client_status.as_str())
+    }
+
+    pub(crate) fn is_terminal_client_status(status: &str) -> bool {
+        matches!(status, "complete" | "failed" | "lost")
     }
 
     pub fn is_terminal(&self) -> bool {

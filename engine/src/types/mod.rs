@@ -93,6 +93,12 @@ impl JobKey {
     pub fn new(namespace: impl Into<Arc<str>>, id: impl Into<Arc<str>>) -> Self {
         JobName { namespace: namespace.into(), id: id.into() }.into()
     }
+
+    /// Returns the key of a job that a request names. An empty namespace means the default one.
+    #[doc(hidden)]
+    pub fn canonical(namespace: &str, id: &str) -> Self {
+        JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
+    }
 }
 
 impl From<JobName> for JobKey {

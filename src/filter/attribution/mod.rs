@@ -31,7 +31,7 @@ use crate::fsm::table::{Detail, RowKey, TableName, TableRow};
 use crate::replay::{Replay, Replayed};
 use crate::rows::{LogBodies, StateRow};
 use crate::types::{ChildId, JobKey};
-use owners::{OwnedRow, Owners, key_in, key_of, service_alloc};
+use owners::{OwnedRow, Owners, key_of, service_alloc};
 use survey::JobSurvey;
 
 /// The owners of at least this many deleted rows are remembered. The limit bounds the memory of `--follow`.
@@ -159,7 +159,7 @@ impl<'a, 's> FoundJobs<'a, 's> {
 
     fn add(&mut self, job: &JobKey) {
         if job.namespace.is_empty() {
-            self.add(&key_in("", &job.id));
+            self.add(&JobKey::canonical("", &job.id));
         } else if !job.id.is_empty() && !self.keys.contains(job) {
             self.keys.insert(job.clone());
             self.add_child_of(self.attribution.parent(job, self.state), job);
@@ -215,14 +215,14 @@ impl<'a, 's> FoundJobs<'a, 's> {
         match &row.detail {
             Detail::ScalingEvents(_) | Detail::Submissions(_) | Detail::Launch(_) => Some(key.clone()),
             Detail::ScalingPolicy(policy) => Some(policy.job.clone()),
-            Detail::VolumeClaim(claim) => Some(key_in(&key.namespace, &claim.job_id)),
+            Detail::VolumeClaim(claim) => Some(JobKey::canonical(&key.namespace, &claim.job_id)),
             Detail::Service(service) => {
                 let owner = self.attribution.owner(&OwnedRow::Alloc(service.alloc_id.clone()), self.state);
                 // A stale registration outlives its allocation. Only its body names the job then.
                 owner.cloned().or_else(|| {
                     let bodies = LogBodies::of(&self.attribution.evidence);
                     let body = StateRow::Other(table, key.clone(), row.clone()).build(&bodies).ok()?;
-                    Some(key_in(&key.namespace, body.text("JobID")))
+                    Some(JobKey::canonical(&key.namespace, body.text("JobID")))
                 })
             }
             _ => None,
@@ -274,7 +274,7 @@ impl<'a, 's> FoundJobs<'a, 's> {
 
     /// Without a state, nothing shows whether a child's entry changed the counts in its parent's summary.
     fn add_parents(&mut self) {
-        let parent_of = |job: &JobFact<'_>| Some(key_in(job.namespace.as_deref()?, job.parent.as_deref()?));
+        let parent_of = |job: &JobFact<'_>| Some(JobKey::canonical(job.namespace.as_deref()?, job.parent.as_deref()?));
         let parents: Vec<JobKey> = self.facts.jobs.iter().filter_map(parent_of).collect();
         parents.iter().for_each(|parent| self.add(parent));
     }

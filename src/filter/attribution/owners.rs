@@ -104,7 +104,7 @@ impl Owners {
             }
         }
         for eval in carried_evals(record).iter() {
-            let job = key_in(&eval.namespace, &eval.job_id);
+            let job = JobKey::canonical(&eval.namespace, &eval.job_id);
             self.add(OwnedRow::Eval(Id::new(&eval.id)), &job);
             self.add(OwnedRow::Deployment(Id::new(&eval.deployment_id)), &job);
         }
@@ -133,10 +133,13 @@ impl Owners {
             self.add_alloc(alloc);
         }
         if let Some(deployment) = &plan.deployment {
-            self.add(OwnedRow::Deployment(Id::new(&deployment.id)), &key_in(&deployment.namespace, &deployment.job_id));
+            self.add(
+                OwnedRow::Deployment(Id::new(&deployment.id)),
+                &JobKey::canonical(&deployment.namespace, &deployment.job_id),
+            );
         }
         let eval = OwnedRow::Eval(Id::new(&plan.eval_id));
-        let carried = plan.job.as_ref().map(|job| key_in(&job.namespace, &job.id));
+        let carried = plan.job.as_ref().map(|job| JobKey::canonical(&job.namespace, &job.id));
         let Some(job) = carried.or_else(|| self.owner(&eval).cloned()) else { return };
         // A plan stops only allocations of its own job. Those that it preempts belong to other jobs.
         let stopped = plan.stopped.iter().map(|alloc| OwnedRow::Alloc(Id::new(&alloc.id)));
@@ -147,7 +150,7 @@ impl Owners {
     }
 
     fn add_alloc(&mut self, alloc: &AllocBody<'_>) {
-        let job = key_in(&alloc.namespace, &alloc.job_id);
+        let job = JobKey::canonical(&alloc.namespace, &alloc.job_id);
         self.add(OwnedRow::Alloc(Id::new(&alloc.id)), &job);
         self.add(OwnedRow::Alloc(Id::new(&alloc.previous_allocation)), &job);
         self.add(OwnedRow::Eval(Id::new(&alloc.eval_id)), &job);
@@ -170,14 +173,9 @@ impl Owners {
     }
 }
 
-/// Returns the key of a job, in which an empty namespace is the default one.
-pub(super) fn key_in(namespace: &str, id: &str) -> JobKey {
-    JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
-}
-
 /// Returns `None` for a fact that has only a namespace.
 pub(super) fn key_of(job: &JobFact<'_>) -> Option<JobKey> {
-    Some(key_in(job.namespace.as_deref().unwrap_or_default(), job.job.as_deref()?))
+    Some(JobKey::canonical(job.namespace.as_deref().unwrap_or_default(), job.job.as_deref()?))
 }
 
 /// Returns the allocation of a service registration. Clients put its UUID into the ID of the registration.

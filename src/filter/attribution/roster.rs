@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use super::owners::key_in;
 use super::survey::JOB_REGISTER;
 use crate::acts::{Subject, decode};
 use crate::entry::body::job::JobRegister;
@@ -61,7 +60,7 @@ impl JobRoster {
     pub(crate) fn add_registration(&mut self, request: &JobRegister<'_>) {
         if let Some(job) = &request.job {
             let is_parent = job.periodic.is_some() || (job.parameterized.0.is_some() && !job.dispatched);
-            self.add(key_in(&job.namespace, &job.id), &job.parent_id, is_parent);
+            self.add(JobKey::canonical(&job.namespace, &job.id), &job.parent_id, is_parent);
         }
     }
 
@@ -72,7 +71,7 @@ impl JobRoster {
         if parent.is_empty() {
             self.submitted.insert(job);
         } else {
-            self.parents.insert(key_in(&job.namespace, parent));
+            self.parents.insert(JobKey::canonical(&job.namespace, parent));
         }
     }
 }
@@ -105,5 +104,5 @@ pub fn selects_parent(filter: &Filter, parent: &JobKey) -> bool {
 pub fn selected_parent(filter: &Filter, job: &JobFact<'_>) -> Option<JobKey> {
     let namespace = job.namespace.as_deref().unwrap_or_default();
     let ids = [Key::Parent.of_job(job), job.job.as_deref()].into_iter().flatten().filter(|id| !id.is_empty());
-    ids.map(|id| key_in(namespace, id)).find(|parent| selects_parent(filter, parent))
+    ids.map(|id| JobKey::canonical(namespace, id)).find(|parent| selects_parent(filter, parent))
 }

@@ -48,11 +48,11 @@ impl JobPasts {
             Message::DeploymentAllocHealth(request) => self.register(request.job.as_ref(), None, record),
             Message::ApplyPlanResults(plan) => plan.job.iter().for_each(|job| self.planned(job, index)),
             Message::JobDeregister(request) => {
-                self.deregister(&job_key(&request.namespace, &request.job_id), request.purge, record);
+                self.deregister(&JobKey::canonical(&request.namespace, &request.job_id), request.purge, record);
             }
             Message::JobBatchDeregister(request) => {
                 for (name, options) in &request.jobs.0 {
-                    self.deregister(&job_key(&name.namespace, &name.id), options.purge, record);
+                    self.deregister(&JobKey::canonical(&name.namespace, &name.id), options.purge, record);
                 }
             }
             _ => {}
@@ -178,7 +178,7 @@ impl JobPasts {
     }
 
     fn wanted(&self, job: &JobBody<'_>) -> Option<JobKey> {
-        let key = job_key(&job.namespace, &job.id);
+        let key = JobKey::canonical(&job.namespace, &job.id);
         self.only.as_ref().map_or(job.parent_id.is_empty(), |only| *only == key).then_some(key)
     }
 
@@ -227,10 +227,6 @@ impl JobPasts {
             _ => life.put(Revision { index, version: Some(job.version), content, file: None }),
         }
     }
-}
-
-fn job_key(namespace: &str, id: &str) -> JobKey {
-    JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
 }
 
 /// Before 1.11.0, which also brought this key, the leader put preserved counts into the request (docs/nomad/fsm.md 2.1).

@@ -40,8 +40,7 @@ fn narrow<'a>(message: &Message<'a>, state: &State) -> Option<Message<'a>> {
 }
 
 fn has_job(state: &State, namespace: &str, id: &str) -> bool {
-    let namespace = if namespace.is_empty() { "default" } else { namespace };
-    state.job(&JobKey::new(namespace, id)).is_some()
+    state.job(&JobKey::canonical(namespace, id)).is_some()
 }
 
 /// A collection of only unknown jobs stays whole, so that the answer reports its refusal.

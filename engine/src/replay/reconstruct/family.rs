@@ -96,7 +96,9 @@ pub(super) fn count(
             }
         }
     }
-    families.values_mut().for_each(ParentFamily::add_up);
+    for family in families.values_mut() {
+        family.add_up();
+    }
 
     let mut stretch = empty_stretch(&scanned);
     for key in &parents {

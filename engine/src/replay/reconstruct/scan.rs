@@ -19,7 +19,7 @@ use crate::evidence::{LogType, Record, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::outcome::Outcome;
-use crate::fsm::row::Job;
+use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
 use crate::replay::clock::{EntryRef, EntryTime, TimeSource, entry_name};
 use crate::replay::counts::{CountEvent, count_events};
@@ -242,16 +242,24 @@ impl<'s> Scanner<'s> {
             Message::JobRegister(request) => self.register(request),
             Message::JobDeregister(request) => self.deregister(request),
             Message::JobBatchDeregister(request) => self.deregister_batch(request, record),
-            Message::JobStability(request) => self.touch(job_key(&request.namespace, &request.job_id), JobTouch::Write),
+            Message::JobStability(request) => {
+                self.touch(JobKey::canonical(&request.namespace, &request.job_id), JobTouch::Write)
+            }
             Message::JobVersionTag(request) => {
-                self.touch(job_key(&request.namespace, &request.job_id), JobTouch::Write)
+                self.touch(JobKey::canonical(&request.namespace, &request.job_id), JobTouch::Write)
             }
             Message::EvalUpdate(request) => self.evals(&request.evals),
             Message::EvalDelete(request) => self.delete_evals(request),
             Message::ApplyPlanResults(plan) => self.plan(plan),
-            Message::AllocUpdate(request) => request.allocs.iter().for_each(|alloc| self.placed_alloc(alloc)),
+            Message::AllocUpdate(request) => {
+                for alloc in &request.allocs {
+                    self.placed_alloc(alloc);
+                }
+            }
             Message::AllocClientUpdate(request) => {
-                request.allocs.iter().for_each(|alloc| self.reported_alloc(alloc));
+                for alloc in &request.allocs {
+                    self.reported_alloc(alloc);
+                }
                 self.evals(&request.evals);
             }
             Message::AllocUpdateDesiredTransition(request) => self.evals(&request.evals),
@@ -290,16 +298,18 @@ impl<'s> Scanner<'s> {
             self.fsm.presuppose_job(job);
             let before = self.index().prev();
             let trail = self.scanned.trail(job);
-            claims.iter().for_each(|claim| trail.presume(before, claim.clone()));
+            for claim in claims {
+                trail.presume(before, claim.clone());
+            }
         }
     }
 
     fn register(&mut self, request: &JobRegister<'_>) {
         let Some(body) = &request.job else { return };
-        let job = job_key(&body.namespace, &body.id);
+        let job = JobKey::canonical(&body.namespace, &body.id);
         self.fsm.presuppose_namespace_and_pool(body);
         if !body.parent_id.is_empty() {
-            self.register_child(&job, job_key(&body.namespace, &body.parent_id));
+            self.register_child(&job, JobKey::canonical(&body.namespace, &body.parent_id));
         }
         self.touch(job, JobTouch::Write);
         self.evals(&request.eval);
@@ -362,7 +372,7 @@ impl<'s> Scanner<'s> {
 
     fn revert(&mut self, job: Option<&JobBody<'_>>, eval: Option<&EvalBody<'_>>) {
         if let Some(job) = job {
-            self.touch(job_key(&job.namespace, &job.id), JobTouch::Write);
+            self.touch(JobKey::canonical(&job.namespace, &job.id), JobTouch::Write);
         }
         self.evals(eval);
     }
@@ -385,15 +395,19 @@ impl<'s> Scanner<'s> {
     }
 
     fn plan(&mut self, plan: &ApplyPlanResults<'_>) {
-        plan.updated.iter().chain(&plan.allocs).for_each(|alloc| self.placed_alloc(alloc));
+        for alloc in plan.updated.iter().chain(&plan.allocs) {
+            self.placed_alloc(alloc);
+        }
         if let Some(copy) = &plan.job {
-            let job = job_key(&copy.namespace, &copy.id);
-            plan.stopped.iter().for_each(|alloc| self.learn_owner(Id::new(&alloc.id), &job));
+            let job = JobKey::canonical(&copy.namespace, &copy.id);
+            for alloc in &plan.stopped {
+                self.learn_owner(Id::new(&alloc.id), &job);
+            }
             // The state machine lacks the rows of a service, whose plan can still preempt a child.
             self.fsm.blind = !self.may_be_child(&job);
             if !copy.parent_id.is_empty() {
                 let start = self.scanned.span.first;
-                self.scanned.trail(&job).add_copy(copy, job_key(&copy.namespace, &copy.parent_id), start);
+                self.scanned.trail(&job).add_copy(copy, JobKey::canonical(&copy.namespace, &copy.parent_id), start);
             }
         }
         for alloc in plan.stopped.iter().chain(&plan.preempted).chain(&plan.node_preemptions) {
@@ -412,7 +426,7 @@ impl<'s> Scanner<'s> {
         let id = Id::new(&alloc.id);
         self.existing_alloc(&id);
         if self.owner(&id).is_some_and(|job| self.touched.contains(job)) {
-            let is_live = !matches!(&*alloc.client_status, "complete" | "failed" | "lost");
+            let is_live = !Alloc::is_terminal_client_status(&alloc.client_status);
             let report = ClientReport { index: self.index(), is_live };
             self.scanned.reports.entry(id).or_default().push(report);
         }
@@ -478,8 +492,4 @@ impl Subscriber for ScannedEntries {
             }
         }
     }
-}
-
-fn job_key(namespace: &str, id: &str) -> JobKey {
-    JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
 }
