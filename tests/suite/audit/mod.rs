@@ -3,6 +3,7 @@
 mod command;
 mod compacted;
 mod count_story;
+mod count_tables;
 mod findings;
 #[cfg(unix)]
 mod following;
@@ -20,4 +21,5 @@ mod same_facts;
 mod selection;
 mod summary;
 mod survivors;
+mod uncounted;
 mod verdict;
