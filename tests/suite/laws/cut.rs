@@ -1,10 +1,11 @@
-//! The law of the cut: drop the first entries of a whole log, and keep one later state. Every count, cause and negative
-//! entry that raftscope then gives is also in the answer from the whole log.
+//! The law of the cut: drop the first entries of a whole log, and keep one later state. Every count, cause, negative
+//! entry and exact start or end that raftscope then gives is also in the answer from the whole log.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
+use raftscope::audit::fault::FaultEnd;
 use raftscope::audit::finding::{FindingKind, Rule};
 use raftscope::audit::{Audit, AuditResults};
 use raftscope::entry::message_type::MessageTypes;
@@ -14,6 +15,7 @@ use raftscope::replay::reconstruct::{Reconstruction, StatelessEntries};
 use raftscope::replay::{Replay, ReplayPlan, ReplaySource, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
 
+use super::support::recovery::{FactKind, Recovery};
 use crate::support::cases::{self, fixture};
 use crate::support::dice::{Dice, seed};
 use crate::support::{recordings, sampling};
@@ -28,6 +30,8 @@ enum Statement {
     Negative(Index, JobKey, &'static str),
     Subtracted(Index, JobKey, String),
     Wrong(Index, JobKey),
+    Start(Index, JobKey, &'static str),
+    End(Index, JobKey, &'static str),
 }
 
 struct States(Vec<State>);
@@ -57,6 +61,16 @@ fn statements(AuditResults { audited, children }: &AuditResults) -> BTreeSet<Sta
         }
         if finding.kind == FindingKind::Negative && !finding.at.is_state() {
             said.insert(Statement::Negative(index, parent.clone(), finding.counter.unwrap()));
+        }
+        if finding.kind == FindingKind::Drift {
+            if !finding.at.is_state() {
+                said.insert(Statement::Start(index, parent.clone(), finding.counter.unwrap()));
+            }
+            if let Some(FaultEnd::Entry(end)) = &finding.ended
+                && !end.at.is_state()
+            {
+                said.insert(Statement::End(end.at.index, parent.clone(), finding.counter.unwrap()));
+            }
         }
         if let children @ [_, ..] = children.of(finding) {
             said.insert(Statement::Subtracted(index, parent, format!("{:?} {children:?}", finding.value)));
@@ -128,17 +142,12 @@ impl WholeLog {
     }
 }
 
-#[derive(Debug, Default)]
-struct Share {
-    recovered: usize,
-    all: usize,
-}
-
 #[derive(Default)]
 struct Trial {
     cuts: usize,
-    causes: Share,
-    counts: Share,
+    /// What the whole logs say of the entries that the cuts have kept.
+    possible: Recovery,
+    recovered: Recovery,
     violations: Vec<String>,
 }
 
@@ -150,38 +159,40 @@ impl Trial {
             self.violations.push(format!("{}, entries {first} to {snapshot}: {wrong:?}", log.label));
         }
         for statement in &log.truth {
-            let (index, share) = match statement {
-                Statement::Cause(index, ..) => (index, &mut self.causes),
-                Statement::Counts(index, ..) => (index, &mut self.counts),
-                _ => continue,
+            let (index, kind) = match statement {
+                Statement::Cause(index, ..) => (index, FactKind::Cause),
+                Statement::Counts(index, ..) => (index, FactKind::Counts),
+                Statement::Subtracted(index, ..) => (index, FactKind::Negative),
+                Statement::Start(index, ..) => (index, FactKind::Start),
+                Statement::End(index, ..) => (index, FactKind::End),
+                Statement::Negative(..) | Statement::Wrong(..) => continue,
             };
             if (first..=snapshot).contains(&(index.0 as usize)) {
-                share.all += 1;
-                share.recovered += usize::from(said.contains(statement));
-            }
-        }
-    }
-
-    fn try_random_cuts(paths: impl IntoIterator<Item = PathBuf>, versions: &[&str], cuts: usize) -> Self {
-        let mut dice = Dice(seed(113));
-        let mut trial = Trial::default();
-        for path in paths {
-            for log in versions.iter().filter_map(|rules| WholeLog::open(&path, rules)) {
-                for _ in 0..cuts {
-                    let first = 2 + dice.below(log.last() - 1);
-                    trial.try_cut(&log, first, first + dice.below(log.last() + 1 - first));
+                self.possible.add(kind);
+                if said.contains(statement) {
+                    self.recovered.add(kind);
                 }
             }
         }
-        trial
+    }
+
+    fn try_random_cuts(&mut self, path: &Path, versions: &[&str], cuts: usize, dice: &mut Dice) {
+        for log in versions.iter().filter_map(|rules| WholeLog::open(path, rules)) {
+            for _ in 0..cuts {
+                let first = 2 + dice.below(log.last() - 1);
+                self.try_cut(&log, first, first + dice.below(log.last() + 1 - first));
+            }
+        }
     }
 
     #[track_caller]
-    fn assert_lawful(&self) {
-        let Trial { cuts, causes, counts, violations } = self;
-        println!("{cuts} cuts, {} unlawful; causes: {causes:?}; counts: {counts:?}", violations.len());
+    fn assert_lawful(&self, floor: Recovery) {
+        let Trial { cuts, possible, recovered, violations } = self;
+        println!("{cuts} cuts, {} unlawful; the whole logs give {possible:?}", violations.len());
         assert!(violations.is_empty(), "{}", violations.join("\n"));
-        assert!(4 * causes.recovered >= causes.all && 4 * counts.recovered > counts.all, "{causes:?} {counts:?}");
+        recovered.assert_reaches(floor);
+        // These shares hold with any seed.
+        assert!(4 * recovered.causes >= possible.causes && 4 * recovered.counts > possible.counts, "{recovered:?}");
     }
 }
 
@@ -189,30 +200,51 @@ impl Trial {
 fn holds_for_older_children_and_absent_parents() {
     let mut trial = Trial::default();
     for (path, cuts) in [
-        ("reports/run-restarted-by-hand/raft.tar.xz", 57..=61),
-        ("oracles/switch_idempotency_token", 11..=13),
-        ("compacted/eight-parents/whole.tar.xz", 98..=99),
+        ("reports/run-restarted-by-hand/raft.tar.xz", &[57, 58, 59, 60, 61][..]),
+        ("oracles/switch_idempotency_token", &[11, 12, 13]),
+        ("oracles/healed_by_reconcile", &[8, 14]),
+        ("oracles/child_loses_parent", &[19, 21]),
+        ("compacted/eight-parents/whole.tar.xz", &[45, 98, 99]),
     ] {
         let log = WholeLog::open(&fixture(path), "auto").unwrap();
-        cuts.for_each(|first| trial.try_cut(&log, first, log.last()));
+        for first in cuts {
+            trial.try_cut(&log, *first, log.last());
+        }
     }
-    trial.assert_lawful();
+    trial.assert_lawful(Recovery { causes: 15, counts: 127, negatives: 13, starts: 17, ends: 2 });
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn holds_for_the_recordings() {
     let folders = sampling::size(&["compacted", "oracles"][..], &["compacted", "oracles", "reports"]);
-    let mut paths: Vec<PathBuf> = folders.iter().flat_map(|folder| recordings::logs(&fixture(folder))).collect();
-    paths.sort();
     let versions = sampling::size(&["auto"][..], &["auto", "1.0.3", "1.0.4", "2.0.5"]);
-    Trial::try_random_cuts(paths, versions, sampling::size(4, 15)).assert_lawful();
+    let mut trial = Trial::default();
+    for folder in folders.iter().map(|folder| fixture(folder)) {
+        for path in recordings::logs(&folder) {
+            // Each recording has its own dice, so that a new one does not change what the others recover.
+            let name = path.strip_prefix(&folder).unwrap().to_str().unwrap();
+            let mut dice = Dice(seed(crc32c::crc32c(name.as_bytes()).into()));
+            trial.try_random_cuts(&path, versions, sampling::size(4, 15), &mut dice);
+        }
+    }
+    trial.assert_lawful(sampling::size(
+        Recovery { causes: 184, counts: 1024, negatives: 43, starts: 31, ends: 8 },
+        Recovery { causes: 4280, counts: 29568, negatives: 648, starts: 1098, ends: 117 },
+    ));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn holds_for_the_random_histories() {
     let unpacked = cases::random();
-    let paths = sampling::every_nth(4, cases::below(unpacked.path())).map(|case| case.dir);
-    Trial::try_random_cuts(paths, &["1.0.3", "1.0.4", "1.11.3", "2.0.5"], sampling::size(2, 10)).assert_lawful();
+    let mut dice = Dice(seed(113));
+    let mut trial = Trial::default();
+    for case in sampling::every_nth(4, cases::below(unpacked.path())) {
+        trial.try_random_cuts(&case.dir, &["1.0.3", "1.0.4", "1.11.3", "2.0.5"], sampling::size(2, 10), &mut dice);
+    }
+    trial.assert_lawful(sampling::size(
+        Recovery { causes: 226, counts: 1127, negatives: 46, starts: 74, ends: 2 },
+        Recovery { causes: 4207, counts: 19487, negatives: 707, starts: 1397, ends: 135 },
+    ));
 }

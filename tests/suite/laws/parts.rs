@@ -2,7 +2,7 @@
 //! runs and holes, and nothing false is added.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::path::Path;
 
 use raftscope::audit::fault::{Fault, FaultEnd};
@@ -14,6 +14,7 @@ use raftscope::replay::{ReplayPlan, ReplaySource, Replayed, Subscriber};
 use raftscope::rows::LogBodies;
 use raftscope::types::{Index, JobKey};
 
+use super::support::recovery::{FactKind, Recovery};
 use crate::support::dice::{Dice, seed};
 use crate::support::parts::RecordedLog;
 use crate::support::sampling;
@@ -26,6 +27,18 @@ enum Fact {
     Negative(Index, JobKey, String),
     Start(Index, JobKey),
     End(Index, JobKey),
+}
+
+impl Fact {
+    fn kind(&self) -> FactKind {
+        match self {
+            Fact::Cause(..) => FactKind::Cause,
+            Fact::Counts(..) => FactKind::Counts,
+            Fact::Negative(..) => FactKind::Negative,
+            Fact::Start(..) => FactKind::Start,
+            Fact::End(..) => FactKind::End,
+        }
+    }
 }
 
 #[derive(Default)]
@@ -103,13 +116,14 @@ fn three_runs(dice: &mut Dice, last: u64) -> [Range<u64>; 3] {
     [first..second - 3, second..third - 3, third..last + 1]
 }
 
-/// Returns the number of true facts that the parts proved.
-fn try_law(name: &str, last_snapshot: u64, rounds: usize) -> usize {
+/// Adds up the true facts that the parts proved alone, and those that they proved together. Each round ends
+/// at one of the snapshots in `ends`.
+fn try_law(name: &str, ends: RangeInclusive<u64>, rounds: usize) -> Recovery {
     let log = RecordedLog::open(name);
-    let snapshots = Vec::from_iter(log.snapshots.range(150..=last_snapshot).map(|(index, _)| *index));
-    let truth = Facts::of(log.part(|index| index <= last_snapshot, &[]).path());
+    let snapshots = Vec::from_iter(log.snapshots.range(ends.clone()).map(|(index, _)| *index));
+    let truth = Facts::of(log.part(|index| index <= *ends.end(), &[]).path());
     let mut dice = Dice(seed(131));
-    let mut proven = 0;
+    let mut recovered = Recovery::default();
     for round in 0..rounds {
         let last = snapshots[dice.below(snapshots.len())];
         let runs = three_runs(&mut dice, last);
@@ -121,24 +135,38 @@ fn try_law(name: &str, last_snapshot: u64, rounds: usize) -> usize {
             let own_snapshot = if run.contains(&last) { snapshot } else { &[] };
             let alone = &Facts::of(log.part(|index| run.contains(&index), own_snapshot).path()) & &truth;
             assert_eq!(&alone - &together, BTreeSet::new(), "lost in {context}");
-            proven += alone.len();
+            for fact in &alone {
+                recovered.add(fact.kind());
+            }
+        }
+        for fact in &together {
+            recovered.add(fact.kind());
         }
     }
-    println!("{name}: the parts proved {proven} facts in {rounds} rounds");
-    proven
+    recovered
 }
 
 #[test]
 fn holds_for_a_few_holes() {
-    let proven = try_law("compacted/parts/busy.tar.xz", 400, 2);
-    assert!(proven >= 50, "{proven}");
+    try_law("compacted/parts/random.tar.xz", 380..=380, 2).assert_reaches(Recovery {
+        causes: 12,
+        counts: 192,
+        negatives: 6,
+        starts: 12,
+        ends: 2,
+    });
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn holds_for_holes_anywhere() {
     let rounds = sampling::size(4, 60);
-    for name in ["compacted/parts/busy.tar.xz", "compacted/parts/random.tar.xz"] {
-        assert!(try_law(name, u64::MAX, rounds) >= 25 * rounds, "{name}");
-    }
+    try_law("compacted/parts/busy.tar.xz", 150..=u64::MAX, rounds).assert_reaches(sampling::size(
+        Recovery { causes: 38, counts: 4076, negatives: 132, starts: 34, ends: 4 },
+        Recovery { causes: 478, counts: 34404, negatives: 1504, starts: 438, ends: 46 },
+    ));
+    try_law("compacted/parts/random.tar.xz", 150..=u64::MAX, rounds).assert_reaches(sampling::size(
+        Recovery { causes: 68, counts: 1650, negatives: 22, starts: 62, ends: 28 },
+        Recovery { causes: 1116, counts: 15378, negatives: 100, starts: 868, ends: 466 },
+    ));
 }
