@@ -25,7 +25,7 @@ pub mod parquet;
 #[cfg(not(feature = "parquet"))]
 #[path = "no_parquet.rs"]
 pub mod parquet;
-mod ranges;
+pub(crate) mod ranges;
 mod reader;
 mod retention;
 mod revisions;

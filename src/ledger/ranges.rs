@@ -9,14 +9,23 @@ pub(super) struct EntryRanges(Vec<RangeInclusive<Index>>);
 
 impl EntryRanges {
     pub fn contains(&self, entry: Index) -> bool {
-        self.touches(entry, entry)
+        lies_in(&self.0, entry)
     }
 
     /// Returns true if the set has one of the entries from `first` to `last`.
     pub fn touches(&self, first: Index, last: Index) -> bool {
-        let next = self.0.get(self.0.partition_point(|range| *range.end() < first));
-        next.is_some_and(|range| *range.start() <= last)
+        touches(&self.0, first, last)
     }
+}
+
+/// Returns true if one of the ranges has the entry. They must be in order, and must not overlap.
+pub(crate) fn lies_in(ranges: &[RangeInclusive<Index>], entry: Index) -> bool {
+    touches(ranges, entry, entry)
+}
+
+fn touches(ranges: &[RangeInclusive<Index>], first: Index, last: Index) -> bool {
+    let next = ranges.get(ranges.partition_point(|range| *range.end() < first));
+    next.is_some_and(|range| *range.start() <= last)
 }
 
 impl FromIterator<RangeInclusive<Index>> for EntryRanges {

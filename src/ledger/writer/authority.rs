@@ -10,6 +10,7 @@ use super::run::{NEVER, Run, RunRanges};
 use super::stateless;
 use crate::ledger::findings::{Authority, FindingBatch, MergeScope, Side, SideRange};
 use crate::ledger::handover::CountHandover;
+use crate::ledger::ranges::lies_in;
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::sql::{CachedQueries, indexes};
 use crate::types::Index;
@@ -91,9 +92,6 @@ fn share_states(
     better: RangeInclusive<Index>,
     gaps_of_run: &[RangeInclusive<Index>],
 ) -> Vec<SideRange> {
-    let lies_in = |ranges: &[RangeInclusive<Index>], index: Index| {
-        ranges.get(ranges.partition_point(|range| *range.end() < index)).is_some_and(|range| range.contains(&index))
-    };
     let all = stateless.iter().chain(gaps_of_run).chain([&better]);
     let mut edges = BTreeSet::from_iter(all.flat_map(|range| [*range.start(), range.end().next()]));
     edges.retain(|edge| *edge <= last);

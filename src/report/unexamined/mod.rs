@@ -19,6 +19,7 @@ use super::stops::ReportStop;
 use crate::acts::Act;
 use crate::doctor::Mark;
 use crate::error::Error;
+use crate::ledger::ranges::lies_in;
 use crate::types::Index;
 pub(super) use failures::ReportedFailure;
 use failures::{FailureList, FailureSeries};
@@ -66,8 +67,7 @@ pub(super) enum ExaminedPeriod {
 impl UnexaminedEntries {
     /// Takes the acts of all entries in order, because a stop can end in an entry that has a state.
     pub fn note_act(&mut self, act: &Act) {
-        let next = self.ranges.get(self.ranges.partition_point(|range| *range.end() < act.index()));
-        self.stops.note(act, next.is_some_and(|range| range.contains(&act.index())));
+        self.stops.note(act, lies_in(&self.ranges, act.index()));
     }
 
     /// Returns the parts of the ranges that lie between two entries.
