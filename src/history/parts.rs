@@ -127,9 +127,11 @@ impl RestartSummary {
 
     /// A failed run of `nomad-restart` can be resumed.
     pub fn may_go_on(&self) -> bool {
-        !self.has_status(RestartStatus::Complete)
-            && !self.has_status(RestartStatus::Cancelled)
-            && (self.is_driven || !self.has_status(RestartStatus::Failed))
+        match self.status.as_deref().map(RestartStatus::of) {
+            Some(RestartStatus::Failed) => self.is_driven,
+            Some(status) => !status.is_final(),
+            None => true,
+        }
     }
 
     pub fn lowest_seen(&self) -> Option<RunningCount> {

@@ -2,6 +2,7 @@
 
 use super::driven::{DriverRecord, RecordWrite, SILENCE};
 use super::judge::{Bench, duration};
+use super::labels::{deciding_write, is_still_valid};
 use super::requests::DrivenRun;
 use super::{Batch, Member, Restart, RestartStatus};
 use crate::fsm::id::Id;
@@ -29,7 +30,7 @@ impl DriverRecord {
         let ending = if intent.label.is_some() {
             let own = self.writes_of(&restart.driver);
             restart.started = own.first().and_then(|write| write.at.time).or(restart.started);
-            let last = own.iter().find(|write| write.ends_for_good()).or(own.last()).unwrap_or(&intent);
+            let last = deciding_write(&own, RecordWrite::ends_for_good).unwrap_or(intent);
             finished = finished.max(last.at.time);
             labelled(last, bench)
         } else {
@@ -98,9 +99,7 @@ impl DriverRecord {
 
 fn labelled<'w>(last: &'w RecordWrite, bench: &Bench<'_>) -> Ending<'w> {
     match &last.label {
-        Some(label) if label.status != RestartStatus::Running || last.age(bench.end) < SILENCE => {
-            Ending::Known(label.status.clone(), last)
-        }
+        Some(label) if is_still_valid(&label.status, last.age(bench.end)) => Ending::Known(label.status.clone(), last),
         _ => silent(last),
     }
 }

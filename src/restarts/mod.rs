@@ -33,6 +33,7 @@ mod ending;
 pub mod groups;
 pub mod json;
 mod judge;
+pub(crate) mod labels;
 #[doc(hidden)]
 pub mod listing;
 pub mod plan;
@@ -46,7 +47,7 @@ pub mod threshold;
 
 pub use crate::moved::restarts::*;
 pub use collect::Collector;
-pub(crate) use driven::{SILENCE, WriteLabel};
+pub(crate) use driven::WriteLabel;
 pub(crate) use judge::PATIENCE;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

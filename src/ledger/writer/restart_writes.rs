@@ -8,8 +8,9 @@ use crate::acts::senders::Sender;
 use crate::acts::{RestartSummary, RunVerb, released};
 use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, index, indexes, insert, stored};
+use crate::restarts::labels::{deciding_write, is_still_valid};
 use crate::restarts::runs::RunCourse;
-use crate::restarts::{RestartStatus, SILENCE, WriteLabel};
+use crate::restarts::{RestartStatus, WriteLabel};
 use crate::types::Index;
 
 /// Finds all writes of the restart that wrote the entry `?1`. If an entry was not replayed, its write has won unless an
@@ -61,8 +62,8 @@ pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Op
             has_won,
         })
     })?;
-    let (won, lost): (Vec<_>, Vec<_>) = writes.iter().partition(|write| write.has_won);
-    let last = won.iter().find(|write| write.status.is_final()).or(won.last());
+    let (won, lost): (Vec<&StoredWrite>, Vec<_>) = writes.iter().partition(|write| write.has_won);
+    let last = deciding_write(&won, |write| write.status.is_final());
     let (Some(first), Some(last), Some(record)) = (won.first(), last, &mut restart.record) else { return Ok(None) };
     let is_stored = |entry: &Index| writes.binary_search_by_key(entry, |write| write.index).is_ok();
     // An older schema kept no labels, so the summary can know of writes that the table lacks.
@@ -86,10 +87,9 @@ pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Op
     });
     restart.changes = changes.collect();
 
-    let is_running = last.status == RestartStatus::Running;
-    let is_silent = mark(conn, run.ranges.last_known())?.since(written).is_some_and(|age| age >= SILENCE);
-    restart.status = (!is_running || !is_silent).then(|| last.status.to_string());
-    restart.nanos = if is_running { None } else { written.since(started) };
+    let age = mark(conn, run.ranges.last_known())?.since(written).unwrap_or_default();
+    restart.status = is_still_valid(&last.status, age).then(|| last.status.to_string());
+    restart.nanos = if last.status == RestartStatus::Running { None } else { written.since(started) };
     Ok(writes.last().map(|write| write.index))
 }
 
