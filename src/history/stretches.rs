@@ -225,7 +225,9 @@ impl RestartCover {
     /// Replaces the restarts that begin at the entry `since` or later.
     pub fn replace(&mut self, since: Index, restarts: &[Restart]) {
         self.0.truncate(self.0.partition_point(|entries| entries.first < since));
-        restarts.iter().for_each(|restart| self.add(restart));
+        for restart in restarts {
+            self.add(restart);
+        }
     }
 
     pub fn covers(&self, entry: Index) -> bool {

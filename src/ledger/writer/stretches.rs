@@ -20,6 +20,7 @@ mod rows;
 mod stretch;
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use rusqlite::Result as Sqlite;
 
@@ -36,6 +37,8 @@ use stretch::{KnownStretch, job_key};
 pub(super) struct StretchWriter {
     /// This is `None` until the first commit has read the ledger's stretches.
     jobs: Option<StretchesByJob>,
+    /// Until the first commit, revisions are compared with these stretches.
+    begun: Option<BegunStretches>,
     /// The stretches that have become final since the last commit.
     settled: Vec<KnownStretch>,
     /// The last write of `nomad-restart` at the last commit.
@@ -43,6 +46,13 @@ pub(super) struct StretchWriter {
 }
 
 type StretchesByJob = BTreeMap<JobKey, JobStretches>;
+
+/// The stored stretches that had begun by the run's base.
+struct BegunStretches {
+    jobs: StretchesByJob,
+    /// The entries that the run had removed when it read the rows. Another removal can shorten a stretch.
+    removed: Vec<RangeInclusive<Index>>,
+}
 
 impl StretchWriter {
     /// Takes the stretches that have become final, each once, and saves and removes the superseded `revisions`.
@@ -55,16 +65,12 @@ impl StretchWriter {
         self.save_revisions(run, std::mem::take(&mut revisions.superseded))
     }
 
-    fn save_revisions(&self, run: &Run<'_>, mut revisions: Vec<SummaryRevision>) -> Sqlite<()> {
+    fn save_revisions(&mut self, run: &Run<'_>, mut revisions: Vec<SummaryRevision>) -> Sqlite<()> {
         revisions.retain(|revision| run.ranges.supplied.contains(revision.superseded));
         if revisions.is_empty() {
             return Ok(());
         }
-        // The rest of this run can still remove rows, so they are not kept in memory before the first commit.
-        let jobs = match &self.jobs {
-            Some(jobs) => jobs,
-            None => &read_jobs(run, Some(run.ranges.base))?,
-        };
+        let jobs = self.stored_jobs(run)?;
         for revision in revisions {
             let job = jobs.get(&job_key(&revision.act));
             if !job.is_some_and(|job| job.has_start_of(&revision, run.ranges.base)) {
@@ -72,6 +78,19 @@ impl StretchWriter {
             }
         }
         Ok(())
+    }
+
+    /// Returns at least the stored stretches that had begun by the run's base, and that the run can add to.
+    fn stored_jobs(&mut self, run: &Run<'_>) -> Sqlite<&StretchesByJob> {
+        if let Some(jobs) = &self.jobs {
+            return Ok(jobs);
+        }
+        let removed = Vec::from_iter(run.removed.ranges());
+        let begun = match self.begun.take() {
+            Some(begun) if begun.removed == removed => begun,
+            _ => BegunStretches { jobs: read_jobs(run, Some(run.ranges.base))?, removed },
+        };
+        Ok(&self.begun.insert(begun).jobs)
     }
 
     /// Saves the stretches before a commit. `open` replace those of the last call.
@@ -102,6 +121,7 @@ impl StretchWriter {
         save(run, due, &mut jobs)?;
         self.last_write = last_write;
         self.jobs = Some(jobs);
+        self.begun = None;
         Ok(())
     }
 }
