@@ -13,7 +13,7 @@ use crate::types::{Index, JobKey};
 pub(super) const LISTED_ENTRIES: usize = 1000;
 
 /// Adds the entries from `first` on that the row does not list. The `times` of a cause still count all of them.
-pub(in crate::ledger) fn read(conn: &Connection, fault: &mut FaultRow, first: Index) -> Sqlite<()> {
+pub(super) fn read(conn: &Connection, fault: &mut FaultRow, first: Index) -> Sqlite<()> {
     let sql = "SELECT idx FROM guilty_entry WHERE (namespace, job, rule) = (?, ?, ?) AND idx >= ? AND idx < ?";
     let first = stored(first.max(fault.since.at.index));
     let end = fault.end().map_or(i64::MAX, stored);

@@ -14,7 +14,7 @@
 
 mod authority;
 mod causes;
-pub(super) mod guilty_entries;
+mod guilty_entries;
 mod merge;
 mod periods;
 mod recall;
@@ -31,6 +31,7 @@ pub(super) use self::merge::JobRows;
 pub(super) use self::recall::recall;
 pub(super) use self::rows::{FaultRow, FindingRow};
 use self::store::TableChanges;
+pub(super) use self::store::complete_fault;
 use super::job_ids::JobIds;
 use crate::audit::fault::job_of;
 use crate::audit::fault::negative::NegativeChildren;

@@ -2,8 +2,8 @@
 
 use rusqlite::{Connection, Result, params};
 
-use super::guilty_entries;
 use super::rows::FaultRow;
+use super::store::complete_fault;
 use crate::audit::fault::Fault;
 use crate::audit::fault::origin::FaultOrigin;
 use crate::ledger::sql::{CachedQueries, int, stored};
@@ -20,7 +20,7 @@ pub fn recall(conn: &Connection, faults: &mut [Fault], first: Index) -> Result<(
     for fault in faults.iter_mut().filter(|fault| fault.since.at.is_state()) {
         let subject = params![fault.namespace, fault.parent, stored(fault.since.at.index)];
         if let Some(mut row) = conn.rows(&sql, subject, FaultRow::read)?.pop() {
-            guilty_entries::read(conn, &mut row, first)?;
+            complete_fault(conn, &mut row, first)?;
             fault.begin_with(FaultOrigin { since: row.since, causes: row.causes, leader_change: row.leader_change });
             recall_details(conn, fault)?;
         }

@@ -73,15 +73,10 @@ pub(in crate::ledger) struct FindingRow {
 }
 
 impl FaultRow {
-    /// A query adds its conditions to this text. The row's own times are rounded, so those of its entries come first.
+    /// A query adds its conditions to this text. The row's times are rounded; `store.rs` looks up the exact ones.
     pub const SELECT: &str = "
-        SELECT *, json_object('index', idx, 'term', term, 'entry', coalesce(entry, ''), 'time_from', time_from,
-                              'time', coalesce((SELECT appended_at FROM entry AS own
-                                                 WHERE own.idx = fault.idx AND fault.time NOT NULL
-                                                   AND fault.time_from IS NULL AND fault.entry != 'snapshot'), time)) AS since,
-               coalesce((SELECT appended_at FROM entry AS own
-                          WHERE own.idx = fault.until_idx AND fault.until_time NOT NULL
-                            AND fault.until_entry != 'snapshot'), until_time) AS exact_until_time
+        SELECT *, json_object('index', idx, 'term', term, 'entry', coalesce(entry, ''), 'time', time,
+                              'time_from', time_from) AS since
           FROM fault";
 
     pub(super) fn found(fault: &Fault) -> Self {
@@ -110,7 +105,7 @@ impl FaultRow {
     pub fn read(row: &Row<'_>) -> Sqlite<Self> {
         let mut until = None;
         if let Some(until_idx) = row.get("until_idx")? {
-            let time = row.get_ref("exact_until_time")?.as_str_or_null()?.and_then(|time| time.parse().ok());
+            let time = row.get_ref("until_time")?.as_str_or_null()?.and_then(|time| time.parse().ok());
             let time = time.map(|time| EntryTime { time, time_from: None });
             until = Some(EntryRef { time, ..entry_ref(until_idx, 0, row.get("until_entry")?) });
         }

@@ -35,8 +35,13 @@ pub(super) fn read(conn: &Connection, first: Index, jobs: &JobIds) -> Sqlite<Job
     Ok(JobRows { faults, findings })
 }
 
-/// Gives the entries that only the merging has brought up their terms and times. A time that a copy in JSON has taken
-/// from an entry's body gives way to the entry's own, if the ledger has that.
+/// Gives a stored fault the exact time of its start, and its unlisted guilty entries from the index `first` on.
+pub(in crate::ledger) fn complete_fault(conn: &Connection, fault: &mut FaultRow, first: Index) -> Sqlite<()> {
+    fault.since.time = best_time(conn, &fault.since.at, fault.since.time)?;
+    guilty_entries::read(conn, fault, first)
+}
+
+/// Gives the entries that only the merging has brought up their terms, and gives all entries their best times.
 pub(super) fn add_dates(conn: &Connection, rows: &mut JobRows) -> Sqlite<()> {
     for fault in &mut rows.faults {
         for DatedEntry { at, time } in fault.leader_change.iter_mut().chain([&mut fault.since]) {
@@ -69,8 +74,13 @@ fn date(conn: &Connection, at: &mut EntryRef, time: Option<EntryTime>) -> Sqlite
     Ok(time.or(at.time))
 }
 
+/// Prefers the entry's own time, if the ledger has it, to a time that is missing, rounded, or taken from a body.
 fn best_time(conn: &Connection, at: &EntryRef, time: Option<EntryTime>) -> Sqlite<Option<EntryTime>> {
-    if time.is_some_and(|time| time.time_from != Some(TimeSource::Body)) || (time.is_none() && at.is_state()) {
+    let is_time_of_state = match time.and_then(|time| time.time_from) {
+        Some(source) => source == TimeSource::Snapshot,
+        None => at.is_state(),
+    };
+    if is_time_of_state {
         return Ok(time);
     }
     let stored = dated_entry(conn, at.index, at.entry.clone())?.time;

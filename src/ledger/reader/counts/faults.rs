@@ -7,7 +7,7 @@ use rusqlite::{Connection, Result as Sqlite};
 
 use super::StoredCounts;
 use crate::audit::fault::{Fault, FaultCause};
-use crate::ledger::findings::{FaultRow, guilty_entries};
+use crate::ledger::findings::{FaultRow, complete_fault};
 use crate::ledger::sql::{CachedQueries, indexes};
 use crate::types::{Index, JobKey};
 
@@ -25,7 +25,7 @@ impl FaultRows {
     pub fn read(conn: &Connection) -> Sqlite<Self> {
         let mut by_job = BTreeMap::<_, Vec<_>>::new();
         for mut row in conn.rows(&format!("{} ORDER BY idx, id", FaultRow::SELECT), [], FaultRow::read)? {
-            guilty_entries::read(conn, &mut row, Index(0))?;
+            complete_fault(conn, &mut row, Index(0))?;
             by_job.entry(row.job.clone()).or_default().push(row);
         }
         Ok(FaultRows(by_job))
