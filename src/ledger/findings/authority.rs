@@ -25,12 +25,10 @@ pub(in crate::ledger) struct Authority {
     pub states: Vec<SideRange>,
     /// The entries that a side has seen, but that are not part of the current history.
     pub withdrawn: Vec<SideRange>,
-    /// The side that has seen the last entry.
-    pub latest: Side,
-    /// The index of that entry.
+    /// The sides whose last numbers are those of the last entry. The first of them decides if both know the numbers.
+    pub latest: &'static [Side],
+    /// The last entry that either side has seen.
     pub last: Index,
-    /// True if the run has read that entry too.
-    pub has_run_read_all: bool,
 }
 
 impl Authority {

@@ -114,6 +114,9 @@ fn merged_fault(
         fault.since = earliest.since.clone();
         fault.leader_change.clone_from(&earliest.leader_change);
     }
+    if fault.since.time.is_none() {
+        fault.since.time = predecessors().filter(|row| row.start() == merged.start).find_map(|row| row.since.time);
+    }
     if fault.since.at.is_state() {
         let known = predecessors().filter_map(|row| row.right_at).chain(right_at.iter().copied());
         fault.right_at = known.filter(|index| *index < merged.start).max();
@@ -124,28 +127,12 @@ fn merged_fault(
     if !merged.has_later_numbers {
         fault.counters.clone_from(&latest.counters);
     }
-    if let Some(found) = predecessors().find(|row| row.side() == Side::Run && row.start() == merged.start) {
-        add_missing_details(&mut fault, found, authority);
-    }
     for earlier in predecessors().filter(|row| row.start() < latest.start() && row.start() >= merged.start) {
         for (name, count) in &mut fault.counters {
             keep_worst(count, earlier.counters.get(name));
         }
     }
     Some(fault)
-}
-
-/// A fault that was derived from the findings of schema 4 lacks its time and its numbers. `found` is the run's row with
-/// the same beginning.
-fn add_missing_details(fault: &mut FaultRow, found: &FaultRow, authority: &Authority) {
-    if fault.since.time.is_none() {
-        fault.since.time = found.since.time;
-    }
-    let has_same_end = found.end() == fault.end() && (fault.end().is_some() || authority.has_run_read_all);
-    if has_same_end && fault.counters.is_empty() && fault.groups.is_empty() {
-        fault.counters.clone_from(&found.counters);
-        fault.groups.clone_from(&found.groups);
-    }
 }
 
 fn keep_worst(count: &mut WrongCount, earlier: Option<&WrongCount>) {

@@ -17,6 +17,8 @@ pub(super) struct Period {
     pub end: Option<PeriodEnd>,
     /// Further indexes without a state at which the symptom is known to have been there.
     pub seen_at: Vec<Index>,
+    /// True if the last numbers of the symptom are known.
+    pub has_numbers: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,6 +115,14 @@ impl Period {
         }
     }
 
+    /// Returns true if both periods end at the same index, or are both open at the last entry.
+    fn ends_with(&self, merged: &MergedPeriod, latest: &[Side]) -> bool {
+        match self.end {
+            Some(end) => merged.end == Some(end.index),
+            None => merged.end.is_none() && latest.contains(&self.side),
+        }
+    }
+
     fn is_end_outdated(&self, end: PeriodEnd, authority: &Authority) -> bool {
         let has_later_state = || authority.states_from(end.index).iter().any(|range| range.side != self.side);
         authority.overrules_entry(self.side, end.index)
@@ -180,22 +190,25 @@ impl MergedPeriod {
         }
     }
 
+    /// Searches the periods that were seen in this one, and then its predecessors.
+    fn find_member(&self, periods: &[Period], is_wanted: impl Fn(&Period) -> bool) -> Option<PeriodNumber> {
+        let mut members = self.sightings.iter().map(|seen| seen.period).chain(self.predecessors.iter().copied());
+        members.find(|number| periods.get(*number).is_some_and(&is_wanted))
+    }
+
     pub fn has_seen(&self, period: PeriodNumber) -> bool {
         self.sightings.iter().any(|sighting| sighting.period == period)
     }
 }
 
-/// A period that lasts has the numbers of the side that has seen the last entry, even if they are unknown there.
-fn choose_latest_numbers(merged: &mut [MergedPeriod], periods: &[Period], latest: Side) {
-    let is_current =
-        |number: &PeriodNumber| periods.get(*number).is_some_and(|own| own.side == latest && own.end.is_none());
+/// Takes the numbers of the period that was seen last. Known numbers beat unknown ones, but only if they are as recent.
+fn choose_latest_numbers(merged: &mut [MergedPeriod], periods: &[Period], latest: &[Side]) {
     let mut is_seen_later = vec![false; periods.len()];
     for one in merged.iter_mut().rev() {
-        let last = one.sightings.iter().max_by_key(|seen| (seen.last, Some(seen.period) == one.ended_with));
-        one.last_seen = last.map_or(one.first_seen, |seen| seen.period);
-        if one.end.is_none() {
-            let mut members = one.sightings.iter().map(|seen| seen.period).chain(one.predecessors.iter().copied());
-            one.last_seen = members.find(is_current).unwrap_or(one.last_seen);
+        one.last_seen = seen_last(one, periods, latest);
+        if periods.get(one.last_seen).is_some_and(|period| !period.has_numbers) {
+            let known = one.find_member(periods, |period| period.has_numbers && period.ends_with(one, latest));
+            one.last_seen = known.unwrap_or(one.last_seen);
         }
         one.has_later_numbers = is_seen_later.get(one.last_seen) == Some(&true);
         for sighting in &one.sightings {
@@ -204,6 +217,18 @@ fn choose_latest_numbers(merged: &mut [MergedPeriod], periods: &[Period], latest
             }
         }
     }
+}
+
+/// A symptom that lasts was last seen by the side that has the last entry, even if that side has no state there.
+fn seen_last(merged: &MergedPeriod, periods: &[Period], latest: &[Side]) -> PeriodNumber {
+    let is_current = |period: &Period| period.end.is_none() && Some(&period.side) == latest.first();
+    if merged.end.is_none()
+        && let Some(current) = merged.find_member(periods, is_current)
+    {
+        return current;
+    }
+    let last = merged.sightings.iter().max_by_key(|seen| (seen.last, Some(seen.period) == merged.ended_with));
+    last.map_or(merged.first_seen, |seen| seen.period)
 }
 
 #[cfg(test)]
@@ -218,18 +243,20 @@ mod tests {
     /// The period has an exact start if it has an `absent_at` just before it.
     fn period(side: Side, absent_at: Option<u64>, start: u64, end: Option<(u64, PeriodEndKind)>) -> Period {
         let end = end.map(|(index, kind)| PeriodEnd { index: Index(index), kind });
-        Period { side, start: Index(start), absent_at: absent_at.map(Index), end, seen_at: Vec::new() }
+        Period {
+            side,
+            start: Index(start),
+            absent_at: absent_at.map(Index),
+            end,
+            seen_at: Vec::new(),
+            has_numbers: true,
+        }
     }
 
     fn merged(states: &[(Side, u64, u64)], periods: &[Period]) -> Vec<(u64, u64)> {
         let states = states.iter().map(|&(side, first, last)| SideRange { side, indexes: Index(first)..=Index(last) });
-        let authority = Authority {
-            states: states.collect(),
-            withdrawn: Vec::new(),
-            latest: Ledger,
-            last: Index(END),
-            has_run_read_all: false,
-        };
+        let authority =
+            Authority { states: states.collect(), withdrawn: Vec::new(), latest: &[Ledger], last: Index(END) };
         merge(periods, &[], &authority).iter().map(|one| (one.start.0, one.end.map_or(END, |end| end.0))).collect()
     }
 

@@ -151,6 +151,7 @@ impl FaultRow {
             absent_at: index_before_exact(&self.since.at).or(self.right_at),
             end: self.until.as_ref().map(|until| period_end(until.index, &until.entry)),
             seen_at: Vec::new(),
+            has_numbers: !self.counters.is_empty() || !self.groups.is_empty(),
         }
     }
 }
@@ -241,11 +242,18 @@ impl FindingRow {
     }
 
     pub(super) fn period(&self) -> Period {
-        let Finding { at, until_entry, .. } = &self.finding;
+        let Finding { at, until_entry, final_value, .. } = &self.finding;
         // A negative count that need not be its fault's first is marked as a bound, but its children show its entry.
         let absent_at = if self.children.is_some() { Some(at.index.prev()) } else { index_before_exact(at) };
         let end = self.finding.end().map(|end| period_end(end, until_entry.as_deref().unwrap_or_default()));
-        Period { side: self.side(), start: at.index, absent_at, end, seen_at: Vec::new() }
+        Period {
+            side: self.side(),
+            start: at.index,
+            absent_at,
+            end,
+            seen_at: Vec::new(),
+            has_numbers: final_value.is_some(),
+        }
     }
 }
 

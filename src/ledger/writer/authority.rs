@@ -37,13 +37,19 @@ pub(super) fn merge_scope<'h>(
     let last_read = last_counted.unwrap_or(ranges.end);
     let is_latest =
         ranges.is_past_ledger(last_read) || (first_better.is_some() && ranges.reaches_ledger_end(ranges.end));
-    let latest = if is_latest { Side::Run } else { Side::Ledger };
+    let last = last_read.max(ranges.last_known());
+    let latest: &[Side] = if is_latest {
+        &[Side::Run]
+    } else if last_read == last {
+        &[Side::Ledger, Side::Run]
+    } else {
+        &[Side::Ledger]
+    };
 
     // Damage after the last entry is news even if the ledger has all entries.
     let first_new =
         first_better.unwrap_or(if ranges.ledger_last == Some(ranges.end) { ranges.end.next() } else { NEVER });
-    let last = last_read.max(ranges.last_known());
-    let authority = Authority { states, withdrawn, latest, last, has_run_read_all: last_read == last };
+    let authority = Authority { states, withdrawn, latest, last };
     Ok(MergeScope { authority, first, first_new, judged_at: &handover.judged_at })
 }
 
