@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use super::authority::{Authority, Side};
 use super::periods::{self, MergedPeriod, Period, PeriodEndKind};
-use super::rows::{FaultRow, FindingRow, MergedRow, STATE};
+use super::rows::{FaultRow, FindingRow, MergedRow, NamedCounts, STATE};
 use super::{causes, turns};
-use crate::audit::fault::{DatedEntry, WrongCount};
+use crate::audit::fault::DatedEntry;
 use crate::audit::finding::{Finding, FindingKind, Until};
 use crate::replay::clock::EntryRef;
 use crate::replay::committed::Committed;
@@ -127,18 +127,24 @@ fn merged_fault(
     if !merged.has_later_numbers {
         fault.counters.clone_from(&latest.counters);
     }
-    for earlier in predecessors().filter(|row| row.start() < latest.start() && row.start() >= merged.start) {
-        for (name, count) in &mut fault.counters {
-            keep_worst(count, earlier.counters.get(name));
+    // Another row with the same start is an older account of the same entries, which can have been overwritten.
+    let seen = merged.sightings.iter().filter_map(|sighting| rows.get(sighting.period));
+    for other in seen.filter(|row| row.start() != latest.start() && row.start() >= merged.start) {
+        keep_worst(&mut fault.counters, &other.counters);
+        for (group, counts) in &mut fault.groups {
+            if let Some(other_counts) = other.groups.get(group) {
+                keep_worst(counts, other_counts);
+            }
         }
     }
     Some(fault)
 }
 
-fn keep_worst(count: &mut WrongCount, earlier: Option<&WrongCount>) {
-    if let Some(earlier) = earlier {
+fn keep_worst(counts: &mut NamedCounts, others: &NamedCounts) {
+    for (name, count) in counts {
+        let Some(other) = others.get(name) else { continue };
         count.worst =
-            if count.now < count.should_be { count.worst.min(earlier.worst) } else { count.worst.max(earlier.worst) };
+            if count.now < count.should_be { count.worst.min(other.worst) } else { count.worst.max(other.worst) };
     }
 }
 
