@@ -34,7 +34,7 @@ pub(super) fn find(merged: &[MergedPeriod], periods: &[Period], findings: &[Find
 
 fn has_turned(last: &Sighting, next: &Sighting, periods: &[Period], findings: &[FindingRow]) -> bool {
     let (Some(earlier), Some(later)) = (periods.get(last.period), periods.get(next.period)) else { return false };
-    if earlier.side == later.side {
+    if last.period == next.period {
         return false;
     }
     // Both periods stand for the time just before the later sighting, or else the earlier one has ended in the gap.
