@@ -20,6 +20,8 @@ mod periods;
 mod recall;
 mod rows;
 mod store;
+#[cfg(test)]
+mod tests;
 mod turns;
 
 use std::collections::BTreeMap;

@@ -155,4 +155,21 @@ mod tests {
         assert_eq!(merge(&early, &late), rows(&[(1, Some(0)), (3, Some(-1)), (7, Some(-2)), (9, None)]));
         assert_eq!(merge(&late, &early), rows(&[(1, Some(0)), (3, Some(-1)), (4, Some(-1)), (7, Some(-2)), (9, None)]));
     }
+
+    #[test]
+    fn a_row_that_names_its_child_beats_one_that_does_not_in_either_order() {
+        let unnamed = rows(&[(3, Some(-1))]);
+        let moved = MovedChild { id: "child".into(), old: Word::new("running"), new: Word::new("dead") };
+        let named = [CountRow { moved: Some(moved), ..unnamed[0].clone() }];
+        assert_eq!(merge(&unnamed, &named), named);
+        assert_eq!(merge(&named, &unnamed), named);
+    }
+
+    #[test]
+    fn a_count_from_before_a_range_gets_a_row_at_its_start() {
+        let of_parent = |counts| CountRows(BTreeMap::from([(JobKey::new("default", "etl"), rows(counts))]));
+        let all = of_parent(&[(1, Some(-1)), (7, Some(-2)), (9, None)][..]);
+        assert_eq!(all.within(&(Index(5)..=Index(8))), of_parent(&[(5, Some(-1)), (7, Some(-2))]));
+        assert_eq!(all.within(&(Index(15)..=Index(18))), CountRows::default());
+    }
 }

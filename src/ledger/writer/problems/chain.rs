@@ -113,3 +113,72 @@ fn remainder(problem: Problem, end: MergeBoundary) -> Option<ProblemRow> {
     let problem = Problem { id: String::new(), since: end.end, cause: None, ..problem };
     Some(ProblemRow { id: None, found: end.idx, problem })
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Returns an open problem. It is a stored one if it has an `id`.
+    fn row(id: Option<i64>, since: u64, cause: Option<u64>) -> ProblemRow {
+        let cause = cause.map(|index| json!({"index": index, "time": null, "by": "ci", "accessor": null, "text": ""}));
+        let problem = json!({
+            "check": "unplaceable", "severity": "error", "open": true, "namespace": "default", "object": "web",
+            "object_kind": "job", "since": {"index": since, "time": null}, "until": null, "seconds": null,
+            "outage": true, "cause": cause, "next": "", "evidence": {}, "links": {},
+        });
+        ProblemRow { id, found: Index(since), problem: serde_json::from_value(problem).unwrap() }
+    }
+
+    fn boundary(idx: u64, gap_after: Option<u64>) -> MergeBoundary {
+        MergeBoundary { idx: Index(idx), gap_after: gap_after.map(Index), end: Mark::at(Index(idx), 0) }
+    }
+
+    fn periods(chain: &ProblemChain) -> Vec<String> {
+        let period = |row: &ProblemRow| match row.problem.until {
+            Some(until) => format!("{}..{}", row.problem.since.index, until.index),
+            None => format!("{}..", row.problem.since.index),
+        };
+        chain.due.iter().map(period).collect()
+    }
+
+    #[test]
+    fn a_problem_crosses_a_gap_unless_its_cause_lies_there() {
+        let gap = boundary(30, Some(10));
+        for (cause, expected) in [(None, &["5.."][..]), (Some(4), &["5.."]), (Some(20), &["5..30", "30.."])] {
+            let mut in_order = ProblemChain { stored: vec![row(Some(1), 5, None)], due: vec![row(None, 30, cause)] };
+            in_order.join_start(gap);
+            assert_eq!(periods(&in_order), expected);
+
+            let mut reversed = ProblemChain { stored: vec![row(Some(1), 30, cause)], due: vec![row(None, 5, None)] };
+            assert!(reversed.join_end(boundary(0, None), gap) == LaterRows::Consistent);
+            assert_eq!(periods(&reversed), expected);
+        }
+    }
+
+    #[test]
+    fn an_adopted_problem_replaces_its_row_even_with_a_cause_in_the_gap() {
+        let stored = row(Some(1), 5, None);
+        let mut adopted = ProblemRow { found: Index(30), ..row(None, 5, Some(20)) };
+        adopted.problem.id = stored.problem.own_id();
+        let expected = ProblemRow { problem: adopted.problem.clone(), ..stored };
+        let mut chain = ProblemChain { stored: vec![stored], due: vec![adopted] };
+        chain.join_start(boundary(30, Some(10)));
+        assert!(chain.due == [expected]);
+    }
+
+    /// No snapshot shows a bulk stop, so the later run can only have remembered it.
+    #[test]
+    fn a_problem_that_ended_in_a_gap_begins_again_only_if_a_later_run_saw_it() {
+        for (check, expected) in [("unplaceable", &["5..15", "30.."][..]), ("stopped_in_bulk", &["5..15"])] {
+            let mut chain = ProblemChain { stored: vec![row(Some(1), 5, Some(4))], due: Vec::new() };
+            chain.stored[0].problem.check = check.to_owned();
+            let start = boundary(15, Some(10));
+            chain.join_start(start);
+            assert!(chain.join_end(start, boundary(30, Some(20))) == LaterRows::Refuted);
+            assert_eq!(periods(&chain), expected);
+            assert!(chain.due[1..].iter().all(|row| row.id.is_none() && row.problem.cause.is_none()));
+        }
+    }
+}
