@@ -8,6 +8,7 @@ use std::ops::RangeInclusive;
 use serde_json::json;
 use tempfile::TempDir;
 
+use super::tally::FactTally;
 use super::{DISPUTED, TestLedger};
 use crate::support::commands::{fixture, run_to};
 use crate::support::dice::{Dice, seed};
@@ -70,8 +71,8 @@ impl CompactedCopy {
     }
 }
 
-/// Returns the number of true facts that the copies proved alone.
-fn try_law(log: &RecordedLog, truth: &BTreeSet<String>, copies: &[CompactedCopy]) -> usize {
+/// Adds the facts of all copies together to `recovered`, and returns the number of true facts that they proved alone.
+fn try_law(log: &RecordedLog, truth: &BTreeSet<String>, copies: &[CompactedCopy], recovered: &mut FactTally) -> usize {
     let folders = Vec::from_iter(copies.iter().map(|copy| copy.cut_from(log)));
     let ledger = ledger_of(&folders);
     let together = facts(&ledger);
@@ -81,6 +82,7 @@ fn try_law(log: &RecordedLog, truth: &BTreeSet<String>, copies: &[CompactedCopy]
     assert_eq!(&together - truth, BTreeSet::new(), "false with {copies:?}");
     assert_eq!(ledger.ask(WRONG_COUNTS), ledger.ask(FAULTS), "{copies:?}");
     assert_eq!(ledger.ask(DISPUTED), "", "{copies:?}");
+    recovered.add(together.iter().map(String::as_str));
     proven.len()
 }
 
@@ -96,22 +98,43 @@ fn an_older_copy_that_ends_among_reconstructed_entries_removes_nothing() {
         CompactedCopy { entries: 100..=newer + 5, snapshot: newer },
         CompactedCopy { entries: 150..=older + 20, snapshot: older },
     ];
-    let proven = try_law(&log, &truth(&log, newer + 5), &copies);
+    let mut recovered = FactTally::default();
+    let proven = try_law(&log, &truth(&log, newer + 5), &copies, &mut recovered);
     assert!(proven >= 300, "{proven}");
+    recovered.assert_at_least(&[("counts", 1412)]);
+}
+
+#[test]
+fn two_short_copies_keep_their_causes_and_negative_counts() {
+    let log = RecordedLog::open("compacted/parts/random.tar.xz");
+    let copies = [CompactedCopy { entries: 70..=112, snapshot: 111 }, CompactedCopy { entries: 25..=65, snapshot: 64 }];
+    let mut recovered = FactTally::default();
+    try_law(&log, &truth(&log, 112), &copies, &mut recovered);
+    recovered.assert_at_least(&[("counts", 850), ("cause", 2), ("start", 2), ("negative", 1)]);
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn holds_for_three_copies_in_any_order() {
-    let rounds = sampling::size(2, 40);
-    for name in ["compacted/parts/busy.tar.xz", "compacted/parts/random.tar.xz"] {
+    const SEED: u64 = 133;
+    const SAMPLED_ROUNDS: usize = 2;
+    let rounds = sampling::size(SAMPLED_ROUNDS, 40);
+    for (name, expected) in [
+        ("compacted/parts/busy.tar.xz", [("counts", 9704), ("cause", 3), ("start", 3), ("negative", 29)]),
+        ("compacted/parts/random.tar.xz", [("counts", 13804), ("cause", 24), ("start", 16), ("end", 15)]),
+    ] {
         let log = RecordedLog::open(name);
         let truth = truth(&log, u64::MAX);
         let snapshots = Vec::from_iter(log.snapshots.range(100..).map(|(index, _)| *index));
-        let mut dice = Dice(seed(133));
+        let mut dice = Dice(seed(SEED));
         let mut proven = 0;
-        for _ in 0..rounds {
-            proven += try_law(&log, &truth, &[(); 3].map(|()| CompactedCopy::draw(&snapshots, &mut dice)));
+        let mut recovered = FactTally::default();
+        for round in 1..=rounds {
+            let copies = [(); 3].map(|()| CompactedCopy::draw(&snapshots, &mut dice));
+            proven += try_law(&log, &truth, &copies, &mut recovered);
+            if round == SAMPLED_ROUNDS && seed(SEED) == SEED {
+                recovered.assert_at_least(&expected);
+            }
         }
         println!("{name}: the copies proved {proven} facts in {rounds} rounds");
         assert!(proven >= 200 * rounds, "{name}: {proven}");
@@ -205,11 +228,13 @@ fn an_error_with_the_opposite_sign_after_a_hole_is_a_new_fault() {
 #[test]
 fn the_counts_after_a_last_hole_are_saved_until_a_whole_copy_replaces_them() {
     let log = RecordedLog::open("compacted/parts/busy.tar.xz");
-    let part = |hole| log.part(|index| (900..=940).contains(&index) && index != hole, &[915]);
-    let truth = facts(&ledger_of([&part(0)]));
-    let ledger = ledger_of([&part(920)]);
-    assert_eq!(ledger.ask("SELECT running FROM v_children WHERE parent = 'twice' AND from_idx = 925"), "0\n");
+    let part = |holes: &[u64]| log.part(|index| (900..=940).contains(&index) && !holes.contains(&index), &[915]);
+    let truth = facts(&ledger_of([&part(&[])]));
+    let ledger = ledger_of([&part(&[920])]);
+    let counts = "SELECT running, until_idx FROM v_children WHERE parent = 'twice' AND from_idx = 925";
+    assert_eq!(ledger.ask(counts), "0|929\n");
+    assert_eq!(ledger_of([&part(&[920, 927])]).ask(counts), "0|927\n", "another hole ends the counts");
     assert_eq!(&facts(&ledger) - &truth, BTreeSet::new());
-    add(&ledger, &part(0));
+    add(&ledger, &part(&[]));
     assert_eq!(facts(&ledger), truth);
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use rusqlite::Connection;
 
+use super::tally::FactTally;
 use super::{CHILDREN, DISPUTED, GAPS, TestLedger};
 use crate::follow::recordings::Playback;
 use crate::ledger::queries;
@@ -48,6 +49,13 @@ const NO_MORE: [&str; 3] = [
     "SELECT job, facts ->> '$.details.status' AS status FROM event
       WHERE until_idx NOT NULL AND verb = 'restarted' AND status NOT NULL",
 ];
+
+/// Lists the facts that the law allows the copies to lose, as far as both ledgers have them.
+const RECOVERED: &str = "
+    SELECT 'cause' FROM main.problem JOIN unbroken.problem USING (object, idx, cause_idx)
+     UNION ALL SELECT 'ended problem' FROM main.problem JOIN unbroken.problem USING (object, idx, until_idx)
+     UNION ALL SELECT 'healed fault' FROM main.fault JOIN unbroken.fault USING (job, idx, until_idx)
+     UNION ALL SELECT 'restart or shortfall' FROM main.event JOIN unbroken.event USING (job, verb, idx, until_idx)";
 
 /// A server's log when it had compacted all but `trailing` entries before its snapshot at `base`.
 #[derive(Clone, Copy, Debug)]
@@ -96,7 +104,7 @@ impl Cluster {
     }
 
     /// Returns a line for each row that breaks the law.
-    fn violations(&self, copies: &[LogCopy]) -> Vec<String> {
+    fn violations(&self, copies: &[LogCopy], recovered: &mut FactTally) -> Vec<String> {
         let (ledger, unbroken) = (TestLedger::new(), self.unbroken_ledger());
         let true_counts = rows(&unbroken, COUNTS_BY_ENTRY);
         let mut found = Vec::new();
@@ -117,6 +125,7 @@ impl Cluster {
         let conn = Connection::open(&ledger.path).unwrap();
         conn.execute("ATTACH ? AS unbroken", [&unbroken.path]).unwrap();
         found.extend(queries::rows(&conn, CONTRADICTIONS).lines().map(|row| format!("contradicts: {row}")));
+        recovered.add(queries::rows(&conn, RECOVERED).lines());
         found
     }
 }
@@ -157,18 +166,20 @@ fn missing_entries(copies: &[LogCopy]) -> String {
     gaps.map(|pair| format!("{}|{}\n", pair[0] + 1, pair[1] - 1)).collect()
 }
 
-fn check_seeds(first: u64, count: u64) {
+fn check_seeds(first: u64, count: u64) -> FactTally {
     let cluster = Cluster::recorded(&SERVERS);
+    let mut recovered = FactTally::default();
     let mut broken = Vec::new();
     for seed in (0..count).map(|offset| first.wrapping_add(offset)) {
         let copies = cluster.draw_copies(&mut Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
-        let violations = cluster.violations(&copies);
+        let violations = cluster.violations(&copies, &mut recovered);
         if !violations.is_empty() {
             println!("seed {seed}: {copies:?}\n  {}", violations.join("\n  "));
             broken.push(seed);
         }
     }
     assert!(broken.is_empty(), "{} of {count} seeds break the law: {broken:?}", broken.len());
+    recovered
 }
 
 #[test]
@@ -253,7 +264,16 @@ fn an_older_copy_supplies_the_reason_that_garbage_collection_has_removed() {
 #[test]
 #[ignore = "runs in CI"]
 fn holds_for_a_few_seeds() {
-    check_seeds(seed(0xc091_0000), 3);
+    const SEED: u64 = 0xc091_0000;
+    let recovered = check_seeds(seed(SEED), 3);
+    if seed(SEED) == SEED {
+        recovered.assert_at_least(&[
+            ("cause", 24),
+            ("ended problem", 15),
+            ("healed fault", 3),
+            ("restart or shortfall", 56),
+        ]);
+    }
 }
 
 #[test]

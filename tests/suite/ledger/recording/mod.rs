@@ -4,7 +4,9 @@
 mod any_order;
 mod compacted_copies;
 mod copies;
+mod corrections;
 mod cuts;
+mod faults;
 mod following;
 mod gaps;
 mod handovers;
@@ -19,6 +21,7 @@ mod review;
 mod running_counts;
 mod same_answers;
 mod stepping;
+mod tally;
 
 use std::fs::{self, Permissions};
 

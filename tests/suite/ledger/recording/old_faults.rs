@@ -42,7 +42,7 @@ fn purge(job: &str) -> Value {
 }
 
 impl Story {
-    fn entries_of_run(self, run: usize) -> Vec<Value> {
+    pub(super) fn entries_of_run(self, run: usize) -> Vec<Value> {
         let id = if self == Story::ManyParents { format!("etl{run}") } else { "etl".to_owned() };
         let child = format!("{id}/dispatch-{}-0000000a", 1_800_000_000 + run);
         let parent = register(json!({"ID": id, "ParameterizedJob": {"Payload": "optional"}}));

@@ -8,7 +8,7 @@ use crate::follow::recordings::Playback;
 use crate::history::command::history;
 use crate::ledger::file::released;
 use crate::support::commands::{fixture, run, run_to};
-use crate::support::story::Story;
+use crate::support::story::{Story, service};
 
 const NIGHT: &str = "night-1/server.tar.gz";
 
@@ -76,6 +76,27 @@ fn a_problem_has_ended_at_the_entry_that_closes_it() {
     story.ask(&["audit", "--db", &ledger.path]).expect_code(0);
     let problems = ledger.run(0, &["doctor", "--all", "--jq", "[.problems[] | [.object, .open]]"]).json();
     assert_eq!(problems, json!([["ash", false]]));
+}
+
+#[test]
+fn an_ended_problem_no_longer_blames_its_update_once_another_job_has_the_same_error() {
+    const ERROR: &str = "failed to launch command with executor: cannot allocate a cgroup";
+    let mut story = Story::new();
+    let web = story.run(&service("web"));
+    let api = story.run(&service("api"));
+    let update = story.next_index();
+    let web = story.deploy(web, &service("web").command("/bin/new"));
+    story.fail_to_start(web, ERROR).stop_job(web).shut_down(web).wait(5.seconds());
+    let record = |story: &Story, ledger: &TestLedger| {
+        story.ask(&["audit", "--db", &ledger.path]).expect_code(0);
+        ledger.ask("SELECT lasts, cause_idx FROM problem WHERE object = 'web'")
+    };
+    let ledger = TestLedger::new();
+    assert_eq!(record(&story, &ledger), format!("0|{update}\n"));
+    let api = story.stop(api).shut_down(api).replace(api, "ash");
+    story.fail_to_start(api, ERROR);
+    assert_eq!(record(&story, &TestLedger::new()), "0|\n");
+    assert_eq!(record(&story, &ledger), "0|\n");
 }
 
 fn ledger_of_failing_runs(copies: &[&str]) -> TestLedger {
