@@ -10,6 +10,7 @@ use super::run::{NEVER, Run, RunRanges};
 use super::stateless;
 use crate::ledger::findings::{Authority, FindingBatch, MergeScope, Side, SideRange};
 use crate::ledger::handover::CountHandover;
+use crate::ledger::ranges::lies_in;
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::sql::{CachedQueries, indexes};
 use crate::types::Index;
@@ -36,13 +37,19 @@ pub(super) fn merge_scope<'h>(
     let last_read = last_counted.unwrap_or(ranges.end);
     let is_latest =
         ranges.is_past_ledger(last_read) || (first_better.is_some() && ranges.reaches_ledger_end(ranges.end));
-    let latest = if is_latest { Side::Run } else { Side::Ledger };
+    let last = last_read.max(ranges.last_known());
+    let latest: &[Side] = if is_latest {
+        &[Side::Run]
+    } else if last_read == last {
+        &[Side::Ledger, Side::Run]
+    } else {
+        &[Side::Ledger]
+    };
 
     // Damage after the last entry is news even if the ledger has all entries.
     let first_new =
         first_better.unwrap_or(if ranges.ledger_last == Some(ranges.end) { ranges.end.next() } else { NEVER });
-    let last = last_read.max(ranges.last_known());
-    let authority = Authority { states, withdrawn, latest, last, has_run_read_all: last_read == last };
+    let authority = Authority { states, withdrawn, latest, last };
     Ok(MergeScope { authority, first, first_new, judged_at: &handover.judged_at })
 }
 
@@ -91,9 +98,6 @@ fn share_states(
     better: RangeInclusive<Index>,
     gaps_of_run: &[RangeInclusive<Index>],
 ) -> Vec<SideRange> {
-    let lies_in = |ranges: &[RangeInclusive<Index>], index: Index| {
-        ranges.get(ranges.partition_point(|range| *range.end() < index)).is_some_and(|range| range.contains(&index))
-    };
     let all = stateless.iter().chain(gaps_of_run).chain([&better]);
     let mut edges = BTreeSet::from_iter(all.flat_map(|range| [*range.start(), range.end().next()]));
     edges.retain(|edge| *edge <= last);
