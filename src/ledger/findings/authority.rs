@@ -25,7 +25,7 @@ pub(in crate::ledger) struct Authority {
     pub states: Vec<SideRange>,
     /// The entries that a side has seen, but that are not part of the current history.
     pub withdrawn: Vec<SideRange>,
-    /// The sides whose last numbers are those of the last entry. The first of them decides if both know the numbers.
+    /// The sides that have read the last entry, in order of preference.
     pub latest: &'static [Side],
     /// The last entry that either side has seen.
     pub last: Index,

@@ -105,7 +105,7 @@ fn merged_fault(
         leader_change: None,
         until: merged.end.map(state_at),
         counters: BTreeMap::new(),
-        groups: latest.groups.clone(),
+        groups: BTreeMap::new(),
         causes: Vec::new(),
         remedy: latest.remedy.clone(),
         is_current: latest.is_current,
@@ -126,10 +126,11 @@ fn merged_fault(
     }
     if !merged.has_later_numbers {
         fault.counters.clone_from(&latest.counters);
+        fault.groups.clone_from(&latest.groups);
     }
-    // Another row with the same start is an older account of the same entries, which can have been overwritten.
-    let seen = merged.sightings.iter().filter_map(|sighting| rows.get(sighting.period));
-    for other in seen.filter(|row| row.start() != latest.start() && row.start() >= merged.start) {
+    // A row with the same start is skipped, because its worst count may come from entries that were later overwritten.
+    let contained = merged.contained.iter().filter_map(|number| rows.get(*number));
+    for other in contained.filter(|row| row.start() != latest.start()) {
         keep_worst(&mut fault.counters, &other.counters);
         for (group, counts) in &mut fault.groups {
             if let Some(other_counts) = other.groups.get(group) {

@@ -56,6 +56,8 @@ pub(super) struct MergedPeriod {
     pub sightings: Vec<Sighting>,
     /// The periods that overlap this one, and no earlier one.
     pub predecessors: Vec<PeriodNumber>,
+    /// The periods that began in this one, and were seen only in it.
+    pub contained: Vec<PeriodNumber>,
     /// The period of the first sighting.
     pub first_seen: PeriodNumber,
     /// The period with the latest numbers.
@@ -184,6 +186,7 @@ impl MergedPeriod {
             ended_with: None,
             sightings: vec![sighting],
             predecessors: Vec::new(),
+            contained: Vec::new(),
             first_seen: sighting.period,
             last_seen: sighting.period,
             has_later_numbers: false,
@@ -212,9 +215,14 @@ fn choose_latest_numbers(merged: &mut [MergedPeriod], periods: &[Period], latest
         }
         one.has_later_numbers = is_seen_later.get(one.last_seen) == Some(&true);
         for sighting in &one.sightings {
-            if let Some(is_seen) = is_seen_later.get_mut(sighting.period) {
-                *is_seen = true;
+            let (Some(period), Some(is_seen)) = (periods.get(sighting.period), is_seen_later.get_mut(sighting.period))
+            else {
+                continue;
+            };
+            if !*is_seen && period.start >= one.start {
+                one.contained.push(sighting.period);
             }
+            *is_seen = true;
         }
     }
 }
