@@ -105,7 +105,7 @@ struct RangeRequest<'r> {
 struct ResolvedRange {
     base: Base,
     range: (Index, Index),
-    /// The missing entries in which the time that ends the range can lie.
+    /// The gap in which the time of `--until` may lie.
     missing_at_end: Option<Damage>,
 }
 
@@ -203,7 +203,7 @@ fn base_without_state(
     let text = format!("{path}: the log begins at index {first}, and no snapshot has the state before that entry");
     if !plan.from_nothing {
         let advice = match evidence.log.facts().json {
-            Some(_) => "give the server's snapshots folder or a backup with --backup",
+            Some(_) => "if this is a server's whole log, give its snapshots folder or a backup with --backup",
             None => "copy the server's snapshots folder as well, give a backup with --backup FILE",
         };
         return Err(Error::OutOfEvidence(format!("{text}; {advice}, or start from nothing with --allow-incomplete")));

@@ -44,6 +44,6 @@ impl Write for JsonOut {
 
 /// What to tell the user of markers, if there were any.
 pub fn note() -> Option<&'static str> {
-    let text = "secrets are replaced by markers, so a job in this output does not run; use `raftscope spec JOB`";
+    let text = "secrets are replaced by markers; to get a job that you can submit again, use `raftscope spec JOB`";
     HAS_MARKER.load(Ordering::Relaxed).then_some(text)
 }

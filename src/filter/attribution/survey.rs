@@ -57,7 +57,7 @@ impl JobSurvey {
         self.add_entries(&replay.evidence, replay.last())
     }
 
-    /// Adds the states on both sides of a hole, and the entries between them, unless the hole was known at the start.
+    /// Adds the states on both sides of a new hole, and the unread entries up to the later state.
     pub fn add_hole(&mut self, evidence: &Evidence, rebased: &Rebased<'_>) -> Result<(), EvidenceError> {
         if rebased.index <= self.last_entry {
             return Ok(());

@@ -127,7 +127,7 @@ fn rules_apply_to_the_table_of_a_named_job() {
 #[test]
 fn rules_that_cannot_apply_are_refused_with_advice_that_works() {
     let log = TypedLog::new([parent("cron")]);
-    assert_eq!(log.run(2, "logs").stderr, "error: --rules needs a replay; add --resolve, or a filter by job\n");
+    assert_eq!(log.run(2, "logs").stderr, "error: --rules needs a replay; name a job, or add --resolve\n");
     assert_eq!(
         log.run(2, "logs --salvage cron").stderr,
         "error: --rules does not work with --salvage; leave one of them out\n"

@@ -119,7 +119,7 @@ impl LogsCommand {
         // JOB becomes a part of the filter only after it has been looked up.
         let will_replay = self.needs_replay() || self.selection.name.is_some();
         if !self.rules.is_empty() && !will_replay {
-            return Err(Error::Usage("--rules needs a replay; add --resolve, or a filter by job".into()));
+            return Err(Error::Usage("--rules needs a replay; name a job, or add --resolve".into()));
         }
         if self.follow || self.salvage {
             self.look_up_job(&source, reporter)?;
