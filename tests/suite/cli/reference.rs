@@ -6,6 +6,7 @@ use std::path::Path;
 
 use crate::support::commands::run_to;
 use crate::support::declared;
+use crate::support::printed::one_line;
 
 const INTRODUCTION: &str = "\
 # Commands
@@ -63,10 +64,6 @@ impl CommandHelp {
         help.options.retain(|option| option.long_name() != "--help");
         help
     }
-}
-
-fn one_line(text: &str) -> String {
-    Vec::from_iter(text.split_whitespace()).join(" ")
 }
 
 /// Writes options and variables as code, unless they are part of a longer piece of code.

@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{self, Receiver};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -76,6 +76,20 @@ impl Following {
 
     pub fn take(&self, lines: usize) -> Vec<Value> {
         (0..lines).map(|_| self.next()).collect()
+    }
+
+    /// Waits until the command ends without an error, and returns the output that was not read yet.
+    pub fn finish(mut self) -> String {
+        let mut output = String::new();
+        loop {
+            match self.stdout.recv_timeout(PATIENCE) {
+                Ok(line) => output += &(line + "\n"),
+                Err(RecvTimeoutError::Disconnected) => break,
+                Err(RecvTimeoutError::Timeout) => panic!("the command has not ended after printing\n{output}"),
+            }
+        }
+        assert!(matches!(self.child.wait().unwrap().code(), Some(0 | 3)), "{:?}", Vec::from_iter(&self.stderr));
+        output
     }
 
     /// Sends SIGTERM; the lines that were not read yet.

@@ -1,25 +1,18 @@
 //! The counts in `logs --follow` stay true when the server loses or overwrites entries.
 
-use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Command, Stdio};
 
 use super::incomplete::{FIRST_NEGATIVE, PURGE, REGISTRATION, add_snapshot, entries, rows, server_with};
+use crate::follow::program::Following;
 
 /// Follows the children of `etl`, and calls `change` after the first read. Returns the rows up to the limit.
 fn follow(path: &Path, since: u64, limit: usize, change: impl FnOnce()) -> Vec<String> {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"))
-        .args(["logs", "--follow", "--rules=1.11.3", "--filter=parent=etl"])
-        .args([format!("--since={since}"), format!("--limit={limit}")])
-        .arg(path)
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut notes = BufReader::new(child.stderr.take().unwrap()).lines();
-    assert!(notes.any(|note| note.unwrap().contains("waiting for new entries")));
+    let since = format!("--since={since}");
+    let limit = format!("--limit={limit}");
+    let command = ["logs", "--follow", "--rules=1.11.3", "--filter=parent=etl", &since, &limit];
+    let following = Following::in_format("table", &command, path);
     change();
-    rows(&String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap())
+    rows(&following.finish())
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! Compares printed text without regard to its padding and its line breaks.
 
-fn single_spaced(text: &str) -> String {
+pub fn one_line(text: &str) -> String {
     Vec::from_iter(text.split_whitespace()).join(" ")
 }
 
 #[track_caller]
 pub fn assert_has(text: &str, sentences: &str) {
-    assert!(single_spaced(text).contains(sentences), "{sentences:?} is not in\n{text}");
+    assert!(one_line(text).contains(sentences), "{sentences:?} is not in\n{text}");
 }
 
 /// Returns the rows of a table, from the column with the heading `first` up to the one with the heading `end`.
@@ -14,5 +14,5 @@ pub fn assert_has(text: &str, sentences: &str) {
 pub fn columns(table: &str, first: &str, end: &str) -> Vec<String> {
     let [start, end] = [first, end].map(|heading| table.find(heading).unwrap_or_else(|| panic!("{heading}: {table}")));
     let rows = table.lines().skip(1).map(|row| String::from_iter(row.chars().take(end).skip(start)));
-    rows.map(|cells| single_spaced(&cells)).collect()
+    rows.map(|cells| one_line(&cells)).collect()
 }

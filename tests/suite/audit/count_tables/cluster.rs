@@ -77,8 +77,9 @@ impl Cluster {
         let data = match step {
             ["reconcile"] => Request::ReconcileSummaries.encode(&json!({})),
             ["add-namespace", name] => Request::NamespaceUpsert.encode(&json!({"Namespaces": [{"Name": name}]})),
-            ["add-token", name] => Request::TokenUpsert
-                .encode(&json!({"Tokens": [{"AccessorID": ACCESSOR, "SecretID": name, "Name": name}]})),
+            ["add-token", name] => Request::TokenUpsert.encode(
+                &json!({"Tokens": [{"AccessorID": ACCESSOR, "SecretID": format!("secret-of-{name}"), "Name": name}]}),
+            ),
             ["pause-broker"] => Request::SchedulerConfig.encode(&json!({"Config": {"PauseEvalBroker": true}})),
             ["collect", name] => collection(&self.job(name)),
             [verb, name, changes @ ..] => {

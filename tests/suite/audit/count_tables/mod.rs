@@ -17,7 +17,7 @@
 //!
 //! A reconstructed entry is followed by Pending, Running and Dead, by the moves that `logs` would list, and by the
 //! statuses that `timeline` would list. Those counts must also agree with a replay of all entries. `BLESS=1` rewrites
-//! these columns and the findings.
+//! these columns and the findings. The cause `base at N` means that no entry explains the error that is known at index N.
 
 mod answer;
 mod cluster;

@@ -50,7 +50,7 @@ const NO_MORE: [&str; 3] = [
       WHERE until_idx NOT NULL AND verb = 'restarted' AND status NOT NULL",
 ];
 
-/// Lists the facts that the law allows the copies to lose, as far as both ledgers have them.
+/// Lists the optional facts that the ledger shares with the unbroken one.
 const RECOVERED: &str = "
     SELECT 'cause' FROM main.problem JOIN unbroken.problem USING (object, idx, cause_idx)
      UNION ALL SELECT 'ended problem' FROM main.problem JOIN unbroken.problem USING (object, idx, until_idx)
