@@ -5,7 +5,7 @@ pub(crate) mod prose;
 #[doc(hidden)]
 pub mod verdict;
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use self::negatives::cause_with_negative;
 pub(crate) use self::negatives::first_negatives;
@@ -165,24 +165,38 @@ pub(crate) fn wrong_counts(fault: &Fault) -> String {
     let mut wrong = Vec::from_iter(counters.chain(groups).filter(|(_, (_, count))| count.now != count.should_be));
     // People notice a negative count first, and a low Dead does the least harm.
     wrong.sort_by_key(|(_, (counter, count))| (count.now >= 0, **counter == Counter::Dead.name()));
-    let words = wrong.into_iter().map(|(group, (counter, WrongCount { now, should_be: due, .. }))| {
-        let least = if fault.has_only_bound(group, counter) { "at least " } else { "" };
-        let name = group.map_or_else(|| (*counter).to_owned(), |group| format!("{counter} in group {group}"));
-        format!("{name} {is} {now}, {should_be} {least}{due}")
-    });
-    let unknown = Counter::ALL.iter().filter(|counter| !fault.counters.contains_key(counter.name()));
-    let unknown =
-        unknown.filter_map(|counter| Some(format!("{} {is} {}", counter.name(), last_error(fault, *counter)?)));
-    words.chain(unknown).collect::<Vec<_>>().join("; ")
+    let mut words =
+        Vec::from_iter(wrong.into_iter().map(|(group, (counter, WrongCount { now, should_be: due, .. }))| {
+            let least = if fault.has_only_bound(group, counter) { "at least " } else { "" };
+            format!("{} {is} {now}, {should_be} {least}{due}", counter_in_group(counter, group))
+        }));
+    let of_groups =
+        fault.findings.iter().filter_map(|finding| Some((Some(finding.group.as_deref()?), finding.counter?)));
+    for (group, counter) in
+        Counter::ALL.iter().map(|counter| (None, counter.name())).chain(BTreeSet::from_iter(of_groups))
+    {
+        let known = group.map_or(Some(&fault.counters), |group| fault.groups.get(group));
+        if known.is_none_or(|counts| !counts.contains_key(counter))
+            && let Some(error) = last_error(fault, group, counter)
+        {
+            words.push(format!("{} {is} {error}", counter_in_group(counter, group)));
+        }
+    }
+    words.join("; ")
+}
+
+fn counter_in_group(counter: &str, group: Option<&str>) -> String {
+    group.map_or_else(|| counter.to_owned(), |group| format!("{counter} in group {group}"))
 }
 
 /// Describes a counter whose value is unknown, as in `2 too low`. Returns `None` if it is not part of the fault.
-fn last_error(fault: &Fault, counter: Counter) -> Option<String> {
-    let is_drift = |f: &&Finding| f.kind == FindingKind::Drift && f.children_counter() == Some(counter);
-    let drift = fault.findings.iter().rfind(is_drift).filter(|drift| !fault.wrong_now || drift.end().is_none())?;
+fn last_error(fault: &Fault, group: Option<&str>, counter: &str) -> Option<String> {
+    let own =
+        fault.findings.iter().filter(|finding| finding.group.as_deref() == group && finding.counter == Some(counter));
+    let is_drift = |finding: &&Finding| matches!(finding.kind, FindingKind::Drift | FindingKind::GroupDrift);
+    let drift = own.clone().rfind(is_drift).filter(|drift| !fault.wrong_now || drift.end().is_none())?;
     let error = if fault.wrong_now { drift.final_value } else { drift.value };
     let words = error.map_or("wrong by an unknown amount".to_owned(), error_in_words);
-    let own = fault.findings.iter().filter(|finding| finding.children_counter() == Some(counter));
     Some(match own.filter_map(|finding| finding.min_value).min() {
         Some(lowest) if error.is_none() => format!("{words} (its lowest known value was {lowest})"),
         _ => words,

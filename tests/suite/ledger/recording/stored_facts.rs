@@ -38,21 +38,34 @@ fn a_harmless_count_stays_harmless_after_its_purge_has_expired() {
     assert_has(&audit, "1 job is counted wrong now, which is harmless.");
 }
 
-#[test]
-fn a_group_whose_error_has_grown_has_its_last_numbers() {
+/// Each of the last two entries removes an allocation that the group of `web` still counts.
+fn growing_error_of_a_group() -> [Value; 4] {
     let job = json!({"ID": "web", "Namespace": "default", "CreateIndex": 1, "TaskGroups": [{"Name": "g", "Count": 3}]});
     let ids = [1, 2, 3].map(|number| format!("a000000{number}-0000-4000-8000-000000000000"));
     let allocs = ids.each_ref().map(|id| {
         json!({"ID": id, "Namespace": "default", "JobID": "web", "EvalID": EVAL, "TaskGroup": "g",
                "DesiredStatus": "run", "ClientStatus": "pending"})
     });
-    let ledger = ledger_of([
+    [
         register(job.clone()),
         command("ApplyPlanResults", json!({"Job": job, "AllocsUpdated": allocs})),
         command("EvalDelete", json!({"Allocs": [ids[0]]})),
         command("EvalDelete", json!({"Allocs": [ids[1]]})),
-    ]);
+    ]
+}
+
+#[test]
+fn a_group_whose_error_has_grown_has_its_last_numbers() {
+    let ledger = ledger_of(growing_error_of_a_group());
     assert_has(&ledger.run(1, &["audit"]).stdout, "web: Starting in group g is 3, should be 1");
+}
+
+#[test]
+fn a_group_whose_numbers_are_unknown_is_described_by_its_error() {
+    let log = TypedLog::new(growing_error_of_a_group());
+    let mut fault = raftscope::auditor::audit_path(&log.path).unwrap().report().faults[0].clone();
+    fault.groups.clear();
+    assert_has(&raftscope::audit::words::summary(&fault), "Starting in group g is 2 too high");
 }
 
 #[test]
