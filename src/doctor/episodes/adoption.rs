@@ -149,14 +149,15 @@ impl Episodes {
             episode.collected.get_or_insert(known_through.next());
         }
         episode.job_collected = episode.job_collected.or(facts.job_collected.filter(|at| at.index <= known_through));
-        // A job that is gone, although no entry has stopped or purged it, was collected.
+        // A job that is gone, although no entry has stopped or purged it, was collected. The record lacks that fact if
+        // no run has replayed the collection.
         let acts = cluster.health.acts.on(&ActTarget::Job(key.object.clone()));
-        if problem.object_kind == ProblemObject::Job
+        let target = CheckId::named(&problem.check).and_then(|check| target_of(&problem, check));
+        if target == Some(CheckTarget::Job(key.object.clone()))
             && key.has_counts()
             && cluster.state.job(&key.object).is_none()
             && cluster.tracker.heard_after <= known_through
-            && acts.iter().all(|act| act.at.index <= known_through)
-            && known_through < replayed_from
+            && acts.iter().all(|act| act.at.index <= known_through.min(replayed_from))
         {
             episode.job_collected.get_or_insert(cluster.now.at_the_latest());
         }

@@ -23,6 +23,8 @@ const JOB_STARTED: &str = "
 
 /// A run that begins at a snapshot has no row of health for a job that is gone by then. If the ledger has all entries
 /// before that snapshot, and nobody has changed the job in them, it was collected and not stopped.
+///
+/// The view `gap` shows a gap right after this run's entries only once the run has committed.
 const JOB_STOPPED: &str = "
     SELECT min(idx) FROM (
         SELECT min(idx) AS idx FROM health
@@ -32,7 +34,8 @@ const JOB_STOPPED: &str = "
         SELECT min(idx) FROM snapshot
          WHERE idx > ?1 AND role IN ('base', 'gap') AND NOT EXISTS (
                SELECT 1 FROM job_row WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3 AND status NOT NULL)
-           AND (idx >= (SELECT min(first_idx) FROM gap WHERE last_idx > ?1) OR idx >= (
+           AND (NOT EXISTS (SELECT 1 FROM entry WHERE entry.idx = ?1 + 1)
+                OR idx >= (SELECT min(first_idx) FROM gap WHERE last_idx > ?1) OR idx >= (
                 SELECT min(idx) FROM event
                  WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND job = ?3 AND object IS NULL
                    AND scope = 'cluster')))";

@@ -240,6 +240,26 @@ fn a_problem_that_ended_in_a_gap_is_closed_by_the_copy_that_fills_it() {
     assert_eq!(ledger.ask("SELECT until_idx FROM problem WHERE object = 'flaky'"), "371\n");
 }
 
+/// The job `report` fails at entry 278, and is collected at entry 407. Returns the end of its problem.
+fn end_of_collected_failure(copies: &[(u64, u64, u64)]) -> String {
+    let (cluster, ledger) = (Cluster::recorded(&SERVERS[..1]), TestLedger::new());
+    for &(base, trailing, last) in copies {
+        cluster.add(&ledger, LogCopy { server: 0, base, trailing, last });
+    }
+    ledger.ask("SELECT until_idx FROM problem WHERE object = 'report'")
+}
+
+#[test]
+fn a_later_copy_does_not_end_a_failure_whose_collection_was_never_replayed() {
+    assert_eq!(end_of_collected_failure(&[(409, 20, 435), (386, 1, 390), (433, 1, 440)]), "\n");
+}
+
+#[test]
+fn a_job_that_is_gone_after_a_gap_has_the_same_end_in_either_order() {
+    let (earlier, later) = ((386, 1, 390), (409, 1, 412));
+    assert_eq!([[earlier, later], [later, earlier]].map(|copies| end_of_collected_failure(&copies)), ["409\n"; 2]);
+}
+
 #[test]
 fn an_older_copy_leaves_a_restart_alone_whose_labels_the_ledger_lacks() {
     let (cluster, ledger) = (Cluster::recorded(&SERVERS[..1]), TestLedger::new());
