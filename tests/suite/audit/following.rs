@@ -158,7 +158,7 @@ fn the_text_says_which_faults_the_baseline_has() {
     run_to(0, &["audit", "--exit-zero", RULES, "--until=2", "--write-baseline", &baseline, &log.path]);
     let following = Following::in_format("table", &["watch", RULES, "--baseline", &baseline], log.path.as_ref());
     following.prints("In the baseline: old");
-    following.prints("New since the baseline: new");
+    following.prints("New since the baseline: Running of new");
 }
 
 #[test]

@@ -62,8 +62,8 @@ fn a_group_whose_error_has_grown_has_its_last_numbers() {
 
 #[test]
 fn a_group_whose_numbers_are_unknown_is_described_by_its_error() {
-    let log = TypedLog::new(growing_error_of_a_group());
-    let mut fault = raftscope::auditor::audit_path(&log.path).unwrap().report().faults[0].clone();
+    let ledger = ledger_of(growing_error_of_a_group());
+    let mut fault = raftscope::auditor::audit_path(&ledger.path).unwrap().report().faults[0].clone();
     fault.groups.clear();
     assert_has(&raftscope::audit::words::summary(&fault), "Starting in group g is 2 too high");
 }
