@@ -71,6 +71,7 @@ fn the_latest_older_copy_adds_its_findings_in_any_order() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_ledger_keeps_what_an_older_path_has_shown() {
     let [older, newer] = older_and_newer();
     let without_ledger = report(1, &[&newer, &older]);

@@ -37,6 +37,7 @@ fn contents(dir: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn record_prints_and_saves_what_audit_follow_db_does() {
     let dir = scene("raft");
     let options: [&[&str]; 2] =

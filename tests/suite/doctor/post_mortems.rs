@@ -109,6 +109,7 @@ fn faults_that_overlap_with_the_loss_of_a_node_stay_apart_from_it() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_problem_is_described_by_its_whole_course() {
     let present = [
         "restarts; on birch, cedar",
@@ -124,6 +125,7 @@ fn a_problem_is_described_by_its_whole_course() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_symptom_that_spreads_or_returns_is_not_known_by_one_moment() {
     let present = [
         "24 failures in a row; in 2 of 3 allocations",
@@ -134,6 +136,7 @@ fn a_symptom_that_spreads_or_returns_is_not_known_by_one_moment() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_count_of_one_moment_does_not_stand_for_the_problem() {
     let present = [
         "payouts is crash-looping; at worst 0 of 2 working for at least 58 s",
@@ -144,16 +147,19 @@ fn a_count_of_one_moment_does_not_stand_for_the_problem() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_unhealthy_canary_does_not_explain_a_migration() {
     check("drain-beside-a-canary", "doctor --all ranker", &["aeaaa537 unhealthy"], &["failed its health checks"]);
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_cause_of_a_later_symptom_is_not_that_of_the_incident() {
     check("faults-around-a-drain", &format!("{REPORT} --filter job=feed"), &["**further cause** | node alder"], &[]);
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_node_neither_causes_nor_repairs_a_fault_that_its_loss_exposed() {
     let present = [
         "it is unknown why the tasks of coupons failed",
@@ -165,16 +171,19 @@ fn a_node_neither_causes_nor_repairs_a_fault_that_its_loss_exposed() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_deployment_that_failed_during_an_outage_has_no_full_count() {
     check("faults-that-a-move-exposes", "doctor --all newsletter", &["(progress deadline)"], &["deadline); 2 of 2"]);
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_second_failed_deployment_has_its_own_start() {
     check("symptoms-that-return", REPORT, &["| symptom | gateway: failed deployment"], &["| 264 | symptom | gateway"]);
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_times_of_a_crash_loop_are_bounds() {
     let present = [
         "1 of 5 running since 08:53:10 or earlier (the problem began at 08:44:56)",
@@ -185,22 +194,26 @@ fn the_times_of_a_crash_loop_are_bounds() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_replacement_that_fails_at_once_is_no_recovery() {
     check("starts-that-do-not-last", "doctor --all farefinder", &["lost 1 allocation"], &["once Nomad had started"]);
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_canary_that_nomad_gives_up_does_not_end_its_incident() {
     check("starts-that-do-not-last", "doctor --all timetable", &["entry 1386; the incident is still open"], &[]);
     check("starts-that-do-not-last", REPORT, &["problem began | timetable"], &["problem ended | timetable"]);
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_system_job_counts_on_a_draining_node_until_it_is_stopped() {
     check("system-job-in-a-slow-drain", "doctor --all auditship", &["1 of 2 nodes for at least 14 s"], &[]);
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_nodes_of_a_failure_that_moves_have_no_order() {
     check("starts-that-do-not-last", "doctor --all timetable", &["on arles, bruges, cadiz at different times"], &[]);
 }

@@ -43,7 +43,7 @@ fn a_ledger_of_another_log_or_of_a_history_that_did_not_happen_is_refused() {
 }
 
 #[test]
-#[ignore = "runs in CI"]
+#[ignore = "slow"]
 fn what_is_printed_does_not_depend_on_what_the_ledger_knows() {
     let dir = tempdir().unwrap();
     let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();

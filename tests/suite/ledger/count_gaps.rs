@@ -67,6 +67,7 @@ fn add_gaps(db: &str, gaps: usize) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn each_gap_adds_the_same_number_of_steps_to_a_view() {
     let steps_by_view = |gaps| {
         let (_dir, db) = released(14, "born-in-a-gap");

@@ -139,6 +139,7 @@ impl Subscriber for Judge<'_> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_incident_agrees_with_the_allocations_of_its_entry() {
     let folders = match Effort::of_run() {
         Effort::Sample => SAMPLE.map(|folder| fixtures().join(folder)).to_vec(),

@@ -91,6 +91,7 @@ fn truth(log: &RecordedLog, last: u64) -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_older_copy_that_ends_among_reconstructed_entries_removes_nothing() {
     let log = RecordedLog::open("compacted/parts/busy.tar.xz");
     let [older, newer] = [200, 300].map(|index| *log.snapshots.range(index..).next().unwrap().0);

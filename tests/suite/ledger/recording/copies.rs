@@ -208,18 +208,21 @@ fn answers_across(first: u64, middle: u64, last: u64, sql: &str) -> [String; 2] 
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_restart_that_spans_two_copies_is_listed_once() {
     let sql = "SELECT idx, facts ->> '$.details.status' FROM event WHERE job = 'web' AND until_idx NOT NULL";
     assert_eq!(answers_across(90, 160, 185, sql), ["100|complete\n"; 2]);
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn problems_that_no_snapshot_shows_go_on_in_the_next_copy() {
     let sql = "SELECT object, idx, until_idx FROM problem WHERE object IN ('shop', 'cart', 'servers') ORDER BY idx";
     assert_eq!(answers_across(206, 310, 340, sql), ["shop|207|335\ncart|215|\nservers|261|\n"; 2]);
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_copy_that_fills_a_gap_completes_a_restart_across_it() {
     let (cluster, ledger) = (Cluster::recorded(&SERVERS[..1]), TestLedger::new());
     let add = |base, last| {

@@ -206,6 +206,7 @@ fn an_outage_in_the_last_copy_of_a_job_restart_stays_in_either_order() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_job_restart_has_a_lowest_count_only_once_a_copy_has_all_of_it() {
     let (playback, ledger) = (Playback::of(&["servers/copies/s1.tar.xz"]), TestLedger::new());
     let line_after = |base, last| {

@@ -144,6 +144,7 @@ fn of_runs_of_nomad_restart() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_node_has_a_history() {
     let log = fixture("post-mortem/acl.tar.xz");
     let ledger = TestLedger::of_fixture(&log);

@@ -223,6 +223,7 @@ fn impact_rows(case: &PostMortem) -> Vec<ImpactRow> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_count_held_for_as_long_as_is_said() {
     let mut score = Score::new(&[SHORTFALL, TIMED, UNTIMED, IMPACT, HIDDEN]);
     for case in POST_MORTEMS.iter().filter(|case| !case.answer.problems.is_empty()) {

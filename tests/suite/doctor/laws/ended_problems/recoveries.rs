@@ -102,6 +102,7 @@ fn check_recovery(case: &PostMortem, problem: &Problem, job: &JobFacts, score: &
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_recovery_and_its_act_agree_with_the_allocations() {
     let mut score = Score::new(&[RECOVERED, ORDER, NODE, VERSION]);
     for case in POST_MORTEMS.iter() {

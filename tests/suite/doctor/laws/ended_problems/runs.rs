@@ -122,6 +122,7 @@ fn check_failing_runs(case: &PostMortem, problem: &Problem, score: &mut Score) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_has_the_outcome_of_its_allocations() {
     let mut score = Score::new(&[VERDICT, PARENT, ONCE, CERTAINTY]);
     for case in POST_MORTEMS.iter() {

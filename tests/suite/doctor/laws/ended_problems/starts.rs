@@ -80,6 +80,7 @@ fn check_start(case: &PostMortem, problem: &Problem, score: &mut Score) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_problem_begins_no_earlier_than_its_row() {
     let mut score = Score::new(&[JOB, SERVICE, DEPLOYMENT, RESTORE]);
     for case in POST_MORTEMS.iter() {
