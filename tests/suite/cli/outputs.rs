@@ -46,7 +46,9 @@ macro_rules! outputs {
 }
 
 outputs! {
+    #[ignore = "runs in CI"]
     front_page: ["horizontal_hey", "night-1/server.tar.gz", "servers/production/run-4.tar.xz", "reports/not-nomad/vault.snap"],
+    #[ignore = "runs in CI"]
     doctor: [
         "doctor --all night-1/server.tar.gz",
         "doctor night-1/backup.snap",
@@ -66,6 +68,7 @@ outputs! {
         "audit --format junit oracles/dispatch_running",
         "audit --format sarif --pretty oracles/dispatch_running",
     ],
+    #[ignore = "runs in CI"]
     history: [
         "history night-1/server.tar.gz",
         "history checkout night-1/server.tar.gz",

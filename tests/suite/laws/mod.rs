@@ -13,7 +13,7 @@ macro_rules! law {
         }
 
         #[test]
-        #[ignore = "runs in CI"]
+        #[ignore = "slow"]
         fn holds_on_more_recordings() {
             super::support::trial::try_law(super::support::recording::more_recordings(), $check);
         }
