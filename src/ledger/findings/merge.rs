@@ -191,9 +191,9 @@ fn merged_finding(merged: &MergedPeriod, rows: &[&FindingRow], authority: &Autho
         finding.until_entry.clone_from(&ended.finding.until_entry);
         finding.final_value = ended.finding.final_value;
     }
-    let seen = merged.sightings.iter().filter_map(|sighting| rows.get(sighting.period));
-    let within = seen.filter(|row| row.start() >= merged.start).map(|row| &row.finding);
-    finding.min_value = within.chain([latest]).filter_map(|finding| finding.min_value).min();
+    let own = merged.contained.iter().chain((!merged.has_later_numbers).then_some(&merged.last_seen));
+    let first_value = if finding.kind == FindingKind::Negative { finding.value } else { None };
+    finding.min_value = own.filter_map(|number| rows.get(*number)?.finding.min_value).chain(first_value).min();
     Some(row)
 }
 

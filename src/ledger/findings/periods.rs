@@ -167,9 +167,13 @@ fn follow_proofs(proofs: Vec<(Index, Proof)>) -> Vec<MergedPeriod> {
                 }
                 seen_through = seen_through.max(last);
             }
-            (Proof::Ended(_, period), Some(open)) if index > seen_through && open.has_seen(period) => {
-                open.end = Some(index);
-                open.ended_with = Some(period);
+            (Proof::Ended(kind, period), Some(open)) if index > seen_through => {
+                // An exact end shows the symptom at the entry before it, even if the other side speaks for that entry.
+                let follows_sighting = kind == PeriodEndKind::Exact && index == seen_through.next();
+                if follows_sighting || open.has_seen(period) {
+                    open.end = Some(index);
+                    open.ended_with = Some(period);
+                }
             }
             (Proof::Absent, Some(open)) if index > seen_through => open.end = Some(index),
             _ => {}

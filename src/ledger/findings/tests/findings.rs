@@ -86,3 +86,16 @@ fn the_side_that_has_replayed_an_entry_decides_its_findings() {
         assert!(merged.iter().all(|row| row.id == Some(1)));
     }
 }
+
+#[test]
+fn the_earlier_part_of_a_split_finding_keeps_only_its_first_value() {
+    let mut stored = negative(entry(5), -1).stored_as(1);
+    stored.finding.min_value = Some(-9);
+    assert_eq!(merged_findings(RUN_INSIDE_GAP, &[stored])[0].finding.min_value, Some(-1));
+}
+
+#[test]
+fn an_end_at_the_first_new_entry_is_exact() {
+    let rows = [negative(entry(5), -1).stored_as(1), negative(entry(5), -1).until(entry(11))];
+    assert_eq!(finding_periods(&merged_findings(&[(Ledger, 0, 10), (Run, 11, 40)], &rows)), ["5..11"]);
+}
