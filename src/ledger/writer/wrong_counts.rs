@@ -6,7 +6,7 @@ use super::problem_rows::{ProblemRow, delete_problem, insert_problem};
 use super::run::Run;
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd, WrongCount};
 use crate::audit::finding::{Counter, Finding, FindingKind, UNKNOWN_RESULT};
-use crate::doctor::{Problem, final_pass, wrong_count};
+use crate::doctor::{Mark, Problem, final_pass, wrong_count};
 use crate::ledger::findings::{FaultRow, FindingRow, MergedJob};
 use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, stored};
@@ -71,9 +71,21 @@ fn keep_from(earlier: &Problem, problem: &mut Problem, fault: &FaultRow) {
     if !earlier.id.is_empty() || id != problem.own_id() {
         problem.id = id;
     }
+    keep_exact_time(earlier.since, &mut problem.since);
+    if let (Some(earlier), Some(until)) = (earlier.until, &mut problem.until) {
+        keep_exact_time(earlier, until);
+    }
     if problem.open && earlier.open && !fault.is_current {
         problem.repair.clone_from(&earlier.repair);
         problem.hints.clone_from(&earlier.hints);
+    }
+}
+
+/// A fault's row has its times only to the millisecond, and no entry has the exact time of a snapshot.
+fn keep_exact_time(earlier: Mark, mark: &mut Mark) {
+    let rounded = earlier.time.and_then(|time| time.round(jiff::Unit::Millisecond).ok());
+    if earlier.index == mark.index && rounded == mark.time {
+        mark.time = earlier.time;
     }
 }
 

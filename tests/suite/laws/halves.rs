@@ -85,3 +85,8 @@ fn holds_for_a_cut_at_a_snapshot_without_a_cluster_id() {
 fn holds_for_a_cut_right_before_a_lost_end() {
     try_law(vec![fixture("servers/production/wal-zeroed-tail.tar.xz")], |trial| check_cuts(trial, vec![290]));
 }
+
+#[test]
+fn holds_for_a_fault_that_is_older_than_the_log() {
+    try_law(vec![fixture("reports/negative-without-child/raft.tar.xz")], |trial| check_cuts(trial, vec![53]));
+}
