@@ -182,7 +182,7 @@ pub(crate) fn wrong_counts(fault: &Fault) -> String {
             words.push(format!("{} {is} {error}", counter_in_group(counter, group)));
         }
     }
-    words.join("; ")
+    if words.is_empty() { format!("a count {is} wrong") } else { words.join("; ") }
 }
 
 fn counter_in_group(counter: &str, group: Option<&str>) -> String {

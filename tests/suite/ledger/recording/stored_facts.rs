@@ -66,6 +66,8 @@ fn a_group_whose_numbers_are_unknown_is_described_by_its_error() {
     let mut fault = raftscope::auditor::audit_path(&ledger.path).unwrap().report().faults[0].clone();
     fault.groups.clear();
     assert_has(&raftscope::audit::words::summary(&fault), "Starting in group g is 2 too high");
+    fault.findings.clear();
+    assert_has(&raftscope::audit::words::summary(&fault), "a count is wrong");
 }
 
 #[test]
