@@ -48,7 +48,7 @@ fn is_by(event: &Value, act: &Act) -> bool {
 
 /// Exactly one event describes the act. Up to `base`, the log may not show whether its target existed or was stopped.
 fn assert_once(act: &Act, events: &[Value], base: u64) {
-    // The server and the client also act by themselves, at any time. The client does so to register its node again.
+    // The server and the client also act by themselves, at any time. The client registers its node, or reports its status.
     let is_unasked = |event: &Value| event["by"] == "server" || (event["by"] == "client" && event["kind"] == "node");
     let found = Vec::from_iter(events.iter().filter(|event| act.entries.contains(&index(event)) && !is_unasked(event)));
     let [event] = found[..] else { panic!("`nomad {}` in {:?} is listed as {found:#?}", act.line, act.entries) };

@@ -150,7 +150,7 @@ impl Episodes {
         }
         episode.job_collected = episode.job_collected.or(facts.job_collected.filter(|at| at.index <= known_through));
         // A job that is gone, although no entry has stopped or purged it, was collected. The record lacks that fact if
-        // no run has replayed the collection.
+        // no run has replayed the collection. An earlier stop or purge would have ended the recorded problem.
         let acts = cluster.health.acts.on(&ActTarget::Job(key.object.clone()));
         let target = CheckId::named(&problem.check).and_then(|check| target_of(&problem, check));
         if target == Some(CheckTarget::Job(key.object.clone()))

@@ -24,7 +24,7 @@ const JOB_STARTED: &str = "
 /// A run that begins at a snapshot has no row of health for a job that is gone by then. If the ledger has all entries
 /// before that snapshot, and nobody has changed the job in them, it was collected and not stopped.
 ///
-/// The view `gap` shows a gap right after this run's entries only once the run has committed.
+/// The query also looks for the next entry, because the view `gap` can lack a gap there until this run commits.
 const JOB_STOPPED: &str = "
     SELECT min(idx) FROM (
         SELECT min(idx) AS idx FROM health
