@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 use crate::fsm::state::State;
 use crate::replay::clock::EntryTime;
 pub use crate::replay::job_view::{JobView, changed_jobs};
-use crate::types::{Index, JobKey, Term};
+use crate::types::{ChildId, Index, JobKey, Term};
 
 /// A job as it is from an index on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -52,7 +52,11 @@ pub(crate) struct StoredJobChange {
 impl StoredJobChange {
     /// Returns the ParentID, also if the job was deleted. It is empty for a job without a parent.
     pub fn parent(&self) -> &str {
-        self.after.as_ref().or(self.before.as_ref()).and_then(|job| job.parent.as_deref()).unwrap_or_default()
+        match self.after.as_ref().or(self.before.as_ref()) {
+            Some(job) => job.parent.as_deref().unwrap_or_default(),
+            // A child that is older than the log can have no row but that of its removal.
+            None => ChildId::parent_of(&self.job.id).unwrap_or_default(),
+        }
     }
 }
 

@@ -87,7 +87,7 @@ impl LedgerFile {
 
     /// Returns every job and namespace that the ledger has had, as a filter sees them.
     pub(super) fn job_facts(&self) -> Result<Vec<JobFact<'static>>, LedgerError> {
-        let sql = "SELECT namespace, job, parent FROM job_row WHERE status NOT NULL
+        let sql = "SELECT namespace, job, parent FROM job_row
                    UNION SELECT namespace, parent, parent FROM count_row WHERE pending OR running OR dead
                    UNION SELECT namespace, object, NULL FROM name WHERE object_kind = 'job'
                    UNION SELECT object, NULL, NULL FROM name WHERE object_kind = 'namespace'";

@@ -177,3 +177,12 @@ fn retention_does_not_turn_an_unreadable_entry_into_a_clean_audit() {
     let (_dir, db) = ledger_of(&["--retention", "1s", &fixture("reports/enterprise-entry/logs.ndjson")]);
     assert_eq!(run_to(3, &["audit", "--json", &db]).json()["complete"], false);
 }
+
+#[test]
+fn a_filter_selects_a_child_that_is_known_only_from_its_removal() {
+    let (_dir, db) = ledger_of(&[&fixture("compacted/negative-by-a-collected-child.tar.xz")]);
+    for filter in ["job=import/dispatch-1798921435-43ebc15f", "parent=import"] {
+        let rows = run(&["timeline", "--format=ndjson", "--filter", filter, &db]).ndjson();
+        assert!(rows.iter().any(|row| row["index"] == 34 && row["deleted"] == true), "{filter}: {rows:?}");
+    }
+}
