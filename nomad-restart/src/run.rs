@@ -90,6 +90,14 @@ impl From<Error> for Halt {
     }
 }
 
+/// Catches Ctrl-C, and the signals that end a login or a service. Call this before the restart is announced, because a
+/// script may send a signal as soon as it reads that line.
+pub fn catch_interrupts() -> Result<Receiver<()>, Error> {
+    let (sender, interrupts) = channel();
+    ctrlc::set_handler(move || _ = sender.send(())).map_err(|e| Error::Other(e.to_string()))?;
+    Ok(interrupts)
+}
+
 impl<'a> Driver<'a> {
     /// The decider's record names this driver. It will replace the version `index` of the variable, or nobody gets restarted.
     pub fn new(
@@ -98,11 +106,9 @@ impl<'a> Driver<'a> {
         say: &'a Say,
         index: u64,
         decider: Decider,
-    ) -> Result<Driver<'a>, Error> {
-        // Ctrl-C, and the signals that end a login or a service.
-        let (sender, interrupts) = channel();
-        ctrlc::set_handler(move || _ = sender.send(())).map_err(|e| Error::Other(e.to_string()))?;
-        Ok(Driver {
+        interrupts: Receiver<()>,
+    ) -> Driver<'a> {
+        Driver {
             lease: Lease::new(api, index),
             api,
             observer,
@@ -117,7 +123,7 @@ impl<'a> Driver<'a> {
             warnings: Vec::new(),
             has_repeated_warnings: false,
             next_look: Instant::now(),
-        })
+        }
     }
 
     /// Restarts what is due, and says at the end how to go on and how to check what happened.

@@ -13,7 +13,7 @@ use crate::observe::Observer;
 use crate::reading::{JobNow, Reading};
 use crate::record::{Record, Status};
 use crate::risk::Risk;
-use crate::run::{Driver, End};
+use crate::run::{Driver, End, catch_interrupts};
 use crate::say::{Say, has_terminal};
 use crate::settings::{BatchWait, OnError, Options, Scope, Settings};
 use crate::source::Source;
@@ -63,10 +63,11 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     }
     check_evaluation(api, &now.job, record)?;
     say.restart_is(&record.id);
+    let interrupts = catch_interrupts()?;
     say.fact(EventKind::Started, &[], &format!("restart {} of {id}", record.id));
     // Nobody has watched the owed slots while the question was open.
     decider.discount(now.time.instant.elapsed());
-    Driver::new(api, observer, say, earlier.map_or(0, |earlier| earlier.index), decider)?.drive(risks)
+    Driver::new(api, observer, say, earlier.map_or(0, |earlier| earlier.index), decider, interrupts).drive(risks)
 }
 
 /// Continues a restart that nobody drives.
@@ -94,8 +95,9 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
         decider.discount(plan.reading.now.time.instant.elapsed());
         risks = plan.risks;
     }
+    let interrupts = catch_interrupts()?;
     say.fact(EventKind::Resumed, &[], &format!("going on: {}", decider.record.progress()));
-    Driver::new(api, observer, say, stored.index, decider)?.drive(risks)
+    Driver::new(api, observer, say, stored.index, decider, interrupts).drive(risks)
 }
 
 struct Plan {
