@@ -29,9 +29,10 @@ pub(crate) struct RecordedProblems {
 }
 
 /// Returns what a recorded problem is about. The other kinds of objects have no symptom that a snapshot can lack.
-fn target_of(problem: &Problem, check: CheckId) -> Option<CheckTarget> {
+fn target_of(problem: &Problem) -> Option<CheckTarget> {
     let own = problem.object_key();
-    let child = problem.evidence.jobs.first().filter(|_| check != CheckId::RunsFailing);
+    let is_of_parent = CheckId::named(&problem.check)? == CheckId::RunsFailing;
+    let child = if is_of_parent { None } else { problem.evidence.jobs.first() };
     match problem.object_kind {
         ProblemObject::Job => {
             Some(CheckTarget::Job(child.map_or(own.clone(), |id| JobKey::new(own.namespace.clone(), &**id))))
@@ -39,6 +40,14 @@ fn target_of(problem: &Problem, check: CheckId) -> Option<CheckTarget> {
         ProblemObject::Node => problem.evidence.nodes.first().map(|id| CheckTarget::Node(Id::new(id))),
         ProblemObject::Servers => Some(CheckTarget::Servers),
         _ => None,
+    }
+}
+
+impl Problem {
+    /// Returns true if the problem is about its job's own allocations. No other problem outlasts a collected job.
+    pub(crate) fn is_about_allocations_of_job(&self) -> bool {
+        let has_counts = CheckId::named(&self.check).is_some_and(|check| check.info().role != CheckRole::Other);
+        (has_counts || self.is_outage()) && target_of(self) == Some(CheckTarget::Job(self.object_key()))
     }
 }
 
@@ -132,7 +141,7 @@ impl Episodes {
     ) -> Option<()> {
         let (facts, replayed_from) = (problem.facts_or_older()?, cluster.health.replayed_from.index);
         if !self.open.contains_key(key) {
-            let target = target_of(&problem, CheckId::named(&problem.check)?)?;
+            let target = target_of(&problem)?;
             self.of_target.entry(target.clone()).or_default().push(key.clone());
             self.open.insert(key.clone(), Episode::unseen(target, &facts.subject, key.topic == ProblemTopic::Outage));
         }
@@ -152,9 +161,7 @@ impl Episodes {
         // A job that is gone, although no entry has stopped or purged it, was collected. The record lacks that fact if
         // no run has replayed the collection. An earlier stop or purge would have ended the recorded problem.
         let acts = cluster.health.acts.on(&ActTarget::Job(key.object.clone()));
-        let target = CheckId::named(&problem.check).and_then(|check| target_of(&problem, check));
-        if target == Some(CheckTarget::Job(key.object.clone()))
-            && key.has_counts()
+        if problem.is_about_allocations_of_job()
             && cluster.state.job(&key.object).is_none()
             && cluster.tracker.heard_after <= known_through
             && acts.iter().all(|act| act.at.index <= known_through.min(replayed_from))

@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use super::problem::Problem;
 use crate::doctor::checks::support::terms::ProblemSeverity;
-use crate::doctor::checks::{CheckId, Symptom};
+use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::severity::{self, ProblemCourse};
+use crate::health::Mark;
 use crate::health::parent_runs::RunCountCertainty;
 use crate::health::run_tally::SUCCESSES_TO_RECOVER;
 use crate::types::Index;
@@ -53,21 +54,41 @@ impl Problem {
     pub(crate) fn ending_signs(&self) -> Vec<EndingSign> {
         use CheckId::*;
         use EndingSign::*;
-        let is_collected = self.links.facts.as_ref().is_some_and(|facts| facts.job_collected.is_some());
         // After a gap, the doctor goes on with a serious problem even if garbage collection has removed its symptom.
-        let is_serious = self.links.is_fault || self.severity == ProblemSeverity::Error;
-        let lost_track = if is_serious { Restore } else { Gap };
+        let lost_track = if self.is_serious() { Restore } else { Gap };
         match CheckId::named(&self.check) {
             Some(VoterLost) => vec![VotersRestored, Gap],
             Some(StoppedInBulk) => vec![JobStarted],
             Some(FrequentElections | NodeFlapping | NodeIdShared | TokenExpired) => Vec::new(),
-            Some(_) if is_collected => vec![JobStarted],
+            Some(_) if self.job_collected().is_some() => vec![JobStarted],
             Some(RunsFailing) => vec![RunsSucceeded(self.successes_to_recover()), JobStopped, Restore],
             Some(_) if self.is_outage() => vec![JobWorks, NewBatchVersion, JobStopped, UntroubledAfterGap, lost_track],
             Some(DeploymentFailed) => vec![NewVersion, JobStopped, lost_track],
             Some(FrequentRestarts) => vec![NewVersion, JobStopped, Gap],
             Some(FrequentRollbacks) => vec![VersionAccepted, JobStopped, Gap],
             _ => vec![AnyState],
+        }
+    }
+
+    /// Returns the entry by which garbage collection had removed the problem's job.
+    pub(crate) fn job_collected(&self) -> Option<Mark> {
+        self.links.facts.as_ref()?.job_collected
+    }
+
+    fn is_serious(&self) -> bool {
+        self.links.is_fault || self.severity == ProblemSeverity::Error
+    }
+
+    /// Returns true if the doctor would have kept the problem open when garbage collection removed its job.
+    pub(crate) fn outlasts_collection(&self, collection: Mark) -> bool {
+        let has_reason = self.stage_facts().any(|stage| stage.symptom.check().info().role != CheckRole::LastResort);
+        self.is_serious() && has_reason && collection.time.is_some()
+    }
+
+    pub(crate) fn note_job_collected(&mut self, at: Mark) {
+        if let Some(facts) = &mut self.links.facts {
+            Arc::make_mut(facts).job_collected = Some(at);
+            self.word();
         }
     }
 

@@ -262,7 +262,11 @@ impl<'b> LedgerWriter<'b> {
 
     /// `problems` are the open ones, and at least those that ended since the last call.
     pub(crate) fn write_problems(&mut self, problems: Vec<Problem>, forecast: ProblemForecast<'_>) {
-        self.attempt(|writer| Ok(writer.problems.write(&writer.run, problems, forecast)?));
+        self.attempt(|writer| {
+            // A gap can end a problem, and the gaps follow from the sources.
+            writer.sources.save(writer.run.conn())?;
+            Ok(writer.problems.write(&writer.run, problems, forecast)?)
+        });
     }
 
     /// Returns the ledger's open problems once the replay has come to the entry from which it knows better, or to the

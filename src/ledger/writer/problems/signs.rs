@@ -23,8 +23,6 @@ const JOB_STARTED: &str = "
 
 /// A run that begins at a snapshot has no row of health for a job that is gone by then. If the ledger has all entries
 /// before that snapshot, and nobody has changed the job in them, it was collected and not stopped.
-///
-/// The query also looks for the next entry, because the view `gap` can lack a gap there until this run commits.
 const JOB_STOPPED: &str = "
     SELECT min(idx) FROM (
         SELECT min(idx) AS idx FROM health
@@ -34,11 +32,19 @@ const JOB_STOPPED: &str = "
         SELECT min(idx) FROM snapshot
          WHERE idx > ?1 AND role IN ('base', 'gap') AND NOT EXISTS (
                SELECT 1 FROM job_row WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3 AND status NOT NULL)
-           AND (NOT EXISTS (SELECT 1 FROM entry WHERE entry.idx = ?1 + 1)
-                OR idx >= (SELECT min(first_idx) FROM gap WHERE last_idx > ?1) OR idx >= (
+           AND (idx >= (SELECT min(first_idx) FROM gap WHERE last_idx > ?1) OR idx >= (
                 SELECT min(idx) FROM event
                  WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND job = ?3 AND object IS NULL
                    AND scope = 'cluster')))";
+
+/// The search ends before the entry `?4`.
+const JOB_GONE: &str = "
+    SELECT min(idx) FROM (
+        SELECT min(idx) AS idx FROM job_row WHERE idx > ?1 AND idx < ?4 AND namespace = ?2 AND job = ?3 AND status IS NULL
+         UNION ALL
+        SELECT min(idx) FROM snapshot
+         WHERE idx > ?1 AND idx < ?4 AND role IN ('base', 'gap') AND NOT EXISTS (
+               SELECT 1 FROM job_row WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3))";
 
 /// A batch job has no number of wanted allocations, and works as soon as it is under way again.
 const JOB_WORKS: &str = "
@@ -104,4 +110,9 @@ pub(super) fn find(conn: &Connection, sign: EndingSign, problem: &Problem, after
             Ok(changes.into_iter().find(|(_, change)| problem.ends_with_voters(*change)).map(|(entry, _)| entry))
         }
     }
+}
+
+/// Returns the first index between `after` and `before` at which the problem's job is known to be gone.
+pub(super) fn job_gone(conn: &Connection, problem: &Problem, after: Index, before: Index) -> Sqlite<Option<Index>> {
+    conn.find_index(JOB_GONE, params![stored(after), problem.namespace, problem.object, stored(before)])
 }

@@ -11,6 +11,7 @@ use rusqlite::{Result as Sqlite, params};
 use super::chain::{MergeBoundary, ProblemChain};
 use super::signs;
 use crate::doctor::{EndingSign, Problem};
+use crate::health::thresholds::COLLECTED_JOB_MEMORY;
 use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, stored};
 use crate::ledger::writer::problem_rows::ProblemRow;
@@ -35,7 +36,7 @@ impl<'r> UnseenProblems<'r> {
     /// Decides how the run's last problem went on, if it is open. A later run may have noticed it before it ended.
     pub fn follow(&mut self, chain: &mut ProblemChain, end: MergeBoundary) -> Sqlite<()> {
         let Some(own) = chain.due.last_mut().filter(|row| row.problem.open) else { return Ok(()) };
-        let ended = self.ended_by(&own.problem, end.end.index)?;
+        let ended = self.follow_to_end(&mut own.problem)?.map(|ended| ended.max(end.end.index));
         if let Some(later) = self.noticed_later(&own.problem, end.idx, ended.unwrap_or(NEVER))? {
             let mut rest = later.problem.clone();
             if rest.since.index > end.idx {
@@ -59,19 +60,36 @@ impl<'r> UnseenProblems<'r> {
         Ok(rows.into_iter().find(|row| row.problem.key() == problem.key()))
     }
 
-    /// Returns the entry by which the problem had ended, or `None` if it is open at the ledger's end.
-    /// `next_state` is the first state that the ledger has after the run's end.
-    fn ended_by(&mut self, problem: &Problem, next_state: Index) -> Sqlite<Option<Index>> {
+    /// Returns the entry by which the problem had ended, or `None` if it is open at the ledger's end. If its job was
+    /// collected before that, this records the collection in `problem`.
+    fn follow_to_end(&mut self, problem: &mut Problem) -> Sqlite<Option<Index>> {
+        let (conn, run_end) = (self.run.conn(), self.run.ranges.end);
+        let ended = self.end_after(problem, run_end)?;
+        if !problem.is_about_allocations_of_job() || problem.job_collected().is_some() {
+            return Ok(ended);
+        }
+        // A stop or a purge ends the problem, so only garbage collection can have removed the job earlier.
+        let Some(gone) = signs::job_gone(conn, problem, run_end, ended.unwrap_or(NEVER))? else { return Ok(ended) };
+        let collection = mark(conn, gone)?.at_the_latest();
+        if !problem.outlasts_collection(collection) {
+            return Ok(Some(gone));
+        }
+        problem.note_job_collected(collection);
+        self.end_after(problem, gone)
+    }
+
+    /// Returns the first entry after `after` at which good news or time has ended the problem.
+    fn end_after(&mut self, problem: &Problem, after: Index) -> Sqlite<Option<Index>> {
         let mut entries = Vec::new();
         for sign in problem.ending_signs() {
             if sign == EndingSign::AnyState {
-                return Ok(Some(next_state));
+                return Ok(Some(after.next()));
             }
-            entries.extend(signs::find(self.run.conn(), sign, problem, self.run.ranges.end)?);
+            entries.extend(signs::find(self.run.conn(), sign, problem, after)?);
         }
         let first_sign = entries.into_iter().min();
         let expired = self.expired_by(problem, first_sign.unwrap_or(self.run.ranges.last_known()))?;
-        Ok(expired.or(first_sign).map(|ended| ended.max(next_state)))
+        Ok(expired.or(first_sign))
     }
 
     /// Bisects the entries up to `last` for the first one whose time alone ends the problem.
@@ -89,6 +107,10 @@ impl<'r> UnseenProblems<'r> {
 
     fn is_open_at(&mut self, problem: &Problem, entry: Index) -> Sqlite<bool> {
         let (now, then) = (mark(self.run.conn(), self.run.ranges.end)?, mark(self.run.conn(), entry)?);
+        // The forecast knows only of a collection that this run has seen.
+        if problem.job_collected().and_then(|at| then.elapsed(at)).is_some_and(|age| age >= COLLECTED_JOB_MEMORY) {
+            return Ok(false);
+        }
         let quiet = then.elapsed(now).and_then(|quiet| quiet.try_into().ok()).unwrap_or_default();
         let problems = self.forecasts.entry(entry).or_insert_with(|| (self.forecast)(quiet));
         Ok(problems.iter().any(|later| later.open && later.object == problem.object && later.key() == problem.key()))

@@ -258,6 +258,31 @@ fn a_later_copy_does_not_end_a_failure_whose_collection_was_never_replayed() {
 }
 
 #[test]
+fn a_gap_after_the_collection_does_not_end_a_failure() {
+    let [first, second, third] = [(386, 1, 390), (409, 20, 412), (433, 1, 440)];
+    for copies in [[first, second, third], [second, third, first]] {
+        assert_eq!(end_of_collected_failure(&copies), "\n", "{copies:?}");
+    }
+}
+
+#[test]
+fn a_failure_ends_a_day_after_a_collection_that_was_never_replayed() {
+    let mut cluster = Cluster::recorded(&SERVERS[..1]);
+    let entries = &mut cluster.servers[0].entries;
+    let snapshot_time = entries[&409].appended_at.unwrap();
+    for (index, hours) in [(410, 23), (411, 25), (412, 26)] {
+        entries.get_mut(&index).unwrap().appended_at = Some(snapshot_time + hours * 3_600_000_000_000);
+    }
+    let older = LogCopy { server: 0, base: 386, trailing: 1, last: 390 };
+    let newer = |last| LogCopy { server: 0, base: 409, trailing: 20, last };
+    for copies in [&[older, newer(412)][..], &[newer(412), older], &[newer(410), older, newer(412)]] {
+        let ledger = TestLedger::new();
+        copies.iter().for_each(|copy| cluster.add(&ledger, *copy));
+        assert_eq!(ledger.ask("SELECT until_idx FROM problem WHERE object = 'report'"), "411\n", "{copies:?}");
+    }
+}
+
+#[test]
 fn a_job_that_is_gone_after_a_gap_has_the_same_end_in_either_order() {
     let (earlier, later) = ((386, 1, 390), (409, 1, 412));
     assert_eq!([[earlier, later], [later, earlier]].map(|copies| end_of_collected_failure(&copies)), ["409\n"; 2]);
