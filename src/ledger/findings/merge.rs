@@ -128,6 +128,11 @@ fn merged_fault(
         fault.counters.clone_from(&latest.counters);
         fault.groups.clone_from(&latest.groups);
     }
+    if !merged.has_own_worst() {
+        for count in fault.groups.values_mut().chain([&mut fault.counters]).flat_map(BTreeMap::values_mut) {
+            count.worst = count.now;
+        }
+    }
     // A row with the same start is skipped, because its worst count may come from entries that were later overwritten.
     let contained = merged.contained.iter().filter_map(|number| rows.get(*number));
     for other in contained.filter(|row| row.start() != latest.start()) {
@@ -191,7 +196,7 @@ fn merged_finding(merged: &MergedPeriod, rows: &[&FindingRow], authority: &Autho
         finding.until_entry.clone_from(&ended.finding.until_entry);
         finding.final_value = ended.finding.final_value;
     }
-    let own = merged.contained.iter().chain((!merged.has_later_numbers).then_some(&merged.last_seen));
+    let own = merged.contained.iter().chain(merged.has_own_worst().then_some(&merged.last_seen));
     let first_value = if finding.kind == FindingKind::Negative { finding.value } else { None };
     finding.min_value = own.filter_map(|number| rows.get(*number)?.finding.min_value).chain(first_value).min();
     Some(row)

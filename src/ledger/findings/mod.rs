@@ -31,7 +31,7 @@ use rusqlite::{Connection, Result};
 pub(super) use self::authority::{Authority, Side, SideRange};
 pub(super) use self::merge::JobRows;
 pub(super) use self::recall::recall;
-pub(super) use self::rows::{FaultRow, FindingRow};
+pub(super) use self::rows::{FaultRow, FindingRow, stored_fault_time};
 use self::store::TableChanges;
 pub(super) use self::store::complete_fault;
 use super::job_ids::JobIds;

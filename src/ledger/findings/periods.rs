@@ -71,6 +71,11 @@ impl MergedPeriod {
         self.start <= index && self.end.is_none_or(|end| index < end)
     }
 
+    /// Returns false if the period with the latest numbers was split, so that its worst count can be another part's.
+    pub fn has_own_worst(&self) -> bool {
+        !self.has_later_numbers && self.predecessors.contains(&self.last_seen)
+    }
+
     /// Returns true if this is a later part of a period that has been split.
     pub fn is_later_part(&self) -> bool {
         !self.predecessors.contains(&self.first_seen)

@@ -357,8 +357,12 @@ fn committed_named(name: &str) -> Committed {
 }
 
 /// Every release has stored the times of a fault to the millisecond.
+pub(in crate::ledger) fn stored_fault_time(time: jiff::Timestamp) -> jiff::Timestamp {
+    time.round(jiff::Unit::Millisecond).unwrap_or(time)
+}
+
 fn rounded_time(at: EntryTime) -> String {
-    time_text(at.time.round(jiff::Unit::Millisecond).unwrap_or(at.time))
+    time_text(stored_fault_time(at.time))
 }
 
 fn known_counters(counts: BTreeMap<String, WrongCount>) -> NamedCounts {

@@ -7,7 +7,7 @@ use super::run::Run;
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd, WrongCount};
 use crate::audit::finding::{Counter, Finding, FindingKind, UNKNOWN_RESULT};
 use crate::doctor::{Mark, Problem, final_pass, wrong_count};
-use crate::ledger::findings::{FaultRow, FindingRow, MergedJob};
+use crate::ledger::findings::{FaultRow, FindingRow, MergedJob, stored_fault_time};
 use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, stored};
 use crate::types::{Index, Version};
@@ -83,8 +83,7 @@ fn keep_from(earlier: &Problem, problem: &mut Problem, fault: &FaultRow) {
 
 /// A fault's row has its times only to the millisecond, and no entry has the exact time of a snapshot.
 fn keep_exact_time(earlier: Mark, mark: &mut Mark) {
-    let rounded = earlier.time.and_then(|time| time.round(jiff::Unit::Millisecond).ok());
-    if earlier.index == mark.index && rounded == mark.time {
+    if earlier.index == mark.index && earlier.time.map(stored_fault_time) == mark.time {
         mark.time = earlier.time;
     }
 }

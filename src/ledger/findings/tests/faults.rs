@@ -198,3 +198,21 @@ fn the_last_numbers_of_a_group_stay_with_the_later_part_of_a_split_fault() {
     let merged = merged_faults(RUN_INSIDE_GAP, &[stored]);
     assert_eq!(Vec::from_iter(merged.iter().map(|fault| fault.groups.len())), [0, 1]);
 }
+
+#[test]
+fn the_later_part_of_a_split_fault_does_not_inherit_the_worst_count() {
+    let mut stored = fault(entry(5)).stored_as(1);
+    stored.counters.insert("Running", WrongCount { now: -2, should_be: 0, worst: -9 });
+    stored.groups.insert("web".into(), stored.counters.clone());
+    let later = &merged_faults(RUN_INSIDE_GAP, &[stored])[1];
+    assert_eq!([later.counters["Running"].worst, later.groups["web"]["Running"].worst], [-2; 2]);
+}
+
+#[test]
+fn a_fault_keeps_its_worst_count_when_its_start_is_corrected() {
+    let mut stored = fault(entry(5)).stored_as(1);
+    stored.counters.insert("Running", WrongCount { now: -2, should_be: 0, worst: -9 });
+    let merged = merged_faults(RUN_BEFORE_GAP, &[stored, fault(entry(7)).running(-1)]);
+    assert_eq!(fault_periods(&merged), ["7.."]);
+    assert_eq!(merged[0].counters["Running"].worst, -9);
+}

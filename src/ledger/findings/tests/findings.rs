@@ -88,10 +88,11 @@ fn the_side_that_has_replayed_an_entry_decides_its_findings() {
 }
 
 #[test]
-fn the_earlier_part_of_a_split_finding_keeps_only_its_first_value() {
+fn neither_part_of_a_split_finding_keeps_the_lowest_value() {
     let mut stored = negative(entry(5), -1).stored_as(1);
     stored.finding.min_value = Some(-9);
-    assert_eq!(merged_findings(RUN_INSIDE_GAP, &[stored])[0].finding.min_value, Some(-1));
+    let merged = merged_findings(RUN_INSIDE_GAP, &[stored]);
+    assert_eq!(Vec::from_iter(merged.iter().map(|row| row.finding.min_value)), [Some(-1), None]);
 }
 
 #[test]
