@@ -292,7 +292,8 @@ impl Alloc {
         Alloc::is_terminal_client_status(self.client_status.as_str())
     }
 
-    pub(crate) fn is_terminal_client_status(status: &str) -> bool {
+    #[doc(hidden)]
+    pub fn is_terminal_client_status(status: &str) -> bool {
         matches!(status, "complete" | "failed" | "lost")
     }
 

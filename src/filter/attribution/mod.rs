@@ -30,7 +30,7 @@ use crate::fsm::state::State;
 use crate::fsm::table::{Detail, RowKey, TableName, TableRow};
 use crate::replay::{Rebased, Replay, Replayed};
 use crate::rows::{LogBodies, StateRow};
-use crate::types::{ChildId, JobKey};
+use crate::types::{ChildId, Index, JobKey};
 use owners::{OwnedRow, Owners, key_of, service_alloc};
 use survey::JobSurvey;
 
@@ -63,12 +63,19 @@ pub struct Attribution {
     /// The owners of rows that the state lacks. When `recent` is full, it replaces `older`.
     recent: Owners,
     older: Owners,
+    last_replayed: Index,
 }
 
 impl Attribution {
     /// Knows only what later calls teach it. That is enough for a caller that reads only replayed entries.
     pub fn new(evidence: Arc<Evidence>) -> Self {
-        Attribution { evidence, survey: JobSurvey::default(), recent: Owners::default(), older: Owners::default() }
+        Attribution {
+            evidence,
+            survey: JobSurvey::default(),
+            recent: Owners::default(),
+            older: Owners::default(),
+            last_replayed: Index(0),
+        }
     }
 
     /// Also prepares for the entries that have no state. The replay must be at its base.
@@ -84,6 +91,10 @@ impl Attribution {
     /// Prepares for the entries between a hole and the snapshot from which the replay continues.
     #[doc(hidden)]
     pub fn cross_hole(&mut self, rebased: &Rebased<'_>) -> Result<(), EvidenceError> {
+        // The survey has no limit, so it would grow with each hole in a followed log.
+        if !self.survey.reaches(self.last_replayed) {
+            self.recent.add_older(self.survey.release(rebased.before));
+        }
         self.survey.add_hole(&self.evidence, rebased)
     }
 
@@ -99,6 +110,7 @@ impl Attribution {
             self.older = std::mem::take(&mut self.recent);
         }
         self.recent.add_deleted(entry);
+        self.last_replayed = entry.record.index;
     }
 
     /// `replayed` is `None` for an entry that has no state.

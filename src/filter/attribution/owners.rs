@@ -60,6 +60,16 @@ impl Owners {
         self.parents.get(job).map(|parent| &**parent)
     }
 
+    /// Adds the owners that only `older` knows.
+    pub fn add_older(&mut self, older: Owners) {
+        for (row, job) in older.jobs {
+            self.jobs.entry(row).or_insert(job);
+        }
+        for (job, parent) in older.parents {
+            self.parents.entry(job).or_insert(parent);
+        }
+    }
+
     /// Adds the rows of a state, and the rows of the same job that they refer to.
     pub fn add_state(&mut self, state: &State) {
         for job in state.jobs() {

@@ -9,6 +9,7 @@ use crate::entry::message::Message;
 use crate::evidence::{Evidence, EvidenceError, Record};
 use crate::filter::{EntryType, carried};
 use crate::fsm::id::Id;
+use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
 use crate::replay::rules::Chosen;
 use crate::replay::{Rebased, Replay};
@@ -59,12 +60,26 @@ impl JobSurvey {
 
     /// Adds the states on both sides of a new hole, and the unread entries up to the later state.
     pub fn add_hole(&mut self, evidence: &Evidence, rebased: &Rebased<'_>) -> Result<(), EvidenceError> {
-        if rebased.index <= self.last_entry {
+        if self.reaches(rebased.index) {
             return Ok(());
         }
         self.owners.add_state(rebased.before);
         self.add_state(rebased.state, rebased.index);
         self.add_entries(evidence, rebased.index)
+    }
+
+    /// Returns true if the survey has read this entry or a later one.
+    pub fn reaches(&self, entry: Index) -> bool {
+        entry <= self.last_entry
+    }
+
+    /// Hands over the owners, and drops the jobs and services that `state` lacks. That state must be later than
+    /// all surveyed entries.
+    pub fn release(&mut self, state: &State) -> Owners {
+        self.lifetimes.retain(|job, _| state.job(job).is_some());
+        self.service_nodes.retain(|alloc, _| state.alloc(alloc).is_some());
+        self.service_losses.clear();
+        std::mem::take(&mut self.owners)
     }
 
     /// Returns the jobs that are known to exist both before and after an entry, sorted.
@@ -144,8 +159,9 @@ impl JobSurvey {
                 }
             }
             Message::AllocClientUpdate(request) => {
-                let has_ended = |status: &str| matches!(status, "complete" | "failed" | "lost");
-                for alloc in request.allocs.iter().filter(|alloc| has_ended(&alloc.client_status)) {
+                for alloc in
+                    request.allocs.iter().filter(|alloc| Alloc::is_terminal_client_status(&alloc.client_status))
+                {
                     self.service_nodes.remove(&Id::new(&alloc.id));
                 }
             }
@@ -156,5 +172,21 @@ impl JobSurvey {
                 self.service_losses.insert(index, jobs);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_released_survey_keeps_nothing_of_a_removed_job() {
+        let job = JobKey::new("default", "etl");
+        let mut survey = JobSurvey::default();
+        survey.add_lifetime(job.clone(), Index(1)..=Index(9));
+        survey.service_nodes.insert(Id::new("alloc"), Id::new("node"));
+        survey.service_losses.insert(Index(5), BTreeSet::from([job]));
+        survey.release(&State::default());
+        assert_eq!([survey.lifetimes.len(), survey.service_nodes.len(), survey.service_losses.len()], [0; 3]);
     }
 }
