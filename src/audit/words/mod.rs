@@ -1,12 +1,14 @@
 //! Faults and findings in words, for every output that people read. Names in them are as they are, not made visible.
 
+mod headline;
 mod negatives;
 pub(crate) mod prose;
 #[doc(hidden)]
 pub mod verdict;
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 
+pub(crate) use self::headline::{headline, wrong_counts};
 use self::negatives::cause_with_negative;
 pub(crate) use self::negatives::first_negatives;
 #[doc(hidden)]
@@ -18,7 +20,7 @@ use super::detect::cause::{entry_with_sender, error_in_words, is_collection, reg
 use super::detect::entries::IN_JSON_TEXT;
 use super::fault::negative;
 use super::fault::negative::NegativeChildren;
-use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
+use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd};
 use super::finding::{Cause, Counter, Finding, FindingKind, Rule};
 use super::mechanism::Mechanism;
 use super::remedy::{self, Remedy, RemedyCheck};
@@ -151,56 +153,6 @@ pub(crate) fn is_restored(fault: &Fault) -> bool {
 /// The job's name, with its namespace unless that is `default`.
 pub fn job_name(job: &JobKey) -> String {
     crate::words::short_job_name(job)
-}
-
-pub(crate) fn headline(fault: &Fault) -> String {
-    format!("{}: {}", job_name(&fault.key()), wrong_counts(fault))
-}
-
-/// `Running is -18, should be 0`.
-pub(crate) fn wrong_counts(fault: &Fault) -> String {
-    let (is, should_be) = if fault.wrong_now { ("is", "should be") } else { ("was", "should have been") };
-    let counters = fault.counters.iter().map(|counter| (None, counter));
-    let groups = fault.groups.iter().flat_map(|(group, counts)| counts.iter().map(|counter| (Some(&**group), counter)));
-    let mut wrong = Vec::from_iter(counters.chain(groups).filter(|(_, (_, count))| count.now != count.should_be));
-    // People notice a negative count first, and a low Dead does the least harm.
-    wrong.sort_by_key(|(_, (counter, count))| (count.now >= 0, **counter == Counter::Dead.name()));
-    let mut words =
-        Vec::from_iter(wrong.into_iter().map(|(group, (counter, WrongCount { now, should_be: due, .. }))| {
-            let least = if fault.has_only_bound(group, counter) { "at least " } else { "" };
-            format!("{} {is} {now}, {should_be} {least}{due}", counter_in_group(counter, group))
-        }));
-    let of_groups =
-        fault.findings.iter().filter_map(|finding| Some((Some(finding.group.as_deref()?), finding.counter?)));
-    for (group, counter) in
-        Counter::ALL.iter().map(|counter| (None, counter.name())).chain(BTreeSet::from_iter(of_groups))
-    {
-        let known = group.map_or(Some(&fault.counters), |group| fault.groups.get(group));
-        if known.is_none_or(|counts| !counts.contains_key(counter))
-            && let Some(error) = last_error(fault, group, counter)
-        {
-            words.push(format!("{} {is} {error}", counter_in_group(counter, group)));
-        }
-    }
-    if words.is_empty() { format!("a count {is} wrong") } else { words.join("; ") }
-}
-
-fn counter_in_group(counter: &str, group: Option<&str>) -> String {
-    group.map_or_else(|| counter.to_owned(), |group| format!("{counter} in group {group}"))
-}
-
-/// Describes a counter whose value is unknown, as in `2 too low`. Returns `None` if it is not part of the fault.
-fn last_error(fault: &Fault, group: Option<&str>, counter: &str) -> Option<String> {
-    let own =
-        fault.findings.iter().filter(|finding| finding.group.as_deref() == group && finding.counter == Some(counter));
-    let is_drift = |finding: &&Finding| matches!(finding.kind, FindingKind::Drift | FindingKind::GroupDrift);
-    let drift = own.clone().rfind(is_drift).filter(|drift| !fault.wrong_now || drift.end().is_none())?;
-    let error = if fault.wrong_now { drift.final_value } else { drift.value };
-    let words = error.map_or("wrong by an unknown amount".to_owned(), error_in_words);
-    Some(match own.filter_map(|finding| finding.min_value).min() {
-        Some(lowest) if error.is_none() => format!("{words} (its lowest known value was {lowest})"),
-        _ => words,
-    })
 }
 
 /// Returns a clause such as `the error of Running changed from 1 too low to 3 too low`.
