@@ -2,7 +2,7 @@
 
 use crate::follow::program::Following;
 use crate::follow::server;
-use crate::support::commands::{fixture, refused, run_to};
+use crate::support::commands::{fixture, run_to};
 use crate::support::synth::bolt::{Db, Layout, Transaction};
 use crate::support::synth::history::{Entry, History, LogType, Plot};
 use crate::support::synth::server::Backend;
@@ -144,11 +144,14 @@ fn an_altered_log_is_audited_again_after_it_was_unreadable() {
 fn a_follower_that_must_replay_each_time_refuses_a_ledger_and_standard_input() {
     let log = TypedLog::new([parent("cron")]);
     let ledger = format!("{}.db", log.path);
-    refused(
-        &["audit", "--follow", "--db", &ledger, "--until=1", &log.path],
-        &["--follow --db records one server's log"],
-    );
-    refused(&["audit", "--follow", &log.path, "-"], &["--follow cannot watch standard input"]);
+    for (options, error) in [
+        (&["--db", &ledger, "--until=1"][..], "--follow --db records one server's log"),
+        (&["-"], "--follow cannot watch standard input"),
+    ] {
+        let following = Following::start(&[&["audit", "--follow", &log.path], options].concat());
+        following.waits_for(error);
+        assert_eq!(following.finish_with(&[2]), "");
+    }
 }
 
 #[test]

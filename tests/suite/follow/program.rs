@@ -13,7 +13,7 @@ use crate::support::run::{interrupt, send_signal};
 /// For a line, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A command that follows a log, and has looked once.
+/// A command that follows a log. Reading its output has a deadline.
 pub struct Following {
     child: Child,
     stdout: Receiver<String>,
@@ -42,18 +42,21 @@ impl Following {
     }
 
     pub fn in_format(format: &str, command: &[&str], path: &Path) -> Self {
+        let following = Self::start(&[command, &["--format", format, path.to_str().unwrap()]].concat());
+        following.waits_for("waiting for new entries");
+        following
+    }
+
+    /// Starts a command that may end before it waits for new entries.
+    pub fn start(arguments: &[&str]) -> Self {
         let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"))
-            .args(command)
-            .args(["--format", format])
-            .arg(path)
+            .args(arguments)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
         let (stdout, stderr) = (lines(child.stdout.take().unwrap()), lines(child.stderr.take().unwrap()));
-        let following = Following { child, stdout, stderr };
-        following.waits_for("waiting for new entries");
-        following
+        Following { child, stdout, stderr }
     }
 
     pub fn id(&self) -> u32 {
@@ -79,7 +82,12 @@ impl Following {
     }
 
     /// Waits until the command ends without an error, and returns the output that was not read yet.
-    pub fn finish(mut self) -> String {
+    pub fn finish(self) -> String {
+        self.finish_with(&[0, 3])
+    }
+
+    /// Waits until the command ends with one of these exit codes, and returns the output that was not read yet.
+    pub fn finish_with(mut self, codes: &[i32]) -> String {
         let mut output = String::new();
         loop {
             match self.stdout.recv_timeout(PATIENCE) {
@@ -88,7 +96,12 @@ impl Following {
                 Err(RecvTimeoutError::Timeout) => panic!("the command has not ended after printing\n{output}"),
             }
         }
-        assert!(matches!(self.child.wait().unwrap().code(), Some(0 | 3)), "{:?}", Vec::from_iter(&self.stderr));
+        let status = self.child.wait().unwrap();
+        assert!(
+            status.code().is_some_and(|code| codes.contains(&code)),
+            "{status}: {:?}",
+            Vec::from_iter(&self.stderr)
+        );
         output
     }
 

@@ -5,6 +5,8 @@ use std::sync::LazyLock;
 
 use tempfile::TempDir;
 
+#[cfg(unix)]
+use crate::follow::program::Following;
 use crate::follow::recordings::Playback;
 use crate::follow::server;
 use crate::support::commands::{Output, run_to};
@@ -157,9 +159,11 @@ fn a_carved_entry_gets_its_job_from_the_log() {
 }
 
 #[test]
+#[cfg(unix)]
 fn a_follower_warns_that_its_start_is_no_longer_in_the_log() {
     let (folder, _) = server_with(21..=24);
-    let listed = logs(0, "--follow --since 5 --limit 1", folder.path());
-    assert_eq!(rows(&listed.stdout), ["21 JobDeregister etl"]);
-    assert!(listed.stderr.starts_with("warning: the log begins at entry 21, after 5\n"), "{}", listed.stderr);
+    let path = folder.path().to_str().unwrap();
+    let following = Following::start(&["logs", "--format=table", "--follow", "--since=5", "--limit=1", path]);
+    following.waits_for("warning: the log begins at entry 21, after 5");
+    assert_eq!(rows(&following.finish_with(&[0])), ["21 JobDeregister etl"]);
 }
