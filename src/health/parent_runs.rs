@@ -196,7 +196,9 @@ impl HealthRecord {
         let had_launch = runs.live_launch.is_some();
         if is_live && !child.dispatched {
             runs.live_launch.get_or_insert_with(|| child.key.clone());
-        } else if let Some(parent) = child.parent().filter(|_| runs.live_launch.as_ref() == Some(&child.key)) {
+        } else if runs.live_launch.as_ref() == Some(&child.key)
+            && let Some(parent) = child.parent()
+        {
             let live = state.children(&parent).filter(|child| child.status() != JobStatus::Dead);
             runs.live_launch = live.min_by_key(|child| child.indexes.create).map(|child| child.key.clone());
         }

@@ -203,7 +203,7 @@ fn base_without_state(
     let text = format!("{path}: the log begins at index {first}, and no snapshot has the state before that entry");
     if !plan.from_nothing {
         let advice = match evidence.log.facts().json {
-            Some(_) => "if this is a server's whole log, give its snapshots folder or a backup with --backup",
+            Some(_) => "if a server has compacted this log, give its snapshots folder or a backup with --backup",
             None => "copy the server's snapshots folder as well, give a backup with --backup FILE",
         };
         return Err(Error::OutOfEvidence(format!("{text}; {advice}, or start from nothing with --allow-incomplete")));

@@ -34,7 +34,7 @@ pub struct Fault {
     pub until: Option<FaultEnd>,
     /// Every children counter that was wrong, unless its last wrong value is unknown.
     pub counters: BTreeMap<&'static str, WrongCount>,
-    /// The counters that were wrong in each task group.
+    /// The counters that were wrong in each task group, unless their last wrong values are unknown.
     pub groups: BTreeMap<Arc<str>, BTreeMap<&'static str, WrongCount>>,
     /// One for each mechanism, the oldest first. Empty for wrong group counts that no known bug explains.
     pub causes: Vec<FaultCause>,

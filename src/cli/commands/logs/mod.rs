@@ -81,7 +81,7 @@ pub struct LogsCommand {
     /// job or namespace, find these entries without this option.
     #[arg(long)]
     resolve: bool,
-    /// For --resolve or a filter by job, replay as this version of Nomad, such as 1.0.4.
+    /// For --resolve, JOB or a filter by job, replay as this version of Nomad, such as 1.0.4.
     #[arg(long, value_name = "VERSION")]
     rules: Vec<RulesName>,
     /// Also print the entries that the log has dropped, if their bytes are still in the file. These are older copies,
