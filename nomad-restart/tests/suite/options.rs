@@ -95,20 +95,34 @@ fn a_clock_that_is_ahead_displaces_no_driver() {
 }
 
 /// Each of these releases wrote its record on a real server, when it was interrupted at the second of three allocations.
-pub const RELEASED_RECORDS: [&str; 4] = [
+const RELEASED_RECORDS: [&str; 5] = [
     include_str!("record-db9b751.json"),
     include_str!("record-1ba3880.json"),
     include_str!("record-0e718cc9.json"),
     include_str!("record-08202f51.json"),
+    include_str!("record-0.10.0.json"),
 ];
 
-pub fn with_released_record(record: &str) -> Cluster {
+/// Runs a test on all released records at once, because each restart waits for several seconds.
+pub fn for_each_released_record(test: fn(Cluster)) {
+    std::thread::scope(|scope| {
+        for record in RELEASED_RECORDS {
+            scope.spawn(move || test(with_released_record(record)));
+        }
+    });
+}
+
+fn with_released_record(record: &str) -> Cluster {
     let items: BTreeMap<String, String> = serde_json::from_str(record).unwrap();
     let cluster = Cluster::new("service", 3);
     let mut state = cluster.state();
     let (restarting, started) = items["restarting"].split_once('@').unwrap();
     state.allocs[0].id.clone_from(&items["restarted"]);
     state.allocs[1].id = restarting.into();
+    // An allocation that is newer than the record would need no restart.
+    for alloc in &mut state.allocs {
+        alloc.create_index = alloc.create_index.min(items["last_index"].parse().unwrap());
+    }
     // The recorded time need not be in this machine's past.
     let before = (state.allocs[1].starts[0] - Duration::from_secs(60)).to_string();
     let items = items.iter().map(|(key, value)| (key.clone(), value.replace(started, &before)));
@@ -119,13 +133,12 @@ pub fn with_released_record(record: &str) -> Cluster {
 
 #[test]
 fn a_released_record_is_attached_resumed_and_cancelled_by_its_id() {
-    for record in RELEASED_RECORDS {
-        let cluster = with_released_record(record);
+    for_each_released_record(|cluster| {
         let id = cluster.record()["id"].clone();
         has(&run(&cluster, &format!("-attach={}", &id[..3])).exits(4), "paused, 1 of 3 restarted");
         has(&run(&cluster, &format!("-resume {id}")).exits(0), "done: 3 of 3");
         assert_eq!(cluster.state().calls.len(), 1);
-    }
+    });
 
     let cluster = with_released_record(RELEASED_RECORDS[0]);
     let id = cluster.record()["id"].clone();

@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use crate::options::{RELEASED_RECORDS, interrupt, run, start, with_released_record};
+use crate::options::{for_each_released_record, interrupt, run, start};
 use crate::program::{has, lacks};
 use crate::stand_in::{Cluster, Stop};
 
@@ -80,8 +80,7 @@ fn a_shortfall_that_the_restart_does_not_owe_gets_a_warning() {
 
 #[test]
 fn a_released_record_owes_its_collected_allocation() {
-    for record in RELEASED_RECORDS {
-        let cluster = with_released_record(record);
+    for_each_released_record(|cluster| {
         cluster.state().count = Some(3);
         cluster.state().stop(1, Stop::Update);
         let replacement = cluster.state().allocs.pop().unwrap();
@@ -89,7 +88,7 @@ fn a_released_record_owes_its_collected_allocation() {
         has(&run(&cluster, "-resume -healthy-deadline=0 web").exits(1), "no longer exists and has no replacement");
         cluster.state().allocs.push(replacement);
         has(&run(&cluster, "-resume -healthy-deadline=5m -min-healthy-time=0 web").exits(0), "done: 3 of 3");
-    }
+    });
 }
 
 #[test]

@@ -33,7 +33,7 @@ pub struct Alloc {
     pub id: String,
     pub name: String,
     pub node: &'static str,
-    create_index: u64,
+    pub create_index: u64,
     /// When each of its processes started.
     pub starts: Vec<Timestamp>,
     /// Its check fails for ever after the next restart.
