@@ -44,7 +44,8 @@ fn target_of(problem: &Problem) -> Option<CheckTarget> {
 }
 
 impl Problem {
-    /// Returns true if the problem is about its job's own allocations. No other problem outlasts a collected job.
+    /// Returns true for an outage, or a symptom that can be a stage of one, unless it is about a run of the job.
+    /// No other problem outlasts a collected job.
     pub(crate) fn is_about_allocations_of_job(&self) -> bool {
         let has_counts = CheckId::named(&self.check).is_some_and(|check| check.info().role != CheckRole::Other);
         (has_counts || self.is_outage()) && target_of(self) == Some(CheckTarget::Job(self.object_key()))

@@ -343,6 +343,7 @@ impl Episodes {
     }
 
     /// Whether a problem stays open although its symptom is gone, because only garbage collection removed it.
+    /// `Problem::outlasts_collection` has the same rule for a stored problem.
     fn is_held(&self, key: &EpisodeKey, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
         let has_reason = |episode: &&Episode| episode.checks().any(|check| check.info().role != CheckRole::LastResort);
         let Some(episode) = self

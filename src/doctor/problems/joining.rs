@@ -79,15 +79,16 @@ impl Problem {
         self.links.is_fault || self.severity == ProblemSeverity::Error
     }
 
-    /// Returns true if the doctor would have kept the problem open when garbage collection removed its job.
+    /// Returns true if `Episodes::is_held` would have kept the problem open when garbage collection removed its job.
     pub(crate) fn outlasts_collection(&self, collection: Mark) -> bool {
         let has_reason = self.stage_facts().any(|stage| stage.symptom.check().info().role != CheckRole::LastResort);
         self.is_serious() && has_reason && collection.time.is_some()
     }
 
     pub(crate) fn note_job_collected(&mut self, at: Mark) {
-        if let Some(facts) = &mut self.links.facts {
-            Arc::make_mut(facts).job_collected = Some(at);
+        if let Some(facts) = self.links.facts.as_mut().map(Arc::make_mut) {
+            facts.is_collected = true;
+            facts.job_collected = Some(at);
             self.word();
         }
     }

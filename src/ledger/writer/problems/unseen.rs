@@ -60,8 +60,8 @@ impl<'r> UnseenProblems<'r> {
         Ok(rows.into_iter().find(|row| row.problem.key() == problem.key()))
     }
 
-    /// Returns the entry by which the problem had ended, or `None` if it is open at the ledger's end. If its job was
-    /// collected before that, this records the collection in `problem`.
+    /// Returns the entry by which the problem had ended, or `None` if it is open at the ledger's end. If it is open
+    /// although its job was collected, this records the collection in `problem`.
     fn follow_to_end(&mut self, problem: &mut Problem) -> Sqlite<Option<Index>> {
         let (conn, run_end) = (self.run.conn(), self.run.ranges.end);
         let ended = self.end_after(problem, run_end)?;
@@ -74,8 +74,13 @@ impl<'r> UnseenProblems<'r> {
         if !problem.outlasts_collection(collection) {
             return Ok(Some(gone));
         }
-        problem.note_job_collected(collection);
-        self.end_after(problem, gone)
+        let mut collected = problem.clone();
+        collected.note_job_collected(collection);
+        let ended = self.end_after(&collected, gone)?;
+        if ended.is_none() {
+            *problem = collected;
+        }
+        Ok(ended)
     }
 
     /// Returns the first entry after `after` at which good news or time has ended the problem.

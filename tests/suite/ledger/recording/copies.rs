@@ -275,10 +275,18 @@ fn a_failure_ends_a_day_after_a_collection_that_was_never_replayed() {
     }
     let older = LogCopy { server: 0, base: 386, trailing: 1, last: 390 };
     let newer = |last| LogCopy { server: 0, base: 409, trailing: 20, last };
-    for copies in [&[older, newer(412)][..], &[newer(412), older], &[newer(410), older, newer(412)]] {
+    let sql = "SELECT until_idx, json ->> '$.links.facts.is_collected', json ->> '$.links.facts.job_collected.index'
+                 FROM problem WHERE object = 'report'";
+    for (copies, expected) in [
+        (&[older, newer(410)][..], "|1|409\n"),
+        (&[newer(410), older], "|1|409\n"),
+        (&[older, newer(412)], "411||\n"),
+        (&[newer(412), older], "411||\n"),
+        (&[newer(410), older, newer(412)], "411||\n"),
+    ] {
         let ledger = TestLedger::new();
         copies.iter().for_each(|copy| cluster.add(&ledger, *copy));
-        assert_eq!(ledger.ask("SELECT until_idx FROM problem WHERE object = 'report'"), "411\n", "{copies:?}");
+        assert_eq!(ledger.ask(sql), expected, "{copies:?}");
     }
 }
 
