@@ -93,7 +93,7 @@ impl Attribution {
     pub fn cross_hole(&mut self, rebased: &Rebased<'_>) -> Result<(), EvidenceError> {
         // The survey has no limit, so it would grow with each hole in a followed log.
         if !self.survey.reaches(self.last_replayed) {
-            self.recent.add_older(self.survey.release(rebased.before));
+            self.recent.add_older(self.survey.release(rebased.before), rebased.state);
         }
         self.survey.add_hole(&self.evidence, rebased)
     }

@@ -60,12 +60,12 @@ impl Owners {
         self.parents.get(job).map(|parent| &**parent)
     }
 
-    /// Adds the owners that only `older` knows.
-    pub fn add_older(&mut self, older: Owners) {
+    /// Adds the owners that only `older` knows. A job can change its parent, so this skips the jobs of the `newer` state.
+    pub fn add_older(&mut self, older: Owners, newer: &State) {
         for (row, job) in older.jobs {
             self.jobs.entry(row).or_insert(job);
         }
-        for (job, parent) in older.parents {
+        for (job, parent) in older.parents.into_iter().filter(|(job, _)| newer.job(job).is_none()) {
             self.parents.entry(job).or_insert(parent);
         }
     }
@@ -167,7 +167,7 @@ impl Owners {
         self.add(OwnedRow::Deployment(Id::new(&alloc.deployment_id)), &job);
     }
 
-    fn add(&mut self, row: OwnedRow, job: &JobKey) {
+    pub fn add(&mut self, row: OwnedRow, job: &JobKey) {
         let (OwnedRow::Alloc(id) | OwnedRow::Eval(id) | OwnedRow::Deployment(id)) = &row;
         if !id.is_empty() && !job.id.is_empty() {
             self.jobs.insert(row, job.clone());

@@ -180,13 +180,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_released_survey_keeps_nothing_of_a_removed_job() {
+    fn a_survey_hands_over_its_owners_and_keeps_nothing_of_a_removed_job() {
         let job = JobKey::new("default", "etl");
         let mut survey = JobSurvey::default();
         survey.add_lifetime(job.clone(), Index(1)..=Index(9));
         survey.service_nodes.insert(Id::new("alloc"), Id::new("node"));
-        survey.service_losses.insert(Index(5), BTreeSet::from([job]));
-        survey.release(&State::default());
+        survey.service_losses.insert(Index(5), BTreeSet::from([job.clone()]));
+        let row = || OwnedRow::Alloc(Id::new("alloc"));
+        survey.owners.add(row(), &job);
+
+        let (mut recent, state) = (Owners::default(), State::default());
+        recent.add_older(survey.release(&state), &state);
+        assert_eq!([recent.owner(&row()), survey.owners.owner(&row())], [Some(&job), None]);
         assert_eq!([survey.lifetimes.len(), survey.service_nodes.len(), survey.service_losses.len()], [0; 3]);
     }
 }
