@@ -134,7 +134,7 @@ CREATE TABLE fault (
     until_entry TEXT,          -- its type; snapshot if the count was repaired after the entries that the ledger knows
     until_time TIMESTAMP,
     lasts BOOLEAN NOT NULL,    -- 1 while it lasts
-    counters TEXT NOT NULL,    -- JSON: for each wrong counter of children what it is now, should be, and was at worst
+    counters TEXT NOT NULL,    -- JSON: for each wrong counter of children, its last wrong value (now), should_be and worst
     groups TEXT NOT NULL,      -- JSON: the same by task group
     cause_rule TEXT,           -- the mechanism
     cause_idx INTEGER,         -- the guilty entry
