@@ -49,7 +49,7 @@ pub use act::{Act, ActStanding, Scope};
 pub use facts::{EntryType, Facts, JobFact};
 pub(crate) use mark::Mark;
 pub(crate) use message::message;
-pub(crate) use names::{job_key, job_name, parent_by_name, short};
+pub(crate) use names::{job_name, parent_by_name, short};
 pub(crate) use read::{ActReader, carried_evals, decode, is_launch, is_placement};
 pub use subject::Subject;
 pub(crate) use summary::*;

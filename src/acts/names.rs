@@ -7,13 +7,9 @@ pub(crate) fn short(id: &impl ToString) -> String {
     id.to_string().chars().take(8).collect()
 }
 
-pub(crate) fn job_key(namespace: &str, id: &str) -> JobKey {
-    JobKey::canonical(namespace, id)
-}
-
 /// Servers name children `PARENT/periodic-TIME` and `PARENT/dispatch-…`.
 pub(crate) fn parent_by_name(key: &JobKey) -> Option<JobKey> {
-    key.parent_by_name().map(|parent| job_key(&parent.namespace, &parent.id))
+    key.parent_by_name().map(|parent| JobKey::canonical(&parent.namespace, &parent.id))
 }
 
 /// `web` or `prod/web`.

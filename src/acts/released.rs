@@ -5,7 +5,8 @@
 use super::job_changes::JobChange;
 use super::object::ObjectKind;
 use super::senders::{Sender, TokenOwner};
-use super::{GroupCount, JobAction, JobEdit, Scope, Target, TargetKind, job_key};
+use super::{GroupCount, JobAction, JobEdit, Scope, Target, TargetKind};
+use crate::types::JobKey;
 
 /// An act of which only the rendered form is known.
 #[derive(Clone, Debug, PartialEq)]
@@ -164,5 +165,5 @@ fn workload(by: &str) -> Option<Sender> {
     let (job, alloc) = by.strip_prefix("job ")?.rsplit_once(", allocation ")?;
     let (job, task) = job.rsplit_once(", task ").unwrap_or((job, ""));
     // `prod/web` and a child in the default namespace look alike, and are shown alike.
-    Some(Sender::Workload { job: job_key("", job), task: task.to_owned(), alloc: alloc.to_owned() })
+    Some(Sender::Workload { job: JobKey::canonical("", job), task: task.to_owned(), alloc: alloc.to_owned() })
 }

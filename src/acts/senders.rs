@@ -9,7 +9,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 
 use super::secrets::{BOOTSTRAP_TOKEN, SecretHolder, SecretHolders};
-use super::{job_key, job_name, short};
+use super::{job_name, short};
 use crate::entry::body::acl::{NamedToken, TokenNames};
 use crate::entry::message::Message;
 use crate::entry::wire::Wire;
@@ -93,7 +93,7 @@ impl Sender {
         if claims.nomad_job_id.is_empty() {
             return (!claims.nomad_node_id.is_empty()).then_some(Sender::Client);
         }
-        let job = job_key(&claims.nomad_namespace, &claims.nomad_job_id);
+        let job = JobKey::canonical(&claims.nomad_namespace, &claims.nomad_job_id);
         Some(Sender::Workload { job, task: claims.nomad_task, alloc: claims.nomad_allocation_id })
     }
 }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 
 use super::object::{ClusterObject, ObjectKind};
-use super::{Act, ActSummary, Action, JobAction, JobPart, ObjectAction, ShortfallCause, job_key};
+use super::{Act, ActSummary, Action, JobAction, JobPart, ObjectAction, ShortfallCause};
 use crate::fsm::id::Id;
 use crate::types::JobKey;
 
@@ -142,7 +142,7 @@ impl Act {
     pub(crate) fn on_job(&self, job: &JobKey) -> Option<Cow<'_, JobAction>> {
         match &self.action {
             Action::Job(target, action) if target.key == *job => Some(Cow::Borrowed(action)),
-            Action::Released(event) if job_key(&event.target.namespace, &event.target.job) == *job => {
+            Action::Released(event) if JobKey::canonical(&event.target.namespace, &event.target.job) == *job => {
                 event.job_action().map(Cow::Owned)
             }
             _ => None,

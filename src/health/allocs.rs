@@ -14,7 +14,6 @@ use super::stored::{StoredValues, read_at};
 use super::tasks::{EventContext, TrackedTask};
 use super::thresholds::UNRELATED_FAILURES;
 use super::{HealthRecord, TrackedRequest};
-use crate::acts::job_key;
 use crate::acts::tasks::{ClientMessage, TaskWait};
 use crate::acts::trouble::Trouble;
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults, DesiredTransitions};
@@ -382,7 +381,7 @@ impl HealthRecord {
             let details: AllocDetails<'_> = read_at(request.data, body.at);
             let tracked = match is_new {
                 true => {
-                    let job = job_key(&body.namespace, &body.job_id);
+                    let job = JobKey::canonical(&body.namespace, &body.job_id);
                     let previous =
                         self.predecessor(Id::new(&body.previous_allocation), &job, &details.name, request.state);
                     self.place_replacement(Id::new(&body.id), &previous, &job)

@@ -10,7 +10,7 @@ use super::Mark;
 use super::jobs::TrackedJob;
 use super::stored::StoredValues;
 use super::thresholds::FLOOD_WINDOW;
-use crate::acts::{job_key, short};
+use crate::acts::short;
 use crate::entry::body::details::EvalDetails;
 use crate::entry::body::eval::EvalBody;
 use crate::fsm::id::Id;
@@ -139,7 +139,7 @@ impl HealthRecord {
     }
 
     pub(super) fn evaluated(&mut self, eval: &EvalBody<'_>) {
-        let (key, now) = (job_key(&eval.namespace, &eval.job_id), self.now);
+        let (key, now) = (JobKey::canonical(&eval.namespace, &eval.job_id), self.now);
         let is_refusal = eval.failed_groups.0 && matches!(eval.status(), EvalStatus::Blocked | EvalStatus::Complete);
         if self.jobs.contains_key(&key) || (is_refusal && self.covers(&key)) {
             self.job_mut(&key).note_outcome(Id::new(&eval.id), eval.status(), eval.failed_groups.0, now);

@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::{Event, Scope};
-use crate::acts::{carried_evals, decode, is_placement, job_key};
+use crate::acts::{carried_evals, decode, is_placement};
 use crate::entry::message::Message;
 use crate::evidence::Record;
 use crate::filter::carried;
@@ -129,9 +129,9 @@ impl Subscriber for ChainTracer {
         self.note_claims(&message, at);
         match &message {
             Message::JobRegister(register) => {
-                self.jobs.extend(register.job.iter().map(|job| (job_key(&job.namespace, &job.id), at)));
+                self.jobs.extend(register.job.iter().map(|job| (JobKey::canonical(&job.namespace, &job.id), at)));
             }
-            Message::JobDeregister(stop) => _ = self.jobs.insert(job_key(&stop.namespace, &stop.job_id), at),
+            Message::JobDeregister(stop) => _ = self.jobs.insert(JobKey::canonical(&stop.namespace, &stop.job_id), at),
             Message::NodeRegister(_) | Message::NodeUpdateStatus(_) | Message::NodeUpdateDrain(_) => {
                 self.nodes.extend(carried::facts(record).0.nodes.iter().map(|id| (Id::new(id), at)));
             }
@@ -148,7 +148,7 @@ impl Subscriber for ChainTracer {
         }
         for eval in carried_evals(record).iter().filter(|eval| ["pending", "blocked"].contains(&&*eval.status)) {
             let cause = match JOB_TRIGGERS.contains(&&*eval.triggered_by) {
-                true => self.jobs.get(&job_key(&eval.namespace, &eval.job_id)),
+                true => self.jobs.get(&JobKey::canonical(&eval.namespace, &eval.job_id)),
                 false => self.nodes.get(&Id::new(&eval.node_id)),
             };
             self.evals.entry(Id::new(&eval.id)).or_insert((eval.job_id.to_string(), [at, *cause.unwrap_or(&at)]));

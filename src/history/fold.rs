@@ -269,10 +269,10 @@ mod tests {
     use super::*;
     use crate::acts::placement::{Obstacle, UnplacedGroup};
     use crate::acts::senders::Sender;
-    use crate::acts::{ClusterAction, EvalAction, JobTarget, Stamp, job_key};
+    use crate::acts::{ClusterAction, EvalAction, JobTarget, Stamp};
     use crate::fsm::id::Word;
     use crate::replay::clock::EntryTime;
-    use crate::types::Index;
+    use crate::types::{Index, JobKey};
 
     fn at(second: u64, action: Action) -> Act {
         let time = EntryTime::of_nanos(i64::try_from(1_800_000_000 + second).unwrap() * 1_000_000_000);
@@ -280,7 +280,7 @@ mod tests {
     }
 
     fn job(second: u64, id: &str, action: JobAction) -> Act {
-        at(second, Action::Job(JobTarget { key: job_key("default", id), parent: None }, action))
+        at(second, Action::Job(JobTarget { key: JobKey::canonical("default", id), parent: None }, action))
     }
 
     fn evaluated(second: u64, id: &str) -> Act {
@@ -320,7 +320,10 @@ mod tests {
         let unplaced = |second: u64, obstacle| {
             let unplaced = vec![UnplacedGroup { name: "app".to_owned(), obstacles: vec![obstacle] }];
             let eval = EvalAction { status: Word::new("complete"), unplaced, ..EvalAction::default() };
-            at(second, Action::Eval(JobPart::of(&Id::new(&second.to_string()), &job_key("default", "a")), eval))
+            at(
+                second,
+                Action::Eval(JobPart::of(&Id::new(&second.to_string()), &JobKey::canonical("default", "a")), eval),
+            )
         };
         let acts = [1, 2, 3].map(|second| unplaced(second, Obstacle::NoNodes));
         assert_eq!(indexes(acts.into_iter().chain([unplaced(4, Obstacle::Quota("cpu".to_owned()))])), [1, 4]);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::subject::{Haystack, Subject, unambiguous_name};
 use crate::acts::object::{self, ClusterObject, ObjectKind};
 use crate::acts::senders::{self, Sender, Senders};
-use crate::acts::{Act, Action, Target, TargetKind, decode, job_key};
+use crate::acts::{Act, Action, Target, TargetKind, decode};
 use crate::coverage::of_unknown_name;
 use crate::entry::message::Message;
 use crate::entry::message_type::numbers::JOB_REGISTER;
@@ -244,7 +244,7 @@ impl<'t> Search<'t> {
         } else {
             is_partial.then_some(Fit::Beginning)
         };
-        self.add(fit, || Subject::Job(job_key(namespace, id)));
+        self.add(fit, || Subject::Job(JobKey::canonical(namespace, id)));
         if ChildId::parse(id).is_none() {
             self.suggest(id);
         }

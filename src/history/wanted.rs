@@ -2,7 +2,7 @@
 
 use crate::acts::object::ClusterObject;
 use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, ObjectRef, Scope, Subject, Target, TargetKind, job_key, parent_by_name};
+use crate::acts::{Act, Action, ObjectRef, Scope, Subject, Target, TargetKind, parent_by_name};
 use crate::types::{ChildId, JobKey};
 use crate::words::{Event, kind};
 
@@ -78,13 +78,13 @@ fn is_about_child(act: &Act, subject: &Subject) -> bool {
     let Subject::Job(parent) = subject else { return false };
     let target = act.target();
     ChildId::is_child_of(&target.job, &parent.id)
-        && job_key(&target.namespace, &target.job).namespace == parent.namespace
+        && JobKey::canonical(&target.namespace, &target.job).namespace == parent.namespace
 }
 
 /// Each dispatched child of a parameterized periodic job is a schedule that launches children of its own.
 fn is_grandchild(target: &Target, key: &JobKey) -> bool {
     target.object.starts_with(&*key.id)
-        && parent_by_name(&job_key(&key.namespace, &target.object)).as_ref().and_then(parent_by_name).as_ref()
+        && parent_by_name(&JobKey::canonical(&key.namespace, &target.object)).as_ref().and_then(parent_by_name).as_ref()
             == Some(key)
 }
 

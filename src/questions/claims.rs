@@ -4,9 +4,9 @@ use std::collections::{BTreeSet, HashMap};
 
 use serde::Serialize;
 
+use crate::acts::decode;
 use crate::acts::senders::text_at;
 use crate::acts::storage::ClaimState;
-use crate::acts::{decode, job_key};
 use crate::entry::body::volume::CsiVolumeClaim;
 use crate::entry::message::Message;
 use crate::entry::message_type::number_of;
@@ -22,7 +22,7 @@ use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replay;
 use crate::rows::{Bodies, LogBodies};
-use crate::types::Index;
+use crate::types::{Index, JobKey};
 
 /// One allocation that holds one volume. Its keys are spelled like those of the other rows of a state.
 #[derive(Debug, Serialize)]
@@ -174,7 +174,7 @@ fn note_requests(record: &Record<'_>, notes: &mut ClaimNotes) {
         _ => Vec::new(),
     };
     for claim in claims {
-        let key = (job_key(&claim.namespace, &claim.volume_id), Id::new(&claim.allocation_id));
+        let key = (JobKey::canonical(&claim.namespace, &claim.volume_id), Id::new(&claim.allocation_id));
         notes.insert(key, note(&claim, record.data, record.index));
     }
 }

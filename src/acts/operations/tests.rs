@@ -6,10 +6,11 @@ use crate::acts::job_changes::changes_and_values;
 use crate::acts::node_changes::{NodeChange, NodeField, NodeValue};
 use crate::acts::node_facts::{NodeArrival, NodeFacts};
 use crate::acts::senders::TokenOwner;
-use crate::acts::{Act, Action, ClusterAction, JobAction, JobEdit, JobTarget, NodeAction, NodeTarget, Stamp, job_key};
+use crate::acts::{Act, Action, ClusterAction, JobAction, JobEdit, JobTarget, NodeAction, NodeTarget, Stamp};
 use crate::fsm::id::{Id, Word};
 use crate::replay::clock::EntryTime;
 use crate::rows::Row;
+use crate::types::JobKey;
 
 /// Feeds a finder with acts, one in each entry.
 #[derive(Default)]
@@ -52,7 +53,10 @@ impl Story {
 
     fn dispatch(&mut self, runs: usize, pause: f64) {
         for _ in 0..runs {
-            let job = JobTarget { key: job_key("", "encode/dispatch-1"), parent: Some(job_key("", "encode")) };
+            let job = JobTarget {
+                key: JobKey::canonical("", "encode/dispatch-1"),
+                parent: Some(JobKey::canonical("", "encode")),
+            };
             let act = self.act(pause, "hook", Action::Job(job, JobAction::Dispatched));
             self.finder.note(&act);
         }
@@ -78,7 +82,7 @@ impl Story {
 }
 
 fn on_job(job: usize, action: JobAction) -> Action {
-    Action::Job(JobTarget { key: job_key("", &format!("job-{job}")), parent: None }, action)
+    Action::Job(JobTarget { key: JobKey::canonical("", &format!("job-{job}")), parent: None }, action)
 }
 
 fn in_pool(pool: &str) -> NodeFacts {

@@ -7,9 +7,7 @@ use std::collections::HashMap;
 use super::requests::Request;
 use super::{ActReader, is_placement};
 use crate::acts::senders::Sender;
-use crate::acts::{
-    Act, Action, EvalAction, JobPart, NoPlacementReason, SchedulerAnswer, SchedulerRequest, Scope, job_key,
-};
+use crate::acts::{Act, Action, EvalAction, JobPart, NoPlacementReason, SchedulerAnswer, SchedulerRequest, Scope};
 use crate::entry::body::alloc::ApplyPlanResults;
 use crate::entry::body::eval::EvalBody;
 use crate::entry::message::Message;
@@ -66,7 +64,7 @@ impl ActReader<'_> {
         if eval.status() != EvalStatus::Complete || eval.failed_groups.0 {
             return;
         }
-        let job = job_key(&eval.namespace, &eval.job_id);
+        let job = JobKey::canonical(&eval.namespace, &eval.job_id);
         if answer.placed.is_empty() {
             answer.reason = state.and_then(|state| no_placement_reason(&job, state));
         }

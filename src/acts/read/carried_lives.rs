@@ -4,7 +4,7 @@ use super::requests::Request;
 use super::{ActReader, lives, task_steps};
 use crate::acts::senders::Sender;
 use crate::acts::{Action, AllocAction, Effect, EvalAction, JobPart};
-use crate::acts::{Scope, job_key, placement};
+use crate::acts::{Scope, placement};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
 use crate::entry::body::eval::{CarriedEvals, EvalBody};
 use crate::entry::message::Message;
@@ -14,6 +14,7 @@ use crate::evidence::msgpack::Reader;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Origin, Source};
 use crate::model::statuses::{ClientStatus, DesiredStatus, EvalStatus, HasAllocStatus, HasStatus};
+use crate::types::JobKey;
 
 impl ActReader<'_> {
     pub(super) fn carried_lives(&mut self, request: &Request<'_>) {
@@ -29,7 +30,7 @@ impl ActReader<'_> {
                 .iter()
                 .map(|alloc| &alloc.id)
                 .chain(plan.deployment_updates.iter().map(|u| &u.deployment_id));
-            self.recall.owners.extend(ids.map(|id| (Id::new(id), job_key(&job.namespace, &job.id))));
+            self.recall.owners.extend(ids.map(|id| (Id::new(id), JobKey::canonical(&job.namespace, &job.id))));
         }
         self.carried_deployments(request);
         if self.scope == Scope::Object {
@@ -53,7 +54,7 @@ impl ActReader<'_> {
 
     fn carried_eval(&mut self, eval: &EvalBody<'_>, request: &Request<'_>) {
         let (id, status, trigger) = (Id::new(&eval.id), Word::new(&eval.status), Word::new(&eval.triggered_by));
-        let job = job_key(&eval.namespace, &eval.job_id);
+        let job = JobKey::canonical(&eval.namespace, &eval.job_id);
         self.recall.owners.insert(id.clone(), job.clone());
         self.recall.triggers.insert(id.clone(), trigger.clone());
         let before = self.recall.statuses.insert(id.clone(), status.clone());
@@ -83,7 +84,7 @@ impl ActReader<'_> {
             }
         }
         for body in plan.updated.iter().chain(&plan.allocs) {
-            let (id, job) = (Id::new(&body.id), job_key(&body.namespace, &body.job_id));
+            let (id, job) = (Id::new(&body.id), JobKey::canonical(&body.namespace, &body.job_id));
             self.recall.owners.insert(id.clone(), job.clone());
             let spec = body.job.as_ref().or(plan.job.as_ref());
             self.recall.reports.entry(id.clone()).or_default().job =

@@ -3,7 +3,6 @@
 use super::ActReader;
 use super::recall::{Prior, RecalledJob};
 use super::requests::Request;
-use crate::acts::job_key;
 use crate::acts::senders::Sender;
 use crate::acts::{Action, DeploymentAction, JobPart};
 use crate::entry::body::deployment::{DeploymentAllocHealth, DeploymentPromote, DeploymentStatusUpdate};
@@ -14,6 +13,7 @@ use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Origin, Source};
 use crate::model::statuses::DeploymentStatus;
 use crate::replay::Replayed;
+use crate::types::JobKey;
 
 /// How the description of a deployment begins if somebody ended it.
 const MARKED: &str = "Deployment marked";
@@ -26,7 +26,7 @@ impl ActReader<'_> {
             return JobPart::of(&stored.id, &stored.job);
         }
         let job = self.recall.owners.get(&id).cloned();
-        JobPart { job: job.or_else(|| eval.map(|eval| job_key(&eval.namespace, &eval.job_id))), id }
+        JobPart { job: job.or_else(|| eval.map(|eval| JobKey::canonical(&eval.namespace, &eval.job_id))), id }
     }
 
     pub(super) fn deployment_status(&mut self, status: &DeploymentStatusUpdate<'_>, request: &Request<'_>) {
@@ -68,7 +68,7 @@ impl ActReader<'_> {
         if request.replayed.is_none() {
             let spec = Some(Origin { source: Source::Entry(self.at.index), offset: job.at });
             let recalled = Prior::Present(Some(RecalledJob { at: self.at.index, spec, is_stopped: job.stop }));
-            self.recall.jobs.insert(job_key(&job.namespace, &job.id), recalled);
+            self.recall.jobs.insert(JobKey::canonical(&job.namespace, &job.id), recalled);
         }
         self.add(Sender::Server, Action::Deployment(deployment, DeploymentAction::Reverted { to: job.version }));
     }
@@ -97,7 +97,7 @@ impl ActReader<'_> {
             _ => return,
         };
         if let Some(new) = new {
-            let (id, job) = (Id::new(&new.id), job_key(&new.namespace, &new.job_id));
+            let (id, job) = (Id::new(&new.id), JobKey::canonical(&new.namespace, &new.job_id));
             if self.recall.statuses.insert(id.clone(), Word::new(&new.status)).is_none() {
                 let action = DeploymentAction::Started { version: new.job_version };
                 self.add(Sender::Server, Action::Deployment(JobPart::of(&id, &job), action));

@@ -7,7 +7,6 @@ use super::recall::{Prior, RecalledJob, VersionPair};
 use super::requests::Request;
 use crate::acts::hidden_values::HiddenValue;
 use crate::acts::job_changes::{self, JobChange};
-use crate::acts::job_key;
 use crate::acts::message::message;
 pub(super) use crate::acts::parent_by_name;
 use crate::acts::senders::{Sender, is_internal};
@@ -71,7 +70,7 @@ impl ActReader<'_> {
 
     pub(super) fn register(&mut self, register: &JobRegister<'_>, request: &Request<'_>) {
         let Some(body) = &register.job else { return };
-        let key = job_key(&body.namespace, &body.id);
+        let key = JobKey::canonical(&body.namespace, &body.id);
         let stored = match request.replayed {
             Some(entry) => {
                 let row = entry.net.jobs.iter().find(|row| *row.key == key);
@@ -208,7 +207,7 @@ impl ActReader<'_> {
             message: message(row.text("Message")).filter(|message| message != OF_CLI),
             is_error: row["Error"] == Row::Bool(true),
         };
-        self.job_act(job_key(&register.namespace, &register.job_id), JobAction::ScalingEvent(event), request);
+        self.job_act(JobKey::canonical(&register.namespace, &register.job_id), JobAction::ScalingEvent(event), request);
     }
 
     /// A job that is submitted without a change gets an evaluation and no register. Old servers write both for every
@@ -217,7 +216,7 @@ impl ActReader<'_> {
         if eval.triggered_by != "job-register" || eval.status() != EvalStatus::Pending {
             return;
         }
-        let key = job_key(&eval.namespace, &eval.job_id);
+        let key = JobKey::canonical(&eval.namespace, &eval.job_id);
         if !self.without_eval.remove(&key) && parent_by_name(&key).is_none() {
             self.job_act(key, JobAction::Resubmitted, request);
             self.open_requests.open(eval, SchedulerRequest::SameJob);
@@ -235,7 +234,7 @@ impl ActReader<'_> {
         };
         self.open_requests.open(eval, asked);
         let action = if asked == SchedulerRequest::AllocStop { AllocAction::Stopped } else { AllocAction::Rescheduled };
-        let job = job_key(&eval.namespace, &eval.job_id);
+        let job = JobKey::canonical(&eval.namespace, &eval.job_id);
         for (id, _) in &transitions.allocs.0 {
             let mut alloc = self.alloc(id, request);
             alloc.job.get_or_insert_with(|| job.clone());

@@ -10,7 +10,7 @@ use crate::acts::message::message;
 use crate::acts::senders::Sender;
 use crate::acts::trouble::{BadExit, FailedTask, TaskEventFacts};
 use crate::acts::{Action, AllocAction, EvalAction, JobPart};
-use crate::acts::{Scope, job_key, placement};
+use crate::acts::{Scope, placement};
 use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::details::EvalDetails;
 use crate::entry::body::eval::EvalBody;
@@ -24,6 +24,7 @@ use crate::fsm::state::State;
 use crate::model::statuses::{ClientStatus, EvalStatus, HasAllocStatus, HasStatus};
 use crate::replay::Replayed;
 use crate::rows::StateRow;
+use crate::types::JobKey;
 
 impl ActReader<'_> {
     pub(super) fn alloc(&self, id: &str, request: &Request<'_>) -> JobPart {
@@ -115,7 +116,7 @@ impl ActReader<'_> {
                 error: eval_error(eval, request),
                 ..EvalAction::default()
             };
-            let part = JobPart::of(&Id::new(&eval.id), &job_key(&eval.namespace, &eval.job_id));
+            let part = JobPart::of(&Id::new(&eval.id), &JobKey::canonical(&eval.namespace, &eval.job_id));
             self.add(Sender::Server, Action::Eval(part, action));
         }
     }

@@ -7,7 +7,7 @@ use super::requests::Request;
 use super::{ActReader, is_placement};
 use crate::acts::parent_by_name;
 use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, JobAction, JobTarget, NodeAction, NodeLoss, ObjectRef, TargetKind, job_key};
+use crate::acts::{Act, Action, JobAction, JobTarget, NodeAction, NodeLoss, ObjectRef, TargetKind};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults, DesiredTransitions};
 use crate::entry::message::Message;
 use crate::fsm::id::Id;
@@ -74,7 +74,7 @@ impl ActReader<'_> {
                 self.placed_again(plan, request);
             }
             Message::JobDeregister(stop) => {
-                let job = job_key(&stop.namespace, &stop.job_id);
+                let job = JobKey::canonical(&stop.namespace, &stop.job_id);
                 self.losses.absent.values_mut().for_each(|jobs| _ = jobs.remove(&job));
             }
             _ => {}
@@ -141,7 +141,7 @@ impl ActReader<'_> {
                 let context = AllocContext::of_placement(body, body.job.as_ref().or(plan.job.as_ref()), self.at.index);
                 self.recall.contexts.insert(alloc.clone(), context);
             }
-            let job = job_key(&body.namespace, &body.job_id);
+            let job = JobKey::canonical(&body.namespace, &body.job_id);
             if self.losses.end_absence(&node, &job) {
                 self.on_node(job, Some(&node), JobAction::BackOnNode { node: self.node(&node), alloc });
             }

@@ -6,13 +6,14 @@ use super::requests::Request;
 use crate::acts::object::{self, ClusterObject, ObjectId, ObjectKind, ObjectWrite};
 use crate::acts::senders::Sender;
 use crate::acts::{Action, Effect, JobPart, ObjectAction};
-use crate::acts::{Scope, job_key, object_changes};
+use crate::acts::{Scope, object_changes};
 use crate::entry::message::Message;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::outcome::{Outcome, RowChange};
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replayed;
 use crate::rows::{self, KeyedRow, Row};
+use crate::types::JobKey;
 
 /// One object before and after a request.
 struct Revision {
@@ -219,5 +220,5 @@ pub(super) fn serving(service: &Row) -> ObjectAction {
 }
 
 fn served_by(service: &Row) -> JobPart {
-    JobPart::of(&Id::new(service.text("AllocID")), &job_key(service.text("Namespace"), service.text("JobID")))
+    JobPart::of(&Id::new(service.text("AllocID")), &JobKey::canonical(service.text("Namespace"), service.text("JobID")))
 }

@@ -2,7 +2,6 @@
 
 use super::{ActReader, jobs, storage};
 use crate::acts::carried;
-use crate::acts::job_key;
 use crate::acts::object::{self, ClusterObject};
 use crate::acts::senders::{self, Sender};
 use crate::acts::{Action, ClusterAction, Effect, JobAction, NodeAction, RefusedRequest, Scope};
@@ -12,6 +11,7 @@ use crate::fsm::id::Word;
 use crate::fsm::outcome::{Outcome, Refusal};
 use crate::fsm::state::State;
 use crate::replay::Replayed;
+use crate::types::JobKey;
 
 /// A command in the log.
 #[derive(Clone, Copy)]
@@ -103,7 +103,8 @@ impl ActReader<'_> {
 
     fn refused(&mut self, request: &Request<'_>, entry: &Replayed<'_>, error: &Refusal) {
         let facts = carried::facts(request.record).0;
-        let job = facts.jobs.first().and_then(|job| Some(job_key(job.namespace.as_deref()?, job.job.as_deref()?)));
+        let job =
+            facts.jobs.first().and_then(|job| Some(JobKey::canonical(job.namespace.as_deref()?, job.job.as_deref()?)));
         let is_stale_scaling = match (request.message, job.as_ref().and_then(|key| entry.state.job(key))) {
             (Message::JobRegister(register), Some(stored)) => jobs::is_stale_scaling(register, stored),
             _ => false,
@@ -134,16 +135,16 @@ impl ActReader<'_> {
             Message::JobRegister(register) => self.register(register, request),
             Message::JobDeregister(stop) => {
                 let action = if stop.purge { JobAction::Purged } else { JobAction::Stopped };
-                self.deregister(job_key(&stop.namespace, &stop.job_id), action, request);
+                self.deregister(JobKey::canonical(&stop.namespace, &stop.job_id), action, request);
             }
             Message::JobBatchDeregister(batch) => {
                 for (job, _) in &batch.jobs.0 {
-                    self.deregister(job_key(&job.namespace, &job.id), JobAction::Collected, request);
+                    self.deregister(JobKey::canonical(&job.namespace, &job.id), JobAction::Collected, request);
                 }
             }
             Message::JobStability(mark) => {
                 let action = JobAction::Stability { version: mark.job_version, is_stable: mark.stable };
-                self.job_act(job_key(&mark.namespace, &mark.job_id), action, request);
+                self.job_act(JobKey::canonical(&mark.namespace, &mark.job_id), action, request);
             }
             Message::JobVersionTag(apply) => {
                 self.depends_on_state(request);
@@ -152,7 +153,7 @@ impl ActReader<'_> {
                     Some(tag) => JobAction::Tagged { version, name: tag.name.to_string() },
                     None => JobAction::Untagged(apply.name.to_string()),
                 };
-                self.job_act(job_key(&apply.namespace, &apply.job_id), action, request);
+                self.job_act(JobKey::canonical(&apply.namespace, &apply.job_id), action, request);
             }
             Message::ScalingEventRegister(register) => self.scaling_event(register, request),
             Message::EvalUpdate(update) => update.evals.iter().for_each(|eval| self.resubmitted(eval, request)),

@@ -1,10 +1,10 @@
 //! A service is still registered for an allocation that has ended or no longer exists.
 
 use super::*;
-use crate::acts::job_key;
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::row::Alloc;
 use crate::health::acts::ActTarget;
+use crate::types::JobKey;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StaleService {
@@ -32,7 +32,7 @@ impl Check for StaleService {
         found(move || {
             let value = cluster.stored.value(row.origin);
             let ServiceDetails { name, job_id, address, port, .. } = value.read();
-            let job = job_key(&key.namespace, &job_id);
+            let job = JobKey::canonical(&key.namespace, &job_id);
             let acts = cluster.health.acts.on(&ActTarget::Job(job.clone()));
             let purge = acts.iter().find(|act| act.is_deletion && act.at.index > row.indexes.create && alloc.is_none());
             let since = stale_since.or(purge.map(|act| act.at)).unwrap_or(cluster.by_now());

@@ -3,7 +3,7 @@
 use std::sync::{Arc, LazyLock};
 
 use super::description::Description;
-use crate::acts::{job_key, job_name, short};
+use crate::acts::{job_name, short};
 use crate::coverage::{TableSet, Traced, topics};
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
@@ -21,6 +21,7 @@ use crate::doctor::problems::identity::ProblemTopic;
 use crate::doctor::severity::{MeasuredHarm, severity};
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::table::{Detail, RowKey, TableName, global};
+use crate::types::JobKey;
 
 /// One check's symptom in one target.
 pub(crate) struct CheckResult<'e> {
@@ -142,7 +143,10 @@ fn can_be_judged(object: CheckedObject<'_>, cluster: &ClusterView<'_>) -> bool {
         CheckedObject::Job(job) if job.lacks_only_nodes() => !job.failing_tasks().is_empty() || job.is_short(),
         CheckedObject::Job(job) => topics::can_judge_health(job.row, cluster.state.untraced().coverage()),
         CheckedObject::Row(key, row) if row.service().is_some() && cluster.state.is_partial() => {
-            let job = job_key(&key.namespace, &cluster.stored.value(row.origin).read::<ServiceDetails<'_>>().job_id);
+            let job = JobKey::canonical(
+                &key.namespace,
+                &cluster.stored.value(row.origin).read::<ServiceDetails<'_>>().job_id,
+            );
             cluster.state.has_all_of(TableName::Allocs, &job)
         }
         CheckedObject::Row(key, row) if row.volume().is_some() => {

@@ -8,7 +8,7 @@ use std::mem::take;
 use foldhash::{HashMap, HashSet};
 use jiff::SignedDuration;
 
-use crate::acts::{job_key, job_name};
+use crate::acts::job_name;
 use crate::entry::body::alloc::{AllocUpdate, ApplyPlanResults};
 use crate::entry::message::Message;
 use crate::fsm::id::Id;
@@ -60,7 +60,7 @@ pub(in crate::health) struct RemovedRun {
 impl StatelessRuns {
     fn note_plan(&mut self, plan: &ApplyPlanResults<'_>) {
         for body in &plan.preempted {
-            let winner = plan.job.as_ref().map(|job| job_name(&job_key(&job.namespace, &job.id)));
+            let winner = plan.job.as_ref().map(|job| job_name(&JobKey::canonical(&job.namespace, &job.id)));
             self.preemptors.insert(Id::new(&body.id), winner);
         }
         for body in plan.updated.iter().chain(&plan.allocs).filter(|body| body.alloc_modify_index == 0) {
@@ -68,7 +68,7 @@ impl StatelessRuns {
             if job.parent_id.is_empty() || !job.job_type().is_batch() {
                 continue;
             }
-            let run = self.placed.entry(job_key(&job.namespace, &job.id)).or_insert_with(|| PlacedRun {
+            let run = self.placed.entry(JobKey::canonical(&job.namespace, &job.id)).or_insert_with(|| PlacedRun {
                 parent_id: (*job.parent_id).into(),
                 launch: Index(job.create_index),
                 is_on_every_node: job.job_type().is_on_every_node(),
@@ -85,7 +85,7 @@ impl StatelessRuns {
         let timed_out = update.allocs.iter().filter(|body| has_timed_out(&body.client_description));
         self.timed_out.extend(timed_out.map(|body| Id::new(&body.id)));
         for eval in update.evals.iter().filter(|eval| eval.triggered_by == "alloc-failure") {
-            if let Some(run) = self.placed.get_mut(&job_key(&eval.namespace, &eval.job_id)) {
+            if let Some(run) = self.placed.get_mut(&JobKey::canonical(&eval.namespace, &eval.job_id)) {
                 run.awaits_retry = true;
             }
         }
@@ -97,10 +97,12 @@ impl HealthRecord {
         match message {
             Message::ApplyPlanResults(plan) => self.stateless.runs.note_plan(plan),
             Message::AllocClientUpdate(update) => self.stateless.runs.note_reports(update),
-            Message::JobDeregister(stop) => self.run_was_stopped(job_key(&stop.namespace, &stop.job_id), stop.purge),
+            Message::JobDeregister(stop) => {
+                self.run_was_stopped(JobKey::canonical(&stop.namespace, &stop.job_id), stop.purge)
+            }
             Message::JobBatchDeregister(batch) => {
                 for (job, _) in &batch.jobs.0 {
-                    self.run_was_collected(job_key(&job.namespace, &job.id));
+                    self.run_was_collected(JobKey::canonical(&job.namespace, &job.id));
                 }
             }
             _ => {}

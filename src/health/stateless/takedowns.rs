@@ -6,7 +6,7 @@ use std::mem::take;
 use foldhash::{HashMap, HashSet};
 
 use super::owners::DeletedRegistrations;
-use crate::acts::{job_key, parent_by_name};
+use crate::acts::parent_by_name;
 use crate::entry::body::alloc::ApplyPlanResults;
 use crate::entry::body::details::ServiceDetails;
 use crate::entry::body::job::JobBody;
@@ -83,7 +83,7 @@ impl RequestedSpec {
 
 impl StatelessTakedowns {
     fn note_register(&mut self, body: &JobBody<'_>, now: Mark) {
-        let key = job_key(&body.namespace, &body.id);
+        let key = JobKey::canonical(&body.namespace, &body.id);
         let job = self.jobs.entry(key.clone()).or_default();
         job.spec = Some(RequestedSpec::of(body, now.index));
         if body.stop || body.groups.iter().all(|group| group.count == 0) {
@@ -106,7 +106,7 @@ impl StatelessTakedowns {
     fn note_plan(&mut self, plan: &ApplyPlanResults<'_>, entry: Index) {
         let key = match &plan.job {
             Some(body) if !body.parent_id.is_empty() => return,
-            Some(body) => Some(job_key(&body.namespace, &body.id)),
+            Some(body) => Some(JobKey::canonical(&body.namespace, &body.id)),
             None => self.purge_evals.get(&Id::new(&plan.eval_id)).cloned(),
         };
         let Some(key) = key else { return };
@@ -134,7 +134,7 @@ impl HealthRecord {
                 }
             }
             Message::JobDeregister(stop) => {
-                let key = job_key(&stop.namespace, &stop.job_id);
+                let key = JobKey::canonical(&stop.namespace, &stop.job_id);
                 if parent_by_name(&key).is_some() {
                     return;
                 }
@@ -159,7 +159,7 @@ impl HealthRecord {
     fn note_registration(&mut self, service: &ServiceBody<'_>, data: &[u8]) {
         let alloc = Id::new(&service.alloc_id);
         if self.alloc(&alloc).placed.index == Index(0) && self.stateless.takedowns.linked.insert(alloc.clone()) {
-            let key = job_key(&service.namespace, &read_at::<ServiceDetails<'_>>(data, service.at).job_id);
+            let key = JobKey::canonical(&service.namespace, &read_at::<ServiceDetails<'_>>(data, service.at).job_id);
             self.stateless.takedowns.jobs.entry(key).or_default().allocs.push(alloc);
         }
     }

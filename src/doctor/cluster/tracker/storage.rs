@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Tracker;
 use crate::acts::storage::ClaimState;
-use crate::acts::{job_key, job_name, short};
+use crate::acts::{job_name, short};
 use crate::doctor::cluster::storage::missing_part;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
@@ -141,7 +141,8 @@ impl Tracker {
     }
 
     pub(super) fn claim_requested(&mut self, request: &CsiVolumeClaim<'_>) {
-        let (volume, alloc) = (job_key(&request.namespace, &request.volume_id), Id::new(&request.allocation_id));
+        let (volume, alloc) =
+            (JobKey::canonical(&request.namespace, &request.volume_id), Id::new(&request.allocation_id));
         let claim = self.storage.claims.get_mut(&volume).and_then(|claims| claims.get_mut(&alloc));
         if let Some(claim) = claim.filter(|_| ClaimState::of(request.state) != ClaimState::Taken) {
             claim.first_release.get_or_insert(self.health.now());
