@@ -15,9 +15,10 @@ use raftscope::replay::reconstruct::{Reconstruction, StatelessEntries};
 use raftscope::replay::{Replay, ReplayPlan, ReplaySource, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
 
-use super::support::recovery::{FactKind, Recovery};
 use crate::support::cases::{self, fixture};
 use crate::support::dice::{Dice, seed};
+use crate::support::fact_tally::FactKind::{Cause, Counts, End, Negative, Start};
+use crate::support::fact_tally::{FactFloor, FactTally};
 use crate::support::{recordings, sampling};
 
 /// The state after every entry is kept, so a longer log is followed only this far.
@@ -146,8 +147,8 @@ impl WholeLog {
 struct Trial {
     cuts: usize,
     /// What the whole logs say of the entries that the cuts have kept.
-    possible: Recovery,
-    recovered: Recovery,
+    possible: FactTally,
+    recovered: FactTally,
     violations: Vec<String>,
 }
 
@@ -160,11 +161,11 @@ impl Trial {
         }
         for statement in &log.truth {
             let (index, kind) = match statement {
-                Statement::Cause(index, ..) => (index, FactKind::Cause),
-                Statement::Counts(index, ..) => (index, FactKind::Counts),
-                Statement::Subtracted(index, ..) => (index, FactKind::Negative),
-                Statement::Start(index, ..) => (index, FactKind::Start),
-                Statement::End(index, ..) => (index, FactKind::End),
+                Statement::Cause(index, ..) => (index, Cause),
+                Statement::Counts(index, ..) => (index, Counts),
+                Statement::Subtracted(index, ..) => (index, Negative),
+                Statement::Start(index, ..) => (index, Start),
+                Statement::End(index, ..) => (index, End),
                 Statement::Negative(..) | Statement::Wrong(..) => continue,
             };
             if (first..=snapshot).contains(&(index.0 as usize)) {
@@ -186,13 +187,14 @@ impl Trial {
     }
 
     #[track_caller]
-    fn assert_lawful(&self, floor: Recovery) {
+    fn assert_lawful(&self, floor: FactFloor<'_>) {
         let Trial { cuts, possible, recovered, violations } = self;
         println!("{cuts} cuts, {} unlawful; the whole logs give {possible:?}", violations.len());
         assert!(violations.is_empty(), "{}", violations.join("\n"));
-        recovered.assert_reaches(floor);
+        recovered.assert_enough_for_seed(floor);
         // These shares hold with any seed.
-        assert!(4 * recovered.causes >= possible.causes && 4 * recovered.counts > possible.counts, "{recovered:?}");
+        assert!(4 * recovered.count(Cause) >= possible.count(Cause), "{recovered:?}");
+        assert!(4 * recovered.count(Counts) > possible.count(Counts), "{recovered:?}");
     }
 }
 
@@ -211,7 +213,7 @@ fn holds_for_older_children_and_absent_parents() {
             trial.try_cut(&log, *first, log.last());
         }
     }
-    trial.assert_lawful(Recovery { causes: 15, counts: 127, negatives: 13, starts: 17, ends: 2 });
+    trial.assert_lawful(&[(Cause, 15), (Counts, 127), (Negative, 13), (Start, 17), (End, 2)]);
 }
 
 #[test]
@@ -229,8 +231,8 @@ fn holds_for_the_recordings() {
         }
     }
     trial.assert_lawful(sampling::size(
-        Recovery { causes: 184, counts: 1024, negatives: 43, starts: 31, ends: 8 },
-        Recovery { causes: 4280, counts: 29568, negatives: 648, starts: 1098, ends: 117 },
+        &[(Cause, 184), (Counts, 1024), (Negative, 43), (Start, 31), (End, 8)],
+        &[(Cause, 4280), (Counts, 29568), (Negative, 648), (Start, 1098), (End, 117)],
     ));
 }
 
@@ -244,7 +246,7 @@ fn holds_for_the_random_histories() {
         trial.try_random_cuts(&case.dir, &["1.0.3", "1.0.4", "1.11.3", "2.0.5"], sampling::size(2, 10), &mut dice);
     }
     trial.assert_lawful(sampling::size(
-        Recovery { causes: 226, counts: 1127, negatives: 46, starts: 74, ends: 2 },
-        Recovery { causes: 4207, counts: 19487, negatives: 707, starts: 1397, ends: 135 },
+        &[(Cause, 226), (Counts, 1127), (Negative, 46), (Start, 74), (End, 2)],
+        &[(Cause, 4207), (Counts, 19487), (Negative, 707), (Start, 1397), (End, 135)],
     ));
 }

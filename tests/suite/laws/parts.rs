@@ -14,8 +14,9 @@ use raftscope::replay::{ReplayPlan, ReplaySource, Replayed, Subscriber};
 use raftscope::rows::LogBodies;
 use raftscope::types::{Index, JobKey};
 
-use super::support::recovery::{FactKind, Recovery};
 use crate::support::dice::{Dice, seed};
+use crate::support::fact_tally::FactKind::{Cause, Counts, End, Negative, Start};
+use crate::support::fact_tally::{FactKind, FactTally};
 use crate::support::parts::RecordedLog;
 use crate::support::sampling;
 
@@ -32,11 +33,11 @@ enum Fact {
 impl Fact {
     fn kind(&self) -> FactKind {
         match self {
-            Fact::Cause(..) => FactKind::Cause,
-            Fact::Counts(..) => FactKind::Counts,
-            Fact::Negative(..) => FactKind::Negative,
-            Fact::Start(..) => FactKind::Start,
-            Fact::End(..) => FactKind::End,
+            Fact::Cause(..) => Cause,
+            Fact::Counts(..) => Counts,
+            Fact::Negative(..) => Negative,
+            Fact::Start(..) => Start,
+            Fact::End(..) => End,
         }
     }
 }
@@ -118,12 +119,12 @@ fn three_runs(dice: &mut Dice, last: u64) -> [Range<u64>; 3] {
 
 /// Adds up the true facts that the parts proved alone, and those that they proved together. Each round ends
 /// at one of the snapshots in `ends`.
-fn try_law(name: &str, ends: RangeInclusive<u64>, rounds: usize) -> Recovery {
+fn try_law(name: &str, ends: RangeInclusive<u64>, rounds: usize) -> FactTally {
     let log = RecordedLog::open(name);
     let snapshots = Vec::from_iter(log.snapshots.range(ends.clone()).map(|(index, _)| *index));
     let truth = Facts::of(log.part(|index| index <= *ends.end(), &[]).path());
     let mut dice = Dice(seed(131));
-    let mut recovered = Recovery::default();
+    let mut recovered = FactTally::default();
     for round in 0..rounds {
         let last = snapshots[dice.below(snapshots.len())];
         let runs = three_runs(&mut dice, last);
@@ -148,25 +149,25 @@ fn try_law(name: &str, ends: RangeInclusive<u64>, rounds: usize) -> Recovery {
 
 #[test]
 fn holds_for_a_few_holes() {
-    try_law("compacted/parts/random.tar.xz", 380..=380, 2).assert_reaches(Recovery {
-        causes: 12,
-        counts: 192,
-        negatives: 6,
-        starts: 12,
-        ends: 2,
-    });
+    try_law("compacted/parts/random.tar.xz", 380..=380, 2).assert_enough_for_seed(&[
+        (Cause, 12),
+        (Counts, 192),
+        (Negative, 6),
+        (Start, 12),
+        (End, 2),
+    ]);
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn holds_for_holes_anywhere() {
     let rounds = sampling::size(4, 60);
-    try_law("compacted/parts/busy.tar.xz", 150..=u64::MAX, rounds).assert_reaches(sampling::size(
-        Recovery { causes: 38, counts: 4076, negatives: 132, starts: 34, ends: 4 },
-        Recovery { causes: 478, counts: 34404, negatives: 1504, starts: 438, ends: 46 },
+    try_law("compacted/parts/busy.tar.xz", 150..=u64::MAX, rounds).assert_enough_for_seed(sampling::size(
+        &[(Cause, 38), (Counts, 4076), (Negative, 132), (Start, 34), (End, 4)],
+        &[(Cause, 478), (Counts, 34404), (Negative, 1504), (Start, 438), (End, 46)],
     ));
-    try_law("compacted/parts/random.tar.xz", 150..=u64::MAX, rounds).assert_reaches(sampling::size(
-        Recovery { causes: 68, counts: 1650, negatives: 22, starts: 62, ends: 28 },
-        Recovery { causes: 1116, counts: 15378, negatives: 100, starts: 868, ends: 466 },
+    try_law("compacted/parts/random.tar.xz", 150..=u64::MAX, rounds).assert_enough_for_seed(sampling::size(
+        &[(Cause, 68), (Counts, 1650), (Negative, 22), (Start, 62), (End, 28)],
+        &[(Cause, 1116), (Counts, 15378), (Negative, 100), (Start, 868), (End, 466)],
     ));
 }

@@ -4,6 +4,5 @@ pub mod answer;
 pub mod ledger;
 pub mod listing;
 pub mod recording;
-pub mod recovery;
 pub mod tally;
 pub mod trial;

@@ -8,10 +8,11 @@ use std::ops::RangeInclusive;
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::tally::FactTally;
 use super::{DISPUTED, TestLedger};
 use crate::support::commands::{fixture, run_to};
 use crate::support::dice::{Dice, seed};
+use crate::support::fact_tally::FactKind::{Cause, Counts, End, Negative, Start};
+use crate::support::fact_tally::FactTally;
 use crate::support::parts::RecordedLog;
 use crate::support::sampling;
 
@@ -82,7 +83,7 @@ fn try_law(log: &RecordedLog, truth: &BTreeSet<String>, copies: &[CompactedCopy]
     assert_eq!(&together - truth, BTreeSet::new(), "false with {copies:?}");
     assert_eq!(ledger.ask(WRONG_COUNTS), ledger.ask(FAULTS), "{copies:?}");
     assert_eq!(ledger.ask(DISPUTED), "", "{copies:?}");
-    recovered.add(together.iter().map(String::as_str));
+    recovered.add_rows(together.iter().map(String::as_str));
     proven.len()
 }
 
@@ -102,7 +103,7 @@ fn an_older_copy_that_ends_among_reconstructed_entries_removes_nothing() {
     let mut recovered = FactTally::default();
     let proven = try_law(&log, &truth(&log, newer + 5), &copies, &mut recovered);
     assert!(proven >= 300, "{proven}");
-    recovered.assert_at_least(&[("counts", 1412)]);
+    recovered.assert_at_least(&[(Counts, 1412)]);
 }
 
 #[test]
@@ -111,7 +112,7 @@ fn two_short_copies_keep_their_causes_and_negative_counts() {
     let copies = [CompactedCopy { entries: 70..=112, snapshot: 111 }, CompactedCopy { entries: 25..=65, snapshot: 64 }];
     let mut recovered = FactTally::default();
     try_law(&log, &truth(&log, 112), &copies, &mut recovered);
-    recovered.assert_at_least(&[("counts", 850), ("cause", 2), ("start", 2), ("negative", 1)]);
+    recovered.assert_at_least(&[(Counts, 850), (Cause, 2), (Start, 2), (Negative, 1)]);
 }
 
 #[test]
@@ -121,8 +122,8 @@ fn holds_for_three_copies_in_any_order() {
     const SAMPLED_ROUNDS: usize = 2;
     let rounds = sampling::size(SAMPLED_ROUNDS, 40);
     for (name, expected) in [
-        ("compacted/parts/busy.tar.xz", [("counts", 9704), ("cause", 3), ("start", 3), ("negative", 29)]),
-        ("compacted/parts/random.tar.xz", [("counts", 13804), ("cause", 24), ("start", 16), ("end", 15)]),
+        ("compacted/parts/busy.tar.xz", [(Counts, 9704), (Cause, 3), (Start, 3), (Negative, 29)]),
+        ("compacted/parts/random.tar.xz", [(Counts, 13804), (Cause, 24), (Start, 16), (End, 15)]),
     ] {
         let log = RecordedLog::open(name);
         let truth = truth(&log, u64::MAX);

@@ -8,11 +8,12 @@ use std::collections::BTreeSet;
 
 use rusqlite::Connection;
 
-use super::tally::FactTally;
 use super::{CHILDREN, DISPUTED, GAPS, TestLedger};
 use crate::follow::recordings::Playback;
 use crate::ledger::queries;
 use crate::support::dice::{Dice, seed};
+use crate::support::fact_tally::FactKind::{Cause, End, EndedProblem, RestartOrShortfall};
+use crate::support::fact_tally::FactTally;
 
 /// Three servers with a snapshot every few dozen entries. Problems, faults and job restarts span several snapshots.
 const SERVERS: [&str; 3] = ["servers/copies/s1.tar.xz", "servers/copies/s2.tar.xz", "servers/copies/s3.tar.xz"];
@@ -54,7 +55,7 @@ const NO_MORE: [&str; 3] = [
 const RECOVERED: &str = "
     SELECT 'cause' FROM main.problem JOIN unbroken.problem USING (object, idx, cause_idx)
      UNION ALL SELECT 'ended problem' FROM main.problem JOIN unbroken.problem USING (object, idx, until_idx)
-     UNION ALL SELECT 'healed fault' FROM main.fault JOIN unbroken.fault USING (job, idx, until_idx)
+     UNION ALL SELECT 'end' FROM main.fault JOIN unbroken.fault USING (job, idx, until_idx)
      UNION ALL SELECT 'restart or shortfall' FROM main.event JOIN unbroken.event USING (job, verb, idx, until_idx)";
 
 /// A server's log when it had compacted all but `trailing` entries before its snapshot at `base`.
@@ -125,7 +126,7 @@ impl Cluster {
         let conn = Connection::open(&ledger.path).unwrap();
         conn.execute("ATTACH ? AS unbroken", [&unbroken.path]).unwrap();
         found.extend(queries::rows(&conn, CONTRADICTIONS).lines().map(|row| format!("contradicts: {row}")));
-        recovered.add(queries::rows(&conn, RECOVERED).lines());
+        recovered.add_rows(queries::rows(&conn, RECOVERED).lines());
         found
     }
 }
@@ -323,12 +324,7 @@ fn holds_for_a_few_seeds() {
     const SEED: u64 = 0xc091_0000;
     let recovered = check_seeds(seed(SEED), 3);
     if seed(SEED) == SEED {
-        recovered.assert_at_least(&[
-            ("cause", 24),
-            ("ended problem", 15),
-            ("healed fault", 3),
-            ("restart or shortfall", 56),
-        ]);
+        recovered.assert_at_least(&[(Cause, 24), (EndedProblem, 15), (End, 3), (RestartOrShortfall, 56)]);
     }
 }
 

@@ -24,7 +24,6 @@ mod running_counts;
 mod same_answers;
 mod stepping;
 mod stored_facts;
-mod tally;
 
 use std::fs::{self, Permissions};
 
