@@ -10,7 +10,7 @@ use rusqlite::{Result as Sqlite, params};
 
 use super::chain::{MergeBoundary, ProblemChain};
 use super::signs;
-use crate::doctor::{EndingSign, Problem};
+use crate::doctor::{EndingSign, Mark, Problem};
 use crate::health::thresholds::COLLECTED_JOB_MEMORY;
 use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, stored};
@@ -111,13 +111,23 @@ impl<'r> UnseenProblems<'r> {
     }
 
     fn is_open_at(&mut self, problem: &Problem, entry: Index) -> Sqlite<bool> {
-        let (now, then) = (mark(self.run.conn(), self.run.ranges.end)?, mark(self.run.conn(), entry)?);
+        let now = mark(self.run.conn(), self.run.ranges.end)?;
+        let then = self.last_dated(entry)?;
         // The forecast knows only of a collection that this run has seen.
         if problem.job_collected().and_then(|at| then.elapsed(at)).is_some_and(|age| age >= COLLECTED_JOB_MEMORY) {
             return Ok(false);
         }
         let quiet = then.elapsed(now).and_then(|quiet| quiet.try_into().ok()).unwrap_or_default();
-        let problems = self.forecasts.entry(entry).or_insert_with(|| (self.forecast)(quiet));
+        let problems = self.forecasts.entry(then.index).or_insert_with(|| (self.forecast)(quiet));
         Ok(problems.iter().any(|later| later.open && later.object == problem.object && later.key() == problem.key()))
+    }
+
+    /// Returns the last entry or snapshot up to `entry`. An index in a gap has no time of its own, and the bisection
+    /// needs a time that never goes back.
+    fn last_dated(&self, entry: Index) -> Sqlite<Mark> {
+        let sql = "SELECT max(idx) FROM (SELECT max(idx) AS idx FROM entry WHERE idx <= ?1
+                                UNION ALL SELECT max(idx) FROM health WHERE idx <= ?1 AND time NOT NULL)";
+        let conn = self.run.conn();
+        mark(conn, conn.find_index(sql, [stored(entry)])?.unwrap_or(entry))
     }
 }

@@ -18,6 +18,8 @@ use crate::support::fact_tally::FactTally;
 /// Three servers with a snapshot every few dozen entries. Problems, faults and job restarts span several snapshots.
 const SERVERS: [&str; 3] = ["servers/copies/s1.tar.xz", "servers/copies/s2.tar.xz", "servers/copies/s3.tar.xz"];
 
+const HOUR_IN_NANOS: i64 = 3_600_000_000_000;
+
 /// These queries must give the same rows on both ledgers.
 const SAME: [&str; 11] = [
     GAPS,
@@ -272,7 +274,7 @@ fn a_failure_ends_a_day_after_a_collection_that_was_never_replayed() {
     let entries = &mut cluster.servers[0].entries;
     let snapshot_time = entries[&409].appended_at.unwrap();
     for (index, hours) in [(410, 23), (411, 25), (412, 26)] {
-        entries.get_mut(&index).unwrap().appended_at = Some(snapshot_time + hours * 3_600_000_000_000);
+        entries.get_mut(&index).unwrap().appended_at = Some(snapshot_time + hours * HOUR_IN_NANOS);
     }
     let older = LogCopy { server: 0, base: 386, trailing: 1, last: 390 };
     let newer = |last| LogCopy { server: 0, base: 409, trailing: 20, last };
@@ -289,6 +291,19 @@ fn a_failure_ends_a_day_after_a_collection_that_was_never_replayed() {
         copies.iter().for_each(|copy| cluster.add(&ledger, *copy));
         assert_eq!(ledger.ask(sql), expected, "{copies:?}");
     }
+}
+
+#[test]
+fn a_later_gap_does_not_delay_the_end_of_a_collected_failure() {
+    let mut cluster = Cluster::recorded(&SERVERS[..1]);
+    for (_, entry) in cluster.servers[0].entries.range_mut(411..) {
+        entry.appended_at = entry.appended_at.map(|time| time + 25 * HOUR_IN_NANOS);
+    }
+    let ledger = TestLedger::new();
+    for (base, trailing, last) in [(409, 20, 412), (433, 1, 440), (386, 1, 390)] {
+        cluster.add(&ledger, LogCopy { server: 0, base, trailing, last });
+    }
+    assert_eq!(ledger.ask("SELECT until_idx FROM problem WHERE object = 'report'"), "411\n");
 }
 
 #[test]
