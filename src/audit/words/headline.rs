@@ -83,8 +83,11 @@ fn last_error(fault: &Fault, counter: SummaryCounter<'_>) -> Option<String> {
     let is_drift = |finding: &&Finding| matches!(finding.kind, FindingKind::Drift | FindingKind::GroupDrift);
     let drift = own.clone().rfind(is_drift).filter(|drift| !fault.wrong_now || drift.end().is_none())?;
     let error = if fault.wrong_now { drift.final_value } else { drift.value };
-    Some(error.map(error_in_words).unwrap_or_else(|| match own.filter_map(|finding| finding.min_value).min() {
+    if let Some(error) = error {
+        return Some(error_in_words(error));
+    }
+    Some(match own.filter_map(|finding| finding.min_value).min() {
         Some(lowest) => format!("wrong by an unknown amount (its lowest known value was {lowest})"),
         None => "wrong by an unknown amount".to_owned(),
-    }))
+    })
 }

@@ -44,11 +44,11 @@ fn target_of(problem: &Problem) -> Option<CheckTarget> {
 }
 
 impl Problem {
-    /// Returns true for an outage, or a symptom that can be a stage of one, unless it is about a run of the job.
-    /// No other problem outlasts a collected job.
+    /// Returns true if the problem is an outage of the job itself, or can be a stage of one. Only such a problem stays
+    /// open after garbage collection has removed the job.
     pub(crate) fn is_about_allocations_of_job(&self) -> bool {
-        let has_counts = CheckId::named(&self.check).is_some_and(|check| check.info().role != CheckRole::Other);
-        (has_counts || self.is_outage()) && target_of(self) == Some(CheckTarget::Job(self.object_key()))
+        let can_be_stage = CheckId::named(&self.check).is_some_and(|check| check.info().role != CheckRole::Other);
+        (can_be_stage || self.is_outage()) && target_of(self) == Some(CheckTarget::Job(self.object_key()))
     }
 }
 

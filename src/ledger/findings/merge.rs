@@ -196,9 +196,13 @@ fn merged_finding(merged: &MergedPeriod, rows: &[&FindingRow], authority: &Autho
         finding.until_entry.clone_from(&ended.finding.until_entry);
         finding.final_value = ended.finding.final_value;
     }
-    let own = merged.contained.iter().chain(merged.has_own_worst().then_some(&merged.last_seen));
+    let mut own = Vec::from_iter(&merged.contained);
+    if merged.has_own_worst() {
+        own.push(&merged.last_seen);
+    }
     let first_value = if finding.kind == FindingKind::Negative { finding.value } else { None };
-    finding.min_value = own.filter_map(|number| rows.get(*number)?.finding.min_value).chain(first_value).min();
+    finding.min_value =
+        own.into_iter().filter_map(|number| rows.get(*number)?.finding.min_value).chain(first_value).min();
     Some(row)
 }
 

@@ -71,7 +71,8 @@ impl MergedPeriod {
         self.start <= index && self.end.is_none_or(|end| index < end)
     }
 
-    /// Returns false if the period with the latest numbers was split, so that its worst count can be another part's.
+    /// Returns true unless the latest numbers come from a period that was split. Their worst count could then belong
+    /// to another part.
     pub fn has_own_worst(&self) -> bool {
         !self.has_later_numbers && self.predecessors.contains(&self.last_seen)
     }

@@ -356,7 +356,7 @@ fn committed_named(name: &str) -> Committed {
     }
 }
 
-/// Every release has stored the times of a fault to the millisecond.
+/// Rounds a time to the millisecond, as every release has done for the times of a fault.
 pub(in crate::ledger) fn stored_fault_time(time: jiff::Timestamp) -> jiff::Timestamp {
     time.round(jiff::Unit::Millisecond).unwrap_or(time)
 }

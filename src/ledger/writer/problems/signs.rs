@@ -37,7 +37,7 @@ const JOB_STOPPED: &str = "
                  WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND job = ?3 AND object IS NULL
                    AND scope = 'cluster')))";
 
-/// The search ends before the entry `?4`.
+/// Finds the first entry that removed the job, or the first snapshot without it, before the entry `?4`.
 const JOB_GONE: &str = "
     SELECT min(idx) FROM (
         SELECT min(idx) AS idx FROM job_row WHERE idx > ?1 AND idx < ?4 AND namespace = ?2 AND job = ?3 AND status IS NULL
