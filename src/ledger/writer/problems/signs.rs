@@ -10,10 +10,11 @@ use crate::types::Index;
 
 const GAP: &str = "SELECT min(idx) FROM snapshot WHERE idx > ?1 AND role IN ('base', 'gap', 'restored')";
 
+/// A job that is gone may have been collected while it had failed, so `JOB_STOPPED` decides that case.
 const UNTROUBLED_AFTER_GAP: &str = "
     SELECT min(idx) FROM snapshot JOIN health USING (idx)
      WHERE idx > ?1 AND role IN ('base', 'gap') AND object_kind = 'job' AND namespace = ?2 AND object = ?3
-       AND condition NOT IN ('degraded', 'failed', 'ended')";
+       AND condition NOT IN ('degraded', 'failed', 'ended') AND facts ->> '$.idle.reason' IS NOT 'gone'";
 
 const RESTORE: &str = "SELECT min(idx) FROM snapshot WHERE idx > ?1 AND role = 'restored'";
 
@@ -21,13 +22,13 @@ const JOB_STARTED: &str = "
     SELECT min(idx) FROM health
      WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition != 'idle'";
 
-/// A run that begins at a snapshot has no row of health for a job that is gone by then. If the ledger has all entries
+/// A snapshot does not show why a job is gone, even if the job has a row of health there. If the ledger has all entries
 /// before that snapshot, and nobody has changed the job in them, it was collected and not stopped.
 const JOB_STOPPED: &str = "
     SELECT min(idx) FROM (
         SELECT min(idx) AS idx FROM health
          WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition = 'idle'
-           AND facts ->> '$.idle.reason' NOT IN ('collected', 'without_nodes')
+           AND facts ->> '$.idle.reason' NOT IN ('collected', 'gone', 'without_nodes')
          UNION ALL
         SELECT min(idx) FROM snapshot
          WHERE idx > ?1 AND role IN ('base', 'gap') AND NOT EXISTS (

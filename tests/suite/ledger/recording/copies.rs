@@ -261,6 +261,11 @@ fn a_later_copy_does_not_end_a_failure_whose_collection_was_never_replayed() {
 }
 
 #[test]
+fn an_older_copy_keeps_a_failure_open_whose_job_a_later_copy_knows_only_as_gone() {
+    assert_eq!(end_of_collected_failure(&[(409, 150, 412), (386, 1, 390)]), "\n");
+}
+
+#[test]
 fn a_gap_after_the_collection_does_not_end_a_failure() {
     let [first, second, third] = [(386, 1, 390), (409, 20, 412), (433, 1, 440)];
     for copies in [[first, second, third], [second, third, first]] {
