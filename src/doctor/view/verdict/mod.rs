@@ -214,7 +214,7 @@ struct FailedChild {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Idle {
     pub reason: IdleReason,
-    /// `None` if the entry that did it is not in the evidence.
+    /// `None` if the entry that did it is unknown.
     pub act: Option<IdleAct>,
     /// How many allocations run on although they were told to stop.
     pub stopping: usize,

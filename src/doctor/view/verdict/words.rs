@@ -334,7 +334,7 @@ impl Idle {
         text += &match &self.act {
             Some(IdleAct { at, by: Some(sender) }) => format!(" by {} at {}", sender_words(sender), moment(*at, clock)),
             Some(IdleAct { at, by: None }) => format!(" at {}", moment(*at, clock)),
-            None if clock.cites_entries => "; the entry that did it is not in the evidence".to_owned(),
+            None if clock.cites_entries => "; the entry that did it is unknown".to_owned(),
             None => String::new(),
         };
         if let Some(end) = &self.end {
