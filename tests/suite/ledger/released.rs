@@ -258,31 +258,56 @@ fn the_open_errors_of_schema_14_keep_their_ids_and_starts_when_the_log_goes_on()
     assert_errors(&run_to(1, &["doctor", "--all", "-r", "--jq", fields, &db]).stdout);
 }
 
+/// Runs a command on a ledger, and searches its answer for a pattern.
+fn assert_prints(db: &str, code: i32, args: &[&str], pattern: &str) {
+    let answer = run_to(code, &[args, &[db]].concat()).stdout;
+    assert!(Regex::new(pattern).unwrap().is_match(&answer), "{args:?} lacks {pattern}: {answer}");
+}
+
+/// Each error has its object, its ID and its first entry. All are open, apart from those of the objects in `ended`.
+fn assert_keeps_errors(db: &str, errors: &[(&str, &str, u64)], ended: &[&str]) {
+    let fields = r#".problems[] | select(.severity == "error") | "\(.object) \(.id) \(.since.index)""#;
+    let all = run_to(1, &["doctor", "--all", "-r", "--jq", fields, db]).stdout;
+    let open = run_to(1, &["doctor", "-r", "--jq", fields, db]).stdout;
+    for (object, id, start) in errors {
+        let expected = format!("{object} {id} {start}\n");
+        assert!(all.contains(&expected), "{expected} is not among {all}");
+        if ended.contains(object) {
+            assert!(!open.contains(object), "{open}");
+        } else {
+            assert!(open.contains(&expected), "{expected} is not among {open}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_recorders_ledger_of_schema_16_keeps_its_errors_counts_and_restart() {
+    let (_dir, db) = released(16, "recorder");
+    let assert_answers = |ended: &[&str]| {
+        let errors = [("invoice", "9286b94ba23b", 36), ("slow", "d59376ddc81b", 45), ("pay", "76d7e71a81fa", 88)];
+        assert_keeps_errors(&db, &errors, ended);
+        assert_prints(&db, 1, &["audit"], r"(?s)slow: Running is -1.*\b44\b.*\b46\b.*dispatch-1799037844-26b4dd01");
+        assert_prints(&db, 0, &["history", "web"], r"\b64 .*restarted.*1 of 2.*complete.*ops");
+    };
+    assert_answers(&[]);
+    run_to(0, &["audit", "--fail-on", "new", "--db", &db, &fixture("ledgers/recorder-0d52e559/raft.tar.xz")]);
+    assert_answers(&["pay"]);
+
+    for (index, dead) in [(31, 1), (60, 3), (120, 5)] {
+        assert_prints(&db, 0, &["timeline", "work"], &format!(r"\b{index} .* work +running +0 +0 +{dead}\b"));
+    }
+}
+
 #[test]
 #[ignore = "runs in CI"]
 fn a_recorders_ledger_of_schema_15_keeps_its_errors_gaps_and_restart() {
     let (_dir, db) = released(15, "recorder");
-    let assert_prints = |code, args: &[&str], pattern: &str| {
-        let answer = run_to(code, &[args, &[&db]].concat()).stdout;
-        assert!(Regex::new(pattern).unwrap().is_match(&answer), "{args:?} lacks {pattern}: {answer}");
-    };
     let assert_answers = |ended: &[&str]| {
-        let fields = r#".problems[] | select(.severity == "error") | "\(.object) \(.id) \(.since.index)""#;
-        let all = run_to(1, &["doctor", "--all", "-r", "--jq", fields, &db]).stdout;
-        let open = run_to(1, &["doctor", "-r", "--jq", fields, &db]).stdout;
-        for (object, id, start) in
-            [("invoice", "73d0527767d2", 27), ("slow", "4fcee2629f39", 54), ("pay", "d05e0c749c41", 104)]
-        {
-            let expected = format!("{object} {id} {start}\n");
-            assert!(all.contains(&expected), "{expected} is not among {all}");
-            if ended.contains(&object) {
-                assert!(!open.contains(object), "{open}");
-            } else {
-                assert!(open.contains(&expected), "{expected} is not among {open}");
-            }
-        }
-        assert_prints(1, &["audit"], r"(?s)slow: Running is -1.*\b53\b.*\b55\b.*dispatch-1798922021-6b6418d9");
-        assert_prints(3, &["history", "web"], r"\b92 .*restarted.*1 of 2.*complete.*ops");
+        let errors = [("invoice", "73d0527767d2", 27), ("slow", "4fcee2629f39", 54), ("pay", "d05e0c749c41", 104)];
+        assert_keeps_errors(&db, &errors, ended);
+        assert_prints(&db, 1, &["audit"], r"(?s)slow: Running is -1.*\b53\b.*\b55\b.*dispatch-1798922021-6b6418d9");
+        assert_prints(&db, 3, &["history", "web"], r"\b92 .*restarted.*1 of 2.*complete.*ops");
     };
     assert_answers(&[]);
     let verdict = run_to(1, &["audit", "--db", &db, &fixture("ledgers/recorder-08202f51/raft.tar.xz")]).stdout;
@@ -290,9 +315,9 @@ fn a_recorders_ledger_of_schema_15_keeps_its_errors_gaps_and_restart() {
     assert_answers(&["pay"]);
 
     let extent = r#".last_index, (.count_gaps[] | "\(.first_index)-\(.last_index)")"#;
-    assert_prints(3, &["info", "-r", "--jq", extent], "^180\n36-44\n45-88\n$");
+    assert_prints(&db, 3, &["info", "-r", "--jq", extent], "^180\n36-44\n45-88\n$");
     for (index, dead) in [(28, 1), (52, 3), (174, 5)] {
-        assert_prints(3, &["timeline", "work"], &format!(r"\b{index} .* work +running +0 +0 +{dead}\b"));
+        assert_prints(&db, 3, &["timeline", "work"], &format!(r"\b{index} .* work +running +0 +0 +{dead}\b"));
     }
 }
 

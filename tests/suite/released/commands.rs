@@ -184,7 +184,7 @@ impl Promise {
 #[ignore = "runs in CI"]
 fn released_command_lines_keep_their_exit_codes_and_keys() {
     let promises = promises();
-    assert!(promises.len() >= 734);
+    assert!(promises.len() >= 750);
     let waiting = Mutex::new(promises.iter());
     let next = || waiting.lock().unwrap().next();
     let work = || std::iter::from_fn(next).filter_map(Promise::breach).collect::<Vec<_>>();
