@@ -6,7 +6,7 @@ use rusqlite::{Connection, Result as Sqlite, Row};
 use super::LedgerFile;
 use super::gaps::{OpenTimes, StateGaps};
 use crate::doctor::{Mark, Problem};
-use crate::ledger::sql::{CachedQueries, index, int};
+use crate::ledger::sql::{CachedQueries, index, int, stored};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{CountGap, LedgerError, LedgerSummary, RangeCoverage, revisions, summary};
 use crate::types::Index;
@@ -96,6 +96,13 @@ pub(in crate::ledger) fn mark(conn: &Connection, index: Index) -> Sqlite<Mark> {
         time = conn.value("SELECT time FROM health WHERE idx = ? AND time NOT NULL", [int(index.0)])?;
     }
     Ok(Mark { index, time: time.and_then(|time| time.parse().ok()), or_earlier: false })
+}
+
+/// Returns the last entry or snapshot up to `entry` that [`mark`] can date. An index in a gap has no time of its own.
+pub(in crate::ledger) fn last_dated(conn: &Connection, entry: Index) -> Sqlite<Mark> {
+    let sql = "SELECT max(idx) FROM (SELECT max(idx) AS idx FROM entry WHERE idx <= ?1
+                            UNION ALL SELECT max(idx) FROM health WHERE idx <= ?1 AND time NOT NULL)";
+    mark(conn, conn.find_index(sql, [stored(entry)])?.unwrap_or(entry))
 }
 
 pub(in crate::ledger) fn problem_at(row: &Row<'_>, column: usize) -> Sqlite<Problem> {

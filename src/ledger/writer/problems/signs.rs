@@ -2,6 +2,8 @@
 //!
 //! In each query, `?1` is the entry after which to search, and `?2` and `?3` are the namespace and the ID of the job.
 
+use std::sync::LazyLock;
+
 use rusqlite::{Connection, Result as Sqlite, params};
 
 use crate::doctor::{EndingSign, Problem};
@@ -10,11 +12,20 @@ use crate::types::Index;
 
 const GAP: &str = "SELECT min(idx) FROM snapshot WHERE idx > ?1 AND role IN ('base', 'gap', 'restored')";
 
-/// A job that is gone may have been collected while it had failed, so `JOB_STOPPED` decides that case.
-const UNTROUBLED_AFTER_GAP: &str = "
-    SELECT min(idx) FROM snapshot JOIN health USING (idx)
-     WHERE idx > ?1 AND role IN ('base', 'gap') AND object_kind = 'job' AND namespace = ?2 AND object = ?3
-       AND condition NOT IN ('degraded', 'failed', 'ended') AND facts ->> '$.idle.reason' IS NOT 'gone'";
+/// The reasons for an idle job that prove a stop. A job that is merely gone may have been collected while it had failed.
+const STOP_REASONS: &str =
+    "'stopped', 'purged', 'scaled_to_zero', 'group_scaled_to_zero', 'registered_with_zero', 'has_zero'";
+
+/// An idle job is untroubled only if the ledger knows why it is idle.
+static UNTROUBLED_AFTER_GAP: LazyLock<String> = LazyLock::new(|| {
+    format!(
+        "SELECT min(idx) FROM snapshot JOIN health USING (idx)
+          WHERE idx > ?1 AND role IN ('base', 'gap') AND object_kind = 'job' AND namespace = ?2 AND object = ?3
+            AND condition NOT IN ('degraded', 'failed', 'ended')
+            AND (facts ->> '$.idle.reason' IS NULL
+                 OR facts ->> '$.idle.reason' IN ({STOP_REASONS}, 'collected', 'without_nodes'))"
+    )
+});
 
 const RESTORE: &str = "SELECT min(idx) FROM snapshot WHERE idx > ?1 AND role = 'restored'";
 
@@ -24,19 +35,23 @@ const JOB_STARTED: &str = "
 
 /// A snapshot does not show why a job is gone, even if the job has a row of health there. If the ledger has all entries
 /// before that snapshot, and nobody has changed the job in them, it was collected and not stopped.
-const JOB_STOPPED: &str = "
-    SELECT min(idx) FROM (
-        SELECT min(idx) AS idx FROM health
-         WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition = 'idle'
-           AND facts ->> '$.idle.reason' NOT IN ('collected', 'gone', 'without_nodes')
-         UNION ALL
-        SELECT min(idx) FROM snapshot
-         WHERE idx > ?1 AND role IN ('base', 'gap') AND NOT EXISTS (
-               SELECT 1 FROM job_row WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3 AND status NOT NULL)
-           AND (idx >= (SELECT min(first_idx) FROM gap WHERE last_idx > ?1) OR idx >= (
-                SELECT min(idx) FROM event
-                 WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND job = ?3 AND object IS NULL
-                   AND scope = 'cluster')))";
+static JOB_STOPPED: LazyLock<String> = LazyLock::new(|| {
+    format!(
+        "SELECT min(idx) FROM (
+            SELECT min(idx) AS idx FROM health
+             WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition = 'idle'
+               AND facts ->> '$.idle.reason' IN ({STOP_REASONS})
+             UNION ALL
+            SELECT min(idx) FROM snapshot
+             WHERE idx > ?1 AND role IN ('base', 'gap') AND NOT EXISTS (
+                   SELECT 1 FROM job_row
+                    WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3 AND status NOT NULL)
+               AND (idx >= (SELECT min(first_idx) FROM gap WHERE last_idx > ?1) OR idx >= (
+                    SELECT min(idx) FROM event
+                     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND job = ?3 AND object IS NULL
+                       AND scope = 'cluster')))"
+    )
+});
 
 /// Finds the first entry that removed the job, or the first snapshot without it, before the entry `?4`.
 const JOB_GONE: &str = "
@@ -91,10 +106,10 @@ pub(super) fn find(conn: &Connection, sign: EndingSign, problem: &Problem, after
     match sign {
         EndingSign::AnyState => Ok(Some(after.next())),
         EndingSign::Gap => conn.find_index(GAP, [idx]),
-        EndingSign::UntroubledAfterGap => conn.find_index(UNTROUBLED_AFTER_GAP, params![idx, namespace, job]),
+        EndingSign::UntroubledAfterGap => conn.find_index(&UNTROUBLED_AFTER_GAP, params![idx, namespace, job]),
         EndingSign::Restore => conn.find_index(RESTORE, [idx]),
         EndingSign::JobStarted => conn.find_index(JOB_STARTED, params![idx, namespace, job]),
-        EndingSign::JobStopped => conn.find_index(JOB_STOPPED, params![idx, namespace, job]),
+        EndingSign::JobStopped => conn.find_index(&JOB_STOPPED, params![idx, namespace, job]),
         EndingSign::JobWorks => conn.find_index(JOB_WORKS, params![idx, namespace, job]),
         EndingSign::NewVersion => conn.find_index(NEW_VERSION, params![idx, namespace, job, false]),
         EndingSign::NewBatchVersion => conn.find_index(NEW_VERSION, params![idx, namespace, job, true]),

@@ -12,7 +12,7 @@ use super::chain::{MergeBoundary, ProblemChain};
 use super::signs;
 use crate::doctor::{EndingSign, Mark, Problem};
 use crate::health::thresholds::COLLECTED_JOB_MEMORY;
-use crate::ledger::reader::problems::mark;
+use crate::ledger::reader::problems::{last_dated, mark};
 use crate::ledger::sql::{CachedQueries, stored};
 use crate::ledger::writer::problem_rows::ProblemRow;
 use crate::ledger::writer::run::{NEVER, Run};
@@ -99,35 +99,28 @@ impl<'r> UnseenProblems<'r> {
 
     /// Bisects the entries up to `last` for the first one whose time alone ends the problem.
     fn expired_by(&mut self, problem: &Problem, last: Index) -> Sqlite<Option<Index>> {
-        if self.is_open_at(problem, last)? {
+        let run_end = mark(self.run.conn(), self.run.ranges.end)?;
+        if self.is_open_at(problem, last, run_end)? {
             return Ok(None);
         }
-        let (mut open, mut ended) = (self.run.ranges.end, last);
+        let mut open = run_end.index;
+        let mut ended = last;
         while open.next() < ended {
             let middle = Index(open.0.midpoint(ended.0));
-            if self.is_open_at(problem, middle)? { open = middle } else { ended = middle }
+            if self.is_open_at(problem, middle, run_end)? { open = middle } else { ended = middle }
         }
         Ok(Some(ended))
     }
 
-    fn is_open_at(&mut self, problem: &Problem, entry: Index) -> Sqlite<bool> {
-        let now = mark(self.run.conn(), self.run.ranges.end)?;
-        let then = self.last_dated(entry)?;
+    fn is_open_at(&mut self, problem: &Problem, entry: Index, run_end: Mark) -> Sqlite<bool> {
+        // The bisection needs a time that never goes back, even in a gap.
+        let then = last_dated(self.run.conn(), entry)?;
         // The forecast knows only of a collection that this run has seen.
         if problem.job_collected().and_then(|at| then.elapsed(at)).is_some_and(|age| age >= COLLECTED_JOB_MEMORY) {
             return Ok(false);
         }
-        let quiet = then.elapsed(now).and_then(|quiet| quiet.try_into().ok()).unwrap_or_default();
+        let quiet = then.elapsed(run_end).and_then(|quiet| quiet.try_into().ok()).unwrap_or_default();
         let problems = self.forecasts.entry(then.index).or_insert_with(|| (self.forecast)(quiet));
         Ok(problems.iter().any(|later| later.open && later.object == problem.object && later.key() == problem.key()))
-    }
-
-    /// Returns the last entry or snapshot up to `entry`. An index in a gap has no time of its own, and the bisection
-    /// needs a time that never goes back.
-    fn last_dated(&self, entry: Index) -> Sqlite<Mark> {
-        let sql = "SELECT max(idx) FROM (SELECT max(idx) AS idx FROM entry WHERE idx <= ?1
-                                UNION ALL SELECT max(idx) FROM health WHERE idx <= ?1 AND time NOT NULL)";
-        let conn = self.run.conn();
-        mark(conn, conn.find_index(sql, [stored(entry)])?.unwrap_or(entry))
     }
 }
