@@ -379,14 +379,12 @@ impl HealthRecord {
             }
             let is_new = body.alloc_modify_index == 0;
             let details: AllocDetails<'_> = read_at(request.data, body.at);
-            let tracked = match is_new {
-                true => {
-                    let job = JobKey::canonical(&body.namespace, &body.job_id);
-                    let previous =
-                        self.predecessor(Id::new(&body.previous_allocation), &job, &details.name, request.state);
-                    self.place_replacement(Id::new(&body.id), &previous, &job)
-                }
-                false => self.allocs.entry(Id::new(&body.id)).or_default(),
+            let tracked = if is_new {
+                let job = JobKey::canonical(&body.namespace, &body.job_id);
+                let previous = self.predecessor(Id::new(&body.previous_allocation), &job, &details.name, request.state);
+                self.place_replacement(Id::new(&body.id), &previous, &job)
+            } else {
+                self.allocs.entry(Id::new(&body.id)).or_default()
             };
             if is_new || body.client_status() == ClientStatus::Disconnected {
                 tracked.set_status(&body.client_status, now);

@@ -147,9 +147,10 @@ impl Subscriber for ChainTracer {
             _ => {}
         }
         for eval in carried_evals(record).iter().filter(|eval| ["pending", "blocked"].contains(&&*eval.status)) {
-            let cause = match JOB_TRIGGERS.contains(&&*eval.triggered_by) {
-                true => self.jobs.get(&JobKey::canonical(&eval.namespace, &eval.job_id)),
-                false => self.nodes.get(&Id::new(&eval.node_id)),
+            let cause = if JOB_TRIGGERS.contains(&&*eval.triggered_by) {
+                self.jobs.get(&JobKey::canonical(&eval.namespace, &eval.job_id))
+            } else {
+                self.nodes.get(&Id::new(&eval.node_id))
             };
             self.evals.entry(Id::new(&eval.id)).or_insert((eval.job_id.to_string(), [at, *cause.unwrap_or(&at)]));
         }

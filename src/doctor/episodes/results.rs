@@ -143,11 +143,9 @@ fn can_be_judged(object: CheckedObject<'_>, cluster: &ClusterView<'_>) -> bool {
         CheckedObject::Job(job) if job.lacks_only_nodes() => !job.failing_tasks().is_empty() || job.is_short(),
         CheckedObject::Job(job) => topics::can_judge_health(job.row, cluster.state.untraced().coverage()),
         CheckedObject::Row(key, row) if row.service().is_some() && cluster.state.is_partial() => {
-            let job = JobKey::canonical(
-                &key.namespace,
-                &cluster.stored.value(row.origin).read::<ServiceDetails<'_>>().job_id,
-            );
-            cluster.state.has_all_of(TableName::Allocs, &job)
+            let service = cluster.stored.value(row.origin);
+            let job_id = service.read::<ServiceDetails<'_>>().job_id;
+            cluster.state.has_all_of(TableName::Allocs, &JobKey::canonical(&key.namespace, &job_id))
         }
         CheckedObject::Row(key, row) if row.volume().is_some() => {
             cluster.state.has_all_in(TableName::Allocs, &key.namespace)
