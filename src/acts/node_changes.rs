@@ -1,9 +1,10 @@
 //! Compares two registrations of a node and lists what changed.
 
+use raftscope_client::hiding::name_hints::suggests_credential;
 use serde::{Deserialize, Serialize};
 
 use super::message::message;
-use crate::entry::redact::{Redactor, holds_marker, suggests_credential};
+use crate::entry::redact::{Redactor, holds_marker};
 use crate::model::resources::Resource;
 use crate::rows::Row;
 

@@ -5,13 +5,11 @@
 //! 2. `hiding/` replaces the secrets in all of that text, because a secret is harder to recognise in a part of it.
 //! 3. `excerpt/` chooses the lines, and shortens and escapes them.
 //!
-//! The last two steps share `signs.rs`, which knows the words of failures, and `syntax.rs`, which finds keys and
-//! values.
+//! The last two steps use `hiding/` in the crate `raftscope-client`, which knows the words of failures, and finds keys
+//! and values.
 
 mod excerpt;
 mod hiding;
-mod signs;
-mod syntax;
 mod text;
 
 pub use excerpt::{

@@ -1,6 +1,8 @@
 //! Turns the bytes of a log into text, and a line of it into something that is safe to print.
 
-use super::signs::names_fault;
+use raftscope_client::hiding::signs::names_fault;
+use raftscope_client::hiding::without_colours;
+
 use crate::types::text::{cut, is_tricky};
 
 /// Only this many bytes at the end of a stream are examined.
@@ -23,26 +25,6 @@ pub fn decode_log(bytes: &[u8], is_cut: bool) -> String {
     }
     let text = without_colours(String::from_utf8_lossy(bytes).trim_start_matches('\u{feff}')).replace("\r\n", "\n");
     Vec::from_iter(text.split(['\n', '\r']).map(|line| if is_binary(line) { BINARY_NOTE } else { line })).join("\n")
-}
-
-/// Removes the sequences that set a colour or move the cursor. One in the middle of a secret would disguise it.
-fn without_colours(text: &str) -> String {
-    // A line in JSON has them escaped, and escaped twice if it quotes other JSON.
-    let openings = ["\x1b[", r"\\u001b[", r"\u001b["];
-    openings.iter().fold(text.replace("\x1b(B", ""), |text, opening| without_sequences(&text, opening))
-}
-
-fn without_sequences(text: &str, opening: &str) -> String {
-    let mut parts = text.split(opening);
-    let mut plain = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let command = part.trim_start_matches(|c: char| c.is_ascii_digit() || ";:?".contains(c));
-        match command.strip_prefix(|c: char| c.is_ascii_alphabetic()) {
-            Some(rest) => plain += rest,
-            None => plain.extend([opening, part]),
-        }
-    }
-    plain
 }
 
 /// UTF-16 counts as binary too, since its secrets would not be recognised.

@@ -1,7 +1,8 @@
 //! Fills in the variables that have the same value in every allocation of a group.
 
+use raftscope_client::hiding::name_hints::suggests_credential;
+
 use super::BlockOwner;
-use crate::entry::redact::suggests_credential;
 
 /// A longer value is no part of a host name, and copying it for each use could take any amount of memory.
 const LONGEST_VALUE: usize = 253;

@@ -5,9 +5,10 @@
 
 use std::ops::Range;
 
+use raftscope_client::hiding::signs::WordSign;
+
 use super::frames::own_frame;
 use super::lines::{JudgedLine, LineKind, LineWeight};
-use crate::quoting::signs::WordSign;
 
 /// A failure reaches back over at most this many messages.
 const MOST_MESSAGES: usize = 40;

@@ -1,7 +1,7 @@
 //! Recognises the frames of stack traces, and tells the application's own from those of libraries.
 
-use crate::quoting::signs::is_among;
-use crate::quoting::syntax::until;
+use raftscope_client::hiding::signs::is_among;
+use raftscope_client::hiding::syntax::until;
 
 /// Runtimes and package managers keep their code in these places.
 const LIBRARY_PLACES: &str = "/usr/lib /usr/local/lib /usr/share/ /usr/local/go/ /lib/python /lib/ruby /lib/perl \

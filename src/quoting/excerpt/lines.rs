@@ -1,10 +1,11 @@
 //! Judges how much each line of a stream says about a failure.
 
+use raftscope_client::hiding::signs::{LogLevel, TextSigns, WordSign};
+use raftscope_client::hiding::syntax::{around, is_in_key, until};
+
 use super::frames::{has_position, is_frame};
 use super::record::StructuredLine;
 use super::times::LineTime;
-use crate::quoting::signs::{LogLevel, TextSigns, WordSign};
-use crate::quoting::syntax::{around, is_in_key, until};
 use crate::quoting::text::shape_of;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

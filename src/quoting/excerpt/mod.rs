@@ -12,9 +12,9 @@ mod tests;
 mod times;
 
 use foldhash::HashSet;
+use raftscope_client::hiding::signs::{TextSigns, WordSign};
 
 use super::BothStreams;
-use super::signs::{TextSigns, WordSign};
 use super::text::{LONGEST_READ, printable, shape_of};
 use failure::{LONGEST_PAUSE, StreamFailure};
 use lines::{JudgedLine, LineKind, LineWeight, judge_lines};

@@ -2,8 +2,8 @@
 //!
 //! The markers of secrets can make JSON invalid, so this does not use a strict parser.
 
-use crate::quoting::signs::{LogLevel, is_among};
-use crate::quoting::syntax::{brackets, is_in_key, quotation, until};
+use raftscope_client::hiding::signs::{LogLevel, is_among};
+use raftscope_client::hiding::syntax::{brackets, is_in_key, quotation, until};
 
 /// Other fields are added while the line has at most this many bytes.
 const ROOM: usize = 200;

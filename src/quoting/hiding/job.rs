@@ -2,15 +2,14 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use raftscope_client::hiding::forms::{is_address, is_host_name, is_plain_path, is_plain_task_file, random_values};
+use raftscope_client::hiding::keys::{KeyMeaning, ends_with_word, may_take_password, suggests_host};
+use raftscope_client::hiding::signs::is_among;
+use raftscope_client::hiding::syntax::{KeySeparator, QUOTES, is_in_key, keyed_texts, quotation};
+use raftscope_client::hiding::urls::random_words;
+use raftscope_client::hiding::{CREDENTIAL, KnownSecrets, SHORTEST_COPY, credentials_in};
 
-use super::copies::KnownSecrets;
-use super::credentials_in;
-use super::forms::{is_address, is_host_name, is_plain_path, is_plain_task_file, random_values};
-use super::keys::{KeyMeaning, ends_with_word, may_take_password, suggests_host};
-use crate::entry::redact::search::{CREDENTIAL, SHORTEST_COPY, random_words};
 use crate::entry::redact::{Form, Secrecy, secret_part_of_command};
-use crate::quoting::signs::is_among;
-use crate::quoting::syntax::{KeySeparator, QUOTES, is_in_key, keyed_texts, quotation};
 use crate::rows::Row;
 
 /// Nomad accepts payloads of 16 KiB.
@@ -61,12 +60,17 @@ fn without_port(value: &str) -> &str {
 }
 
 pub(super) fn secrets_of(job: &Row) -> KnownSecrets {
-    let mut known = KnownSecrets::default();
-    known.add_row(job, ValuePlace { secrecy: Secrecy::ROW, key: "", is_credential: false, is_request: false });
-    known
+    let mut secrets = JobSecrets::default();
+    secrets.add_row(job, ValuePlace { secrecy: Secrecy::ROW, key: "", is_credential: false, is_request: false });
+    secrets.known
 }
 
-impl KnownSecrets {
+#[derive(Default)]
+struct JobSecrets {
+    known: KnownSecrets,
+}
+
+impl JobSecrets {
     fn add_row(&mut self, row: &Row, place: ValuePlace<'_>) {
         match row {
             Row::Text(text) => self.add_text(text, place),
@@ -118,22 +122,22 @@ impl KnownSecrets {
             && is_flag(flag)
             && place.under(flag).secret_part(argument) != argument
         {
-            self.add_start_of(place.marker(), argument, place.under(flag).secret_part(argument));
+            self.known.add_start_of(place.marker(), argument, place.under(flag).secret_part(argument));
             return;
         }
         let secret = place.secret_part(value);
         let is_password = KeyMeaning::of(place.key) > KeyMeaning::Ambiguous
             || (may_take_password(place.key) && secret.parse::<u16>().is_err());
         if is_password && !is_among(secret, "true false none null") {
-            self.add_even_if_short(place.marker(), secret);
-            self.add(place.marker(), &STANDARD_NO_PAD.encode(secret));
+            self.known.add_even_if_short(place.marker(), secret);
+            self.known.add(place.marker(), &STANDARD_NO_PAD.encode(secret));
         } else {
-            self.add_start_of(place.marker(), value, secret);
+            self.known.add_start_of(place.marker(), value, secret);
         }
         if (is_password || is_among(place.key, "-u --user"))
             && let Some((_, password)) = secret.split_once(':')
         {
-            self.add(place.marker(), password);
+            self.known.add(place.marker(), password);
         }
     }
 
@@ -143,19 +147,19 @@ impl KnownSecrets {
         // A script that mentions a credential has the name of a variable there, which an error may need to show.
         let credentials = credentials_in(text).into_iter().filter(|value| !value.starts_with("${"));
         for credential in credentials.chain(random_values(text)).chain(in_path) {
-            self.add(CREDENTIAL, credential);
+            self.known.add(CREDENTIAL, credential);
             let last_part = credential.split_once(':').map(|(_, password)| password);
             let first_word = credential.split([' ', ',', ';', '&']).next();
             for part in last_part.into_iter().chain(first_word) {
-                self.add(CREDENTIAL, part);
+                self.known.add(CREDENTIAL, part);
             }
         }
         for unit in text.split(|c: char| c.is_whitespace() || QUOTES.contains(&c)) {
             let is_query = unit.contains('?');
             for (key, value) in unit.split(|c| is_query && "?&#".contains(c)).filter_map(|part| part.split_once('=')) {
                 let secret = place.under(key).secret_part(value);
-                self.add_start_of(CREDENTIAL, value, secret);
-                self.add(CREDENTIAL, secret.split_once(':').map_or("", |(_, password)| password));
+                self.known.add_start_of(CREDENTIAL, value, secret);
+                self.known.add(CREDENTIAL, secret.split_once(':').map_or("", |(_, password)| password));
             }
         }
     }
@@ -190,10 +194,10 @@ impl KnownSecrets {
             snap::raw::Decoder::new().decompress_vec(packed).ok()
         };
         for bytes in std::iter::successors(STANDARD.decode(encoded).ok(), unpack).take(3) {
-            self.add(place.marker(), &STANDARD.encode(&bytes));
+            self.known.add(place.marker(), &STANDARD.encode(&bytes));
             let text = String::from_utf8_lossy(&bytes);
             for line in text.lines() {
-                self.add_even_if_short(place.marker(), line.trim());
+                self.known.add_even_if_short(place.marker(), line.trim());
             }
             match serde_json::from_str::<serde_json::Value>(&text) {
                 Ok(document) => self.add_payload_fields(&Row::from(document), place),
@@ -208,11 +212,11 @@ impl KnownSecrets {
         match row {
             Row::Text(text) => {
                 for line in text.lines().map(str::trim).filter(|line| !place.secret_part(line).is_empty()) {
-                    self.add_even_if_short(place.marker(), line);
-                    self.add(place.marker(), place.secret_part(line));
+                    self.known.add_even_if_short(place.marker(), line);
+                    self.known.add(place.marker(), place.secret_part(line));
                 }
             }
-            Row::Number(number) => self.add_even_if_short(place.marker(), &number.to_string()),
+            Row::Number(number) => self.known.add_even_if_short(place.marker(), &number.to_string()),
             Row::List(items) => items.iter().for_each(|item| self.add_payload_fields(item, place)),
             Row::Object(fields) => fields.iter().for_each(|(key, own)| self.add_payload_fields(own, place.under(key))),
             Row::Null | Row::Bool(_) => {}
@@ -221,10 +225,10 @@ impl KnownSecrets {
 
     fn add_payload_words(&mut self, text: &str, place: ValuePlace<'_>) {
         for word in text.split(|c: char| c.is_whitespace() || ",;:=&|<>\"'".contains(c)) {
-            self.add_start_of(place.marker(), word, place.secret_part(word));
+            self.known.add_start_of(place.marker(), word, place.secret_part(word));
         }
         for keyed in keyed_texts(text).filter(|keyed| keyed.separator != KeySeparator::Space) {
-            self.add(place.marker(), quotation(keyed.rest).map_or("", |quoted| quoted.inside));
+            self.known.add(place.marker(), quotation(keyed.rest).map_or("", |quoted| quoted.inside));
         }
     }
 }

@@ -1,12 +1,10 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use raftscope_client::hiding::{CREDENTIAL_FORMS, READABLE_LINES};
 use serde_json::{Value, json};
 
 use super::*;
 use crate::quoting::{choose_excerpt, decode_log};
-
-/// Each line has the word `SECRET` in the place of a credential.
-const FORMS: &str = include_str!("credential_forms.txt");
 
 fn hidden(task: Value, text: &str) -> String {
     OutputHider::for_job(&Row::from(json!({"TaskGroups": [{"Tasks": [task]}]}))).hide(text)
@@ -18,7 +16,7 @@ fn with_args(args: &[&str]) -> Value {
 
 #[test]
 fn lines_without_secrets_stay_readable() {
-    for line in include_str!("readable_lines.txt").lines() {
+    for line in READABLE_LINES.lines() {
         assert_eq!(hidden(json!({}), line), line);
     }
 }
@@ -145,7 +143,7 @@ proptest::proptest! {
         padding in 0..150_usize,
         cut in 1..60_usize,
     ) {
-        for form in FORMS.lines() {
+        for form in CREDENTIAL_FORMS.lines() {
             let line = form.replace("SECRET", &secret);
             let long = format!("error: {}{line} {}\n", ". ".repeat(padding), ". ".repeat(150 - padding));
             let escaped = json!({"level": "error", "msg": line}).to_string();

@@ -2,6 +2,7 @@
 
 use raftscope::quoting::OutputHider;
 use raftscope::rows::Row;
+use raftscope_client::hiding::CREDENTIAL_FORMS;
 use serde_json::{Value, json};
 
 use super::server::{PlayedCluster, Token, recorded_answer};
@@ -80,7 +81,7 @@ fn more_is_read_if_a_stack_trace_fills_the_first_read() {
 #[test]
 #[ignore = "runs in CI"]
 fn no_format_shows_a_credential() {
-    let forms = include_str!("../../../src/quoting/hiding/credential_forms.txt").replace("SECRET", "otterquartz");
+    let forms = CREDENTIAL_FORMS.replace("SECRET", "otterquartz");
     let cluster = printing(&forms, &forms);
     for format in ["table", "json", "ndjson", "csv", "prometheus"] {
         let output = cluster.run_with(&[], &format!("doctor --task-logs -v --format {format} shop/api"));

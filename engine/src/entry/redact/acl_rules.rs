@@ -2,7 +2,7 @@
 //!
 //! The rules stay intact. Only their comments, URLs and words of 24 or more characters are searched.
 
-use super::credentials::quoted;
+use raftscope_client::hiding::syntax::quoted;
 
 /// Shorter words in a rule are taken for names of namespaces, jobs and the like.
 const SHORTEST_TOKEN: usize = 24;

@@ -7,11 +7,10 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::credentials::{self, SecretSpan};
-use super::secrecy::{SearchMode, Secrecy, TextClass};
+use raftscope_client::hiding::{SHORTEST_COPY, SecretSpan};
 
-/// Shorter secrets are looked for nowhere else: they could be any word.
-pub const SHORTEST_COPY: usize = 8;
+use super::credentials;
+use super::secrecy::{SearchMode, Secrecy, TextClass};
 
 /// A longer secret is recognized by this many bytes, which bounds the time and memory for a hostile record.
 const COMPARED: usize = 64;

@@ -10,29 +10,19 @@
 //! | a bearer token, or a private key in PEM format | `Bearer [Credential#1]` |
 //! | in a message, tag or URL: 16 or more characters with upper case, lower case and digits, unless they name a firewall chain of CNI | `denied: [Credential#1]` |
 
-use std::ops::Range;
+use raftscope_client::hiding::forms::{SHORTEST_TOKEN, is_token};
+use raftscope_client::hiding::syntax::quoted;
+use raftscope_client::hiding::{CREDENTIAL, SHORTEST_COPY, SecretSpan};
 
-use super::copies::SHORTEST_COPY;
 use super::secrecy::SearchMode;
 use super::{acl_rules, name_hints, task_errors, urls};
 use crate::entry::json_text;
-
-/// The name of the markers for credentials.
-pub const CREDENTIAL: &str = "Credential";
-
-const SHORTEST_TOKEN: usize = 16;
 
 /// In a sentence, a shorter number after a credential's name is a status code: `invalid token: 403`.
 const SHORTEST_PIN: usize = 4;
 
 /// The repeats of at most this many logins are searched for in one text, which bounds the time for a hostile one.
 const MAX_LOGINS: usize = 8;
-
-/// A part of a text that is hidden, and the name of its marker.
-pub struct SecretSpan {
-    pub range: Range<usize>,
-    pub name: &'static str,
-}
 
 /// Notes where parts of one text are in it.
 pub(super) struct SpanFinder<'t> {
@@ -190,18 +180,6 @@ fn labelled_values<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
     }
 }
 
-/// Takes a text that begins with a quote apart: what is between the quotes, and what follows them.
-pub(super) fn quoted(text: &str) -> (&str, &str) {
-    let mut letters = text.chars();
-    let (quote, inner, mut is_escaped) = (letters.next(), letters.as_str(), false);
-    let closes = |c: char| {
-        let closes = Some(c) == quote && !is_escaped;
-        is_escaped = c == '\\' && !is_escaped && quote == Some('"');
-        closes
-    };
-    inner.split_once(closes).unwrap_or((inner, ""))
-}
-
 /// It also ends at the sign after a label, so that a text full of labels is read only once.
 fn first_word(text: &str) -> &str {
     until(text, |c| c.is_whitespace() || matches!(c, '"' | '\'' | '`' | ',' | ':' | '='))
@@ -260,16 +238,6 @@ fn in_unit<'t>(unit: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
             }
         }
     }
-}
-
-/// Whether a word looks like a token: long, and of capitals, small letters and digits.
-pub fn is_token(word: &[u8]) -> bool {
-    let has = |kind: fn(&u8) -> bool| word.iter().any(kind);
-    word.len() >= SHORTEST_TOKEN
-        && has(u8::is_ascii_uppercase)
-        && has(u8::is_ascii_lowercase)
-        && has(u8::is_ascii_digit)
-        && !std::str::from_utf8(word).is_ok_and(urls::is_name_of_build)
 }
 
 /// Whether a word is the name that a CNI plugin gives an iptables chain: `CNI-` or `CNI-DN-`, and then a hash.

@@ -8,15 +8,17 @@
 //! uses the known fields in `fields`, and `name_hints` for unknown ones. `credentials`, `urls`, `acl_rules` and
 //! `task_errors` find secrets inside longer texts. `copies` finds copies of a secret in other fields of its record, and
 //! `variables` finds the credentials that were passed to a job as variables, which `variable_files` reads from HCL.
+//!
+//! `name_hints` and `urls` are in the crate `raftscope-client`, because nomad-restart needs them too.
 
 mod acl_rules;
 mod copies;
 mod credentials;
 mod fields;
-mod name_hints;
 mod secrecy;
 mod task_errors;
-mod urls;
+#[cfg(test)]
+mod url_tests;
 mod variable_files;
 mod variables;
 
@@ -26,31 +28,21 @@ use std::fmt;
 use std::ops::Range;
 
 use foldhash::fast::FixedState;
+use raftscope_client::hiding::forms::is_token;
+use raftscope_client::hiding::{SecretSpan, name_hints, urls};
 use sha2::{Digest, Sha256};
 
 use super::json_text;
-use credentials::{SecretSpan, is_token};
 use secrecy::{SearchMode, TextClass};
 
-pub(crate) use copies::SHORTEST_COPY;
 #[doc(hidden)]
 pub use copies::{RecordSecrets, SecretCollector};
-#[doc(hidden)]
-pub use name_hints::suggests_credential;
+pub(crate) use raftscope_client::hiding::SHORTEST_COPY;
 pub use secrecy::{Form, Owner, Secrecy};
 #[doc(hidden)]
 pub use task_errors::secret_part_of_command;
 #[doc(hidden)]
 pub use variables::CredentialVariables;
-
-/// The parts of the search that the output of tasks shares, although it has rules of its own.
-#[doc(hidden)]
-pub mod search {
-    pub use super::copies::SHORTEST_COPY;
-    pub use super::credentials::{CREDENTIAL, SecretSpan, is_token};
-    pub use super::name_hints::words as words_of_name;
-    pub use super::urls::{is_uuid, login, quoted_urls, random_words, repeats_of_login};
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Marker {

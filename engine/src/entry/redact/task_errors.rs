@@ -2,8 +2,10 @@
 //!
 //! The form of the error decides, because the entry that reports it does not carry the job.
 
-use super::copies::SHORTEST_COPY;
-use super::credentials::{SpanFinder, after, quoted};
+use raftscope_client::hiding::SHORTEST_COPY;
+use raftscope_client::hiding::syntax::quoted;
+
+use super::credentials::{SpanFinder, after};
 
 /// The words before and after a command in the errors of drivers and of a template's change script.
 const AROUND_COMMANDS: &[(&str, &str)] = &[

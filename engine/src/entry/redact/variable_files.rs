@@ -5,7 +5,9 @@
 
 use std::borrow::Cow;
 
-use super::credentials::{quoted, values_of_credentials};
+use raftscope_client::hiding::syntax::quoted;
+
+use super::credentials::values_of_credentials;
 use super::name_hints::suggests_credential_variable;
 
 /// Returns the credentials in `rest`. `is_secret` is true if all of it is the value of a credential.

@@ -8,9 +8,7 @@ use std::ops::{Bound, Range};
 
 use foldhash::fast::FixedState;
 
-use super::copies::SHORTEST_COPY;
-use super::credentials::SecretSpan;
-use super::{name_hints, variable_files};
+use super::{SHORTEST_COPY, SecretSpan, name_hints, variable_files};
 
 /// The name of the markers for these values, which is that of the field that has most of them.
 const VARIABLE: &str = "VariableFlags";

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use foldhash::HashMap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum WordSign {
+pub enum WordSign {
     /// The phrase says what is wrong.
     Fault,
     /// The phrase says only that something is wrong.
@@ -77,7 +77,7 @@ static INDEX: LazyLock<PhraseIndex> = LazyLock::new(|| {
 
 /// The signs in one text.
 #[derive(Clone, Copy, Default)]
-pub(super) struct TextSigns {
+pub struct TextSigns {
     /// It has one bit for each sign.
     found: u8,
     /// The number of words that belong to no known phrase.
@@ -118,17 +118,17 @@ impl TextSigns {
     }
 }
 
-pub(super) fn names_fault(text: &str) -> bool {
+pub fn names_fault(text: &str) -> bool {
     TextSigns::of(text).has(WordSign::Fault)
 }
 
 /// Returns true if a word is in a list of words with spaces between them, in any case.
-pub(super) fn is_among(word: &str, list: &str) -> bool {
+pub fn is_among(word: &str, list: &str) -> bool {
     list.split(' ').any(|known| known.eq_ignore_ascii_case(word))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum LogLevel {
+pub enum LogLevel {
     Info,
     Warning,
     Error,

@@ -3,12 +3,12 @@
 //! The hard part is that errors are written like keys and values: `vault token: permission denied`. So after a colon or
 //! a space, a value stays readable if it begins with a word that such sentences use.
 
+use super::SHORTEST_COPY;
 use super::forms::{is_address, is_plain_path};
 use super::keys::{KeyMeaning, ends_with_word, is_upper_case, may_take_password};
-use crate::entry::redact::search::SHORTEST_COPY;
-use crate::quoting::signs::{LogLevel, TextSigns, is_among};
-use crate::quoting::syntax::KeySeparator::{Colon, Comma, Equals, Space, SpacedColon, Tag};
-use crate::quoting::syntax::{KeyedText, QUOTES, around, brackets, is_in_key, keyed_texts, quotation, range_in, until};
+use super::signs::{LogLevel, TextSigns, is_among};
+use super::syntax::KeySeparator::{Colon, Comma, Equals, Space, SpacedColon, Tag};
+use super::syntax::{KeyedText, QUOTES, around, brackets, is_in_key, keyed_texts, quotation, range_in, until};
 
 /// These words can follow the name of a credential in a sentence, as can those that `signs.rs` knows.
 const SENTENCE_WORDS: &str = "accepted access argument auth authentication bool can changed check configuration \

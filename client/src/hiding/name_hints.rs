@@ -52,7 +52,7 @@ const PUBLIC_VALUES: &str = "addr address cidr class datacenter dc dir domain en
 
 /// Whether a job's variable with this name is probably a credential. This is stricter than [`suggests_credential`],
 /// because the value of a variable such as `private_dc` would be hidden in every job.
-pub(super) fn suggests_credential_variable(name: &str) -> bool {
+pub fn suggests_credential_variable(name: &str) -> bool {
     let words = words(name.as_bytes());
     let last = words.split_ascii_whitespace().next_back().unwrap_or_default();
     let is_public = PUBLIC_VALUES.split(' ').any(|word| matches!(last.strip_prefix(word), Some("" | "s" | "es")));
@@ -61,7 +61,7 @@ pub(super) fn suggests_credential_variable(name: &str) -> bool {
 
 /// Whether a number after this key, which can have several segments, is probably a credential. Words such as `auth` count
 /// only in the last segment, because they often name a service, as in `routers.auth.priority`.
-pub(super) fn suggests_numeric_credential(key: &str) -> bool {
+pub fn suggests_numeric_credential(key: &str) -> bool {
     let mut segments = key.rsplit(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
     let last = segments.find(|segment| segment.contains(|c: char| c.is_ascii_alphabetic())).unwrap_or_default();
     let is_password =
@@ -70,12 +70,12 @@ pub(super) fn suggests_numeric_credential(key: &str) -> bool {
 }
 
 /// Whether a field with this name is probably a credential, or can hold one as an environment does.
-pub(super) fn suggests_secret(name: &[u8]) -> bool {
+pub fn suggests_secret(name: &[u8]) -> bool {
     suggests(name, &[Hint::Credential, Hint::Carrier])
 }
 
 /// Whether a field with this name probably holds names or IDs.
-pub(super) fn suggests_name(name: &[u8]) -> bool {
+pub fn suggests_name(name: &[u8]) -> bool {
     matches!(words(name).split_ascii_whitespace().next_back().and_then(hint), Some(Hint::Name | Hint::Id))
 }
 

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 /// What stands between a word and the text that may be its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum KeySeparator {
+pub enum KeySeparator {
     /// `key=value`, `key = value` or `key => value`.
     Equals,
     /// `key:value`.
@@ -20,7 +20,7 @@ pub(super) enum KeySeparator {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct KeyedText<'t> {
+pub struct KeyedText<'t> {
     pub before: &'t str,
     pub key: &'t str,
     pub separator: KeySeparator,
@@ -28,30 +28,30 @@ pub(super) struct KeyedText<'t> {
     pub rest: &'t str,
 }
 
-pub(super) const QUOTES: [char; 3] = ['"', '\'', '`'];
+pub const QUOTES: [char; 3] = ['"', '\'', '`'];
 
-pub(super) fn is_in_key(letter: char) -> bool {
+pub fn is_in_key(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.')
 }
 
 /// Returns where a slice of `text` is in it.
-pub(super) fn range_in(text: &str, part: &str) -> Range<usize> {
+pub fn range_in(text: &str, part: &str) -> Range<usize> {
     let start = (part.as_ptr() as usize).saturating_sub(text.as_ptr() as usize).min(text.len());
     start..text.len().min(start + part.len())
 }
 
 /// Returns the text before and after a slice of it.
-pub(super) fn around<'t>(text: &'t str, part: &str) -> (&'t str, &'t str) {
+pub fn around<'t>(text: &'t str, part: &str) -> (&'t str, &'t str) {
     let Range { start, end } = range_in(text, part);
     (text.get(..start).unwrap_or_default(), text.get(end..).unwrap_or_default())
 }
 
-pub(super) fn until(text: &str, ends: impl FnMut(char) -> bool) -> &str {
+pub fn until(text: &str, ends: impl FnMut(char) -> bool) -> &str {
     text.split_at(text.find(ends).unwrap_or(text.len())).0
 }
 
 /// Returns each word that a separator follows, also inside the values of other keys.
-pub(super) fn keyed_texts(text: &str) -> impl Iterator<Item = KeyedText<'_>> {
+pub fn keyed_texts(text: &str) -> impl Iterator<Item = KeyedText<'_>> {
     text.split(|c| !is_in_key(c)).filter(|word| !word.is_empty()).filter_map(move |word| {
         // In escaped text, the `n` of a line feed touches the next word.
         let is_after_escape = around(text, word).0.ends_with('\\');
@@ -77,14 +77,14 @@ pub(super) fn keyed_texts(text: &str) -> impl Iterator<Item = KeyedText<'_>> {
 }
 
 /// The inside of quotes or brackets, and the text after them.
-pub(super) struct EnclosedText<'t> {
+pub struct EnclosedText<'t> {
     pub inside: &'t str,
     pub after: &'t str,
 }
 
 /// Reads the quotation with which a text begins. Its quotes can be escaped any number of times. An open quotation
 /// lasts to the end of its line.
-pub(super) fn quotation(text: &str) -> Option<EnclosedText<'_>> {
+pub fn quotation(text: &str) -> Option<EnclosedText<'_>> {
     let opening = text.trim_start_matches('\\');
     let escapes = text.len() - opening.len();
     let body = opening.strip_prefix(QUOTES)?;
@@ -100,8 +100,20 @@ pub(super) fn quotation(text: &str) -> Option<EnclosedText<'_>> {
     Some(EnclosedText { inside, after })
 }
 
+/// Takes a text that begins with a quote apart: what is between the quotes, and what follows them.
+pub fn quoted(text: &str) -> (&str, &str) {
+    let mut letters = text.chars();
+    let (quote, inner, mut is_escaped) = (letters.next(), letters.as_str(), false);
+    let closes = |c: char| {
+        let closes = Some(c) == quote && !is_escaped;
+        is_escaped = c == '\\' && !is_escaped && quote == Some('"');
+        closes
+    };
+    inner.split_once(closes).unwrap_or((inner, ""))
+}
+
 /// Reads the brackets with which a text begins. They continue only in lines that are indented.
-pub(super) fn brackets(text: &str) -> Option<EnclosedText<'_>> {
+pub fn brackets(text: &str) -> Option<EnclosedText<'_>> {
     let body = text.strip_prefix(['{', '[', '('])?;
     let mut depth = 0_usize;
     let mut rest = body;

@@ -3,9 +3,9 @@
 use std::net::{IpAddr, SocketAddr};
 
 use super::keys::ends_with_word;
-use crate::entry::redact::search::{is_token, is_uuid, login, quoted_urls, random_words, repeats_of_login};
-use crate::quoting::signs::is_among;
-use crate::quoting::syntax::{around, is_in_key, until};
+use super::signs::is_among;
+use super::syntax::{around, is_in_key, until};
+use super::urls::{is_name_of_build, is_uuid, login, quoted_urls, random_words, repeats_of_login};
 
 /// Issuers begin their tokens in these ways. `eyJ` begins JSON in base64, and so every JWT.
 const TOKEN_PREFIXES: &str = "AKIA ASIA AIza SG. eyJ ghp_ gho_ ghs_ github_pat_ glpat- hvb. hvs. rk_live_ sk- sk_live_ \
@@ -17,6 +17,7 @@ const BEFORE_IDS: &str = "build checksum commit container digest etag hash id im
 
 const VOWELS: [char; 6] = ['a', 'e', 'i', 'o', 'u', 'y'];
 const SHORTEST_RANDOM_WORD: usize = 16;
+pub const SHORTEST_TOKEN: usize = 16;
 
 /// The repeats of at most this many logins are searched for in one line, which bounds the time for a hostile one.
 const MOST_LOGINS: usize = 4;
@@ -64,7 +65,7 @@ fn cut_login(unit: &str) -> Option<&str> {
 }
 
 /// Returns private keys, tokens, and the random segments of URLs.
-pub(super) fn random_values(text: &str) -> Vec<&str> {
+pub fn random_values(text: &str) -> Vec<&str> {
     let mut found = private_keys(text);
     for unit in units(text).filter(|unit| unit.len() >= SHORTEST_RANDOM_WORD) {
         if let Some((_, path)) = unit.split_once("://").and_then(|(_, address)| address.split_once('/')) {
@@ -79,6 +80,16 @@ pub(super) fn random_values(text: &str) -> Vec<&str> {
         }
     }
     found
+}
+
+/// Whether a word looks like a token: long, and of capitals, small letters and digits.
+pub fn is_token(word: &[u8]) -> bool {
+    let has = |kind: fn(&u8) -> bool| word.iter().any(kind);
+    word.len() >= SHORTEST_TOKEN
+        && has(u8::is_ascii_uppercase)
+        && has(u8::is_ascii_lowercase)
+        && has(u8::is_ascii_digit)
+        && !std::str::from_utf8(word).is_ok_and(is_name_of_build)
 }
 
 fn is_random_in(text: &str, word: &str) -> bool {
@@ -138,18 +149,18 @@ fn private_keys(text: &str) -> Vec<&str> {
 }
 
 /// Returns true for an IP address, with or without a port.
-pub(super) fn is_address(value: &str) -> bool {
+pub fn is_address(value: &str) -> bool {
     value.parse::<IpAddr>().is_ok() || value.parse::<SocketAddr>().is_ok()
 }
 
 /// Returns true for a path that begins with `/`, `./` or `../`, and has no random segment.
-pub(super) fn is_plain_path(value: &str) -> bool {
+pub fn is_plain_path(value: &str) -> bool {
     matches!(value.split_once('/'), Some(("" | "." | "..", _))) && has_plain_segments(value)
 }
 
 /// Returns true for a path such as `local/run` or `bin/start.sh`. A slash or a dot alone is no sign of a path, because
 /// logins and passwords have those too.
-pub(super) fn is_plain_task_file(value: &str) -> bool {
+pub fn is_plain_task_file(value: &str) -> bool {
     const EXTENSIONS: &str =
         "bash cfg conf crt csv env hcl ini jar js json mjs pem php properties py rb sh sql toml ts txt xml yaml yml";
     const FOLDERS: &str = "alloc bin config dist local scripts secrets src tmp";
@@ -162,7 +173,7 @@ fn has_plain_segments(value: &str) -> bool {
     value.chars().all(|c| is_in_key(c) || c == '/') && !has_random_part(value)
 }
 
-pub(super) fn is_host_name(value: &str) -> bool {
+pub fn is_host_name(value: &str) -> bool {
     value.starts_with(char::is_alphanumeric) && value.chars().all(is_in_key) && !has_random_part(value)
 }
 

@@ -1,11 +1,10 @@
 //! What a key or a flag suggests about its value.
 
-use crate::entry::redact::search::words_of_name;
-use crate::entry::redact::suggests_credential;
-use crate::quoting::signs::is_among;
+use super::name_hints::{suggests_credential, words as words_of_name};
+use super::signs::is_among;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum KeyMeaning {
+pub enum KeyMeaning {
     Other,
     /// The key can name a credential, but sentences and names use it for other things too, as with `key` and `auth`.
     Ambiguous,
@@ -42,18 +41,18 @@ impl KeyMeaning {
 }
 
 /// Returns true if the last word of a key, such as `host` in `dbHost`, is in the list.
-pub(super) fn ends_with_word(key: &str, list: &str) -> bool {
+pub fn ends_with_word(key: &str, list: &str) -> bool {
     words_of_name(key.as_bytes()).split_ascii_whitespace().next_back().is_some_and(|last| is_among(last, list))
 }
 
-pub(super) fn suggests_host(key: &str) -> bool {
+pub fn suggests_host(key: &str) -> bool {
     let words = "addr address addresses addrs bind broker brokers domain endpoint hostname hosts listen server servers \
                  upstream";
     key == "-h" || key.to_ascii_lowercase().ends_with("host") || ends_with_word(key, words)
 }
 
 /// Returns true for the short flags that take a password in some programs, and a port or a path in others.
-pub(super) fn may_take_password(flag: &str) -> bool {
+pub fn may_take_password(flag: &str) -> bool {
     matches!(flag, "-a" | "-p" | "-P" | "-w")
 }
 

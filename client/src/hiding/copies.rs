@@ -6,7 +6,7 @@ use std::ops::Bound;
 use foldhash::HashSet;
 
 use super::forms::{is_address, is_plain_path};
-use crate::entry::redact::search::{SHORTEST_COPY, SecretSpan};
+use super::{SHORTEST_COPY, SecretSpan};
 
 /// Even a value that is certain to be a secret is not searched for if it has fewer bytes.
 const SHORTEST_WORD: usize = 4;
@@ -14,7 +14,7 @@ const SHORTEST_WORD: usize = 4;
 const PIECE: usize = 256;
 
 #[derive(Default)]
-pub(super) struct KnownSecrets {
+pub struct KnownSecrets {
     /// The keys are unescaped.
     secrets: BTreeMap<Vec<u8>, KnownSecret>,
     heads: HashSet<[u8; SHORTEST_WORD]>,
