@@ -21,6 +21,7 @@ impl Audit<'_> {
 
     /// Counts the entries since the last one that was read, up to the state at `snapshot`.
     pub(super) fn count_up_to(&mut self, snapshot: Index, term: Term, state: &State) {
+        self.forecast.lacks_state = false;
         let reconstruction = self.reconstruction.clone();
         for stretch in reconstruction.between(self.last_read(), snapshot) {
             self.count_stretch(stretch, self.unless_restored(stretch.end.index, snapshot, state));
@@ -37,6 +38,7 @@ impl Audit<'_> {
 
     /// Counts all entries after the last one that was read, because no state follows them.
     pub(super) fn count_remaining(&mut self) {
+        self.forecast.lacks_state = true;
         let reconstruction = self.reconstruction.clone();
         for stretch in reconstruction.after(self.last_read()) {
             self.count_stretch(stretch, None);

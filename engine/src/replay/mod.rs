@@ -4,7 +4,8 @@
 //! `ReplaySource` opens the evidence, `backups` adds further states to it, and `whatif` alters the log if the user asks
 //! "what if". `range` finds the entries that were asked for, and `moments` says what they lack. `rules` and `infer`
 //! choose the rules of a Nomad version, and `base` chooses the state to start from. `setup` makes those choices in
-//! order, and `steps` has the loop that applies the entries and calls the subscribers.
+//! order, and `steps` has the loop that applies the entries and calls the subscribers. `states` says which entry
+//! the resulting state belongs to.
 //!
 //! `committed` says how certain it is that an entry was committed, and `follow` continues a replay beside a running
 //! server. `counts` describes what an entry does to the children of a parent, and `reconstruct` works that out for the
@@ -56,6 +57,7 @@ pub mod rules;
 mod setup;
 pub mod snapshots;
 pub mod start;
+mod states;
 mod steps;
 mod submissions;
 mod unreplayed;
@@ -75,6 +77,8 @@ use whatif::Altered;
 
 #[doc(hidden)]
 pub use infer::trial::TrialOutcome;
+#[doc(hidden)]
+pub use states::OlderState;
 #[doc(hidden)]
 pub use steps::UncomparedSnapshots;
 pub use steps::apply;
@@ -420,6 +424,7 @@ impl Replay {
         start::under(&self.chosen, &self.evidence, base, &mut SnapshotCache::default(), ())
     }
 
+    /// The state after the entry `reached.index`. After a hole, that entry can be long before the end of the range.
     pub fn state(&self) -> &State {
         self.fsm.state()
     }

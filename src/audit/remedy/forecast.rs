@@ -18,6 +18,8 @@ use crate::types::Version;
 pub(crate) struct RemedyForecast {
     /// The version of the rules. There is no forecast without it.
     version: Option<Version>,
+    /// True while the entries have no state, so that the replay's jobs are not the cluster's.
+    pub lacks_state: bool,
     /// This is counted when a fault first needs it, and is then kept up to date.
     parents: OnceCell<ParentIds>,
 }
@@ -98,7 +100,10 @@ impl RemedyForecast {
 
     /// Gives each open fault the remedy, unless it would miscount a child.
     pub fn advise(&self, faults: &mut [Fault], state: &State) {
-        let (Some(version), None) = (self.version, state.coverage()) else { return };
+        let Some(version) = self.version else { return };
+        if self.lacks_state || state.coverage().is_some() {
+            return;
+        }
         for fault in faults.iter_mut().filter(|fault| fault.wrong_now && state.job(&fault.key()).is_some()) {
             if !self.parents.get_or_init(|| ParentIds::of(state)).miscounted.is_empty() {
                 return;

@@ -66,20 +66,22 @@ pub(crate) struct RemedyTrial {
 }
 
 impl RemedyTrial {
-    /// Tries the remedy on a copy of the state. `faults` must have the open faults of all jobs, because the remedy is
-    /// judged by its effect on them all. Returns `None` if no remedy is needed, or if the evidence cannot judge it.
+    /// Tries the remedy on a copy of the state at the end of the range. `faults` must have the open faults of all jobs,
+    /// because the remedy is judged by its effect on them all. Returns `None` if no remedy is needed, or if the evidence
+    /// lacks that state or some of its jobs.
     pub fn run(faults: &[Fault], replay: &mut Replay) -> Option<Self> {
         let open = faults.iter().filter(|fault| fault.wrong_now);
         let before: HashMap<JobKey, u64> = open.map(|fault| (fault.key(), deviation(fault))).collect();
-        // The command ignores namespaces, so a job that the evidence lacks could make it do harm.
-        let has_all_jobs = replay
-            .state()
+        // The command ignores namespaces, so a job that the state lacks could make it do harm.
+        let state = replay.state_at(replay.range.1)?;
+        let has_all_jobs = state
             .coverage()
             .is_none_or(|coverage| CHILD_COUNTS.needs.iter().all(|table| coverage.of(*table).has_all_rows()));
         if before.is_empty() || !has_all_jobs {
             return None;
         }
-        let mut fsm = Fsm::from_state(replay.fsm().rules().clone(), replay.state().clone());
+        let state = state.clone();
+        let mut fsm = Fsm::from_state(replay.fsm().rules().clone(), state);
         let wrong = wrong_after_reconcile(&mut fsm, (replay.reached.index, replay.reached.term));
         let is_worse = |after: &&Fault| before.get(&after.key()).is_none_or(|before| deviation(after) > *before);
         let has_namesake = |fault: &&Fault| {
@@ -114,8 +116,11 @@ impl RemedyTrial {
     }
 }
 
-/// Tries the remedy, and gives it to each open fault. `faults` are those of all jobs.
+/// Tries the remedy, and gives it to each open fault. `faults` are those of all jobs. The trial replaces any forecast.
 pub(crate) fn find(faults: &mut [Fault], replay: &mut Replay) {
+    for fault in faults.iter_mut() {
+        fault.remedy = None;
+    }
     if let Some(trial) = RemedyTrial::run(faults, replay) {
         trial.advise(faults);
     }

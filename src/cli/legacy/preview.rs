@@ -8,15 +8,20 @@ use raftscope::auditor::AuditAnswer;
 use raftscope::error::Error;
 use raftscope::fsm::row::{GroupSummary, Summary};
 use raftscope::questions::timeline::JobView;
-use raftscope::replay::{Replay, Replayed, Subscriber};
+use raftscope::replay::{OlderState, Replay, Replayed, Subscriber};
 use raftscope::types::JobKey;
 use serde::Serialize;
 
 use super::blame::counts;
 use crate::cli::commands::timeline::groups;
 
-#[derive(Default, Serialize)]
-pub struct ReconcilePreview(Vec<RecountedJob>);
+#[derive(Serialize)]
+#[serde(transparent)]
+pub struct ReconcilePreview {
+    jobs: Vec<RecountedJob>,
+    #[serde(skip)]
+    older_state: Option<OlderState>,
+}
 
 #[derive(Serialize)]
 struct RecountedJob {
@@ -34,16 +39,21 @@ impl ReconcilePreview {
         {
             return Err(Error::OutOfEvidence(format!("--preview-reconcile needs every job. {}", limits.text)));
         }
-        let (mut preview, end) = (Self::default(), (replay.reached.index, replay.reached.term));
+        let mut preview = ReconcilePreview { jobs: Vec::new(), older_state: replay.older_state() };
+        let end = (replay.reached.index, replay.reached.term);
         remedy::reconcile(replay.fsm(), end, &mut preview);
-        preview.0.sort_by(|a, b| (&a.namespace, &a.job).cmp(&(&b.namespace, &b.job)));
+        preview.jobs.sort_by(|a, b| (&a.namespace, &a.job).cmp(&(&b.namespace, &b.job)));
         Ok(preview)
     }
 
     pub fn text(&self) -> String {
-        let what = if self.0.is_empty() { "no count" } else { "these counts:" };
-        let mut text = format!("`nomad system reconcile summaries` would change {what}\n");
-        for RecountedJob { namespace, job, now, then } in &self.0 {
+        let what = if self.jobs.is_empty() { "no count" } else { "these counts:" };
+        let mut text = String::new();
+        if let Some(older) = self.older_state {
+            text += &format!("This preview does not show the present, because {older}.\n");
+        }
+        text += &format!("`nomad system reconcile summaries` would change {what}\n");
+        for RecountedJob { namespace, job, now, then } in &self.jobs {
             let words = |view: &JobView| match view.children {
                 Some(children) if now.children != then.children && then.children.is_some() => counts(children),
                 _ => groups(view),
@@ -57,7 +67,7 @@ impl ReconcilePreview {
 
 impl Subscriber for ReconcilePreview {
     fn entry(&mut self, entry: Replayed<'_>) {
-        self.0.extend(entry.net.summaries.iter().filter_map(|row| {
+        self.jobs.extend(entry.net.summaries.iter().filter_map(|row| {
             let (job, before, after) = (entry.state.job(row.key)?, row.before?, row.after?);
             // A reconcile always drops the groups of a parent and the children of any other job.
             let differs =

@@ -234,3 +234,51 @@ fn the_chart_shades_unknown_counts() {
     assert!(page.contains("the counts are unknown from entry 25 to 60"));
     assert!(page.contains("the counts are unknown from entry 64 to 66"));
 }
+
+/// `etl` of `prod` is wrong since entry 33, and its count goes below zero at the entries 52 and 73.
+fn random() -> RecordedLog {
+    RecordedLog::open("compacted/parts/random.tar.xz")
+}
+
+#[test]
+fn a_repair_is_not_checked_on_the_state_from_before_a_hole() {
+    let log = random().part(|index| index != 12 && index <= 172, &[]);
+    let ledger = log.path().join("ledger.db");
+    let ledger = ledger.to_str().unwrap();
+    let audit = report(1, &["--db", ledger, path(&log)]);
+    assert!(audit["faults"].as_array().unwrap().iter().all(|fault| fault["remedy"].is_null()), "{audit}");
+    for evidence in [path(&log), ledger] {
+        let answer = text(1, &["doctor", evidence]);
+        assert!(answer.contains("Hint: `nomad system reconcile summaries` may repair this"), "{answer}");
+        assert!(!answer.contains("Repair: nomad system reconcile"), "{answer}");
+    }
+    let preview = text(1, &["audit", "--preview-reconcile", path(&log)]);
+    assert!(preview.contains("the last state is that of entry 11, which is 161 entries old"), "{preview}");
+}
+
+#[test]
+fn a_repair_is_checked_at_an_index_that_an_excerpt_leaves_out() {
+    let log = random().part(|index| index <= 100 && !(60..=62).contains(&index), &[]);
+    let export = log.path().join("log.json");
+    std::fs::write(&export, raftscope(["logs", "--json", path(&log)]).stdout).unwrap();
+    let audit = report(1, &["--ignore-gaps", "--until", "61", export.to_str().unwrap()]);
+    assert!(audit["faults"][0]["remedy"].is_object(), "{audit}");
+}
+
+#[test]
+fn state_prints_an_older_state_only_if_counts_cannot_answer() {
+    let log = random().part(|index| index != 12 && index <= 100, &[]);
+    let state = |options: &[&str]| run_to(3, &[&["state", path(&log)], options].concat());
+    let counts = state(&["--last-index", "52"]);
+    assert!(counts.json()["Jobs"].is_null() && counts.stdout.contains(r#""Running":-1"#), "{}", counts.stdout);
+    assert!(counts.stderr.contains("that of entry 11, which is 41 entries old"), "{}", counts.stderr);
+    for options in [
+        &["--last-index", "52", "--tables", "Jobs"][..],
+        &["--last-index", "52", "--jq", ".Jobs[]"],
+        &["--last-index", "52", "--jq", ".JobSummaries[].Summary"],
+        &[],
+    ] {
+        let older = state(options);
+        assert!(older.stderr.contains("the replay ends at index 11") && !older.stderr.contains("reconstructed"));
+    }
+}

@@ -27,6 +27,7 @@ mod filters;
 mod find;
 mod formats;
 mod halves;
+mod moments;
 mod narrowing;
 #[cfg(all(target_os = "linux", feature = "live", feature = "parquet"))]
 mod options;

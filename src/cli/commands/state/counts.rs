@@ -14,6 +14,9 @@ use serde_json::json;
 use crate::cli::commands::timeline::count_cell;
 use crate::cli::output::format::Output;
 
+/// The fields of a row of JobSummaries that cannot be reconstructed.
+pub const UNKNOWN_FIELDS: [&str; 3] = ["Summary", "CreateIndex", "ModifyIndex"];
+
 /// The known part of a row of JobSummaries.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]

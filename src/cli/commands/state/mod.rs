@@ -119,9 +119,23 @@ impl StateCommand {
         let replay = match self.replay_to_state(&source, reporter) {
             Ok(Some(replay)) => replay,
             Ok(None) => return self.print_empty(&tables).map(|()| Exit::Success),
-            Err(Error::OutOfEvidence(reason)) => return self.print_counts(reason, &tables, &source, reporter),
+            Err(Error::OutOfEvidence(reason)) => {
+                return match self.known_counts(&tables, &source, reporter) {
+                    Some(counts) => self.print_counts(&counts, &reason, reporter),
+                    None => Err(Error::OutOfEvidence(reason)),
+                };
+            }
             Err(error) => return Err(error),
         };
+        if let Some(older) = replay.older_state()
+            && self.prefers_counts_to_older_state()
+            && let Some(counts) = self.known_counts(&tables, &source, reporter)
+        {
+            for reason in replay.reached.reasons() {
+                reporter.warn(reason);
+            }
+            return self.print_counts(&counts, &older.to_string(), reporter);
+        }
         self.warn_of_hidden_tables(reporter);
         let has_tables = self.keep_known(&mut tables, replay.state(), reporter)?;
         let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
@@ -177,23 +191,23 @@ impl StateCommand {
         Ok(replay)
     }
 
-    /// Prints the reconstructed counts of an entry without a state. It fails for that `reason` if they answer nothing.
-    fn print_counts(
-        &self,
-        reason: String,
-        tables: &[TableName],
-        source: &EvidenceSource,
-        reporter: &Reporter,
-    ) -> Result<Exit, Error> {
-        let Some(counts) = self.known_counts(tables, source, &reporter.muted()) else {
-            return Err(Error::OutOfEvidence(reason));
-        };
+    /// Returns true if the user has named a moment, and no table or field that reconstructed counts lack.
+    fn prefers_counts_to_older_state(&self) -> bool {
+        let jq = self.output.style.jq.as_ref();
+        self.selection.range.until.is_some()
+            && self.tables.iter().all(|table| *table == TableName::JobSummaries)
+            && !jq.is_some_and(|jq| counts::UNKNOWN_FIELDS.iter().any(|field| jq.mentions(field)))
+    }
+
+    /// Prints the reconstructed counts of an entry. `reason` says why its state is not printed.
+    fn print_counts(&self, counts: &KnownCounts, reason: &str, reporter: &Reporter) -> Result<Exit, Error> {
         counts.print(&self.output, self.selection.max_rows())?;
         // The output looks like a whole state, so even a quiet run warns.
         reporter.immediate().warn(format!("{}: {reason}", counts.limits()));
         Ok(if self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
     }
 
+    /// Returns `None` if the reconstructed counts answer nothing.
     fn known_counts(&self, tables: &[TableName], source: &EvidenceSource, reporter: &Reporter) -> Option<KnownCounts> {
         let Selection { filter, range, .. } = &self.selection;
         let jq = self.output.style.jq.as_ref();
@@ -208,7 +222,7 @@ impl StateCommand {
         }
         let plan = ReplayPlan { from_nothing: true, ..self.replay.plan(&self.selection, Purpose::History).ok()? };
         let options = StartOptions { extent: ReplayExtent::Counts, ..StartOptions::default() };
-        let replay = source.start_replay(&self.selection, &plan, options, reporter).ok()??;
+        let replay = source.start_replay(&self.selection, &plan, options, &reporter.muted()).ok()??;
         KnownCounts::find(&replay, filter)
     }
 
