@@ -1,5 +1,6 @@
 //! Where a replay can start: before the first entry, or at a snapshot.
 
+use super::committed;
 use crate::error::Error;
 use crate::evidence::{Damage, DamageKind, Evidence};
 use crate::types::{Index, IndexSpan, Term};
@@ -100,8 +101,32 @@ impl Holdings {
         self.oldest_up_to(evidence, Index(u64::MAX))
     }
 
-    /// Returns the base for the longest history that ends at `end`. A later restore does not shorten that history.
+    /// Returns the base for the longest history that ends at `end`. A snapshot before the required base extends it.
     pub(super) fn oldest_up_to(&self, evidence: &Evidence, end: Index) -> Option<Base> {
+        let required = self.required_base(evidence, end)?;
+        // A replay from an earlier snapshot would stop at the hole, and give its last state for `end`.
+        if end < required.index() && self.newest_for(end).is_none() {
+            return Some(required);
+        }
+        Some(self.snapshot_before(required.index(), evidence).unwrap_or(required))
+    }
+
+    /// Returns the oldest snapshot from which a replay comes to the snapshot `later`, and applies no entry that a new
+    /// leader may have replaced.
+    fn snapshot_before(&self, later: Index, evidence: &Evidence) -> Option<Base> {
+        let (_, last) = self.bounds?;
+        let continued = |snapshot: &Index| *snapshot < later && self.run_start(snapshot.next()).is_some();
+        if last < later || !self.snapshots.iter().any(continued) {
+            return None;
+        }
+        let unproven = committed::unproven_before_gaps(evidence);
+        let last_unproven = unproven.iter().map(|entries| *entries.end()).rfind(|end| *end < later).unwrap_or_default();
+        self.snapshots.iter().copied().filter(continued).find(|snapshot| *snapshot > last_unproven).map(Base::Snapshot)
+    }
+
+    /// Returns the oldest base on which the state at `end` depends. A snapshot from another server replaces all that
+    /// came before it, and so does the first one after a restore whose own snapshot is gone.
+    pub(super) fn required_base(&self, evidence: &Evidence, end: Index) -> Option<Base> {
         let is_restore = |hole: &&Hole| !hole.is_damage && evidence.restore_explains_gap(hole.last);
         self.oldest_across(&self.holes.iter().filter(is_restore).copied().collect::<Vec<_>>(), end)
     }

@@ -220,6 +220,9 @@ pub struct Replay {
     continues_trial: bool,
     pub holdings: Holdings,
     pub base: Base,
+    /// The oldest state on which the end of the range depends. An earlier base only adds history.
+    #[doc(hidden)]
+    pub required_base: Index,
     /// The first entry that is asked for, and the last that is replayed.
     pub range: (Index, Index),
     asked: Range,
@@ -252,9 +255,10 @@ impl Replay {
         self.asked.since.map(|_| self.range.0)
     }
 
-    /// True where the range was asked to begin before the base: what happened up to there is not in the evidence.
+    /// True if the range was asked to begin before the base, or before a gap that the replay passes without a doubt. The
+    /// evidence does not show all that happened there.
     pub fn begins_before_base(&self) -> bool {
-        let base = self.base.index();
+        let base = self.base.index().max(self.required_base);
         base > Index(0) && self.since().is_some_and(|since| since <= base)
     }
 
@@ -303,6 +307,7 @@ impl Replay {
             self.begin_run(to, subscribers)?;
         }
         let mut later = Later::new(at.0, &self.evidence, Cow::Borrowed(&self.chosen), mem::take(&mut self.snapshots));
+        later.required_base = self.required_base;
         let mut all = steps::preceded_by(&mut self.submissions, subscribers);
         all.push(&mut self.unused);
         let reached = steps::resume(&*self.evidence.log, &mut self.fsm, at, to, &mut later, &mut all)?;

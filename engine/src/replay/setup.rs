@@ -57,7 +57,14 @@ impl ReplaySource {
         chosen.rules.restart_type = plan.types.lookup(restart::NAME);
         chosen.keep_dissents_in(base.index().next()..=range.1);
         chosen.explain(&mut notes);
+        let required_base = holdings.required_base(&evidence, range.1).map(Base::index);
+        let required_base = required_base.filter(|index| *index <= range.1).unwrap_or_default();
         request.explain_base(base, range.0, &mut notes);
+        if base.index() < required_base {
+            notes.note(format!(
+                "after a restore or a gap, the replay goes on from the snapshot at index {required_base}"
+            ));
+        }
 
         snapshots.forget_before(base.index());
         let (fsm, (index, term)) = start::under(&chosen, &evidence, base, &mut snapshots, &mut notes)?;
@@ -74,6 +81,7 @@ impl ReplaySource {
             continues_trial: false,
             holdings,
             base,
+            required_base,
             range,
             asked: plan.range,
             missing_at_end,

@@ -140,6 +140,8 @@ pub struct Later<'e> {
     usable: Vec<Index>,
     /// The last one that was loaded, or the base.
     passed: Index,
+    /// The holes up to this index are harmless.
+    pub(super) required_base: Index,
     pub(super) cache: SnapshotCache,
     pub(super) mismatches: Vec<StateMismatch>,
 }
@@ -154,7 +156,7 @@ impl<'e> Later<'e> {
         let usable = evidence.snapshots.iter().filter(|snapshot| snapshot.is_usable());
         let mut usable: Vec<Index> = usable.map(|snapshot| snapshot.info().index).collect();
         usable.sort();
-        Later { evidence, chosen, usable, passed: base, cache, mismatches: Vec::new() }
+        Later { evidence, chosen, usable, passed: base, required_base: Index(0), cache, mismatches: Vec::new() }
     }
 
     /// The indexes of the usable snapshots that this server wrote or received, in order.
@@ -180,6 +182,10 @@ impl Checkpoints for Later<'_> {
 
     fn is_restore(&self, hole: &Damage) -> bool {
         self.evidence.is_restore(hole)
+    }
+
+    fn is_harmless(&self, hole: &Damage) -> bool {
+        Hole::of(hole).is_some_and(|hole| !hole.is_damage && hole.last <= self.required_base)
     }
 
     fn spans_upgrade(&self, snapshot: Index) -> bool {

@@ -135,6 +135,12 @@ pub trait Checkpoints {
         false
     }
 
+    /// Returns true if the answer would be sure without any state before this hole, so that the hole leaves it sure.
+    #[doc(hidden)]
+    fn is_harmless(&self, _hole: &Damage) -> bool {
+        false
+    }
+
     /// Whether the server changed its version since the snapshot before this one. The log does not show exactly when,
     /// so the replay need not reproduce this snapshot.
     fn spans_upgrade(&self, _snapshot: Index) -> bool {
@@ -288,6 +294,12 @@ pub(super) fn resume(
                 let before = fsm.go_on_from(state);
                 let restored = Rebased { before: &before, state: fsm.state(), index, term, differences: &[] };
                 subscribers.iter_mut().for_each(|s| s.restore(restored));
+                (reached.index, reached.term) = (index, term);
+                continue;
+            }
+            Some((state, index, term)) if checkpoints.is_harmless(&hole) => {
+                reached.passed.extend(unreplayed::scan(log, reached.index.next()..=index, subscribers)?);
+                go_on_from((state, index, term), &[], fsm, subscribers);
                 (reached.index, reached.term) = (index, term);
                 continue;
             }

@@ -282,3 +282,26 @@ fn state_prints_an_older_state_only_if_counts_cannot_answer() {
         assert!(older.stderr.contains("the replay ends at index 11") && !older.stderr.contains("reconstructed"));
     }
 }
+
+#[test]
+fn a_backup_serves_the_entries_up_to_a_restore_whose_snapshot_is_gone() {
+    let file = |name: &str| fixture(&format!("reports/backup-before-a-deleted-restore/{name}"));
+    let audit = report(1, &["--all", "--backup", &file("402.snap"), &file("raft.tar.xz")]);
+    assert_eq!(negatives(&audit, "rotate")[0][0], 513);
+    assert_eq!(audit["evidence"]["base"]["index"], 402);
+    assert_eq!(audit["complete"], true);
+    assert_eq!(report(1, &["--since", "540", "--backup", &file("402.snap"), &file("raft.tar.xz")])["complete"], false);
+    run_to(0, &["why", "540", "--backup", &file("402.snap"), &file("raft.tar.xz")]);
+}
+
+#[test]
+fn a_snapshot_serves_the_entries_up_to_a_hole_that_ends_at_the_next_one() {
+    let recorded = random();
+    let whole = report(1, &["--all", path(&recorded.part(|index| index <= 100, &[]))]);
+    let log = recorded.part(|index| (65..=100).contains(&index) && !(90..=93).contains(&index), &[64, 93]);
+    let audit = report(1, &["--all", path(&log)]);
+    assert_eq!(audit["entries"], json!({"replayed": 32, "counted": 0, "missing": 4}));
+    assert_eq!(negatives(&whole, "etl")[1][0], 73);
+    assert!(negatives(&audit, "etl").as_array().unwrap().contains(&negatives(&whole, "etl")[1]), "{audit}");
+    assert_eq!(audit["complete"], true);
+}

@@ -111,7 +111,7 @@ fn a_backup_serves_its_own_side_of_a_restore() {
     assert_eq!(versions_at("82", &backup("restored-81"), &log), "api 0, web 4");
     assert_eq!(run_to(0, &["doctor", "--json", "--until", "70", "--backup", &before, &log]).json()["at"]["index"], 70);
     has(&run_to(3, &["state", "--until", "80", "--backup", &before, &log]).stderr, "resumes after a gap at entry 78");
-    has(&run_to(0, &["doctor", "--backup", &before, &log]).stderr, "is not used: a restore or a gap separates it");
+    has(&run_to(0, &["doctor", "--backup", &before, &log]).stderr, "61.snap at index 61");
 }
 
 #[test]

@@ -279,7 +279,9 @@ impl WhyCommand {
         let mut auditor = Auditor::start(AuditRequest::new(&everything, &self.types.0), replay, &bodies, None)?;
         if shows_effect_later(at, replay) {
             reporter.muted().run_to(&mut replay.fork(), replay.range.1, &mut auditor.subscribers(&mut []))?;
-            reporter.run_to(replay, at, &mut [&mut probe])?;
+            // A replay that ended before the required base would be unsure because of a harmless gap.
+            let last = if is_after_gap(at, replay) { at.max(replay.required_base) } else { at };
+            reporter.run_to(replay, last, &mut [&mut probe])?;
         } else {
             reporter.run_to(replay, at, &mut auditor.subscribers(&mut [&mut probe]))?;
         }
@@ -317,7 +319,11 @@ impl WhyCommand {
 fn shows_effect_later(at: Index, replay: &Replay) -> bool {
     let data = replay.evidence.log.data(at).ok().flatten().unwrap_or_default();
     matches!(Message::read(&data), Some(Ok(Message::JobDeregister(_) | Message::JobBatchDeregister(_))))
-        || (at > replay.base.index() && replay.reconstruction().covers(at))
+        || is_after_gap(at, replay)
+}
+
+fn is_after_gap(at: Index, replay: &Replay) -> bool {
+    at > replay.base.index() && replay.reconstruction().covers(at)
 }
 
 /// Returns true if a number is more likely the beginning of an ID than an index. One short ID in forty has only digits.
