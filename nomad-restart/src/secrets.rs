@@ -1,105 +1,127 @@
 //! Hides credentials in the output of checks and in task events. The record repeats those texts, and a token that can
 //! read the record may not be allowed to read the job.
+//!
+//! The search is the one that raftscope uses for the output of tasks. A record is stored in the cluster, so this module
+//! also hides some things that the search leaves readable: whole queries, IDs, and the values of more names.
 
 use std::ops::Range;
-use std::sync::LazyLock;
 
-use regex_lite::{Captures, Regex};
+use raftscope_client::hiding::keys::ends_with_word;
+use raftscope_client::hiding::signs::is_among;
+use raftscope_client::hiding::syntax::{
+    KeySeparator, KeyedText, around, keyed_texts, quotation, quoted, range_in, until,
+};
+use raftscope_client::hiding::{SecretSearch, is_prose, without_colours};
 
 use crate::model::Group;
 
 const MARKER: &str = "[hidden]";
 /// These words in a name suggest that its value is a credential.
-const LABELS: &str = "pass|pwd|secret|token|key|credential|authorization|cookie";
-/// The end of such a name in a text. `pass` and `key` also begin ordinary words, such as `passing` and `keycloak`.
-const NAME_END: &str = concat!(
-    r"(?:(?:pass(?:w|phrase|code)|pwd|secret|token|credential|authorization|cookie)\w*",
-    r"|(?:pass|keys?)(?-i:[A-Z\d_]\w*)?)",
-);
-/// The forms of a value. A closing quote is optional, because the text may have been cut off.
-const VALUES: [&str; 5] = [
-    r#""(?:\\.|[^"\\])*"?"#,
-    r"'(?:\\.|[^'\\])*'?",
-    // A string inside another string has escaped quotes. If it is nested more deeply, the rest of the line is hidden.
-    r#"\\"(?:\\{3}.|\\[^"]|[^\\])*(?:\\")?"#,
-    r#"\\+["'].*"#,
-    r"(?:bearer |basic )?\S+",
-];
-/// Errors often report a failure to fetch one of these. A password is not listed, because it can be any word.
-const FETCHED: &str = "secret|token|key|credential|authorization|cookie";
-/// After a label in [`FETCHED`] and a colon, these words begin the cause of an error.
-const CAUSES: &str = "access|cannot|connection|context|could|dial|eof|error|expired|failed|forbidden|invalid|missing|\
-                      no|not|open|permission|rpc|timeout|unable|unauthorized|unexpected|unknown";
+const LABELS: [&str; 9] =
+    ["passw", "passphrase", "passcode", "pwd", "secret", "token", "credential", "authorization", "cookie"];
+/// These labels also begin ordinary words, such as `passing` and `keycloak`.
+const SHORT_LABELS: [&str; 3] = ["pass", "key", "keys"];
+/// The value of these labels has several parts, and lasts to the end of its line.
+const HEADERS: [&str; 3] = ["authorization", "cookie", "cookies"];
 /// A shorter value of the environment could be part of an ordinary word.
 const SHORTEST_VALUE: usize = 6;
-
-static PATTERNS: LazyLock<Result<Patterns, regex_lite::Error>> = LazyLock::new(Patterns::new);
-
-struct Patterns {
-    label: Regex,
-    /// Each of these matches a credential as the group `value`.
-    credentials: Vec<Regex>,
-    /// This recognizes a match that is the reason for a failure, although it looks like a labelled value.
-    reason: Regex,
-    long_word: Regex,
-}
-
-impl Patterns {
-    fn new() -> Result<Patterns, regex_lite::Error> {
-        let value = format!("(?<value>{})", VALUES.join("|"));
-        let separator = r#"\\*["']?\s*[:=]\s*"#;
-        let credentials = vec![
-            Regex::new(r#"://(?<value>[^\s/:@\[]*:\d*[^\s\d/?"]\S*|[^\s/]+)@"#)?,
-            Regex::new(r"\w:(?<value>[^\s/]+)@")?,
-            Regex::new(r"\w:(?<value>\S+)@(?:tcp|unix)\(")?,
-            Regex::new(r#"://[^\s?]+\?(?<value>[^\s"']+)"#)?,
-            // A password can look like a port and a path.
-            Regex::new(r#"://(?<value>[^\s/:]*:[^\s"]*)@"#)?,
-            Regex::new(&format!(r"(?i)(?:authorization|cookies?){separator}(?<value>[^\r\n]+)"))?,
-            Regex::new(&format!("(?i){NAME_END}{separator}{value}"))?,
-            Regex::new(&format!(r"(?i)(?:{LABELS})\w*={value}"))?,
-            Regex::new(&format!(r"(?i)(?:\s-[\w-]*{NAME_END} |bearer ){value}"))?,
-        ];
-        Ok(Patterns {
-            label: Regex::new(&format!("(?i){LABELS}"))?,
-            credentials,
-            reason: Regex::new(&format!(
-                r"^(?:\w+(?:Error|Exception): |(?i:(?:{FETCHED})\w*: (?:{CAUSES}))[:,.]?(?:\s|$))"
-            ))?,
-            long_word: Regex::new(r"[\w+-]{20,}")?,
-        })
-    }
-
-    /// Returns the ranges of the credentials that a pattern finds.
-    fn find(&self, pattern: &Regex, text: &str) -> Vec<Range<usize>> {
-        let mut ranges = Vec::new();
-        let mut position = 0;
-        while let Some(found) = pattern.captures_at(text, position)
-            && let Some(value) = found.name("value")
-        {
-            if self.reason.is_match(&found[0]) {
-                // The reason itself can contain a credential.
-                position = value.start();
-            } else {
-                ranges.push(value.range());
-                position = value.end();
-            }
-        }
-        ranges
-    }
-}
+const SHORTEST_ID: usize = 20;
 
 /// Hides the credentials in an allocation's text, including those that its task group sets in `env`.
 pub fn hide(text: &str, group: &Group) -> String {
-    let Ok(patterns) = &*PATTERNS else { return MARKER.to_owned() };
-    let labelled = group.environment().filter(|(name, _)| patterns.label.is_match(name));
-    let values = labelled.map(|(_, value)| value).filter(|value| value.len() >= SHORTEST_VALUE);
-    // Every search reads the original text, because hiding one credential can remove the label of another.
-    let known = values.flat_map(|value| text.match_indices(value)).map(|(start, value)| start..start + value.len());
-    let matched = patterns.credentials.iter().flat_map(|pattern| patterns.find(pattern, text));
-    let text = hide_ranges(text, known.chain(matched).collect());
-    let hide_if_random = |word: &Captures| if looks_random(&word[0]) { MARKER.to_owned() } else { word[0].to_owned() };
-    patterns.long_word.replace_all(&text, hide_if_random).into_owned()
+    let text = without_colours(text);
+    let queries: Vec<&str> = text.split(|c: char| c.is_whitespace() || "\"'".contains(c)).filter_map(query).collect();
+    let mut ranges = shared_search(&text, &queries);
+    // Every search reads the same text, because hiding one credential can remove the label of another.
+    let mut found = queries;
+    found.extend(keyed_texts(&text).filter_map(labelled_value));
+    found.extend(text.split_whitespace().filter_map(password_with_quote));
+    found.extend(text.split(|c: char| !c.is_ascii_alphanumeric() && !"_+-".contains(c)).filter(|word| is_id(word)));
+    for (name, value) in group.environment() {
+        if contains_label(name) && value.len() >= SHORTEST_VALUE {
+            found.extend(text.matches(value.as_str()));
+        }
+    }
+    ranges.extend(found.into_iter().filter(|secret| !secret.is_empty()).map(|secret| range_in(&text, secret)));
+    hide_ranges(&text, ranges)
+}
+
+/// In `Get "URL": cause`, the search would take the cause for a part of the query's last value. So it reads a copy of the
+/// text in which a line ends after such a query.
+fn shared_search(text: &str, queries: &[&str]) -> Vec<Range<usize>> {
+    let mut copy = text.to_owned();
+    for query in queries.iter().filter(|query| around(text, query).1.starts_with("\": ")) {
+        let end = range_in(text, query).end;
+        copy.replace_range(end..=end, "\n");
+    }
+    let mut search = SecretSearch::default();
+    let found = search.read(&copy);
+    search.spans(&copy, found).into_iter().map(|span| span.range).collect()
+}
+
+/// Returns the value of a name that has a label anywhere, as `passhash` and `token_url` do.
+fn labelled_value(keyed: KeyedText<'_>) -> Option<&str> {
+    let name = keyed.key.rsplit(['.', '-']).next()?;
+    let is_labelled = match keyed.separator {
+        KeySeparator::Equals => contains_label(name),
+        KeySeparator::Colon => has_whole_label(name),
+        KeySeparator::SpacedColon => {
+            has_whole_label(name) && !ends_with_word(name, "error exception") && !is_prose(keyed)
+        }
+        KeySeparator::Space => {
+            (keyed.key.starts_with('-') && has_whole_label(name)) || name.eq_ignore_ascii_case("bearer")
+        }
+        KeySeparator::Comma | KeySeparator::Tag => false,
+    };
+    is_labelled.then(|| value_of(name, keyed.rest.trim_start()))
+}
+
+/// Returns the value at the start of a text. A quotation lasts to its closing quote, even in a later line.
+fn value_of<'t>(name: &str, text: &'t str) -> &'t str {
+    let name = name.to_ascii_lowercase();
+    if let Some(quotation) = quotation(text) {
+        let is_plain = text.starts_with(['"', '\'']);
+        let is_open = around(text, quotation.inside).1 == quotation.after;
+        return if is_plain && is_open { quoted(text).0 } else { quotation.inside };
+    }
+    if HEADERS.iter().any(|header| name.ends_with(header)) {
+        return until(text, |c| c == '\n');
+    }
+    match text.split_once(' ') {
+        Some((scheme, credential)) if is_among(scheme, "basic bearer") => until(credential, char::is_whitespace),
+        _ => until(text, char::is_whitespace),
+    }
+}
+
+fn contains_label(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    LABELS.iter().chain(&SHORT_LABELS).any(|label| name.contains(label))
+}
+
+/// Returns true if a name has a label that is not just the start of an ordinary word.
+fn has_whole_label(name: &str) -> bool {
+    let lower = name.to_ascii_lowercase();
+    let mut short = SHORT_LABELS.iter().flat_map(|label| lower.match_indices(label));
+    LABELS.iter().any(|label| lower.contains(label))
+        || short.any(|(start, label)| !name[start + label.len()..].starts_with(char::is_lowercase))
+}
+
+/// Returns the password in a login such as `me:a"b@host`. The shared search takes its quote for the end of a string.
+fn password_with_quote(word: &str) -> Option<&str> {
+    let (login, _) = word.rsplit_once('@')?;
+    let (_, password) = login.rsplit_once(':')?;
+    password.trim_start_matches(['"', '\\']).contains('"').then_some(password)
+}
+
+fn query(url: &str) -> Option<&str> {
+    let (_, address) = url.split_once("://")?;
+    address.split_once('?').map(|(_, query)| query)
+}
+
+/// A generated ID has digits in more places than a name does. It can be a credential, as the UUID of an ACL token is.
+fn is_id(word: &str) -> bool {
+    let numbers = word.split(|c: char| !c.is_ascii_digit()).filter(|digits| !digits.is_empty());
+    word.len() >= SHORTEST_ID && numbers.count() >= 3
 }
 
 /// Replaces each range with a marker. Ranges that overlap share one.
@@ -117,16 +139,59 @@ fn hide_ranges(text: &str, mut ranges: Vec<Range<usize>>) -> String {
     shown + &text[position..]
 }
 
-/// A generated token, such as a UUID, has digits in more places than a name does.
-fn looks_random(word: &str) -> bool {
-    word.split(|c: char| !c.is_ascii_digit()).filter(|digits| !digits.is_empty()).count() >= 3
-}
-
 #[cfg(test)]
 mod tests {
+    use raftscope_client::hiding::{CREDENTIAL_FORMS, READABLE_LINES};
     use serde_json::json;
 
     use super::*;
+
+    fn hidden(text: &str) -> String {
+        hide(text, &serde_json::from_value(json!({ "Tasks": [] })).unwrap())
+    }
+
+    #[test]
+    fn every_form_of_credential_is_hidden() {
+        for secret in ["otterquartz", "Falcon-meadow37"] {
+            for form in CREDENTIAL_FORMS.lines() {
+                let shown = hidden(&form.replace("SECRET", secret));
+                assert!(!shown.contains(&secret[..5]) && !shown.contains(&secret[5..]), "{shown}");
+            }
+        }
+    }
+
+    #[test]
+    fn lines_without_secrets_lose_only_their_ids() {
+        for line in READABLE_LINES.lines() {
+            assert_eq!(hidden(line), line.replace("4bf92f3577b34da6a3ce929d0e0e4736", MARKER));
+        }
+    }
+
+    proptest::proptest! {
+        #![proptest_config(proptest::test_runner::Config {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(8),
+            failure_persistence: None,
+            ..Default::default()
+        })]
+
+        #[test]
+        fn a_password_is_hidden_after_any_text(text in r#"(key|token|é|€|%C3|://|": |[ :=@?"'\\\n]){0,24}"#) {
+            let shown = hidden(&format!("{text}\npassword=otterquartz"));
+            proptest::prop_assert!(!shown.contains("otter"), "{shown}");
+        }
+    }
+
+    #[test]
+    fn a_value_is_hidden_to_its_end() {
+        for text in [
+            "error: password_file=\"sea\notter\" was refused",
+            "token_url: Basic otter",
+            "mycookie: a=1; b=otter",
+            "dial me:sea\"otter@tcp(db)",
+        ] {
+            assert!(!hidden(text).contains("otter"), "{text}");
+        }
+    }
 
     #[test]
     fn credentials_are_hidden_and_reasons_stay() {
@@ -134,8 +199,8 @@ mod tests {
         let group: Group = serde_json::from_value(json!({ "Tasks": [task] })).unwrap();
         for (text, shown) in [
             ("get \"https://me:otter@host/a?sig=otter\": 404", "get \"https://[hidden]@host/a?[hidden]\": 404"),
-            ("me:otter@tcp(db) is down", "me:[hidden]@tcp(db) is down"),
-            (r#"{"api_key": "an otter", "up": false}"#, r#"{"api_key": [hidden], "up": false}"#),
+            ("me:otter@tcp(db) is down", "[hidden]@tcp(db) is down"),
+            (r#"{"api_key": "an otter", "up": false}"#, r#"{"api_key": "[hidden]", "up": false}"#),
             ("Authorization: Basic otter", "Authorization: [hidden]"),
             ("Authorization: Token otter", "Authorization: [hidden]"),
             ("Cookie: a=1; session=otter\nrefused", "Cookie: [hidden]\nrefused"),
@@ -143,18 +208,21 @@ mod tests {
             ("postgres://me:12/cd@host", "postgres://[hidden]@host"),
             ("postgres://me:a/b?c@host", "postgres://[hidden]"),
             ("postgres://me@srv:ab/cd@db", "postgres://[hidden]@db"),
-            ("postgres://me:pw@db/x?user=a@b&sig=otter", "postgres://[hidden]"),
-            (r#"{"db":"postgres://me:pw@db","password":"p@ssword"}"#, r#"{"db":"postgres://[hidden]}"#),
+            ("postgres://me:pw@db/x?user=a@b&sig=otter", "postgres://[hidden]@db/x?[hidden]"),
+            (
+                r#"{"db":"postgres://me:pw@db","password":"p@ssword"}"#,
+                r#"{"db":"postgres://[hidden]@db","password":"[hidden]"}"#,
+            ),
             ("password: open", "password: [hidden]"),
             ("keydata=otter passhash=otter", "keydata=[hidden] passhash=[hidden]"),
-            ("me:ab/cd@tcp(db)", "me:[hidden]@tcp(db)"),
-            ("http://host:80/a?to=a@b&sig=otter", "http://[hidden]"),
-            (r#"\"password\":\"river otter\",1"#, r#"\"password\":[hidden],1"#),
-            (r#"\"password\":\"a\\\"b c\",1"#, r#"\"password\":[hidden],1"#),
-            (r#""password":"a\"bc",1"#, r#""password":[hidden],1"#),
-            (r#""password":"river ott"#, r#""password":[hidden]"#),
+            ("me:ab/cd@tcp(db)", "[hidden]@tcp(db)"),
+            ("http://host:80/a?to=a@b&sig=otter", "http://host:80/a?[hidden]"),
+            (r#"\"password\":\"river otter\",1"#, r#"\"password\":\"[hidden]\",1"#),
+            (r#"\"password\":\"a\\\"b c\",1"#, r#"\"password\":\"[hidden]\",1"#),
+            (r#""password":"a\"bc",1"#, r#""password":"[hidden]",1"#),
+            (r#""password":"river ott"#, r#""password":"[hidden]"#),
             ("KeyError: password=otter", "KeyError: password=[hidden]"),
-            ("bad token: no-otter here", "bad token: [hidden] here"),
+            ("bad token: no-otter here", "bad token: [hidden]"),
             ("DB_PASS=invalid keyData: otter", "DB_PASS=[hidden] keyData: [hidden]"),
             ("app --db-password otter failed", "app --db-password [hidden] failed"),
             ("sea otter was refused", "[hidden] was refused"),

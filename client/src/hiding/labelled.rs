@@ -187,6 +187,15 @@ fn is_file_or_host(KeyedText { before, key, separator, rest }: KeyedText<'_>, me
         && (number == "line" || number.parse::<u16>().is_ok())
 }
 
+/// Returns true if the text after a key and its colon goes on with a sentence, or says that there is no value.
+pub fn is_prose(keyed: KeyedText<'_>) -> bool {
+    let meaning = KeyMeaning::of(keyed.key);
+    let line = lookahead(keyed.rest);
+    let word = bare_word(line);
+    let may_be_password = meaning == KeyMeaning::Password && !around(line, word).1.starts_with(' ');
+    is_among(word, EMPTY_VALUES) || (!may_be_password && continues_sentence(keyed, meaning))
+}
+
 fn continues_sentence(KeyedText { before, key, rest, .. }: KeyedText<'_>, meaning: KeyMeaning) -> bool {
     let line = lookahead(rest);
     let word = bare_word(line);

@@ -24,6 +24,7 @@ use syntax::range_in;
 
 pub use colours::without_colours;
 pub use copies::KnownSecrets;
+pub use labelled::is_prose;
 
 /// The tests of both programs read these lines. Each has the word `SECRET` in the place of a credential.
 pub const CREDENTIAL_FORMS: &str = include_str!("credential_forms.txt");
