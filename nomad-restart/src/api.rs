@@ -1,4 +1,4 @@
-//! Nomad's HTTP API.
+//! Nomad's HTTP API, and the connection to Consul.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::connect::{self, Tls, given, variable};
+use crate::consul::{self, ConsulTransport};
 use crate::expiry::TokenExpiry;
 use crate::http::{Answer, Client, Error, TIMEOUT, escape, with_query};
 use crate::model::{
@@ -65,6 +66,8 @@ pub struct Api {
     last_trouble: Arc<Mutex<Option<Instant>>>,
     token_source: &'static str,
     token_expires: OnceLock<Timestamp>,
+    /// This client is set up on first use, so that Consul's settings do not matter to jobs without its checks.
+    consul: OnceLock<Client>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -120,6 +123,7 @@ impl Api {
             last_trouble: Arc::default(),
             token_source: cluster.token_source(),
             token_expires: OnceLock::new(),
+            consul: OnceLock::new(),
         })
     }
 
@@ -307,5 +311,17 @@ impl Source for Api {
         let checks: Option<BTreeMap<String, Check>> =
             self.client.read(&path, &self.send("GET", &path, None, CLIENT_TIMEOUT)?)?;
         Ok(checks.unwrap_or_default().into_values().collect())
+    }
+
+    fn has_consul(&self) -> bool {
+        consul::is_configured()
+    }
+
+    fn ask_consul(&self, path: &str) -> Result<Value, Error> {
+        if let Some(client) = self.consul.get() {
+            return client.object(path);
+        }
+        let client = Client::of_consul()?;
+        self.consul.get_or_init(|| client).object(path)
     }
 }

@@ -1,11 +1,14 @@
-//! The questions that a restart asks about a job. Nomad's API answers them, and so does the simulation in the tests.
+//! The questions that a restart asks about a job. Nomad and Consul answer them, and so does the simulation in the tests.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
-use crate::http::Error;
+use crate::consul::ConsulTransport;
+use crate::http::{Client, Error};
 use crate::model::{Alloc, Check, Deployment, Evaluation, Job, Node, RegisteredService};
 
 /// One moment by both clocks of this machine.
@@ -52,4 +55,23 @@ pub trait Source {
 
     /// Returns the last results of the checks that Nomad itself makes. The client that runs the allocation answers.
     fn checks(&self, alloc: &str) -> Result<Vec<Check>, Error>;
+
+    /// Returns true if the user has said where Consul is.
+    fn has_consul(&self) -> bool;
+
+    /// Sends a GET request to Consul. The path follows `/v1/`.
+    fn ask_consul(&self, path: &str) -> Result<Value, Error>;
+}
+
+impl ConsulTransport for &dyn Source {
+    type Error = Error;
+
+    fn object<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
+        serde_json::from_value(self.ask_consul(path)?)
+            .map_err(|e| Error::Other(format!("Consul answered with something else: {e}")))
+    }
+
+    fn says(error: &Error, words: &str) -> bool {
+        Client::says(error, words)
+    }
 }

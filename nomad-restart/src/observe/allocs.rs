@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 
 use crate::checks::{self, CheckKeys, Verdict};
-use crate::consul::{self, AllocHealth, ConsulReader, ConsulStatus, ReadOptions};
+use crate::consul::{AllocHealth, ConsulReader, ConsulStatus, ReadOptions};
 use crate::health::{Contact, Observation};
-use crate::http::{Client, Error};
+use crate::http::Error;
 use crate::model::{Alloc, Check, Group, Job, Provider, RegisteredService};
 use crate::registration::{Absence, Registration, is_group_service};
 use crate::settings::Scope;
@@ -47,12 +47,11 @@ impl TaskStart {
 
 pub struct HealthReader<'a> {
     source: &'a dyn Source,
-    /// Set up on first use, so that Consul's settings do not matter to jobs without its checks.
-    consul: Option<Client>,
+    uses_consul: bool,
     /// The allocations that Consul is asked about in this round.
     consul_allocs: BTreeSet<String>,
     /// Consul's answers in this round.
-    consul_reader: Option<ConsulReader<Client>>,
+    consul_reader: Option<ConsulReader<&'a dyn Source>>,
     versions: HashMap<u64, Job>,
     starts: HashMap<String, TaskStart>,
     /// When allocations were last seen to be disconnected, if that was within [`RECONCILIATION`].
@@ -68,7 +67,7 @@ impl<'a> HealthReader<'a> {
     pub fn new(source: &'a dyn Source) -> HealthReader<'a> {
         HealthReader {
             source,
-            consul: None,
+            uses_consul: false,
             consul_allocs: BTreeSet::new(),
             consul_reader: None,
             versions: HashMap::new(),
@@ -81,7 +80,7 @@ impl<'a> HealthReader<'a> {
     }
 
     pub fn uses_consul(&self) -> bool {
-        self.consul.is_some()
+        self.uses_consul
     }
 
     /// Forgets the answers of the last round, and notes which tasks have started since.
@@ -151,7 +150,7 @@ impl<'a> HealthReader<'a> {
             }
             checks = checks::of_nomad(&group, &results.unwrap_or_default(), start.time);
         }
-        let has_unseen_checks = group.has_checks(Provider::Consul) && !consul::is_configured();
+        let has_unseen_checks = group.has_checks(Provider::Consul) && !self.source.has_consul();
         let mut is_registered = None;
         if !group.shutdown_delay().is_zero() && group.has_own_nomad_service() {
             is_registered = Some(self.has_nomad_service(alloc)?);
@@ -229,9 +228,9 @@ impl<'a> HealthReader<'a> {
     }
 
     /// Every restart deregisters services for a while, so other datacenters are not searched for them.
-    fn read_consul(&mut self) -> Result<ConsulReader<Client>, Error> {
-        let client = self.consul.take().map_or_else(Client::of_consul, Ok)?;
+    fn read_consul(&mut self) -> Result<ConsulReader<&'a dyn Source>, Error> {
+        self.uses_consul = true;
         let allocs = Vec::from_iter(self.consul_allocs.iter().map(String::as_str));
-        ConsulReader::read(self.consul.insert(client).clone(), &allocs, ReadOptions::default())
+        ConsulReader::read(self.source, &allocs, ReadOptions::default())
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
-use serde_json::{from_value, json};
+use serde_json::{Value, from_value, json};
 
 use super::cluster::{ClientStatus, Cluster, Desired, Seconds, SimAlloc};
 use crate::http::Error;
@@ -181,5 +181,13 @@ impl Source for SimulatedApi {
             if alloc.process.is_some_and(|process| process.serves(cluster.time)) { "success" } else { "failure" };
         let timestamp = timestamp(cluster.time).as_second();
         Ok(vec![Check { check: CHECK.into(), status: status.into(), timestamp, ..Check::default() }])
+    }
+
+    fn has_consul(&self) -> bool {
+        false
+    }
+
+    fn ask_consul(&self, path: &str) -> Result<Value, Error> {
+        panic!("no simulated job has checks in Consul, but the restart asks for {path}")
     }
 }
