@@ -11,7 +11,7 @@ use crate::say::excerpt;
 use crate::secrets;
 
 /// How long a Consul agent may take to pass a result on to its servers.
-const CONSUL_SYNC: Duration = Duration::from_secs(2);
+pub const CONSUL_SYNC: Duration = Duration::from_secs(2);
 const OUTPUT_BYTES: usize = 200;
 
 /// Checks by their [`CheckResult::key`].
@@ -27,6 +27,13 @@ pub enum Verdict {
     Unknown(String),
 }
 
+/// The period in which a check has produced a result, counted from the start of the tasks.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ResultTime {
+    pub earliest: Duration,
+    pub latest: Duration,
+}
+
 #[derive(Clone, Debug)]
 pub struct CheckResult {
     /// Names the check across the allocations of a job.
@@ -36,11 +43,18 @@ pub struct CheckResult {
     /// It has `on_update = "ignore"`.
     pub is_readiness: bool,
     pub verdict: Verdict,
+    pub time: ResultTime,
 }
 
 impl CheckResult {
     fn missing(why: String) -> CheckResult {
-        CheckResult { key: String::new(), task: None, is_readiness: false, verdict: Verdict::Unknown(why) }
+        CheckResult {
+            key: String::new(),
+            task: None,
+            is_readiness: false,
+            verdict: Verdict::Unknown(why),
+            time: ResultTime::default(),
+        }
     }
 }
 
@@ -59,11 +73,14 @@ pub fn of_nomad(group: &Group, checks: &[Check], started: Option<Timestamp>) -> 
         // A result that several services share names any one of them.
         let is_ambiguous = checks.iter().filter(|other| other.check == *name && other.mode == check.mode).count() > 1;
         let service = if is_ambiguous { format!("{}/", check.service) } else { String::new() };
+        let seconds = started.map_or(0, |time| check.timestamp.saturating_sub(time.as_second()));
+        let time = Duration::from_secs(seconds.try_into().unwrap_or(0));
         CheckResult {
             key: format!("{}/{service}{name}", group.name),
             task: Some(check.task.clone()).filter(|task| !task.is_empty()),
             is_readiness: check.mode == "readiness",
             verdict,
+            time: ResultTime { earliest: time, latest: time },
         }
     };
     let mut results: Vec<_> = checks.iter().filter(|check| !group.is_brief(&check.task)).map(result).collect();
@@ -87,7 +104,8 @@ pub fn of_consul(
     let result = |seen: &SeenCheck<'_>| {
         let check = &seen.result;
         let lag = seen.declarations.iter().filter_map(|own| Some(own.spec?.lag())).max().unwrap_or_default();
-        let has_run = age >= lag.saturating_add(CONSUL_SYNC);
+        let lag = lag.saturating_add(CONSUL_SYNC);
+        let has_run = age >= lag;
         // An `initial_status` has no output.
         let has_recovered = was_critical.contains(&check.id) && !check.output.is_empty();
         let is_passing =
@@ -108,6 +126,7 @@ pub fn of_consul(
             task: seen.task().map(str::to_owned),
             is_readiness: seen.has(OnUpdate::Ignore),
             verdict,
+            time: ResultTime { earliest: age.saturating_sub(lag), latest: age },
         }
     };
     let missing = health.unseen.iter().map(|ExpectedCheck { service, name, .. }| {
@@ -140,6 +159,17 @@ mod tests {
     use serde_json::{from_value, json};
 
     use super::*;
+
+    #[test]
+    fn a_pass_in_consul_can_be_as_old_as_the_failures_that_it_hides() {
+        let spec = json!({ "Name": "alive", "Interval": 10_000_000_000_u64, "FailuresBeforeCritical": 3 });
+        let group: Group = from_value(json!({ "Services": [{ "Name": "web", "Checks": [spec] }] })).unwrap();
+        let check = json!({ "CheckID": "_nomad-check-c", "Node": "oak", "Name": "alive", "ServiceID": "web",
+                            "ServiceName": "web", "Status": "passing" });
+        let health = AllocHealth::of(&group.consul_services(), &[from_value(check).unwrap()]);
+        let time = of_consul(&group, &health, Duration::from_secs(100), &BTreeSet::new())[0].time;
+        assert_eq!((time.earliest.as_secs(), time.latest.as_secs()), (68, 100));
+    }
 
     #[test]
     fn a_pass_in_consul_counts_only_if_it_is_of_the_new_process() {

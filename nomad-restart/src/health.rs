@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::checks::{CheckKeys, CheckResult, Verdict};
-use crate::model::{Alloc, Group, TaskState};
+use crate::checks::{CONSUL_SYNC, CheckKeys, CheckResult, Verdict};
+use crate::model::{Alloc, Group, Provider, TaskState};
 use crate::registration::Registration;
 use crate::settings::{Period, Scope};
 
@@ -28,16 +28,6 @@ pub enum Health {
 }
 
 impl Health {
-    /// The one rule for a proven allocation: it is up, and `up_for` has reached `--min-healthy-time`.
-    ///
-    /// `up_for` is the age of its tasks. In a slot that the restart owes, it is the time that it was seen to stay healthy.
-    pub fn proven(self, up_for: Duration, least: Period) -> Health {
-        if self == Health::Up && up_for < least.0 {
-            return Health::Degraded(format!("it has to stay up for {least}"));
-        }
-        self
-    }
-
     pub fn problem(&self) -> Option<&str> {
         match self {
             Health::Up => None,
@@ -59,6 +49,15 @@ pub enum Contact {
     Silent,
     /// Its client has just returned from a disconnect, and Nomad has yet to stop it or its replacement.
     JustRestored,
+}
+
+/// The moment from which `--min-healthy-time` counts. The default is the start of the tasks.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct HealthySince {
+    /// The age of the tasks in the first reading that found them healthy.
+    age: Duration,
+    /// All checks had passed by this age of the tasks.
+    passed: Duration,
 }
 
 /// Everything known about one allocation at one moment.
@@ -123,6 +122,42 @@ impl Observation {
             }
         }
         health
+    }
+
+    /// The one rule for a proven allocation: it is up, and every check has passed at or after the end of `least`.
+    /// A result outlives the health that it reports, so the clock alone proves nothing.
+    pub fn proven(&self, excused: &CheckKeys, since: HealthySince, least: Period) -> Health {
+        let health = self.health(excused);
+        if health != Health::Up {
+            return health;
+        }
+        if self.age.saturating_sub(since.age) < least.0 {
+            return Health::Degraded(format!("it has to stay up for {least}"));
+        }
+        if self.gates(excused).any(|check| check.time.earliest.saturating_sub(since.passed) < least.0) {
+            return Health::Degraded(format!("its checks have yet to confirm that it stayed up for {least}"));
+        }
+        Health::Up
+    }
+
+    /// Begins `--min-healthy-time` with this observation.
+    pub fn healthy_since(&self, excused: &CheckKeys) -> HealthySince {
+        let passed = self.gates(excused).map(|check| check.time.latest).max().unwrap_or_default();
+        HealthySince { age: self.age, passed }
+    }
+
+    /// Returns how long the checks of one provider can take to confirm a moment, or zero if they cannot be seen.
+    pub fn confirmation_time(&self, provider: Provider) -> Duration {
+        match provider {
+            Provider::Nomad => self.group.checks(provider).map(|spec| spec.check.interval()).max().unwrap_or_default(),
+            Provider::Consul if self.has_unseen_checks || !self.group.has_checks(provider) => Duration::ZERO,
+            Provider::Consul => self.longest_lag(),
+        }
+    }
+
+    /// Returns the time after which any check has had a result, even a check that runs into its timeout.
+    pub fn longest_lag(&self) -> Duration {
+        if self.checks.is_empty() { Duration::ZERO } else { self.group.check_lag().saturating_add(CONSUL_SYNC) }
     }
 
     /// For how long a requested restart would leave no trace.
@@ -219,6 +254,19 @@ mod tests {
         for (status, after) in [("success", 0), ("failure", -1), ("pending", 1)] {
             assert_eq!(health(status, after), Health::Unknown("alive has not run since the start".into()));
         }
+    }
+
+    #[test]
+    fn only_a_pass_at_the_end_of_the_time_proves_it() {
+        let none = CheckKeys::new();
+        let at = |age, result| Observation {
+            age: Duration::from_secs(age),
+            ..observation("healthiness", "success", result)
+        };
+        let since = at(9, 8).healthy_since(&none);
+        let is_proven =
+            |age, result| at(age, result).proven(&none, since, Period(Duration::from_secs(30))) == Health::Up;
+        assert_eq!([is_proven(67, 8), is_proven(39, 37), is_proven(39, 38)], [false, false, true]);
     }
 
     #[test]

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::health::{Health, Observation, up_word};
+use crate::health::{Health, HealthySince, Observation, up_word};
 use crate::model::{Group, Node, short};
 use crate::reading::Reading;
 use crate::record::Record;
@@ -46,7 +46,7 @@ pub enum NextBatch<'a> {
 impl<'a> Candidate<'a> {
     fn new(seen: &'a Observation, reading: &Reading, record: &Record, unproven: &BTreeSet<&str>) -> Candidate<'a> {
         let alloc = &seen.alloc;
-        let health = match seen.health(record.excused()).proven(seen.age, record.settings.min_healthy_time) {
+        let health = match seen.proven(record.excused(), HealthySince::default(), record.settings.min_healthy_time) {
             // It may get no traffic.
             Health::Up if alloc.is_canary() => Health::Degraded("it is an unpromoted canary".into()),
             Health::Up if unproven.contains(&*alloc.id) => Health::Degraded("its slot is still owed".into()),

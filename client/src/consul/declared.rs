@@ -89,6 +89,10 @@ impl ServiceSpec {
 }
 
 impl CheckSpec {
+    pub fn interval(&self) -> Duration {
+        Duration::from_nanos(self.interval)
+    }
+
     /// Returns how long it can take to notice that a service is down.
     pub fn lag(&self) -> Duration {
         Duration::from_nanos(self.interval.saturating_add(self.timeout))

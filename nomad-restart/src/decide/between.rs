@@ -89,7 +89,7 @@ impl Decider {
                     why: format!("waiting: {why}"),
                     remedy: budget.remedy(),
                     reached: Milestone::AllocationsUp(budget.up()),
-                    grace: group.shutdown(),
+                    grace: group.shutdown().saturating_add(reading.longest_lag(&group.name)),
                 };
                 self.wait_for(obstacle, reading)
             }
@@ -132,7 +132,7 @@ impl Decider {
         let time = reading.now.time.instant;
         let waited = self.stall.get_or_insert(Stall::new(time)).time_without_progress(reached, time);
         let settings = &self.record.settings;
-        if waited <= settings.healthy_deadline.0 + settings.min_healthy_time.0 + grace {
+        if waited <= grace.saturating_add(settings.healthy_deadline.0 + settings.min_healthy_time.0) {
             return Step::Wait(why);
         }
         Step::Fail(format!("gave up after {} s of {why}; {remedy}", waited.as_secs()))
@@ -157,7 +157,7 @@ impl Decider {
                 why: format!("waiting: {}", first.text),
                 remedy: "repair that, or give the slot up with --cancel",
                 reached: Milestone::SlotsOwed(unsettled.len()),
-                grace: Duration::ZERO,
+                grace: reading.observations.values().map(Observation::longest_lag).max().unwrap_or_default(),
             };
             return self.wait_for(obstacle, reading);
         }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 
 use super::vacancy;
-use crate::health::{Contact, Health, Observation, up_word};
+use crate::health::{Contact, Health, HealthySince, Observation, up_word};
 use crate::model::{Alloc, Group};
 use crate::reading::{JobNow, Reading};
 use crate::record::Record;
@@ -61,10 +61,10 @@ enum Request {
 
 /// An unbroken series of readings in which an allocation was healthy.
 #[derive(Clone, Copy)]
-struct HealthySince {
+struct HealthyPeriod {
+    /// When its tasks had started.
     started: Option<Timestamp>,
-    /// The age of its tasks in the first of those readings.
-    age: Duration,
+    since: HealthySince,
 }
 
 pub struct Watch {
@@ -72,7 +72,7 @@ pub struct Watch {
     request: Request,
     origin: Origin,
     /// The holders that were healthy in the last reading.
-    healthy: BTreeMap<String, HealthySince>,
+    healthy: BTreeMap<String, HealthyPeriod>,
     /// The holders that were not proven in the last reading.
     unproven: Vec<String>,
     evaluated: Option<Instant>,
@@ -126,9 +126,7 @@ impl Watch {
         let Progress::Waiting(why) = &progress else { return progress };
         let deadline = record.settings.healthy_deadline;
         let shutdown = slot.groups(&reading.now).map(Group::shutdown).max().unwrap_or_default();
-        // An allocation that came up just in time still has to stay up.
-        let grace = if self.healthy.is_empty() { Duration::ZERO } else { record.settings.min_healthy_time.0 };
-        if self.duration(&reading.now) < deadline.0 + shutdown + grace {
+        if self.duration(&reading.now).saturating_sub(self.time_to_prove(reading, record)) < deadline.0 + shutdown {
             return progress;
         }
         let culprit = match self.unproven.first() {
@@ -141,6 +139,21 @@ impl Watch {
         };
         let why = format!("is not {} after {deadline}: {why}", up_word(is_checked));
         Progress::Failed { culprit: culprit.clone(), why }
+    }
+
+    /// Returns the time that does not count against the deadline. An allocation that came up just in time still has to
+    /// wait for its first results, stay up, and wait for the results that confirm it.
+    fn time_to_prove(&self, reading: &Reading, record: &Record) -> Duration {
+        let mut time = Duration::ZERO;
+        for seen in self.unproven.iter().filter_map(|id| reading.observations.get(id)) {
+            let lag = seen.longest_lag();
+            if self.healthy.contains_key(&seen.alloc.id) {
+                time = time.max(lag.saturating_mul(2).saturating_add(record.settings.min_healthy_time.0));
+            } else if seen.age < lag {
+                time = time.max(lag);
+            }
+        }
+        time
     }
 
     pub fn judge(&mut self, slot: &Slot, reading: &Reading, record: &Record) -> Progress {
@@ -217,7 +230,7 @@ impl Watch {
         &mut self,
         slot: &Slot,
         seen: &Observation,
-        earlier: Option<HealthySince>,
+        earlier: Option<HealthyPeriod>,
         now: &JobNow,
         record: &Record,
     ) -> Result<Proof, Progress> {
@@ -233,16 +246,14 @@ impl Watch {
         if has_verdict && is_binding && alloc.client_verdict() == Some(false) {
             return Err(Progress::failed(alloc, "its client calls it unhealthy"));
         }
-        let since = match earlier {
-            Some(since) if since.started == alloc.started() => since,
-            _ => HealthySince { started: alloc.started(), age: seen.age },
+        let period = match earlier {
+            Some(period) if period.started == alloc.started() => period,
+            _ => HealthyPeriod { started: alloc.started(), since: seen.healthy_since(&excused) },
         };
-        let health = seen.health(&excused);
-        if health == Health::Up {
-            self.healthy.insert(alloc.id.clone(), since);
+        if seen.health(&excused) == Health::Up {
+            self.healthy.insert(alloc.id.clone(), period);
         }
-        if let Some(why) = health.proven(seen.age.saturating_sub(since.age), record.settings.min_healthy_time).problem()
-        {
+        if let Some(why) = seen.proven(&excused, period.since, record.settings.min_healthy_time).problem() {
             return Err(Progress::Waiting(why.into()));
         }
         if has_verdict && alloc.client_verdict().is_none() && !(self.origin == Origin::Inherited && is_checked) {

@@ -56,7 +56,7 @@ impl Report {
         let group = from_value(json!({ "Tasks": tasks })).unwrap();
         let nomad = [("healthiness", self.alive), ("readiness", self.ready)].into_iter();
         let nomad = nomad.filter(|(_, status)| *status != "missing").map(|(mode, status)| {
-            let (status, time) = if status == "stale" { ("success", 999) } else { (status, 1001) };
+            let (status, time) = if status == "stale" { ("success", 999) } else { (status, 1060) };
             let check = json!({ "Check": mode, "Mode": mode, "Task": "srv", "Status": status, "Timestamp": time });
             from_value(check).unwrap()
         });

@@ -17,7 +17,7 @@ use crate::reading::Reading;
 use crate::risk::{Risk, RiskKind};
 use crate::run::TICK;
 use crate::say::Say;
-use crate::settings::Scope;
+use crate::settings::{Period, Scope, Settings};
 use crate::source::Source;
 
 struct GroupPlan {
@@ -94,6 +94,7 @@ fn print_group(say: &Say, decider: &Decider, reading: &Reading, group: &Group) -
     if let Some(why) = budget.dead_end() {
         return Err(Error::Other(why));
     }
+    check_intervals(reading, name, settings)?;
     let count = ids.len();
     let floor = budget.floor();
     let batch = settings.batch(budget.want).min(budget.want - floor);
@@ -106,6 +107,16 @@ fn print_group(say: &Say, decider: &Decider, reading: &Reading, group: &Group) -
         budget.up()
     );
     say.fact(EventKind::Plan, &ids, &text);
+    let in_consul = confirmation_time(reading, name, Provider::Consul);
+    let confirmation = in_consul.max(confirmation_time(reading, name, Provider::Nomad));
+    if !confirmation.is_zero() && !settings.min_healthy_time.0.is_zero() {
+        let text = format!(
+            "{name}: each allocation must stay healthy for {}, and its checks take up to {} more to confirm that",
+            settings.min_healthy_time,
+            Period(confirmation)
+        );
+        say.fact(EventKind::Note, &[], &text);
+    }
     let has_unseen_checks = reading.observations_of(name).any(|seen| seen.has_unseen_checks);
     let kinds = [
         (floor == 0 && !reading.now.job.is_batch()).then_some(RiskKind::NoFloor),
@@ -123,8 +134,34 @@ fn print_group(say: &Say, decider: &Decider, reading: &Reading, group: &Group) -
     // A replacement can start while the old allocation waits out its delay.
     let delay = if settings.scope.replace { Duration::ZERO } else { group.shutdown_delay() };
     // The driver sleeps for a tick before it can see a batch up, and for another before it begins the next one.
-    let per_batch = (settings.min_healthy_time.0 + 2 * TICK).saturating_add(delay);
+    let mut per_batch = (settings.min_healthy_time.0 + 2 * TICK).saturating_add(delay);
+    // Nomad's next result can come at once, but the wait for Consul always takes its whole time.
+    if !settings.min_healthy_time.0.is_zero() {
+        per_batch = per_batch.saturating_add(in_consul);
+    }
     Ok(Some(GroupPlan { time: GroupTime { watch: time_to_watch(floor, group, reading), batches, per_batch }, risks }))
+}
+
+fn confirmation_time(reading: &Reading, group: &str, provider: Provider) -> Duration {
+    reading.observations_of(group).map(|seen| seen.confirmation_time(provider)).max().unwrap_or_default()
+}
+
+/// Refuses a deadline that can pass before a check has run even once.
+fn check_intervals(reading: &Reading, group: &str, settings: &Settings) -> Result<(), Error> {
+    let deadline = settings.healthy_deadline;
+    for seen in reading.observations_of(group).filter(|seen| !seen.has_unseen_checks) {
+        let checks = seen.group.checks(Provider::Nomad).chain(seen.group.checks(Provider::Consul));
+        let Some(slowest) = checks.map(|spec| spec.check).max_by_key(|check| check.interval()) else { continue };
+        let interval = Period(slowest.interval());
+        if interval.0 > deadline.0 {
+            return Err(Error::Other(format!(
+                "{group}: check {} has an interval of {interval}, so it may not run within --healthy-deadline \
+                 {deadline}; use a --healthy-deadline longer than {interval}",
+                slowest.name
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// A restart in place honours neither kind of `shutdown_delay` in full.
