@@ -32,7 +32,7 @@ mod watch;
 pub use between::time_to_watch;
 use stall::Stall;
 use watch::Watch;
-pub use watch::{Origin, Progress, Settlement};
+pub use watch::{Progress, Settlement};
 
 /// How often to send a request that has no effect.
 const ATTEMPTS: usize = 3;
@@ -92,7 +92,6 @@ pub struct UnsettledSlot {
 pub struct Decider {
     pub record: Record,
     pub drains: DrainWatch,
-    origin: Origin,
     /// The slots of `record.restarting` whose requests may have been sent, by the IDs of their allocations.
     batch: BTreeMap<String, Watch>,
     /// The slots of `record.owed`, by the IDs of their allocations.
@@ -103,12 +102,11 @@ pub struct Decider {
 }
 
 impl Decider {
-    pub fn new(record: Record, origin: Origin, time: Instant) -> Decider {
+    pub fn new(record: Record, time: Instant) -> Decider {
         Decider {
             batch: record.restarting.iter().map(|slot| (slot.alloc.clone(), Watch::inherited(time))).collect(),
             record,
             drains: DrainWatch::default(),
-            origin,
             owed: BTreeMap::new(),
             attempts: BTreeMap::new(),
             stall: None,
@@ -223,7 +221,7 @@ impl Decider {
     }
 
     pub fn sent(&mut self, alloc: &str, time: Instant) {
-        self.batch.insert(alloc.to_owned(), Watch::sent(self.origin, time));
+        self.batch.insert(alloc.to_owned(), Watch::sent(time));
     }
 
     /// Notes that nobody knows whether the request for an allocation has arrived.

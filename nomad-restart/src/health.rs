@@ -7,7 +7,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use crate::checks::{CONSUL_SYNC, CheckKeys, CheckResult, Verdict};
-use crate::model::{Alloc, Group, Provider, TaskState};
+use crate::model::{Alloc, Group, Migrate, Provider, TaskState};
 use crate::registration::Registration;
 use crate::settings::{Period, Scope};
 
@@ -158,6 +158,12 @@ impl Observation {
     /// Returns the time after which any check has had a result, even a check that runs into its timeout.
     pub fn longest_lag(&self) -> Duration {
         if self.checks.is_empty() { Duration::ZERO } else { self.group.check_lag().saturating_add(CONSUL_SYNC) }
+    }
+
+    /// Returns the rules of the client's verdict on a replacement, if that verdict counts. It counts only in place of
+    /// checks that nobody else can see. Nomad gives only the groups of services such rules.
+    pub fn verdict_rules(&self) -> Option<&Migrate> {
+        if self.has_unseen_checks { self.group.migrate.as_ref() } else { None }
     }
 
     /// For how long a requested restart would leave no trace.

@@ -1,6 +1,7 @@
 //! The parts of Nomad's answers that a restart needs.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -9,6 +10,7 @@ use serde::de::IgnoredAny;
 
 use crate::consul::{CheckSpec, ConsulBlock, PlacedService, ServiceSpec};
 use crate::secrets;
+use crate::settings::Period;
 
 /// Declares structs that are read from Nomad's JSON, in which every field can be missing.
 macro_rules! answers {
@@ -173,10 +175,16 @@ answers! {
         pub name: String,
         pub count: usize,
         reschedule_policy: Option<ReschedulePolicy>,
+        pub migrate: Option<Migrate>,
         shutdown_delay: Option<u64>,
         services: Option<Vec<ServiceSpec>>,
         tasks: Vec<Task>,
         consul: Option<ConsulBlock>,
+    }
+    /// A client judges the replacement of a stopped allocation by these times, which are in nanoseconds.
+    pub struct Migrate {
+        min_healthy_time: u64,
+        healthy_deadline: u64,
     }
     struct Task {
         name: String,
@@ -386,6 +394,20 @@ impl Job {
 
     pub fn group(&self, name: &str) -> Option<&Group> {
         self.task_groups.iter().find(|group| group.name == name)
+    }
+}
+
+impl Migrate {
+    pub fn min_healthy_time(&self) -> Duration {
+        Duration::from_nanos(self.min_healthy_time)
+    }
+}
+
+impl fmt::Display for Migrate {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        let least = Period(self.min_healthy_time());
+        let deadline = Period(Duration::from_nanos(self.healthy_deadline));
+        write!(f, "the migrate block, with a min_healthy_time of {least} and a healthy_deadline of {deadline}")
     }
 }
 

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use crate::api::Api;
-use crate::decide::{Decider, Origin};
+use crate::decide::Decider;
 use crate::delay::RestartDelay;
 use crate::event::EventKind;
 use crate::http::Error;
@@ -34,7 +34,7 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     }
     let record = Record::begin(&now, settings, earlier.as_ref().map(|earlier| &earlier.record));
     check_delays(say, &now, &record)?;
-    let mut decider = Decider::new(record, Origin::FirstDriver, api.time().instant);
+    let mut decider = Decider::new(record, api.time().instant);
     let Plan { reading, risks } = make_plan(api, say, &mut observer, &mut decider, now)?;
     let now = &reading.now;
     let record = &decider.record;
@@ -83,7 +83,7 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
     record.resume(Timestamp::now());
     let mut observer = Observer::new(api);
     let now = observer.job(&record.job)?.filter(|now| record.is_of(&now.job) && !now.job.stop);
-    let mut decider = Decider::new(record, Origin::LaterDriver, api.time().instant);
+    let mut decider = Decider::new(record, api.time().instant);
     let mut risks = Vec::new();
     // If the job is gone, the driver ends the record.
     if let Some(now) = now {

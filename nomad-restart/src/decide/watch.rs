@@ -7,21 +7,12 @@ use jiff::Timestamp;
 
 use super::vacancy;
 use crate::health::{Contact, Health, HealthySince, Observation, up_word};
-use crate::model::{Alloc, Group};
+use crate::model::{Alloc, Group, Migrate};
 use crate::reading::{JobNow, Reading};
 use crate::record::Record;
 use crate::registration::LOOK;
 use crate::settings::Scope;
 use crate::slot::{Occupancy, Slot};
-
-#[derive(Clone, Copy, PartialEq)]
-pub enum Origin {
-    FirstDriver,
-    /// Somebody resumed the restart before this batch.
-    LaterDriver,
-    /// The slot was left unfinished before. Whatever failed then may have been repaired.
-    Inherited,
-}
 
 #[derive(Debug)]
 pub enum Progress {
@@ -70,7 +61,8 @@ struct HealthyPeriod {
 pub struct Watch {
     since: Instant,
     request: Request,
-    origin: Origin,
+    /// The slot was left unfinished before. Whatever failed then may have been repaired.
+    is_inherited: bool,
     /// The holders that were healthy in the last reading.
     healthy: BTreeMap<String, HealthyPeriod>,
     /// The holders that were not proven in the last reading.
@@ -79,18 +71,25 @@ pub struct Watch {
 }
 
 impl Watch {
-    pub fn sent(origin: Origin, since: Instant) -> Watch {
-        Watch { since, request: Request::Sent, origin, healthy: BTreeMap::new(), unproven: Vec::new(), evaluated: None }
+    pub fn sent(since: Instant) -> Watch {
+        Watch {
+            since,
+            request: Request::Sent,
+            is_inherited: false,
+            healthy: BTreeMap::new(),
+            unproven: Vec::new(),
+            evaluated: None,
+        }
     }
 
     /// The driver that noted the slot may have died before its request, or after it.
     pub fn inherited(since: Instant) -> Watch {
         let request = Request::InDoubt { since, why: "its last driver saw no answer".into() };
-        Watch { request, ..Watch::sent(Origin::Inherited, since) }
+        Watch { request, ..Watch::without_request(since) }
     }
 
     pub fn without_request(since: Instant) -> Watch {
-        Watch { request: Request::None, ..Watch::sent(Origin::Inherited, since) }
+        Watch { request: Request::None, is_inherited: true, ..Watch::sent(since) }
     }
 
     pub fn doubt_request(&mut self, why: String, since: Instant) {
@@ -148,7 +147,9 @@ impl Watch {
         for seen in self.unproven.iter().filter_map(|id| reading.observations.get(id)) {
             let lag = seen.longest_lag();
             if self.healthy.contains_key(&seen.alloc.id) {
-                time = time.max(lag.saturating_mul(2).saturating_add(record.settings.min_healthy_time.0));
+                let for_verdict = seen.verdict_rules().map(Migrate::min_healthy_time).unwrap_or_default();
+                let least = record.settings.min_healthy_time.0.max(for_verdict);
+                time = time.max(lag.saturating_mul(2).saturating_add(least));
             } else if seen.age < lag {
                 time = time.max(lag);
             }
@@ -208,7 +209,7 @@ impl Watch {
 
     /// A failure that follows this driver's request stops the restart, even if Nomad replaces the allocation.
     fn new_failure(&self, slot: &Slot, now: &JobNow, scope: &Scope) -> Option<Progress> {
-        if self.origin == Origin::Inherited || now.job.stop {
+        if self.is_inherited || now.job.stop {
             return None;
         }
         for alloc in slot.history(now) {
@@ -239,12 +240,13 @@ impl Watch {
             self.await_request(slot, seen, now.time.instant, &record.settings.scope)?;
         }
         let excused = slot.excused(record.excused());
-        let is_checked = seen.is_checked(&excused);
+        let verdict_rules = if slot.is_older_than(alloc) { seen.verdict_rules() } else { None };
         // A client judges a new allocation once and for all, so after a repair only present health counts.
-        let has_verdict = slot.is_older_than(alloc) && now.job.is_service();
-        let is_binding = self.origin == Origin::FirstDriver || (self.origin == Origin::LaterDriver && !is_checked);
-        if has_verdict && is_binding && alloc.client_verdict() == Some(false) {
-            return Err(Progress::failed(alloc, "its client calls it unhealthy"));
+        if let Some(rules) = verdict_rules
+            && !self.is_inherited
+            && alloc.client_verdict() == Some(false)
+        {
+            return Err(Progress::failed(alloc, &format!("its client calls it unhealthy by {rules}")));
         }
         let period = match earlier {
             Some(period) if period.started == alloc.started() => period,
@@ -256,10 +258,12 @@ impl Watch {
         if let Some(why) = seen.proven(&excused, period.since, record.settings.min_healthy_time).problem() {
             return Err(Progress::Waiting(why.into()));
         }
-        if has_verdict && alloc.client_verdict().is_none() && !(self.origin == Origin::Inherited && is_checked) {
-            return Err(Progress::Waiting("the client has not yet judged its replacement".into()));
+        if let Some(rules) = verdict_rules
+            && alloc.client_verdict().is_none()
+        {
+            return Err(Progress::Waiting(format!("the client has not yet judged its replacement by {rules}")));
         }
-        Ok(Proof { is_checked })
+        Ok(Proof { is_checked: seen.is_checked(&excused) })
     }
 
     /// Succeeds once the old processes of the disturbed allocation are gone.

@@ -9,7 +9,7 @@ use super::answers::{JOB, SimulatedApi};
 use super::cluster::{BEGINNING, Cluster, Event, Seconds};
 use super::judge::{Judge, Violation};
 use super::story::Story;
-use crate::decide::{Decider, Origin, Progress, Step};
+use crate::decide::{Decider, Progress, Step};
 use crate::observe::Observer;
 use crate::record::{Record, Status};
 use crate::settings::OnError;
@@ -80,7 +80,7 @@ impl Operator<'_> {
         let now = observer.job(JOB).unwrap().unwrap();
         let record = Record::begin(&now, self.story.settings.clone(), last);
         let reading = observer.read_all(now, &record).unwrap();
-        let mut decider = Decider::new(record, Origin::FirstDriver, self.api.time().instant);
+        let mut decider = Decider::new(record, self.api.time().instant);
         decider.review(&reading);
         if let Some(why) = decider.refusal(&reading) {
             self.note(why);
@@ -97,7 +97,7 @@ impl Operator<'_> {
         self.note("nomad-restart --resume".into());
         record.settings = self.story.settings.clone();
         record.resume(self.api.time().wall);
-        self.drive(Observer::new(self.api), Decider::new(record, Origin::LaterDriver, self.api.time().instant))
+        self.drive(Observer::new(self.api), Decider::new(record, self.api.time().instant))
     }
 
     fn drive(&mut self, mut observer: Observer, mut decider: Decider) -> Result<Exit, Violation> {

@@ -10,7 +10,7 @@ use crate::decide::{Decider, UnsettledSlot, time_to_watch};
 use crate::drain::DrainWait;
 use crate::event::EventKind;
 use crate::expiry::{self, GroupTime};
-use crate::health::up_word;
+use crate::health::{Observation, up_word};
 use crate::http::Error;
 use crate::model::{Group, Job, Provider};
 use crate::reading::Reading;
@@ -126,6 +126,11 @@ fn print_group(say: &Say, decider: &Decider, reading: &Reading, group: &Group) -
     let risks: Vec<_> = kinds.into_iter().flatten().map(|kind| Risk { group: name.clone(), kind }).collect();
     for warning in risks.iter().map(Risk::in_plan).chain(budget.irreplaceable()) {
         say.fact(EventKind::Warning, &[], &warning);
+    }
+    if settings.scope.replace
+        && let Some(rules) = reading.observations_of(name).find_map(Observation::verdict_rules)
+    {
+        say.fact(EventKind::Note, &[], &format!("{name}: its client judges each replacement by {rules}"));
     }
     for warning in shutdown_delay_warnings(group, &settings.scope) {
         say.fact(EventKind::Warning, &[], &format!("{name}: {warning}; --replace avoids that"));

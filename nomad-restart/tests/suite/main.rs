@@ -17,6 +17,7 @@ mod overlaps;
 mod owed;
 mod parents;
 mod program;
+mod proof;
 mod scenarios;
 mod stand_in;
 mod unreplaced;

@@ -53,6 +53,8 @@ pub struct Alloc {
     /// because a short deadline could pass before the request for its restart arrives.
     pub crash: Option<&'static str>,
     pub is_in_deployment: bool,
+    /// The client calls it and its replacement unhealthy, whatever their checks say.
+    pub is_called_unhealthy: bool,
     is_complete: bool,
     next: Option<String>,
     is_stopped: bool,
@@ -137,6 +139,8 @@ pub struct State {
     pub first_node: Option<Value>,
     pub service: Service,
     pub check_mode: &'static str,
+    /// The interval that the job states for its check. The check runs every second all the same.
+    pub interval: Duration,
     /// How long a restart waits before it ends the old process.
     pub shutdown_delay: Duration,
     /// The task's own `shutdown_delay`, which a restart in place skips.
@@ -175,6 +179,7 @@ impl Alloc {
             has_failed: false,
             crash: None,
             is_in_deployment: true,
+            is_called_unhealthy: false,
             is_complete: false,
             next: None,
             is_stopped: false,
@@ -218,7 +223,7 @@ impl Alloc {
             state = "pending";
         }
         let is_new = self.starts.len() == 1 && self.create_index > 100;
-        let healthy = (kind == "service" && (!is_new || self.serves())).then_some(true);
+        let healthy = (kind == "service" && (!is_new || self.serves())).then_some(!self.is_called_unhealthy);
         json!({
             "ID": self.id, "JobID": "web", "Name": self.name, "TaskGroup": "front",
             "NodeID": self.node, "NodeName": self.node, "CreateIndex": self.create_index,
@@ -271,7 +276,11 @@ impl State {
     pub fn stop(&mut self, i: usize, why: Stop) {
         self.index += 1;
         let old = &mut self.allocs[i];
-        let new = Alloc { name: old.name.clone(), ..Alloc::new(i, self.index, Timestamp::now()) };
+        let new = Alloc {
+            name: old.name.clone(),
+            is_called_unhealthy: old.is_called_unhealthy,
+            ..Alloc::new(i, self.index, Timestamp::now())
+        };
         (old.is_stopped, old.is_migrating, old.next) = (true, why == Stop::Migration, Some(new.id.clone()));
         self.allocs.push(new);
         self.measure();
@@ -300,10 +309,13 @@ impl State {
 
     fn group(&self) -> Value {
         let provider = if self.service == Service::InConsul { "consul" } else { "nomad" };
-        let services = json!([{ "Provider": provider, "Checks": [{ "OnUpdate": "require_healthy" }] }]);
+        let check =
+            json!({ "Name": "alive", "OnUpdate": "require_healthy", "Interval": self.interval.as_nanos() as u64 });
+        let services = json!([{ "Provider": provider, "Checks": [check] }]);
         let count = self.count.unwrap_or(self.allocs.iter().filter(|alloc| !alloc.is_stopped).count());
         json!({
             "Name": "front", "Count": count, "ReschedulePolicy": self.reschedule_policy,
+            "Migrate": (self.kind == "service").then(|| json!({ "HealthyDeadline": 15_000_000_000_u64 })),
             "Services": matches!(self.service, Service::OfGroup | Service::InConsul).then_some(&services),
             "ShutdownDelay": self.shutdown_delay.as_nanos() as u64,
             "Tasks": [{
@@ -429,6 +441,7 @@ impl Cluster {
             first_node: Some(json!({ "ID": "n1", "Name": "n1" })),
             service: if kind == "service" { Service::OfGroup } else { Service::None },
             check_mode: "healthiness",
+            interval: Duration::ZERO,
             shutdown_delay: Duration::ZERO,
             task_shutdown_delay: Duration::ZERO,
             calls: Vec::new(),

@@ -8,7 +8,7 @@ use super::{system_job, web};
 use crate::program::{Running, has, lacks, signal};
 
 pub const SCENARIOS: &[fn(&Lab)] =
-    &[resumed_after_failure, unhealthy_replacement, scaled, stopped_and_purged, parts, system];
+    &[resumed_after_failure, slow_replacement, scaled, stopped_and_purged, parts, system];
 
 fn resumed_after_failure(lab: &Lab) {
     lab.deploy(&job_file("resume-failed"));
@@ -18,11 +18,11 @@ fn resumed_after_failure(lab: &Lab) {
     });
 }
 
-fn unhealthy_replacement(lab: &Lab) {
+/// The client calls each replacement unhealthy, because it misses the deadline of the `migrate` block.
+fn slow_replacement(lab: &Lab) {
     lab.deploy(&job_file("replace-unhealthy"));
     keeps(lab, "replace-unhealthy", 1, 2, || {
-        has(&lab.restart("-replace replace-unhealthy").exits(1), "its client calls it unhealthy");
-        has(&lab.restart("-resume replace-unhealthy").exits(0), "done: 2 of 2");
+        has(&lab.restart("-replace replace-unhealthy").exits(0), "done: 2 of 2");
     });
 }
 
