@@ -1,6 +1,6 @@
 //! What the results of Nomad's and Consul's checks prove about the processes that run now. Pure functions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -44,6 +44,24 @@ pub struct CheckResult {
     pub is_readiness: bool,
     pub verdict: Verdict,
     pub time: ResultTime,
+    /// A failure is more than a single result: Consul has called the check critical, or it has failed again.
+    pub is_confirmed: bool,
+}
+
+/// When each check first failed, for those that have not passed since. The keys are those of [`CheckResult`].
+#[derive(Default)]
+pub struct FirstFailures(BTreeMap<String, ResultTime>);
+
+impl FirstFailures {
+    /// Takes the next results of an allocation, and confirms those that repeat a failure.
+    pub fn confirm(&mut self, checks: &mut [CheckResult]) {
+        let earlier = std::mem::take(&mut self.0);
+        for check in checks.iter_mut().filter(|check| matches!(check.verdict, Verdict::Failing(_))) {
+            let first = earlier.get(&check.key).copied().unwrap_or(check.time);
+            check.is_confirmed |= check.time.earliest > first.latest;
+            self.0.insert(check.key.clone(), first);
+        }
+    }
 }
 
 impl CheckResult {
@@ -54,6 +72,7 @@ impl CheckResult {
             is_readiness: false,
             verdict: Verdict::Unknown(why),
             time: ResultTime::default(),
+            is_confirmed: false,
         }
     }
 }
@@ -81,6 +100,7 @@ pub fn of_nomad(group: &Group, checks: &[Check], started: Option<Timestamp>) -> 
             is_readiness: check.mode == "readiness",
             verdict,
             time: ResultTime { earliest: time, latest: time },
+            is_confirmed: false,
         }
     };
     let mut results: Vec<_> = checks.iter().filter(|check| !group.is_brief(&check.task)).map(result).collect();
@@ -127,6 +147,8 @@ pub fn of_consul(
             is_readiness: seen.has(OnUpdate::Ignore),
             verdict,
             time: ResultTime { earliest: age.saturating_sub(lag), latest: age },
+            // Without output, the check may only have been registered again.
+            is_confirmed: !check.output.is_empty(),
         }
     };
     let missing = health.unseen.iter().map(|ExpectedCheck { service, name, .. }| {

@@ -8,10 +8,14 @@
 //! `simulation` drives the same decision through thousands of restarts to check this law:
 //!
 //! - An allocation that may serve is disturbed only if `--min-running` others were proven in the last reading.
+//! - Health is measured between results: `--min-healthy-time` ends only with a pass that speaks for its end.
 //! - A restart does not complete while it owes a slot.
+//! - A run answers for what it has restarted, until it ends. If such an allocation crashes or fails its checks, the run
+//!   disturbs no other, and fails unless the user tells it to go on.
 //! - A run restarts no allocation twice, and completes only if none is due.
 //!
-//! `watch` judges one owed slot, and `between` decides what happens when no batch is under way.
+//! `watch` judges one owed slot, `settled` follows the slot afterwards, and `harm` tells both what a failure is. `between`
+//! decides what happens when no batch is under way.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -20,16 +24,19 @@ use crate::drain::DrainWatch;
 use crate::model::{Alloc, Group};
 use crate::plan::GroupNow;
 use crate::reading::Reading;
-use crate::record::Record;
+use crate::record::{Record, Status};
 use crate::slot::{JOB_STOPPED, Slot};
 use crate::source::Moment;
 
 mod between;
+mod harm;
+mod settled;
 mod stall;
 mod vacancy;
 mod watch;
 
 pub use between::time_to_watch;
+use settled::SettledSlots;
 use stall::Stall;
 use watch::Watch;
 pub use watch::{Progress, Settlement};
@@ -42,6 +49,12 @@ pub struct Decision {
     /// Only an evaluation replaces an allocation of a system job that `--replace` has stopped.
     pub needs_evaluation: bool,
     pub step: Step,
+}
+
+impl From<Step> for Decision {
+    fn from(step: Step) -> Decision {
+        Decision { reports: Vec::new(), needs_evaluation: false, step }
+    }
 }
 
 /// What has become of one slot of the batch.
@@ -63,7 +76,7 @@ pub enum Step {
     Confirm,
     /// Write the record, which has noted their slots. Then send their requests, and call [`Decider::sent`].
     Disturb(Vec<Alloc>),
-    /// Stop the restart, or call [`Decider::skip`].
+    /// Report the failure. Then stop the restart, or call [`Decider::skip`].
     SlotFailed(SlotFailure),
     Fail(String),
     /// The restart has come to its end, and fails because it skipped the allocations with these IDs.
@@ -96,6 +109,9 @@ pub struct Decider {
     batch: BTreeMap<String, Watch>,
     /// The slots of `record.owed`, by the IDs of their allocations.
     owed: BTreeMap<String, Watch>,
+    settled: SettledSlots,
+    /// The IDs of the allocations that failed after their batch, and that the user chose to go on without.
+    passed_over: Vec<String>,
     /// How often the request for an allocation had no effect.
     attempts: BTreeMap<String, usize>,
     stall: Option<Stall>,
@@ -108,16 +124,31 @@ impl Decider {
             record,
             drains: DrainWatch::default(),
             owed: BTreeMap::new(),
+            settled: SettledSlots::default(),
+            passed_over: Vec::new(),
             attempts: BTreeMap::new(),
             stall: None,
         }
     }
 
+    /// Continues a run with this process as its driver.
+    pub fn resume(mut record: Record, time: Moment) -> Decider {
+        let has_failed = record.status == Status::Failed;
+        record.resume(time.wall);
+        let mut decider = Decider::new(record, time.instant);
+        if has_failed {
+            decider.settled = SettledSlots::after_failure();
+        }
+        decider
+    }
+
     pub fn decide(&mut self, reading: &Reading) -> Decision {
         self.withdraw_unsent();
         let unsettled = self.review(reading);
-        let mut decision = if self.record.restarting.is_empty() {
-            Decision { reports: Vec::new(), needs_evaluation: false, step: self.between_batches(reading, &unsettled) }
+        let mut decision = if let Some(failure) = self.settled.take_failure(reading, &mut self.record) {
+            Decision::from(Step::SlotFailed(failure))
+        } else if self.record.restarting.is_empty() {
+            Decision::from(self.between_batches(reading, &unsettled))
         } else {
             self.watch_batch(reading)
         };
@@ -133,15 +164,19 @@ impl Decider {
         self.record.nodes.update(reading);
         self.record.expect_readiness(reading.observations.values());
         self.drains.remember(&reading.now);
+        self.settled.review(reading, &mut self.record);
         let mut unsettled = Vec::new();
         for slot in self.record.owed.clone() {
             let watch = self.owed.entry(slot.alloc.clone()).or_insert(Watch::without_request(reading.now.time.instant));
             let progress = watch.judge(&slot, reading, &self.record);
             let is_hopeless = matches!(progress, Progress::Failed { .. });
             match progress {
-                Progress::Settled(_) => {
+                Progress::Settled(settlement) => {
                     self.owed.remove(&slot.alloc);
                     self.record.owed.retain(|other| other.alloc != slot.alloc);
+                    if matches!(settlement, Settlement::Proven { .. }) {
+                        self.settled.follow(&slot, reading, &mut self.record);
+                    }
                 }
                 Progress::Waiting(why) | Progress::Untouched(why) | Progress::Failed { why, .. } => {
                     unsettled.push(UnsettledSlot { text: format!("{slot} is still owed: {why}"), is_hopeless });
@@ -158,8 +193,7 @@ impl Decider {
     }
 
     fn watch_batch(&mut self, reading: &Reading) -> Decision {
-        let mut decision =
-            Decision { reports: Vec::new(), needs_evaluation: false, step: Step::ReadAgain(Duration::ZERO) };
+        let mut decision = Decision::from(Step::ReadAgain(Duration::ZERO));
         for slot in self.record.restarting.clone() {
             let Some(watch) = self.batch.get_mut(&slot.alloc) else { continue };
             let mut progress = watch.judge_until_deadline(&slot, reading, &self.record);
@@ -200,7 +234,10 @@ impl Decider {
         self.leave_batch(&slot.alloc);
         let record = &mut self.record;
         match settlement {
-            Settlement::Proven { is_checked, .. } => record.note_restarted(slot, *is_checked),
+            Settlement::Proven { is_checked, .. } => {
+                record.note_restarted(slot, *is_checked);
+                self.settled.follow(slot, reading, record);
+            }
             Settlement::Finished => record.note_restarted(slot, false),
             Settlement::Displaced if !record.settings.scope.replace => record.unconfirmed.push(slot.clone()),
             Settlement::Displaced => {}
@@ -241,6 +278,8 @@ impl Decider {
         if let Some(slot) = self.record.restarting.iter().find(|slot| slot.alloc == alloc).cloned() {
             self.record.skipped.push(slot.clone());
             self.record.owe(slot);
+        } else if !self.passed_over.iter().any(|id| id == alloc) {
+            self.passed_over.push(alloc.to_owned());
         }
         self.owed.retain(|alloc, _| self.record.owed.iter().any(|slot| slot.alloc == *alloc));
         self.record.batch_ended = Some(time.wall);
@@ -252,5 +291,6 @@ impl Decider {
         for watch in self.batch.values_mut().chain(self.owed.values_mut()) {
             watch.discount(gap);
         }
+        self.settled.discount();
     }
 }

@@ -82,15 +82,35 @@ pub struct Observation {
 impl Observation {
     /// `excused` are readiness checks that may fail. `DeploymentStatus` is of no use: a restart does not change it.
     pub fn health(&self, excused: &CheckKeys) -> Health {
+        if let Some(health) = self.interruption() {
+            return health;
+        }
+        let mut health = Health::Up;
+        if self.registration == Registration::Missing {
+            health = Health::Degraded("its services are not registered".into());
+        }
+        for check in self.gates(excused) {
+            match &check.verdict {
+                Verdict::Passing => {}
+                Verdict::Unknown(why) => return Health::Unknown(why.clone()),
+                Verdict::Failing(why) if self.fails_everywhere() => return Health::Down(why.clone()),
+                Verdict::Failing(why) | Verdict::Warning(why) => health = Health::Degraded(why.clone()),
+            }
+        }
+        health
+    }
+
+    /// Returns its health if its tasks do not run steadily, so that the results of its checks do not matter.
+    pub fn interruption(&self) -> Option<Health> {
         let Observation { alloc, group, .. } = self;
         if alloc.is_unreachable() {
-            return Health::Unknown(format!("node {} does not answer", alloc.node_name));
+            return Some(Health::Unknown(format!("node {} does not answer", alloc.node_name)));
         }
         if self.contact == Contact::JustRestored {
-            return Health::Unknown(format!("node {} has only just returned", alloc.node_name));
+            return Some(Health::Unknown(format!("node {} has only just returned", alloc.node_name)));
         }
         if alloc.is_leaving() {
-            return Health::Unknown("it is leaving its node".into());
+            return Some(Health::Unknown("it is leaving its node".into()));
         }
         // In a batch job, one task can have done its work while others go on.
         let idle = group.lasting_tasks().find_map(|name| match alloc.task(name) {
@@ -101,27 +121,13 @@ impl Observation {
         let idle = idle.or_else(|| self.running_main_tasks().next().is_none().then(|| "no main task runs".into()));
         if let Some(why) = idle {
             let may_serve = self.contact == Contact::Silent || alloc.tasks().any(|(_, task)| task.is_running());
-            return if may_serve { Health::Degraded(why) } else { Health::Down(why) };
+            return Some(if may_serve { Health::Degraded(why) } else { Health::Down(why) });
         }
         if let Some((name, _)) = alloc.tasks().find(|(_, task)| task.is_running() && task.is_signalled()) {
-            return Health::Unknown(format!("task {name} is restarting"));
+            return Some(Health::Unknown(format!("task {name} is restarting")));
         }
-        let mut health = match self.registration {
-            Registration::Withdrawn => {
-                return Health::Unknown("its services are deregistered, so a restart may be under way".into());
-            }
-            Registration::Missing => Health::Degraded("its services are not registered".into()),
-            Registration::InOrder | Registration::Invisible => Health::Up,
-        };
-        for check in self.gates(excused) {
-            match &check.verdict {
-                Verdict::Passing => {}
-                Verdict::Unknown(why) => return Health::Unknown(why.clone()),
-                Verdict::Failing(why) if self.fails_everywhere() => return Health::Down(why.clone()),
-                Verdict::Failing(why) | Verdict::Warning(why) => health = Health::Degraded(why.clone()),
-            }
-        }
-        health
+        (self.registration == Registration::Withdrawn)
+            .then(|| Health::Unknown("its services are deregistered, so a restart may be under way".into()))
     }
 
     /// The one rule for a proven allocation: it is up, and every check has passed at or after the end of `least`.

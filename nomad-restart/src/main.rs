@@ -40,6 +40,7 @@ mod delay;
 mod detach;
 mod drain;
 mod event;
+mod exits;
 mod expiry;
 mod health;
 mod lease;

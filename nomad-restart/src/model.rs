@@ -119,6 +119,7 @@ answers! {
         #[serde(rename = "Type")]
         pub kind: String,
         pub display_message: String,
+        pub restart_reason: String,
         /// Nanoseconds since 1970.
         pub time: i64,
         /// How long the task waits after an event of the kind `Restarting`, in nanoseconds.
@@ -227,12 +228,6 @@ impl TaskState {
     pub fn is_done(&self) -> bool {
         self.state == "dead" && !self.failed
     }
-
-    /// Whether its present process has been told to restart.
-    pub fn is_signalled(&self) -> bool {
-        let mut signals = self.events.iter().flatten().filter(|event| event.kind == "Restart Signaled");
-        signals.any(|event| Timestamp::from_nanosecond(event.time.into()).ok() > self.started_at)
-    }
 }
 
 impl Alloc {
@@ -255,6 +250,11 @@ impl Alloc {
     /// Whether somebody stopped it, or its node is drained.
     pub fn is_leaving(&self) -> bool {
         self.desired_status != "run" || self.is_migrating()
+    }
+
+    /// Returns true if it is live, and nobody has told it to leave.
+    pub fn stays(&self) -> bool {
+        self.is_live() && !self.is_leaving()
     }
 
     pub fn is_unreachable(&self) -> bool {
@@ -319,10 +319,7 @@ impl Alloc {
         let mut events: Vec<_> = events
             .filter_map(|(name, event)| {
                 let text = if event.display_message.is_empty() { &event.kind } else { &event.display_message };
-                Some((
-                    Timestamp::from_nanosecond(event.time.into()).ok()?,
-                    format!("{name}: {}", secrets::hide(text, group)),
-                ))
+                Some((event.timestamp()?, format!("{name}: {}", secrets::hide(text, group))))
             })
             .collect();
         events.sort();

@@ -17,6 +17,9 @@ mod allocs;
 
 use allocs::HealthReader;
 
+/// A reading that cannot lead to a batch asks for the checks of at most this many settled slots. They take turns.
+const MOST_SETTLED: usize = 20;
+
 #[derive(PartialEq)]
 enum Purpose {
     Watch,
@@ -30,11 +33,19 @@ pub struct Observer<'a> {
     first_look: Instant,
     /// Nomad has refused to list the nodes, so it is not asked again.
     lacks_nodes: bool,
+    /// The position of the settled slot whose turn is next.
+    next_settled: usize,
 }
 
 impl<'a> Observer<'a> {
     pub fn new(source: &'a dyn Source) -> Observer<'a> {
-        Observer { source, health: HealthReader::new(source), first_look: source.time().instant, lacks_nodes: false }
+        Observer {
+            source,
+            health: HealthReader::new(source),
+            first_look: source.time().instant,
+            lacks_nodes: false,
+            next_settled: 0,
+        }
     }
 
     pub fn uses_consul(&self) -> bool {
@@ -96,7 +107,7 @@ impl<'a> Observer<'a> {
         Ok(reading)
     }
 
-    /// Returns a reading that has the health of the owed slots only.
+    /// Returns a reading that has the health of the owed and the settled slots only.
     fn read_slots(&mut self, now: JobNow, record: &Record, purpose: Purpose) -> Result<Reading, Error> {
         let needs_budget = purpose == Purpose::Budget;
         let has_vacancy = record.owed_slots().any(|slot| slot.is_vacant(&now));
@@ -118,6 +129,11 @@ impl<'a> Observer<'a> {
                 }
             }
         }
+        for alloc in self.settled_to_read(&now, record, needs_budget) {
+            if !observations.contains_key(&alloc.id) {
+                observations.insert(alloc.id.clone(), self.health.observe(&now.job, alloc)?);
+            }
+        }
         Ok(Reading {
             now,
             observations,
@@ -126,6 +142,19 @@ impl<'a> Observer<'a> {
             nodes,
             unreplaced,
         })
+    }
+
+    fn settled_to_read<'n>(&mut self, now: &'n JobNow, record: &Record, needs_all: bool) -> Vec<&'n Alloc> {
+        let ids: BTreeSet<&str> = record.settled.iter().map(|slot| &*slot.alloc).collect();
+        let mut holders: Vec<&Alloc> = now.allocs.iter().filter(|alloc| ids.contains(&*alloc.id)).collect();
+        holders.retain(|alloc| alloc.stays() && !alloc.is_unreachable());
+        if !needs_all && holders.len() > MOST_SETTLED {
+            let first = self.next_settled % holders.len();
+            holders.rotate_left(first);
+            holders.truncate(MOST_SETTLED);
+            self.next_settled = first + MOST_SETTLED;
+        }
+        holders
     }
 
     /// Returns `None` if the token cannot read nodes.

@@ -70,6 +70,8 @@ pub struct Record {
     pub skipped: Vec<Slot>,
     /// The slots that are owed outside the batch, because they were skipped or an earlier run failed.
     pub owed: Vec<Slot>,
+    /// The slots that the run has settled, oldest first. It answers for their holders until it ends.
+    pub settled: Vec<Slot>,
     /// These allocations were replaced while their clients were disconnected. If one returns, its start shows whether it
     /// has restarted.
     pub unconfirmed: Vec<Slot>,
@@ -105,6 +107,7 @@ impl Record {
             restarted: Vec::new(),
             skipped: Vec::new(),
             owed: Vec::new(),
+            settled: Vec::new(),
             unconfirmed: Vec::new(),
             nodes: WantedNodes::default(),
             checked: false,
@@ -216,8 +219,7 @@ impl Record {
     }
 
     pub fn is_due(&self, alloc: &Alloc) -> bool {
-        alloc.is_live()
-            && !alloc.is_leaving()
+        alloc.stays()
             && alloc.create_index <= self.last_index
             && self.settings.scope.covers(alloc)
             && !self.restarted.contains(&alloc.id)

@@ -193,7 +193,7 @@ impl<'a> Driver<'a> {
         }
         let now = self.observer.job(&self.decider.record.job)?.filter(|now| self.decider.record.is_of(&now.job));
         let Some(now) = now else { return Err(self.end_with_purge()) };
-        let disrupted = self.disrupted(&now);
+        let mut disrupted = self.disrupted(&now);
         let record = &self.decider.record;
         let reading = match &self.bystanders {
             Some(bystanders) if !disrupted.is_empty() => self.observer.read_group(now, record, &bystanders.group)?,
@@ -202,6 +202,9 @@ impl<'a> Driver<'a> {
 
         let decision = self.decider.decide(&reading);
 
+        if let Step::SlotFailed(failure) = &decision.step {
+            disrupted.retain(|id| *id != failure.culprit);
+        }
         self.report_overlaps(&reading, &disrupted);
         for report in decision.reports {
             self.report(report);

@@ -24,13 +24,14 @@ use crate::reading::JobNow;
 
 pub const JOB_STOPPED: &str = "somebody stopped the job";
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Slot {
-    /// The ID of the allocation that the restart disturbs.
+    /// The ID of the allocation that the restart disturbs. In a settled slot, it is the ID of the holder.
     pub alloc: String,
     /// When that allocation's tasks had started. A later start shows that the restart has happened.
     pub started: Option<Timestamp>,
     /// Readiness checks that passed elsewhere but not here, and are not waited for.
+    #[serde(default, skip_serializing_if = "CheckKeys::is_empty")]
     pub unready: CheckKeys,
     pub note: SlotNote,
 }
@@ -241,7 +242,7 @@ impl Slot {
 
 /// An allocation of a batch job keeps its slot after it has finished.
 fn holds_a_slot(alloc: &Alloc, now: &JobNow) -> bool {
-    let stays = alloc.is_live() && !alloc.is_leaving() && !alloc.has_failed() && !now.is_displaced(alloc);
+    let stays = alloc.stays() && !alloc.has_failed() && !now.is_displaced(alloc);
     stays || (now.job.is_batch() && alloc.has_finished())
 }
 

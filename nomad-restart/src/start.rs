@@ -80,10 +80,9 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
     }
     // A failed restart does not block the next one, and cancelling it would give up its slots.
     let new_run = if record.status == Status::Failed { "in a new restart" } else { "after a --cancel of this restart" };
-    record.resume(Timestamp::now());
     let mut observer = Observer::new(api);
     let now = observer.job(&record.job)?.filter(|now| record.is_of(&now.job) && !now.job.stop);
-    let mut decider = Decider::new(record, api.time().instant);
+    let mut decider = Decider::resume(record, api.time());
     let mut risks = Vec::new();
     // If the job is gone, the driver ends the record.
     if let Some(now) = now {

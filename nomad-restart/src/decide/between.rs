@@ -1,5 +1,6 @@
 //! Decides what happens while no batch is under way: the next batch begins, something holds it back, or the restart ends.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::stall::{Milestone, Stall};
@@ -67,6 +68,9 @@ impl Decider {
 
     pub(super) fn between_batches(&mut self, reading: &Reading, unsettled: &[UnsettledSlot]) -> Step {
         let now = &reading.now;
+        if let Some(doubt) = self.settled.doubt() {
+            return Step::Wait(doubt);
+        }
         let Some(group) = self.record.next_group(now) else { return self.conclude(reading, unsettled) };
         if self.record.is_resting(now.time) {
             return match self.record.settings.batch_wait {
@@ -146,8 +150,10 @@ impl Decider {
         {
             return Step::Fail(self.nothing_runs(reading));
         }
-        if !self.record.skipped.is_empty() {
-            return Step::FailForSkipped(self.record.skipped.iter().map(|slot| slot.alloc.clone()).collect());
+        let skipped = self.record.skipped.iter().map(|slot| &slot.alloc);
+        let skipped: BTreeSet<String> = skipped.chain(&self.passed_over).cloned().collect();
+        if !skipped.is_empty() {
+            return Step::FailForSkipped(skipped.into_iter().collect());
         }
         if let Some(hopeless) = unsettled.iter().find(|slot| slot.is_hopeless) {
             return Step::Fail(hopeless.text.clone());

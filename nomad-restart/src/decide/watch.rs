@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
+use super::harm::{self, Harm};
 use super::vacancy;
 use crate::health::{Contact, Health, HealthySince, Observation, up_word};
 use crate::model::{Alloc, Group, Migrate};
@@ -65,6 +66,8 @@ pub struct Watch {
     is_inherited: bool,
     /// The holders that were healthy in the last reading.
     healthy: BTreeMap<String, HealthyPeriod>,
+    /// The holders that were healthy in any reading, each with the start that its tasks then had.
+    was_healthy: BTreeMap<String, Option<Timestamp>>,
     /// The holders that were not proven in the last reading.
     unproven: Vec<String>,
     evaluated: Option<Instant>,
@@ -77,6 +80,7 @@ impl Watch {
             request: Request::Sent,
             is_inherited: false,
             healthy: BTreeMap::new(),
+            was_healthy: BTreeMap::new(),
             unproven: Vec::new(),
             evaluated: None,
         }
@@ -161,7 +165,7 @@ impl Watch {
         let now = &reading.now;
         let occupancy = slot.occupancy(now);
         let proof = self.prove_all(slot, occupancy.holders(), reading, record);
-        if let Some(failure) = self.new_failure(slot, now, &record.settings.scope) {
+        if let Some(failure) = self.new_failure(slot, reading, &record.settings.scope) {
             return failure;
         }
         let is_displaced = now.alloc(&slot.alloc).is_some_and(|own| now.is_displaced(own));
@@ -186,13 +190,13 @@ impl Watch {
         reading: &Reading,
         record: &Record,
     ) -> Result<Proof, Progress> {
-        let was_healthy = std::mem::take(&mut self.healthy);
+        let periods = std::mem::take(&mut self.healthy);
         self.unproven.clear();
         let mut first_obstacle = None;
         let mut is_checked = true;
         for alloc in holders {
             let proof = match reading.observations.get(&alloc.id) {
-                Some(seen) => self.prove(slot, seen, was_healthy.get(&alloc.id).copied(), &reading.now, record),
+                Some(seen) => self.prove(slot, seen, periods.get(&alloc.id).copied(), &reading.now, record),
                 None if alloc.has_finished() => Ok(Proof { is_checked: false }),
                 None => Err(Progress::Waiting("its health has not been read yet".into())),
             };
@@ -207,8 +211,9 @@ impl Watch {
         first_obstacle.map_or(Ok(Proof { is_checked }), Err)
     }
 
-    /// A failure that follows this driver's request stops the restart, even if Nomad replaces the allocation.
-    fn new_failure(&self, slot: &Slot, now: &JobNow, scope: &Scope) -> Option<Progress> {
+    /// A failure that follows this driver's request stops the restart, even if Nomad restarts or replaces the allocation.
+    fn new_failure(&self, slot: &Slot, reading: &Reading, scope: &Scope) -> Option<Progress> {
+        let now = &reading.now;
         if self.is_inherited || now.job.stop {
             return None;
         }
@@ -216,11 +221,13 @@ impl Watch {
             if alloc.is_unreachable() || (scope.replace && alloc.id == slot.alloc) {
                 continue;
             }
-            if alloc.has_failed() {
-                return Some(Progress::failed(alloc, "its tasks failed"));
+            if let Some(why) = harm::final_failure(alloc, &now.job).or_else(|| new_crash(slot, alloc)) {
+                return Some(Progress::failed(alloc, &why));
             }
-            if alloc.has_finished() && !now.job.is_batch() {
-                return Some(Progress::failed(alloc, "its tasks ended"));
+            if let Some(started) = self.was_healthy.get(&alloc.id)
+                && let Some(Harm::Certain(why)) = harm::since_health(alloc, *started, reading)
+            {
+                return Some(Progress::failed(alloc, &why));
             }
         }
         None
@@ -254,6 +261,7 @@ impl Watch {
         };
         if seen.health(&excused) == Health::Up {
             self.healthy.insert(alloc.id.clone(), period);
+            self.was_healthy.insert(alloc.id.clone(), period.started);
         }
         if let Some(why) = seen.proven(&excused, period.since, record.settings.min_healthy_time).problem() {
             return Err(Progress::Waiting(why.into()));
@@ -311,6 +319,15 @@ impl Progress {
     pub(super) fn failed(culprit: &Alloc, why: &str) -> Progress {
         Progress::Failed { culprit: culprit.id.clone(), why: why.into() }
     }
+}
+
+/// Names a crash that came after the request. The disturbed allocation can have crashed before it.
+fn new_crash(slot: &Slot, alloc: &Alloc) -> Option<String> {
+    if alloc.id != slot.alloc {
+        return harm::crash(alloc, None);
+    }
+    let signal = alloc.tasks().flat_map(|(_, task)| task.signals_after(slot.started)).min_by_key(|event| event.time)?;
+    harm::crash(alloc, signal.timestamp())
 }
 
 fn finished(slot: &Slot, holder: &Alloc) -> Settlement {

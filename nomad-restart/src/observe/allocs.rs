@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
-use crate::checks::{self, CheckKeys, Verdict};
+use crate::checks::{self, CheckKeys, FirstFailures, Verdict};
 use crate::consul::{AllocHealth, ConsulReader, ConsulStatus, ReadOptions};
 use crate::health::{Contact, Observation};
 use crate::http::Error;
@@ -27,6 +27,7 @@ struct TaskStart {
     /// IDs of Consul's checks.
     was_critical: BTreeSet<String>,
     passed: CheckKeys,
+    first_failures: FirstFailures,
     failing_since: Option<Instant>,
     absence: Absence,
 }
@@ -39,6 +40,7 @@ impl TaskStart {
             earlier,
             was_critical: BTreeSet::new(),
             passed: CheckKeys::new(),
+            first_failures: FirstFailures::default(),
             failing_since: None,
             absence: Absence::default(),
         }
@@ -165,6 +167,7 @@ impl<'a> HealthReader<'a> {
             let critical = results.filter(|check| check.status == ConsulStatus::Critical);
             start.was_critical.extend(critical.map(|check| check.id.clone()));
         }
+        start.first_failures.confirm(&mut checks);
         let ready = checks.iter().filter(|check| check.is_readiness && check.verdict == Verdict::Passing);
         start.passed.extend(ready.map(|check| check.key.clone()));
         let all_fail = checks.iter().all(|check| matches!(check.verdict, Verdict::Failing(_)));

@@ -80,6 +80,8 @@ impl Record {
                 items.push((key, text));
             }
         }
+        let room = (ROOM.saturating_sub(size(&items)) / 2).min(VARIABLE_BYTES / 4);
+        items.push(("settled", newest_slots(&self.settled, room)));
         let events = ("events", self.events.text(VARIABLE_BYTES.saturating_sub(size(&items) + "events".len())));
         items.into_iter().chain([events]).map(|(key, value)| (key.to_owned(), value)).collect()
     }
@@ -117,6 +119,7 @@ impl Record {
             restarting: slots.list("restarting")?,
             skipped: slots.list("skipped")?,
             owed: slots.list(if items.contains_key("owed") { "owed" } else { "skipped" })?,
+            settled: structured(items, "settled")?,
             unconfirmed: slots.list("unconfirmed")?,
             nodes: structured(items, "nodes")?,
             checked: optional(items, "checked")?.unwrap_or(false),
@@ -139,6 +142,19 @@ fn slots_text(slots: &[Slot]) -> String {
         None => slot.alloc.clone(),
     });
     Vec::from_iter(texts).join(" ")
+}
+
+/// Returns a list in JSON with as many of the last slots as fit into `bytes`.
+fn newest_slots(slots: &[Slot], mut bytes: usize) -> String {
+    let mut texts = Vec::new();
+    for slot in slots.iter().rev() {
+        let text = json!(slot).to_string();
+        let Some(left) = bytes.checked_sub(text.len() + 1) else { break };
+        bytes = left;
+        texts.push(text);
+    }
+    texts.reverse();
+    format!("[{}]", texts.join(","))
 }
 
 /// The items of a record, with what they say about each slot.
@@ -237,6 +253,7 @@ mod tests {
             updated: started,
             skipped: vec![slot("7c1d9e02", Some(started))],
             owed: vec![slot("0b7e41c3", None)],
+            settled: vec![slot("e1ccf80b", Some(started)), slot("26935044", Some(started))],
             unconfirmed: vec![slot("9d2f6a58", Some(started))],
             nodes: serde_json::from_value(json!({ "g": { "n1": 1 } })).unwrap(),
             checked: true,
@@ -248,8 +265,9 @@ mod tests {
             events,
         };
         let wordy = Record { note: "ü".repeat(70_000), ..record.clone() };
-        assert!(wordy.items().values().map(String::len).sum::<usize>() < 3000);
         let mut without_slots = wordy.items();
+        without_slots.remove("settled");
+        assert!(without_slots.values().map(String::len).sum::<usize>() < 3000);
         without_slots.retain(|key, _| !["owed", "unconfirmed", "slots", "nodes"].contains(&key.as_str()));
         assert!(without_slots.values().map(String::len).sum::<usize>() < 2000);
         assert_eq!(Record::read(&record.items()), Ok(record));

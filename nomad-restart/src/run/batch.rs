@@ -91,7 +91,8 @@ impl Driver<'_> {
             Progress::Untouched(why) => {
                 self.say.fact(EventKind::Repeated, &[&id], &format!("did not restart ({why}); trying again"));
             }
-            Progress::Failed { culprit, why } => self.say.fact(EventKind::Failed, &[&culprit], &why),
+            // The step reports the failure.
+            Progress::Failed { .. } => {}
             Progress::Settled(Settlement::Proven { holder, is_checked }) => {
                 let who = match holder {
                     Some(holder) if holder == id => String::new(),
@@ -130,6 +131,7 @@ impl Driver<'_> {
     pub(super) fn skip_or_stop(&mut self, reading: &Reading, failure: &SlotFailure) -> Result<(), Halt> {
         let now = &reading.now;
         let id = &*failure.culprit;
+        self.say.fact(EventKind::Failed, &[id], &failure.why);
         let culprit = now.alloc(id);
         if let Some(alloc) = culprit {
             // Without the allocation's own version of the job, the latest one has to show which values are secret.

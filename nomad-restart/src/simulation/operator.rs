@@ -96,8 +96,7 @@ impl Operator<'_> {
     fn resume(&mut self, mut record: Record) -> Result<Exit, Violation> {
         self.note("nomad-restart --resume".into());
         record.settings = self.story.settings.clone();
-        record.resume(self.api.time().wall);
-        self.drive(Observer::new(self.api), Decider::new(record, self.api.time().instant))
+        self.drive(Observer::new(self.api), Decider::resume(record, self.api.time()))
     }
 
     fn drive(&mut self, mut observer: Observer, mut decider: Decider) -> Result<Exit, Violation> {

@@ -19,6 +19,7 @@ from typing import Any
 
 HERE = Path(__file__).resolve().parent
 SECOND = 1_000_000_000
+HOUR = 3600 * SECOND
 CLUSTERS_AT_ONCE = 7
 # This outlasts the reschedule delay, and the 10 seconds after which a new system allocation is called healthy.
 QUIET_SECONDS = 14
@@ -34,9 +35,13 @@ COMMON_STORIES = {
     "disconnect-stop": ["freeze", "thaw", "collect", "stop"],
     "disconnect-fail": ["freeze", "thaw", "fail"],
     "canary": ["canary", "promote"],
+    "failed-canary": ["canary", "fail-deployment", "stop-old", "collect", "evaluate"],
+    "failed-update-stop": ["update", "fail-deployment", "stop-old", "revert"],
+    "failed-update-evaluate": ["update", "fail-deployment", "evaluate", "collect", "evaluate"],
 }
 STORIES = {f"{kind}-{name}": steps for name, steps in COMMON_STORIES.items() for kind in ("service", "system")}
 STORIES["service-scale"] = ["scale-down", "scale-up"]
+STORIES["system-failed-update-spreads"] = ["update", "fail-deployment", "stop-new", "evaluate", "evaluate", "evaluate"]
 
 # Each table lists the fields to keep. None keeps a whole value, and "*" stands for every key of a map.
 Fields = dict[str, "Fields | None"]
@@ -100,16 +105,17 @@ def server_has_key() -> bool:
         return False
 
 
-def start_cluster(nomad: str) -> dict[str, subprocess.Popen[bytes]]:
-    """Starts a server and three clients in the current directory, and returns the clients by name."""
+def start_cluster(nomad: str, count: int = 3) -> dict[str, subprocess.Popen[bytes]]:
+    """Starts a server and its clients in the current directory, and returns the clients by name."""
     settings = (HERE.parent / "suite/live/agent.hcl").read_text()
     Path("agent.hcl").write_text(settings.replace("CONSUL_ADDRESS", "127.0.0.1:8500"))
     server = {"enabled": True, "bootstrap_expect": 1, "heartbeat_grace": "15s", "min_heartbeat_ttl": "2s"}
     start_agent(nomad, "server", {"server": server})
     until("the server is ready", server_has_key)
     client = {"enabled": True, "servers": ["127.0.0.1:4647"]}
-    clients = {f"b{n}": start_agent(nomad, f"b{n}", {"client": client, "ports": {"http": 4650 + n}}) for n in (1, 2, 3)}
-    until("the clients are ready", lambda: [node["Status"] for node in api("nodes")] == ["ready"] * 3)
+    numbers = range(1, count + 1)
+    clients = {f"b{n}": start_agent(nomad, f"b{n}", {"client": client, "ports": {"http": 4650 + n}}) for n in numbers}
+    until("the clients are ready", lambda: [node["Status"] for node in api("nodes")] == ["ready"] * count)
     return clients
 
 
@@ -135,7 +141,7 @@ def story_job(story: str) -> dict[str, Any]:
         group["ReschedulePolicy"] = {"Unlimited": True, "Delay": 5 * SECOND, "DelayFunction": "constant"}
         group["Migrate"] = {"MinHealthyTime": SECOND}
     if "disconnect" in story:
-        group["Disconnect"] = {"LostAfter": 3600 * SECOND}
+        group["Disconnect"] = {"LostAfter": HOUR}
     return job
 
 
@@ -184,7 +190,7 @@ def act(step: str, job: dict[str, Any], subject: dict[str, Any], client: subproc
         case "evaluate":
             api("job/web/evaluate", {"JobID": "web"})
         case "drain":
-            api(f"{node}/drain", {"DrainSpec": {"Deadline": 3600 * SECOND}})
+            api(f"{node}/drain", {"DrainSpec": {"Deadline": HOUR}})
             until("the drain ends", lambda: not api(node)["Drain"])
         case "ineligible" | "eligible":
             for path in [node] if is_system else [f"node/{other['ID']}" for other in api("nodes")]:
@@ -210,6 +216,21 @@ def act(step: str, job: dict[str, Any], subject: dict[str, Any], client: subproc
             group["Update"]["Canary"] = 30 if is_system else 1
             group["Tasks"][0]["Env"] = {"VERSION": "1"}
             api("jobs", {"Job": job})
+        case "update":
+            group = job["TaskGroups"][0]
+            # The deployment waits for its first allocation until the story fails it.
+            group["Update"] |= {"MinHealthyTime": HOUR, "HealthyDeadline": 2 * HOUR, "ProgressDeadline": 3 * HOUR}
+            group["Tasks"][0]["Env"] = {"VERSION": "1"}
+            api("jobs", {"Job": job})
+        case "fail-deployment":
+            api(f"deployment/fail/{api('job/web/deployment')['ID']}", {})
+        case "stop-old" | "stop-new":
+            version = 0 if step == "stop-old" else 1
+            live = [alloc for alloc in api("job/web/allocations") if alloc["DesiredStatus"] == "run"]
+            last = max((alloc for alloc in live if alloc["JobVersion"] == version), key=lambda alloc: alloc["Name"])
+            api(f"allocation/{last['ID']}/stop", {})
+        case "revert":
+            api("job/web/revert", {"JobID": "web", "JobVersion": 0})
         case "promote":
             deployment = api("job/web/deployment")["ID"]
             api(f"deployment/promote/{deployment}", {"DeploymentID": deployment, "All": True})
@@ -228,11 +249,11 @@ def record(nomad: str, story: str) -> None:
     (HERE / f"{story}.ndjson").write_text("".join(json.dumps(line, separators=(",", ":")) + "\n" for line in lines))
 
 
-def record_isolated(nomad: str, story: str) -> bool:
-    """Runs this script in namespaces that have only loopback and no cgroups. All their processes end with it."""
+def record_isolated(program: str, story: str) -> bool:
+    """Runs the present script again, in namespaces that have only loopback and no cgroups, and that end with it."""
     unshare = ["unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child"]
     setup = ["sh", "-c", 'ip link set lo up && umount --recursive /sys/fs/cgroup && "$@"', "sh"]
-    script = [sys.executable, str(HERE / "record.py"), "--isolated", nomad, story]
+    script = [sys.executable, "-B", os.path.abspath(sys.argv[0]), "--isolated", program, story]
     with tempfile.TemporaryDirectory() as directory:
         environment = {"PATH": os.environ["PATH"], "TMPDIR": directory}
         code = subprocess.call(unshare + setup + script, cwd=directory, env=environment)

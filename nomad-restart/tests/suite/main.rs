@@ -11,6 +11,7 @@ mod consul_tls;
 mod detached;
 mod drains;
 mod expiry;
+mod harm;
 mod live;
 mod options;
 mod overlaps;

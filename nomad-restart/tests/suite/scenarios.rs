@@ -304,7 +304,7 @@ fn a_server_that_has_just_started_knows_no_token() {
 
 #[test]
 fn it_waits_while_others_are_down() {
-    let cluster = Cluster::new("service", 3);
+    let cluster = Cluster::new("service", 4);
     cluster.hold(1);
     cluster.state().deployment = Some("running");
     let child = start(&cluster, &[]);
@@ -314,15 +314,15 @@ fn it_waits_while_others_are_down() {
     });
     assert!(cluster.state().calls.is_empty());
     cluster.state().deployment = Some("successful");
-    // The one that was just restarted crashes while another has its turn.
+    // One that has yet to restart falls silent while another has its turn.
     cluster.until("the second restart", |state| state.calls.len() == 2);
-    cluster.state().allocs[0].is_down = true;
+    cluster.state().allocs[3].is_unreachable = true;
     cluster.release(1);
     cluster.until("a note", |state| {
         let note = &state.variables["nomad-restart/web"].items["note"];
-        note.starts_with("waiting: front: 2 of 3 are healthy, and 2 must stay so (00000000: service: \"web\" check is")
+        note.starts_with("waiting: front: 3 of 4 are healthy, and 3 must stay so (00000003: 1 of 1 checks have no")
     });
-    cluster.state().allocs[0].is_down = false;
+    cluster.state().allocs[3].is_unreachable = false;
     let (code, text) = end(child);
     assert_eq!(code, 0, "{text}");
     assert!(cluster.is_each_restarted_once());

@@ -286,6 +286,12 @@ impl State {
         self.measure();
     }
 
+    /// Lets the task of an allocation crash, and wait for its next start.
+    pub fn crash(&mut self, i: usize) {
+        self.allocs[i].crash = Some("Exit Code: 1");
+        self.allocs[i].restart_delay = Some(Duration::from_secs(15));
+    }
+
     pub fn preempt_all(&mut self) {
         for alloc in &mut self.allocs {
             alloc.is_stopped = true;

@@ -1,0 +1,127 @@
+//! Follows the settled slots until the run ends, because a run answers for what it has restarted.
+//!
+//! If the holder of such a slot fails, the run owes the slot again and stops. If somebody else stops the holder, or its
+//! node is lost, the run no longer answers for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
+
+use super::SlotFailure;
+use super::harm::{self, Harm};
+use crate::health::{Health, Observation};
+use crate::model::short;
+use crate::reading::Reading;
+use crate::record::Record;
+use crate::slot::Slot;
+
+struct Concern {
+    harm: Harm,
+    since: Instant,
+}
+
+/// What one driver remembers of the slots in `Record::settled`. All keys are the IDs of their holders.
+#[derive(Default)]
+pub struct SettledSlots {
+    /// The holders that existed in the last reading.
+    present: BTreeSet<String>,
+    concerns: BTreeMap<String, Concern>,
+    /// The user has resumed a failed run. What is wrong in the next reading is owed, but does not stop the run again.
+    excuses_harm: bool,
+}
+
+impl SettledSlots {
+    pub fn after_failure() -> SettledSlots {
+        SettledSlots { excuses_harm: true, ..SettledSlots::default() }
+    }
+
+    /// Begins to follow the allocations that have just been proven in a slot.
+    pub fn follow(&mut self, slot: &Slot, reading: &Reading, record: &mut Record) {
+        for holder in slot.occupancy(&reading.now).holders() {
+            let Some(seen) = reading.observations.get(&holder.id) else { continue };
+            // In a slot that an earlier run owed, the holder can still have its restart ahead.
+            if !record.is_due(holder) {
+                record.settled.retain(|earlier| earlier.alloc != holder.id);
+                record.settled.push(Slot::new(seen, &reading.now, record.excused()));
+                self.present.insert(holder.id.clone());
+            }
+        }
+    }
+
+    /// Forgets the last reading, because too much can have happened since then.
+    pub fn discount(&mut self) {
+        *self = SettledSlots { excuses_harm: self.excuses_harm, ..SettledSlots::default() };
+    }
+
+    pub fn review(&mut self, reading: &Reading, record: &mut Record) {
+        let earlier = std::mem::take(self);
+        for mut slot in std::mem::take(&mut record.settled) {
+            let Some(alloc) = reading.now.alloc(&slot.alloc) else {
+                // It has ended and was collected between two readings, so it may well have failed.
+                if earlier.present.contains(&slot.alloc) {
+                    record.owe(slot);
+                }
+                continue;
+            };
+            let seen = reading.observations.get(&alloc.id);
+            let last = earlier.concerns.get(&alloc.id);
+            let mut harm = harm::since_health(alloc, slot.started, reading);
+            // A reading during a batch has the checks of only some holders.
+            if seen.is_none() && harm.is_none() && alloc.stays() && !alloc.is_unreachable() {
+                harm = last.map(|concern| concern.harm.clone());
+            }
+            match harm {
+                Some(_) if earlier.excuses_harm => {
+                    record.owe(slot);
+                    continue;
+                }
+                Some(harm) => {
+                    let since = last.map_or(reading.now.time.instant, |concern| concern.since);
+                    self.concerns.insert(alloc.id.clone(), Concern { harm, since });
+                }
+                None if !alloc.stays() => continue,
+                None if seen.is_some_and(|seen| is_up(seen, &slot, record)) => slot.started = alloc.started(),
+                None => {}
+            }
+            self.present.insert(alloc.id.clone());
+            record.settled.push(slot);
+        }
+    }
+
+    /// Returns the first holder that has failed, whose slot the record then owes again.
+    pub fn take_failure(&mut self, reading: &Reading, record: &mut Record) -> Option<SlotFailure> {
+        let failure = self.concerns.iter().find_map(|(id, concern)| concern.as_failure(id, reading, record))?;
+        self.concerns.remove(&failure.alloc);
+        let position = record.settled.iter().position(|slot| slot.alloc == failure.alloc)?;
+        let slot = record.settled.remove(position);
+        record.owe(slot);
+        Some(failure)
+    }
+
+    /// Returns why the run has to wait for the next result of a check.
+    pub fn doubt(&self) -> Option<String> {
+        let (id, Concern { harm: Harm::Suspected(why) | Harm::Certain(why), .. }) = self.concerns.first_key_value()?;
+        Some(format!("waiting for the next result of {}, which this run has restarted: {why}", short(id)))
+    }
+}
+
+fn is_up(seen: &Observation, slot: &Slot, record: &Record) -> bool {
+    seen.health(&slot.excused(record.excused())) == Health::Up
+}
+
+impl Concern {
+    /// A suspicion becomes a failure if no result has cleared it by the deadline.
+    fn as_failure(&self, id: &str, reading: &Reading, record: &Record) -> Option<SlotFailure> {
+        let why = match &self.harm {
+            Harm::Certain(why) => why.clone(),
+            Harm::Suspected(why) => {
+                let deadline = record.settings.healthy_deadline;
+                let lag = reading.observations.get(id)?.longest_lag();
+                if reading.now.time.instant - self.since <= deadline.0.saturating_add(lag) {
+                    return None;
+                }
+                format!("has not been healthy again for {deadline}: {why}")
+            }
+        };
+        Some(SlotFailure { alloc: id.to_owned(), culprit: id.to_owned(), why })
+    }
+}
