@@ -13,6 +13,8 @@
 //! - A run answers for what it has restarted, until it ends. If such an allocation crashes or fails its checks, the run
 //!   disturbs no other, and fails unless the user tells it to go on.
 //! - A run restarts no allocation twice, and completes only if none is due.
+//! - Every request that can disturb an allocation is a step of this decision, and so is an evaluation. None of them moves
+//!   an allocation that may serve to another version of the job.
 //!
 //! `watch` judges one owed slot, `settled` follows the slot afterwards, and `harm` tells both what a failure is. `between`
 //! decides what happens when no batch is under way.
@@ -27,6 +29,7 @@ use crate::reading::Reading;
 use crate::record::{Record, Status};
 use crate::slot::{JOB_STOPPED, Slot};
 use crate::source::Moment;
+use crate::versions::Rollout;
 
 mod between;
 mod harm;
@@ -46,15 +49,7 @@ const ATTEMPTS: usize = 3;
 
 pub struct Decision {
     pub reports: Vec<SlotReport>,
-    /// Only an evaluation replaces an allocation of a system job that `--replace` has stopped.
-    pub needs_evaluation: bool,
     pub step: Step,
-}
-
-impl From<Step> for Decision {
-    fn from(step: Step) -> Decision {
-        Decision { reports: Vec::new(), needs_evaluation: false, step }
-    }
 }
 
 /// What has become of one slot of the batch.
@@ -75,7 +70,9 @@ pub enum Step {
     /// Ask whether the next batch may begin.
     Confirm,
     /// Write the record, which has noted their slots. Then send their requests, and call [`Decider::sent`].
-    Disturb(Vec<Alloc>),
+    Disturb(Vec<Alloc>, Disturbance),
+    /// Request an evaluation of the job, and then call [`Decider::evaluated`].
+    Evaluate,
     /// Report the failure. Then stop the restart, or call [`Decider::skip`].
     SlotFailed(SlotFailure),
     Fail(String),
@@ -83,6 +80,16 @@ pub enum Step {
     FailForSkipped(Vec<String>),
     /// The restart is complete, with these warnings.
     Complete(Vec<String>),
+}
+
+/// The requests for each allocation of a batch.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Disturbance {
+    Restart,
+    Stop,
+    /// Only a later evaluation replaces the allocation of a system job. It follows at once, so that a pause leaves no
+    /// node empty.
+    StopAndEvaluate,
 }
 
 #[derive(Debug)]
@@ -114,6 +121,8 @@ pub struct Decider {
     passed_over: Vec<String>,
     /// How often the request for an allocation had no effect.
     attempts: BTreeMap<String, usize>,
+    /// Nomad has accepted an evaluation from this driver.
+    has_evaluated: bool,
     stall: Option<Stall>,
 }
 
@@ -127,6 +136,7 @@ impl Decider {
             settled: SettledSlots::default(),
             passed_over: Vec::new(),
             attempts: BTreeMap::new(),
+            has_evaluated: false,
             stall: None,
         }
     }
@@ -145,18 +155,16 @@ impl Decider {
     pub fn decide(&mut self, reading: &Reading) -> Decision {
         self.withdraw_unsent();
         let unsettled = self.review(reading);
-        let mut decision = if let Some(failure) = self.settled.take_failure(reading, &mut self.record) {
-            Decision::from(Step::SlotFailed(failure))
+        let mut reports = Vec::new();
+        let step = if let Some(failure) = self.settled.take_failure(reading, &mut self.record) {
+            Step::SlotFailed(failure)
         } else if self.record.restarting.is_empty() {
-            Decision::from(self.between_batches(reading, &unsettled))
+            self.between_batches(reading, &unsettled)
         } else {
-            self.watch_batch(reading)
+            self.watch_batch(reading, &mut reports)
         };
         // The last reports of the batch are still of interest.
-        if reading.now.job.stop {
-            decision.step = Step::Fail(JOB_STOPPED.into());
-        }
-        decision
+        Decision { reports, step: if reading.now.job.stop { Step::Fail(JOB_STOPPED.into()) } else { step } }
     }
 
     /// Learns from a reading, and settles slots that are owed outside the batch. Describes those that remain.
@@ -192,13 +200,13 @@ impl Decider {
         GroupNow::new(group, reading, &self.record, &unproven)
     }
 
-    fn watch_batch(&mut self, reading: &Reading) -> Decision {
-        let mut decision = Decision::from(Step::ReadAgain(Duration::ZERO));
+    fn watch_batch(&mut self, reading: &Reading, reports: &mut Vec<SlotReport>) -> Step {
+        let mut needs_evaluation = false;
         for slot in self.record.restarting.clone() {
             let Some(watch) = self.batch.get_mut(&slot.alloc) else { continue };
             let mut progress = watch.judge_until_deadline(&slot, reading, &self.record);
             if matches!(progress, Progress::Waiting(_)) {
-                decision.needs_evaluation |= watch.takes_evaluation(&slot, &reading.now, &self.record);
+                needs_evaluation |= watch.takes_evaluation(&slot, &reading.now, &self.record);
             }
             let took = watch.duration(&reading.now);
             if let Progress::Untouched(why) = &progress
@@ -211,17 +219,20 @@ impl Decider {
                 Progress::Untouched(_) => self.leave_batch(&slot.alloc),
                 Progress::Settled(settlement) => self.settle(&slot, settlement, reading),
                 Progress::Failed { culprit, why } => {
-                    let failure = SlotFailure { alloc: slot.alloc.clone(), culprit: culprit.clone(), why: why.clone() };
-                    decision.step = Step::SlotFailed(failure);
+                    return Step::SlotFailed(SlotFailure {
+                        alloc: slot.alloc,
+                        culprit: culprit.clone(),
+                        why: why.clone(),
+                    });
                 }
             }
-            let restarted = self.record.restarted.len();
-            decision.reports.push(SlotReport { alloc: slot.alloc, progress, took, restarted });
-            if matches!(decision.step, Step::SlotFailed(_)) {
-                break;
-            }
+            reports.push(SlotReport { alloc: slot.alloc, progress, took, restarted: self.record.restarted.len() });
         }
-        decision
+        match &reading.rollout {
+            Rollout::Settled if needs_evaluation => Step::Evaluate,
+            Rollout::Abandoned(versions) if needs_evaluation => Step::Fail(versions.problem()),
+            _ => Step::ReadAgain(Duration::ZERO),
+        }
     }
 
     fn count_attempt(&mut self, slot: &Slot) -> usize {
@@ -259,6 +270,10 @@ impl Decider {
 
     pub fn sent(&mut self, alloc: &str, time: Instant) {
         self.batch.insert(alloc.to_owned(), Watch::sent(time));
+    }
+
+    pub fn evaluated(&mut self) {
+        self.has_evaluated = true;
     }
 
     /// Notes that nobody knows whether the request for an allocation has arrived.

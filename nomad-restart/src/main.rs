@@ -64,6 +64,7 @@ mod slot;
 mod source;
 mod start;
 mod unreplaced;
+mod versions;
 mod wanted;
 
 fn main() -> ExitCode {

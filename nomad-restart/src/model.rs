@@ -5,12 +5,14 @@ use std::fmt;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Deserializer};
+use serde_json::Value;
 
 use crate::consul::{CheckSpec, ConsulBlock, PlacedService, ServiceSpec};
 use crate::secrets;
 use crate::settings::Period;
+use crate::versions::Definition;
 
 /// Declares structs that are read from Nomad's JSON, in which every field can be missing.
 macro_rules! answers {
@@ -158,23 +160,11 @@ answers! {
         pub constraint_filtered: Option<BTreeMap<String, u64>>,
         pub dimension_exhausted: Option<BTreeMap<String, u64>>,
     }
-    pub struct Job {
-        #[serde(rename = "ID")]
-        pub id: String,
-        #[serde(rename = "Type")]
-        pub kind: String,
-        pub version: u64,
-        pub create_index: u64,
-        pub job_modify_index: u64,
-        pub stop: bool,
-        periodic: Option<IgnoredAny>,
-        parameterized_job: Option<IgnoredAny>,
-        dispatched: bool,
-        pub task_groups: Vec<Group>,
-    }
     pub struct Group {
         pub name: String,
         pub count: usize,
+        #[serde(skip)]
+        pub definition: Definition,
         reschedule_policy: Option<ReschedulePolicy>,
         pub migrate: Option<Migrate>,
         shutdown_delay: Option<u64>,
@@ -198,6 +188,35 @@ answers! {
     }
     struct Lifecycle {
         sidecar: bool,
+    }
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(remote = "Self", rename_all = "PascalCase", default)]
+pub struct Job {
+    #[serde(rename = "ID")]
+    pub id: String,
+    #[serde(rename = "Type")]
+    pub kind: String,
+    pub version: u64,
+    pub create_index: u64,
+    pub job_modify_index: u64,
+    pub stop: bool,
+    periodic: Option<IgnoredAny>,
+    parameterized_job: Option<IgnoredAny>,
+    dispatched: bool,
+    pub task_groups: Vec<Group>,
+}
+
+/// Reads the fields as they are derived, and then gives each group its definition.
+impl<'de> Deserialize<'de> for Job {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Job, D::Error> {
+        let json = Value::deserialize(deserializer)?;
+        let mut job = Job::deserialize(&json).map_err(serde::de::Error::custom)?;
+        for (group, definition) in job.task_groups.iter_mut().zip(Definition::of_groups(json)) {
+            group.definition = definition;
+        }
+        Ok(job)
     }
 }
 
@@ -354,6 +373,11 @@ impl Node {
 impl Evaluation {
     pub fn is_blocked(&self) -> bool {
         self.status == "blocked"
+    }
+
+    /// Returns true if it is pending for the whole job. A delayed evaluation is only for the allocations that name it.
+    pub fn is_imminent(&self, allocs: &[Alloc]) -> bool {
+        self.status == "pending" && allocs.iter().all(|alloc| alloc.followup_eval != self.id)
     }
 
     /// Why a group's allocation cannot be placed.

@@ -5,12 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
+use crate::health::Health;
 use crate::http::Error;
 use crate::model::{Alloc, Deployment, Group, Job};
 use crate::reading::{JobNow, Nodes, Reading};
 use crate::record::Record;
 use crate::slot::Slot;
 use crate::source::Source;
+use crate::versions::Rollout;
 use crate::{drain, unreplaced, wanted};
 
 mod allocs;
@@ -134,13 +136,35 @@ impl<'a> Observer<'a> {
                 observations.insert(alloc.id.clone(), self.health.observe(&now.job, alloc)?);
             }
         }
+        let rollout = self.rollout(&now, record)?;
         Ok(Reading {
+            rollout,
             now,
             observations,
             deployment: deployment.filter(Deployment::is_active),
             evaluations,
             nodes,
             unreplaced,
+        })
+    }
+
+    fn rollout(&mut self, now: &JobNow, record: &Record) -> Result<Rollout, Error> {
+        let job = &now.job;
+        if !record.settings.scope.replace || job.stop {
+            return Ok(Rollout::Settled);
+        }
+        let mut outdated = Vec::new();
+        // No request reaches the allocation of a disconnected client.
+        for alloc in now.allocs.iter().filter(|alloc| alloc.stays() && !alloc.is_unreachable()) {
+            if alloc.job_version != job.version {
+                let definition = self.own_group(job, alloc)?.definition;
+                if job.group(&alloc.task_group).is_none_or(|latest| latest.definition != definition) {
+                    outdated.push(alloc);
+                }
+            }
+        }
+        Rollout::read(self.source, now, &outdated, |alloc| {
+            Ok(!matches!(self.health.observe(job, alloc)?.health(record.excused()), Health::Down(_)))
         })
     }
 

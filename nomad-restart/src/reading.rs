@@ -9,6 +9,7 @@ use crate::health::Observation;
 use crate::model::{Alloc, Deployment, Evaluation, Job, Node};
 use crate::source::Moment;
 use crate::unreplaced::Unreplaced;
+use crate::versions::Rollout;
 
 pub struct Reading {
     pub now: JobNow,
@@ -21,6 +22,7 @@ pub struct Reading {
     /// `None` if the token cannot read nodes.
     pub nodes: Option<Nodes>,
     pub unreplaced: Vec<Unreplaced>,
+    pub rollout: Rollout,
 }
 
 impl Reading {

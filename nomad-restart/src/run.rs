@@ -209,11 +209,7 @@ impl<'a> Driver<'a> {
         for report in decision.reports {
             self.report(report);
         }
-        self.carry_out(decision.step, &reading)?;
-        if decision.needs_evaluation {
-            self.api.evaluate(&self.decider.record.job)?;
-        }
-        Ok(())
+        self.carry_out(decision.step, &reading)
     }
 
     fn carry_out(&mut self, step: Step, reading: &Reading) -> Result<(), Halt> {
@@ -221,7 +217,8 @@ impl<'a> Driver<'a> {
             Step::ReadAgain(after) => self.next_look = Instant::now() + after,
             Step::Wait(why) => self.wait(why),
             Step::Confirm => self.confirm()?,
-            Step::Disturb(batch) => self.begin_batch(&reading.now, batch)?,
+            Step::Disturb(batch, disturbance) => self.begin_batch(&reading.now, batch, disturbance)?,
+            Step::Evaluate => self.evaluate()?,
             Step::SlotFailed(failure) => self.skip_or_stop(reading, &failure)?,
             Step::Fail(why) => return Err(self.fail(reading, &why)),
             Step::FailForSkipped(allocs) => {
@@ -231,6 +228,15 @@ impl<'a> Driver<'a> {
             Step::Complete(warnings) => return Err(self.complete(reading, warnings)),
         }
         Ok(())
+    }
+
+    fn evaluate(&mut self) -> Result<(), Error> {
+        match self.api.evaluate(&self.decider.record.job) {
+            Err(e) if e.is_denied() => {
+                Err(Error::Other("replacing the allocations of a system job needs the capability submit-job".into()))
+            }
+            answer => answer.map(|()| self.decider.evaluated()),
+        }
     }
 
     fn wait(&mut self, why: String) {

@@ -18,6 +18,7 @@ use crate::model::{JobName, short};
 use crate::reading::Reading;
 use crate::record::{Record, Status};
 use crate::slot::Slot;
+use crate::versions::Rollout;
 use crate::wanted;
 
 /// A list has at most this many names, so that the command after it fits into the note of the record.
@@ -159,6 +160,17 @@ impl Say {
             options += &format!("--namespace {} ", quoted(&self.namespace));
         }
         options
+    }
+
+    /// Names the ways to go on if `--replace` would change the version of an allocation.
+    pub fn how_to_keep_versions(&self, reading: &Reading) {
+        let Rollout::Abandoned(versions) = &reading.rollout else { return };
+        let advise = |text: &str| self.fact(EventKind::Advice, &[], text);
+        let job = format!("{}{}", self.location_options(), quoted(&self.job));
+        for version in &versions.running {
+            advise(&format!("To go back to version {version}: nomad job revert {job} {version}"));
+        }
+        advise("To keep the version of each allocation, restart in place: begin a new restart without --replace.");
     }
 
     /// Names the slots and the empty nodes that the next run inherits from a failed one, and the ways to settle them.

@@ -40,6 +40,7 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     let record = &decider.record;
     if let Some(why) = decider.refusal(&reading) {
         say.fact(EventKind::Failed, &[], &format!("{why}; nothing was restarted"));
+        say.how_to_keep_versions(&reading);
         if earlier.is_some_and(|earlier| earlier.record.status == Status::Failed) {
             say.how_to_settle(record, &reading);
         }
@@ -61,7 +62,6 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     if !is_script && !say.ask(&format!("Restart {id}?")).map_err(Error::Other)? {
         return Ok(End::Cancelled);
     }
-    check_evaluation(api, &now.job, record)?;
     say.restart_is(&record.id);
     let interrupts = catch_interrupts()?;
     say.fact(EventKind::Started, &[], &format!("restart {} of {id}", record.id));
@@ -90,7 +90,6 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
         record.locate_slots(&now);
         check_delays(say, &now, record).map_err(|e| Error::Other(format!("{e}, {new_run}")))?;
         let plan = make_plan(api, say, &mut observer, &mut decider, now)?;
-        check_evaluation(api, &plan.reading.now.job, &decider.record)?;
         decider.discount(plan.reading.now.time.instant.elapsed());
         risks = plan.risks;
     }
@@ -188,15 +187,4 @@ fn check_delays(say: &Say, now: &JobNow, record: &Record) -> Result<(), Error> {
     }
     say.fact(EventKind::Warning, &[], &text);
     Ok(())
-}
-
-/// Only an evaluation replaces a stopped system allocation, so the token must prove first that it can ask for one.
-fn check_evaluation(api: &Api, job: &Job, record: &Record) -> Result<(), Error> {
-    if !record.settings.scope.evaluates(job) {
-        return Ok(());
-    }
-    api.evaluate(&record.job).map_err(|e| match e.is_denied() {
-        true => Error::Other("replacing the allocations of a system job needs the capability submit-job".into()),
-        false => e,
-    })
 }

@@ -104,10 +104,7 @@ fn held_back(source: &dyn Source, job: &Job, deployment: Option<&Deployment>) ->
 
 fn may_replace(evaluation: &Evaluation, alloc: &Alloc, now: &JobNow) -> bool {
     match &*evaluation.status {
-        // A delayed evaluation is only for the allocations that name it.
-        "pending" => {
-            alloc.followup_eval == evaluation.id || now.allocs.iter().all(|other| other.followup_eval != evaluation.id)
-        }
+        "pending" => alloc.followup_eval == evaluation.id || evaluation.is_imminent(&now.allocs),
         "blocked" if now.job.is_system() => evaluation.node_id == alloc.node_id,
         "blocked" => evaluation.failed_groups.as_ref().is_none_or(|groups| groups.contains_key(&alloc.task_group)),
         _ => false,

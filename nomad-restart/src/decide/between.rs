@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::stall::{Milestone, Stall};
-use super::{Decider, Step, UnsettledSlot};
+use super::{Decider, Disturbance, Step, UnsettledSlot};
 use crate::drain::NEXT_STOP;
 use crate::health::Observation;
-use crate::model::{Group, short};
+use crate::model::{Group, Job, short};
 use crate::plan::NextBatch;
 use crate::reading::Reading;
-use crate::settings::{BatchWait, Period};
+use crate::settings::{BatchWait, Period, Scope};
 use crate::slot::Slot;
 use crate::unreplaced;
+use crate::versions::Rollout;
 
 /// How long to watch a job before the first batch. This gives clients time to report restarts that began just before.
 const REPORT_LAG: Duration = Duration::from_secs(2);
@@ -43,6 +44,9 @@ impl Decider {
             let is_down = !reading.unreplaced.is_empty() || self.record.owed.iter().any(|slot| slot.is_vacant(now));
             return is_down.then(|| self.nothing_runs(reading));
         }
+        if let Rollout::Abandoned(versions) = &reading.rollout {
+            return Some(versions.problem());
+        }
         // Such a restart begins with an evaluation, which replaces the failed allocations.
         if self.record.settings.scope.evaluates(&now.job) {
             return None;
@@ -71,6 +75,11 @@ impl Decider {
         if let Some(doubt) = self.settled.doubt() {
             return Step::Wait(doubt);
         }
+        let scope = &self.record.settings.scope;
+        // This replaces the failed allocations, and proves before any stop that the token can have a node filled again.
+        if scope.evaluates(&now.job) && !self.has_evaluated && matches!(reading.rollout, Rollout::Settled) {
+            return Step::Evaluate;
+        }
         let Some(group) = self.record.next_group(now) else { return self.conclude(reading, unsettled) };
         if self.record.is_resting(now.time) {
             return match self.record.settings.batch_wait {
@@ -81,6 +90,9 @@ impl Decider {
         self.record.batch_ended = None;
         if let Some(obstacle) = self.other_work(group, reading) {
             return self.wait_for(obstacle, reading);
+        }
+        if let Rollout::Abandoned(versions) = &reading.rollout {
+            return Step::Fail(versions.problem());
         }
         let budget = self.budget(group, reading);
         match budget.next() {
@@ -108,7 +120,7 @@ impl Decider {
                 }
                 self.record.note.clear();
                 self.stall = None;
-                Step::Disturb(allocs)
+                Step::Disturb(allocs, disturbance(&self.record.settings.scope, &now.job))
             }
         }
     }
@@ -120,6 +132,14 @@ impl Decider {
                 why: format!("waiting for deployment {}, which is {}", short(&deployment.id), deployment.status),
                 remedy: "promote, resume or fail it",
                 reached: Milestone::Deployment(deployment.modify_index),
+                grace: Duration::ZERO,
+            });
+        }
+        if matches!(reading.rollout, Rollout::UnderWay) {
+            return Some(Obstacle {
+                why: format!("waiting for Nomad to deploy version {}", reading.now.job.version),
+                remedy: "let it finish, or revert the job",
+                reached: Milestone::Deployment(reading.now.last_index()),
                 grace: Duration::ZERO,
             });
         }
@@ -183,6 +203,16 @@ impl Decider {
             ));
         }
         warnings
+    }
+}
+
+fn disturbance(scope: &Scope, job: &Job) -> Disturbance {
+    if scope.evaluates(job) {
+        Disturbance::StopAndEvaluate
+    } else if scope.replace {
+        Disturbance::Stop
+    } else {
+        Disturbance::Restart
     }
 }
 

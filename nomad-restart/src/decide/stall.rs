@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 /// How far the thing that is waited for has come.
 #[derive(Clone, Copy)]
 pub enum Milestone {
-    /// The index of a deployment's last change.
+    /// The index of the last change that a rollout has made.
     Deployment(u64),
     /// The number of allocations that have begun to migrate.
     Migrations(usize),

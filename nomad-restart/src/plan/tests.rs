@@ -14,6 +14,7 @@ use crate::reading::JobNow;
 use crate::registration::Registration;
 use crate::settings::tests::settings;
 use crate::source::Moment;
+use crate::versions::Rollout;
 
 /// An allocation as Nomad and Consul report it. A check's status can also be `stale` or `missing`.
 #[derive(Clone, Copy, Debug)]
@@ -105,8 +106,15 @@ fn next(reports: &[Report], want: usize, settings: &Settings, done: usize) -> Re
     let mut record = Record::begin(&now, settings.clone(), None);
     record.restarted = (0..done).map(|number| number.to_string()).collect();
     let observations = seen.into_iter().map(|seen| (seen.alloc.id.clone(), seen)).collect();
-    let reading =
-        Reading { now, observations, deployment: None, evaluations: Vec::new(), nodes: None, unreplaced: Vec::new() };
+    let reading = Reading {
+        now,
+        observations,
+        deployment: None,
+        evaluations: Vec::new(),
+        nodes: None,
+        unreplaced: Vec::new(),
+        rollout: Rollout::Settled,
+    };
     match GroupNow::new(&reading.now.job.task_groups[0], &reading, &record, &BTreeSet::new()).next() {
         NextBatch::Restart(batch) => Ok(batch.iter().map(|seen| number(&seen.alloc.name)).collect()),
         NextBatch::Wait(why) | NextBatch::Stop(why) => Err(why),

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant, SystemTime};
 use jiff::Timestamp;
 
 use super::{Driver, Halt};
-use crate::decide::{Progress, Settlement, SlotFailure, SlotReport};
+use crate::decide::{Disturbance, Progress, Settlement, SlotFailure, SlotReport};
 use crate::delay::RestartDelay;
 use crate::event::EventKind;
 use crate::health::up_word;
@@ -22,7 +22,12 @@ use crate::source::Source;
 const QUIET: Duration = Duration::from_secs(5);
 
 impl Driver<'_> {
-    pub(super) fn begin_batch(&mut self, now: &JobNow, batch: Vec<Alloc>) -> Result<(), Halt> {
+    pub(super) fn begin_batch(
+        &mut self,
+        now: &JobNow,
+        batch: Vec<Alloc>,
+        disturbance: Disturbance,
+    ) -> Result<(), Halt> {
         // Unlike `Instant`, this clock goes on while a laptop is suspended.
         let planned = SystemTime::now();
         // The slots are in the cluster's record before the first request.
@@ -39,7 +44,7 @@ impl Driver<'_> {
             self.decider.sent(&alloc.id, Instant::now());
             let scope = &self.decider.record.settings.scope;
             let id = alloc.id.clone();
-            self.requests.send(self.api, scope, &now.job, alloc);
+            self.requests.send(self.api, scope, disturbance, alloc);
             let text = if scope.replace { "stopping, to be replaced" } else { "restarting" };
             self.say.fact(EventKind::Restarting, &[&id], text);
         }
@@ -91,7 +96,7 @@ impl Driver<'_> {
             Progress::Untouched(why) => {
                 self.say.fact(EventKind::Repeated, &[&id], &format!("did not restart ({why}); trying again"));
             }
-            // The step reports the failure.
+            // A failure is a step of its own.
             Progress::Failed { .. } => {}
             Progress::Settled(Settlement::Proven { holder, is_checked }) => {
                 let who = match holder {

@@ -97,6 +97,7 @@ impl Driver<'_> {
             &[],
             &format!("stopped: {}, {untouched} untouched", self.decider.record.progress()),
         );
+        self.say.how_to_keep_versions(reading);
         self.say.how_to_settle(&self.decider.record, reading);
         self.close(Status::Failed, note)
     }

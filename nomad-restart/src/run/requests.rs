@@ -4,9 +4,9 @@ use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
 use crate::api::Api;
-use crate::decide::Decider;
+use crate::decide::{Decider, Disturbance};
 use crate::http::Error;
-use crate::model::{Alloc, Job};
+use crate::model::Alloc;
 use crate::settings::Scope;
 
 #[derive(Default)]
@@ -18,12 +18,12 @@ struct OpenRequest {
 }
 
 impl Requests {
-    pub fn send(&mut self, api: &Api, scope: &Scope, job: &Job, alloc: Alloc) {
-        let evaluates = scope.evaluates(job);
+    pub fn send(&mut self, api: &Api, scope: &Scope, disturbance: Disturbance, alloc: Alloc) {
         let api = api.clone();
         let scope = scope.clone();
         let id = alloc.id.clone();
-        self.0.push(OpenRequest { alloc: id, thread: thread::spawn(move || request(&api, &scope, &alloc, evaluates)) });
+        self.0
+            .push(OpenRequest { alloc: id, thread: thread::spawn(move || request(&api, &scope, &alloc, disturbance)) });
     }
 
     pub fn is_any_open(&self) -> bool {
@@ -53,15 +53,20 @@ impl Requests {
     }
 }
 
-fn request(api: &Api, scope: &Scope, alloc: &Alloc, evaluates: bool) -> Result<(), Error> {
-    if scope.replace {
-        api.stop(&alloc.id, scope.no_shutdown_delay)?;
-        if evaluates {
-            // This is sent at once, so that a pause leaves no node empty. The driver repeats it, and reports errors.
+fn request(api: &Api, scope: &Scope, alloc: &Alloc, disturbance: Disturbance) -> Result<(), Error> {
+    match disturbance {
+        Disturbance::Restart => restart(api, scope, alloc),
+        Disturbance::Stop => api.stop(&alloc.id, scope.no_shutdown_delay),
+        Disturbance::StopAndEvaluate => {
+            api.stop(&alloc.id, scope.no_shutdown_delay)?;
+            // If this fails, the decision asks for another evaluation, and the driver reports the error of that one.
             let _ = api.evaluate(&alloc.job);
+            Ok(())
         }
-        return Ok(());
     }
+}
+
+fn restart(api: &Api, scope: &Scope, alloc: &Alloc) -> Result<(), Error> {
     if scope.tasks.is_empty() {
         return api.restart(&alloc.id, scope.all_tasks);
     }

@@ -100,9 +100,6 @@ impl Operator<'_> {
     }
 
     fn drive(&mut self, mut observer: Observer, mut decider: Decider) -> Result<Exit, Violation> {
-        if self.story.spec.is_system && self.story.settings.scope.replace {
-            self.apply(Event::Evaluate);
-        }
         while self.time() < END_OF_TIME {
             if let Some(exit) = self.tick(&mut observer, &mut decider)? {
                 if exit == Exit::Failed {
@@ -127,7 +124,11 @@ impl Operator<'_> {
         }
         match decision.step {
             Step::ReadAgain(_) | Step::Wait(_) | Step::Confirm => {}
-            Step::Disturb(batch) => {
+            Step::Evaluate => {
+                self.apply(Event::Evaluate);
+                decider.evaluated();
+            }
+            Step::Disturb(batch, _) => {
                 let batch = Vec::from_iter(batch.iter().map(|alloc| alloc.id.parse().unwrap()));
                 return self.disturb(&batch, decider);
             }
@@ -140,9 +141,6 @@ impl Operator<'_> {
                 return Ok(Some(Exit::Failed));
             }
             Step::Complete(_) => return Ok(Some(Exit::Complete)),
-        }
-        if decision.needs_evaluation {
-            self.apply(Event::Evaluate);
         }
         Ok(self.is_killed(80).then_some(Exit::Killed))
     }

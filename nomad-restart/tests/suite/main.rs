@@ -22,3 +22,4 @@ mod proof;
 mod scenarios;
 mod stand_in;
 mod unreplaced;
+mod versions;

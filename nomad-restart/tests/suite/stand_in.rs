@@ -34,6 +34,7 @@ pub struct Alloc {
     pub name: String,
     pub node: &'static str,
     pub create_index: u64,
+    pub version: usize,
     /// When each of its processes started.
     pub starts: Vec<Timestamp>,
     /// Its check fails for ever after the next restart.
@@ -105,6 +106,8 @@ pub enum Fault {
 
 pub struct State {
     pub kind: &'static str,
+    /// The image of the task in each version of the job.
+    pub images: Vec<&'static str>,
     pub allocs: Vec<Alloc>,
     pub variables: BTreeMap<String, Variable>,
     /// The number of the request that goes wrong, counted from 1, and how.
@@ -124,6 +127,8 @@ pub struct State {
     /// The allocation with this number fails for good when any allocation is restarted.
     pub fails_at_restart: Option<usize>,
     pub evaluations: Vec<Value>,
+    pub requested_evaluations: usize,
+    pub can_evaluate: bool,
     pub reschedule_policy: Value,
     pub is_job_stopped: bool,
     /// Jobs beside `web`, which have no allocations.
@@ -169,6 +174,7 @@ impl Alloc {
             name: format!("web.front[{i}]"),
             node: "n1",
             create_index: index,
+            version: 0,
             starts: vec![started],
             is_broken: false,
             is_down: false,
@@ -227,6 +233,7 @@ impl Alloc {
         json!({
             "ID": self.id, "JobID": "web", "Name": self.name, "TaskGroup": "front",
             "NodeID": self.node, "NodeName": self.node, "CreateIndex": self.create_index,
+            "JobVersion": self.version,
             "ClientStatus": if self.has_failed { "failed" } else if is_over { "complete" } else { "running" },
             "DesiredStatus": if self.is_preempted { "evict" } else if self.is_stopped { "stop" } else { "run" },
             "NextAllocation": self.next.as_deref().unwrap_or(""),
@@ -278,6 +285,7 @@ impl State {
         let old = &mut self.allocs[i];
         let new = Alloc {
             name: old.name.clone(),
+            version: self.images.len() - 1,
             is_called_unhealthy: old.is_called_unhealthy,
             ..Alloc::new(i, self.index, Timestamp::now())
         };
@@ -311,6 +319,12 @@ impl State {
             Some(i) if self.allocs.iter().all(is_settled) => self.stop(i, Stop::Migration),
             Some(_) => {}
         }
+    }
+
+    fn job(&self, version: usize) -> Value {
+        let mut group = self.group();
+        group["Tasks"][0]["Config"] = json!({ "image": self.images[version] });
+        json!({ "ID": "web", "Type": self.kind, "Version": version, "Stop": self.is_job_stopped, "TaskGroups": [group] })
     }
 
     fn group(&self) -> Value {
@@ -423,6 +437,7 @@ impl Cluster {
         let started = Timestamp::now() - Duration::from_secs(86_400);
         let state = State {
             kind,
+            images: vec!["web:1"],
             allocs: (0..count).map(|i| Alloc::new(i, 12, started)).collect(),
             variables: BTreeMap::new(),
             fault: None,
@@ -436,6 +451,8 @@ impl Cluster {
             deployment: None,
             fails_at_restart: None,
             evaluations: Vec::new(),
+            requested_evaluations: 0,
+            can_evaluate: true,
             reschedule_policy: Value::Null,
             is_job_stopped: false,
             other_jobs: Vec::new(),
@@ -572,9 +589,10 @@ impl Cluster {
             ("GET", ["acl", "token", "self"]) => {
                 found(json!({ "SecretID": token, "ExpirationTime": state.token_expires }))
             }
-            ("GET", ["job", "web"]) => found(
-                json!({ "ID": "web", "Type": state.kind, "Stop": state.is_job_stopped, "TaskGroups": [state.group()] }),
-            ),
+            ("GET", ["job", "web"]) => found(state.job(state.images.len() - 1)),
+            ("GET", ["allocation", id]) => {
+                found(json!({ "Job": state.job(state.allocs.iter().find(|alloc| alloc.id == *id)?.version) }))
+            }
             ("GET", ["job", id]) => match state.other_jobs.iter().find(|job| job["ID"] == id.replace("%2F", "/")) {
                 Some(job) => found(job.clone()),
                 None => refused(404, "job not found"),
@@ -602,7 +620,11 @@ impl Cluster {
                 found(state.first_node.iter().cloned().chain([second]).collect())
             }
             ("GET", ["node", "n1"]) if state.first_node.is_none() => refused(404, "node not found"),
-            ("PUT", ["job", _, "evaluate"]) => found(json!({ "EvalID": "2dbf554a" })),
+            ("PUT", ["job", _, "evaluate"]) if !state.can_evaluate => refused(403, "Permission denied"),
+            ("PUT", ["job", _, "evaluate"]) => {
+                state.requested_evaluations += 1;
+                found(json!({ "EvalID": "2dbf554a" }))
+            }
             ("GET", ["node", "n2"]) => {
                 let strategy =
                     state.drain.map(|drain| json!({ "IgnoreSystemJobs": drain == Drain::IgnoringSystemJobs }));

@@ -1,0 +1,156 @@
+//! A restart is not a deploy. This file finds out whether `--replace` would move an allocation to another version.
+//!
+//! A replacement gets the job's latest version. Every stop also causes an evaluation, with which Nomad can go on with an
+//! abandoned rollout in any group. `docs/nomad/scheduler.md` has the details.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use crate::http::Error;
+use crate::model::{Alloc, Deployment};
+use crate::reading::JobNow;
+use crate::source::Source;
+
+/// Nomad changes these fields of a job by itself, or for every version.
+const BOOKKEEPING: [&str; 11] = [
+    "CreateIndex",
+    "JobModifyIndex",
+    "ModifyIndex",
+    "NomadTokenID",
+    "Stable",
+    "Status",
+    "StatusDescription",
+    "Stop",
+    "SubmitTime",
+    "Version",
+    "VersionTag",
+];
+const COUNT: [&str; 2] = ["Count", "Scaling"];
+
+/// Everything that one version of a job says about one group, apart from its count.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Definition(Arc<[Value; 2]>);
+
+impl Definition {
+    /// Returns the definition of each group of a job in JSON.
+    pub fn of_groups(mut job: Value) -> Vec<Definition> {
+        let Some(Value::Array(groups)) = job.get_mut("TaskGroups").map(Value::take) else { return Vec::new() };
+        let job = without(job, &BOOKKEEPING);
+        groups.into_iter().map(|group| Definition(Arc::new([job.clone(), without(group, &COUNT)]))).collect()
+    }
+}
+
+/// Also removes the fields that are not set, because a newer Nomad adds such fields to the next version.
+fn without(mut value: Value, keys: &[&str]) -> Value {
+    match &mut value {
+        Value::Object(fields) => fields.retain(|key, field| {
+            *field = without(field.take(), &[]);
+            !keys.contains(&&**key) && is_set(field)
+        }),
+        Value::Array(items) => {
+            for item in items {
+                *item = without(item.take(), &[]);
+            }
+        }
+        _ => {}
+    }
+    value
+}
+
+fn is_set(value: &Value) -> bool {
+    match value {
+        Value::Null => false,
+        Value::Bool(is_true) => *is_true,
+        Value::Number(number) => number.as_u64() != Some(0),
+        Value::String(text) => !text.is_empty(),
+        Value::Array(items) => !items.is_empty(),
+        Value::Object(fields) => !fields.is_empty(),
+    }
+}
+
+pub enum Rollout {
+    /// No request of this restart can move an allocation that may serve to another version.
+    Settled,
+    /// Nomad itself is moving allocations to the latest version.
+    UnderWay,
+    Abandoned(MixedVersions),
+}
+
+/// Allocations that may serve run other versions than the latest, and Nomad is not changing that.
+pub struct MixedVersions {
+    pub running: BTreeSet<u64>,
+    latest: u64,
+}
+
+impl Rollout {
+    /// `outdated` has the allocations whose definition is not the latest.
+    ///
+    /// An evaluation starts a deployment, which stops allocations and can end with a new version. These are read again
+    /// in that order, so that a rollout cannot slip through between two answers.
+    pub fn read(
+        source: &dyn Source,
+        now: &JobNow,
+        outdated: &[&Alloc],
+        mut may_serve: impl FnMut(&Alloc) -> Result<bool, Error>,
+    ) -> Result<Rollout, Error> {
+        if outdated.is_empty() {
+            return Ok(Rollout::Settled);
+        }
+        let job = &now.job;
+        if source.evaluations(&job.id)?.iter().any(|evaluation| evaluation.is_imminent(&now.allocs))
+            || source.deployment(&job.id)?.as_ref().is_some_and(Deployment::is_active)
+        {
+            return Ok(Rollout::UnderWay);
+        }
+        let later = source.allocs(&job.id)?;
+        let is_unchanged = |alloc: &&Alloc| {
+            later.iter().any(|same| same.id == alloc.id && same.job_version == alloc.job_version && same.stays())
+        };
+        if !outdated.iter().all(is_unchanged) || source.job(&job.id)?.is_none_or(|later| later.version != job.version) {
+            return Ok(Rollout::UnderWay);
+        }
+        let mut running = BTreeSet::new();
+        for alloc in outdated {
+            if !running.contains(&alloc.job_version) && may_serve(alloc)? {
+                running.insert(alloc.job_version);
+            }
+        }
+        if running.is_empty() {
+            return Ok(Rollout::Settled);
+        }
+        Ok(Rollout::Abandoned(MixedVersions { running, latest: job.version }))
+    }
+}
+
+impl MixedVersions {
+    pub fn problem(&self) -> String {
+        let running: Vec<String> = self.running.iter().map(u64::to_string).collect();
+        format!(
+            "--replace could move allocations from version {} to version {}, which Nomad has not finished deploying",
+            running.join(" and "),
+            self.latest
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_the_count_and_other_groups_may_differ() {
+        let job = |version: u64, count: u64, image: &str, meta: Value| {
+            let groups = json!([{ "Count": count }, { "Count": 1, "Tasks": [{ "Config": { "image": image } }] }]);
+            Definition::of_groups(json!({ "Version": version, "Meta": meta, "TaskGroups": groups }))
+        };
+        let first = job(0, 2, "web:1", Value::Null);
+        assert_eq!(first, job(1, 5, "web:1", json!({})));
+        let updated = job(1, 2, "web:2", Value::Null);
+        assert_eq!([first[0] == updated[0], first[1] == updated[1]], [true, false]);
+        assert_ne!(first[0], job(1, 2, "web:1", json!({ "retry": "1" }))[0]);
+    }
+}
