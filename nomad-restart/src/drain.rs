@@ -12,7 +12,6 @@ use std::time::{Duration, Instant};
 use crate::model::{Alloc, Group};
 use crate::reading::{JobNow, Reading};
 use crate::record::Record;
-use crate::wanted;
 
 /// How long a drain may take to stop the next allocation, with a margin for a busy server.
 pub const NEXT_STOP: Duration = Duration::from_secs(5);
@@ -22,7 +21,7 @@ pub const NEXT_STOP: Duration = Duration::from_secs(5);
 pub enum DrainWait {
     /// The group still has allocations on a draining node.
     Node { name: String, allocs: usize },
-    /// The allocation is told to migrate, and has no replacement.
+    /// The allocation is told to migrate, and the scheduler has yet to act on that.
     Unplaced { alloc: String },
     /// Nomad has not yet judged the replacement of a migrated allocation.
     Starting { alloc: String, replacement: String },
@@ -50,7 +49,7 @@ impl DrainWait {
     pub fn remedy(&self) -> &'static str {
         match self {
             DrainWait::Node { .. } | DrainWait::NextStop => "let the drain finish, or cancel it",
-            DrainWait::Unplaced { .. } => "make room for the replacement, or scale the group down",
+            DrainWait::Unplaced { .. } => "check that the scheduler is not paused",
             DrainWait::Starting { .. } => "repair the replacement, or resume with a longer --healthy-deadline",
         }
     }
@@ -101,12 +100,12 @@ impl DrainWatch {
         if now.job.is_per_node() {
             return None;
         }
-        let is_short = now.live(&group.name).count() < wanted::count(group, now, record);
         let mut unfinished = None;
         for old in self.migrated.values().filter(|alloc| alloc.task_group == group.name) {
             let alloc = old.short().to_owned();
             let wait = match replacement(now, old) {
-                None if old.is_live() || is_short => DrainWait::Unplaced { alloc },
+                // Once it has stopped, a missing replacement only counts against the budget.
+                None if old.is_live() => DrainWait::Unplaced { alloc },
                 Some(new) if new.is_live() && is_starting(now, new) => {
                     DrainWait::Starting { alloc, replacement: new.short().to_owned() }
                 }

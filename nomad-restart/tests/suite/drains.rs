@@ -92,3 +92,12 @@ fn a_drain_that_does_not_touch_the_group_is_not_waited_for() {
     cluster.state().drain = Some(Drain::Stuck);
     start(&cluster, "-batch-size=1").until("waiting for the drain of node n2");
 }
+
+#[test]
+fn a_migration_without_a_replacement_only_counts_against_the_budget() {
+    let cluster = cluster("service", 3, 1);
+    cluster.state().count = Some(3);
+    cluster.state().stop(2, Stop::Migration);
+    cluster.state().allocs.pop();
+    has(&start(&cluster, "-min-running=1").exits(0), "done: 2 of 2 restarted");
+}
