@@ -187,6 +187,7 @@ answers! {
         consul: Option<ConsulBlock>,
     }
     struct Lifecycle {
+        hook: String,
         sidecar: bool,
     }
 }
@@ -514,10 +515,17 @@ impl Group {
         self.tasks.iter().map(|task| &*task.name).filter(|name| !self.is_brief(name))
     }
 
+    fn lifecycle(&self, task: &str) -> Option<&Lifecycle> {
+        self.tasks.iter().find(|known| known.name == task)?.lifecycle.as_ref()
+    }
+
     /// Whether a task runs only at the start or the end of an allocation.
     pub fn is_brief(&self, task: &str) -> bool {
-        let task = self.tasks.iter().find(|known| known.name == task);
-        task.is_some_and(|task| task.lifecycle.as_ref().is_some_and(|lifecycle| !lifecycle.sidecar))
+        self.lifecycle(task).is_some_and(|lifecycle| !lifecycle.sidecar)
+    }
+
+    pub fn is_poststop(&self, task: &str) -> bool {
+        self.lifecycle(task).is_some_and(|lifecycle| lifecycle.hook == "poststop")
     }
 
     /// How long a client waits before it ends the tasks.

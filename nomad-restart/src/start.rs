@@ -166,6 +166,12 @@ fn check_scope(now: &JobNow, scope: &Scope) -> Result<(), String> {
         if !now.job.task_groups.iter().any(|group| scope.has_group(&group.name) && group.has_task(name)) {
             return Err(format!("no task {name:?} in the groups to restart"));
         }
+        if now.job.task_groups.iter().any(|group| scope.has_group(&group.name) && group.is_poststop(name)) {
+            return Err(format!(
+                "task {name:?} is a poststop task, which runs only when its allocation stops; use --replace in place of \
+                 --task"
+            ));
+        }
         let mut chosen = now.allocs.iter().filter(|alloc| alloc.is_live() && scope.covers(alloc));
         if let Some(alloc) = chosen.find(|alloc| alloc.task(name).is_some_and(|task| task.is_done())) {
             return Err(format!("task {name:?} of {} has finished; use --all-tasks to run it again", alloc.short()));

@@ -217,3 +217,10 @@ fn a_person_is_asked_between_batches() {
     assert_eq!(answered("y\n\nn\n", 4), (2, 2));
     assert_eq!(answered("y\nhunter\n1s\n", 0), (2, 4));
 }
+
+#[test]
+fn a_poststop_task_is_refused_at_once() {
+    let cluster = Cluster::new("service", 2);
+    cluster.state().lifecycle = serde_json::json!({ "Hook": "poststop" });
+    has(&start(&cluster, "-task=srv").exits(2), "task \"srv\" is a poststop task");
+}

@@ -130,6 +130,7 @@ pub struct State {
     pub requested_evaluations: usize,
     pub can_evaluate: bool,
     pub reschedule_policy: Value,
+    pub lifecycle: Value,
     pub is_job_stopped: bool,
     /// Jobs beside `web`, which have no allocations.
     pub other_jobs: Vec<Value>,
@@ -339,7 +340,7 @@ impl State {
             "Services": matches!(self.service, Service::OfGroup | Service::InConsul).then_some(&services),
             "ShutdownDelay": self.shutdown_delay.as_nanos() as u64,
             "Tasks": [{
-                "Name": "srv", "KillTimeout": 0, "Lifecycle": null,
+                "Name": "srv", "KillTimeout": 0, "Lifecycle": self.lifecycle,
                 "ShutdownDelay": self.task_shutdown_delay.as_nanos() as u64,
                 "Services": (self.service == Service::OfTask).then_some(&services),
             }],
@@ -454,6 +455,7 @@ impl Cluster {
             requested_evaluations: 0,
             can_evaluate: true,
             reschedule_policy: Value::Null,
+            lifecycle: Value::Null,
             is_job_stopped: false,
             other_jobs: Vec::new(),
             can_list_jobs: true,
