@@ -16,7 +16,7 @@ use crate::http::{Answer, Client, Error, TIMEOUT, escape, with_query};
 use crate::model::{
     Alloc, AllocJob, Check, Deployment, Evaluation, Job, ListedJob, Node, RegisteredService, VariableName,
 };
-use crate::record::{self, Record};
+use crate::record::{self, OLD_VARIABLE_BYTES, Record, VARIABLE_BYTES};
 use crate::source::{Moment, Source};
 
 /// A restart answers when the old process has ended, which can take its whole `kill_timeout`.
@@ -66,6 +66,7 @@ pub struct Api {
     last_trouble: Arc<Mutex<Option<Instant>>>,
     token_source: &'static str,
     token_expires: OnceLock<Timestamp>,
+    variable_bytes: OnceLock<usize>,
     /// This client is set up on first use, so that Consul's settings do not matter to jobs without its checks.
     consul: OnceLock<Client>,
 }
@@ -123,6 +124,7 @@ impl Api {
             last_trouble: Arc::default(),
             token_source: cluster.token_source(),
             token_expires: OnceLock::new(),
+            variable_bytes: OnceLock::new(),
             consul: OnceLock::new(),
         })
     }
@@ -224,7 +226,7 @@ impl Api {
         let wait = newer_than.map(|index| format!("?index={index}&wait=5s")).unwrap_or_default();
         let path = format!("var/{path}{wait}");
         let answer = match self.send("GET", &path, None, TIMEOUT) {
-            Err(e) if e.is_missing() => return Ok(None),
+            Err(e) if e.is_missing() => return self.require_variables(&e).map(|()| None),
             answer => answer?,
         };
         let time = answer.time.unwrap_or_else(Timestamp::now);
@@ -234,10 +236,44 @@ impl Api {
         Ok(Some(Variable { items: answer.items, index: answer.modify_index, age, written }))
     }
 
+    /// Nomad 1.3 answers 404 for every variable, without a text. A proxy can also drop the text, so the list decides.
+    fn require_variables(&self, missing: &Error) -> Result<(), Error> {
+        if Client::says(missing, "variable not found") {
+            return Ok(());
+        }
+        match self.send("GET", &with_query("vars", "prefix", Some(record::FOLDER)), None, TIMEOUT) {
+            Err(e) if e.is_missing() => Err(Error::Other(
+                "the server has no variables, in which a restart keeps its record; use Nomad 1.4 or newer".into(),
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns how many bytes this server allows in a variable. The least policy cannot read the server's version, so
+    /// this sends a write that every version refuses, and reads the limit from the refusal.
+    pub fn variable_bytes(&self, job: &str) -> Result<usize, Error> {
+        if let Some(bytes) = self.variable_bytes.get() {
+            return Ok(*bytes);
+        }
+        let path = record::path(job);
+        let body = json!({ "Path": path, "Items": { "size": "x".repeat(VARIABLE_BYTES) } });
+        // No variable has the index 1, so the write also fails if a later Nomad allows its size.
+        let bytes = match self.request("PUT", &format!("var/{path}?cas=1"), Some(body), TIMEOUT) {
+            Err(e) if Client::says(&e, "limited to 16KiB") => OLD_VARIABLE_BYTES,
+            Err(e) if e.may_pass() && !Client::says(&e, "limited to") => return Err(e),
+            _ => VARIABLE_BYTES,
+        };
+        Ok(*self.variable_bytes.get_or_init(|| bytes))
+    }
+
     /// Writes a record if its last version is still `index`; 0 stands for a variable that does not exist.
     pub fn put_record(&self, index: u64, record: &Record) -> Result<Write, Error> {
         let path = record::path(&record.job);
-        let body = json!({ "Path": path, "Items": record.items() });
+        let mut items = record.items(VARIABLE_BYTES);
+        if record::size(&items) > OLD_VARIABLE_BYTES {
+            items = record.items(self.variable_bytes(&record.job)?);
+        }
+        let body = json!({ "Path": path, "Items": items });
         let target = with_query(&format!("var/{path}?cas={index}"), "idempotency_token", Some(&record.label(index)));
         match self.send("PUT", &target, Some(body), TIMEOUT) {
             Ok(answer) => self.client.read::<Written>("var", &answer).map(|written| Write::Done(written.modify_index)),

@@ -18,6 +18,8 @@ use crate::wanted::WantedNodes;
 
 mod items;
 
+pub use items::{OLD_VARIABLE_BYTES, VARIABLE_BYTES, size};
+
 pub const FOLDER: &str = "nomad-restart/";
 
 /// A driver writes at least this often.

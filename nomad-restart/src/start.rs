@@ -11,7 +11,7 @@ use crate::lookup::{self, StoredRecord};
 use crate::model::Job;
 use crate::observe::Observer;
 use crate::reading::{JobNow, Reading};
-use crate::record::{Record, Status};
+use crate::record::{OLD_VARIABLE_BYTES, Record, Status};
 use crate::risk::Risk;
 use crate::run::{Driver, End, catch_interrupts};
 use crate::say::{Say, has_terminal};
@@ -51,7 +51,7 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
         say.fact(EventKind::Complete, &[], &format!("nothing to restart: {why}"));
         return Ok(End::Complete);
     }
-    if !record.has_room() {
+    if !record.has_room(OLD_VARIABLE_BYTES) && !record.has_room(api.variable_bytes(id)?) {
         let total = record.total;
         return Err(Error::Other(format!(
             "{total} allocations are too many for one record; use --group or a smaller --batch-size"

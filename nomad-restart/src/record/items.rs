@@ -15,22 +15,26 @@ use crate::settings::{OnError, Scope, Settings};
 use crate::slot::{Slot, SlotNote, SlotPosition};
 
 /// Nomad allows this much for the keys and values of a variable.
-const VARIABLE_BYTES: usize = 64 << 10;
-/// The room for the IDs of allocations.
-const ROOM: usize = 60_000;
+pub const VARIABLE_BYTES: usize = 64 << 10;
+/// Nomad 1.4 allows only this much.
+pub const OLD_VARIABLE_BYTES: usize = 16 << 10;
+/// The IDs of allocations leave this much for the options, the note and the last events.
+const RESERVED_BYTES: usize = 5536;
 const ID_BYTES: usize = 37;
 const TIME_BYTES: usize = 32;
 /// The limit for the note, and for each list of checks.
 const ITEM_BYTES: usize = 1200;
 
 impl Record {
-    /// Returns true if a variable can hold the IDs of all allocations, the start times of one batch, and the owed slots.
-    pub fn has_room(&self) -> bool {
+    /// Returns true if a variable of this size can hold the IDs of all allocations, the start times of one batch, and the
+    /// owed slots.
+    pub fn has_room(&self, bytes: usize) -> bool {
         let batch = self.settings.batch(self.total).min(self.total);
-        (self.total + self.owed.len()) * ID_BYTES + (batch + self.owed.len()) * TIME_BYTES < ROOM
+        (self.total + self.owed.len()) * ID_BYTES + (batch + self.owed.len()) * TIME_BYTES + RESERVED_BYTES < bytes
     }
 
-    pub fn items(&self) -> BTreeMap<String, String> {
+    /// Returns the items for a variable that can hold `bytes`.
+    pub fn items(&self, bytes: usize) -> BTreeMap<String, String> {
         let Settings { batch_size, batch_wait, min_running, min_healthy_time, healthy_deadline, on_error, scope } =
             &self.settings;
         // If an allocation is in several lists, the last list has its newest note.
@@ -40,7 +44,7 @@ impl Record {
         let unready = BTreeMap::from_iter(unready.map(|slot| (&slot.alloc, &slot.unready)));
         // The next driver can do without these lists.
         let if_short = |list: Value| Some(list.to_string()).filter(|text| text.len() <= ITEM_BYTES).unwrap_or_default();
-        let mut items = vec![
+        let items = [
             ("id", self.id.clone()),
             ("job", self.job.clone()),
             ("status", self.status.name().into()),
@@ -73,17 +77,18 @@ impl Record {
             ("note", excerpt(&self.note, ITEM_BYTES)),
             ("token_expires", self.token_expires.map(|time| time.to_string()).unwrap_or_default()),
         ];
+        let mut items: BTreeMap<String, String> = items.into_iter().map(|(key, text)| (key.to_owned(), text)).collect();
+        let room = |items: &BTreeMap<String, String>| bytes.saturating_sub(RESERVED_BYTES + size(items));
         // Without these items, the next driver finds the slots and nodes as it does for a record of an earlier release.
         for (key, value) in [("slots", json!(notes)), ("nodes", json!(self.nodes))] {
             let text = value.to_string();
-            if size(&items) + text.len() < ROOM {
-                items.push((key, text));
+            if text.len() < room(&items) {
+                items.insert(key.into(), text);
             }
         }
-        let room = (ROOM.saturating_sub(size(&items)) / 2).min(VARIABLE_BYTES / 4);
-        items.push(("settled", newest_slots(&self.settled, room)));
-        let events = ("events", self.events.text(VARIABLE_BYTES.saturating_sub(size(&items) + "events".len())));
-        items.into_iter().chain([events]).map(|(key, value)| (key.to_owned(), value)).collect()
+        items.insert("settled".into(), newest_slots(&self.settled, room(&items).min(bytes / 4)));
+        items.insert("events".into(), self.events.text(bytes.saturating_sub(size(&items) + "events".len())));
+        items
     }
 
     pub fn read(items: &BTreeMap<String, String>) -> Result<Record, String> {
@@ -196,7 +201,8 @@ impl<'a> SlotItems<'a> {
     }
 }
 
-fn size(items: &[(&str, String)]) -> usize {
+/// Returns the size of the items as Nomad counts it.
+pub fn size(items: &BTreeMap<String, String>) -> usize {
     items.iter().map(|(key, value)| key.len() + value.len()).sum()
 }
 
@@ -265,26 +271,29 @@ mod tests {
             events,
         };
         let wordy = Record { note: "ü".repeat(70_000), ..record.clone() };
-        let mut without_slots = wordy.items();
+        let mut without_slots = wordy.items(VARIABLE_BYTES);
         without_slots.remove("settled");
         assert!(without_slots.values().map(String::len).sum::<usize>() < 3000);
         without_slots.retain(|key, _| !["owed", "unconfirmed", "slots", "nodes"].contains(&key.as_str()));
         assert!(without_slots.values().map(String::len).sum::<usize>() < 2000);
-        assert_eq!(Record::read(&record.items()), Ok(record));
+        assert_eq!(Record::read(&record.items(VARIABLE_BYTES)), Ok(record));
     }
 
     #[test]
     fn the_largest_record_fits_into_a_variable_with_its_last_events() {
-        let mut record = Record::new("web", Settings::default(), 1, Timestamp::now());
-        let total = (1..).take_while(|total| Record { total: *total, ..record.clone() }.has_room()).last().unwrap();
-        record.restarted = (0..total).map(|i| format!("{i:036}")).collect();
-        let nodes = BTreeMap::from_iter(record.restarted.iter().map(|id| (id, 1)));
-        record.nodes = serde_json::from_value(json!({ "g": nodes })).unwrap();
-        record.note = "ü".repeat(70_000);
-        record.events.append(vec![Event::new(EventKind::Warning, &[], &record.note); 50]);
-        let items = record.items();
-        assert!(items.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>() <= VARIABLE_BYTES);
-        assert_eq!(Record::read(&items).unwrap().events.last_number(), 50);
+        for bytes in [OLD_VARIABLE_BYTES, VARIABLE_BYTES] {
+            let mut record = Record::new("web", Settings::default(), 1, Timestamp::now());
+            let fits = |total: &usize| Record { total: *total, ..record.clone() }.has_room(bytes);
+            let total = (1..).take_while(fits).last().unwrap();
+            record.restarted = (0..total).map(|i| format!("{i:036}")).collect();
+            let nodes: BTreeMap<_, _> = record.restarted.iter().map(|id| (id, 1)).collect();
+            record.nodes = serde_json::from_value(json!({ "g": nodes })).unwrap();
+            record.note = "ü".repeat(70_000);
+            record.events.append(vec![Event::new(EventKind::Warning, &[], &record.note); 50]);
+            let items = record.items(bytes);
+            assert!(size(&items) <= bytes);
+            assert_eq!(Record::read(&items).unwrap().events.last_number(), 50);
+        }
     }
 
     #[test]

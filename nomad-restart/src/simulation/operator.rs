@@ -11,7 +11,7 @@ use super::judge::{Judge, Violation};
 use super::story::Story;
 use crate::decide::{Decider, Progress, Step};
 use crate::observe::Observer;
-use crate::record::{Record, Status};
+use crate::record::{Record, Status, VARIABLE_BYTES};
 use crate::settings::OnError;
 use crate::source::Source;
 
@@ -105,7 +105,7 @@ impl Operator<'_> {
                 if exit == Exit::Failed {
                     decider.record.status = Status::Failed;
                 }
-                self.variable = Some(decider.record.items());
+                self.variable = Some(decider.record.items(VARIABLE_BYTES));
                 return Ok(exit);
             }
             self.pass(1);

@@ -12,6 +12,7 @@ mod detached;
 mod drains;
 mod expiry;
 mod harm;
+mod limits;
 mod live;
 mod options;
 mod overlaps;

@@ -110,6 +110,8 @@ pub struct State {
     pub images: Vec<&'static str>,
     pub allocs: Vec<Alloc>,
     pub variables: BTreeMap<String, Variable>,
+    /// The size of a variable in KiB, or `None` if the server has no variables.
+    pub variable_limit: Option<usize>,
     /// The number of the request that goes wrong, counted from 1, and how.
     pub fault: Option<(usize, Fault)>,
     pub requests: usize,
@@ -441,6 +443,7 @@ impl Cluster {
             images: vec!["web:1"],
             allocs: (0..count).map(|i| Alloc::new(i, 12, started)).collect(),
             variables: BTreeMap::new(),
+            variable_limit: Some(64),
             fault: None,
             requests: 0,
             pause_first: false,
@@ -666,6 +669,7 @@ impl Cluster {
                 state.calls.push((*id).to_owned());
                 found(json!({ "EvalID": "2dbf554a", "Index": state.index }))
             }
+            (_, ["var" | "vars", ..]) if state.variable_limit.is_none() => refused(404, ""),
             ("GET", ["vars"]) => {
                 found(state.variables.keys().map(|path| json!({ "Namespace": "default", "Path": path })).collect())
             }
@@ -687,6 +691,13 @@ impl Cluster {
             }
             ("PUT", ["var", rest @ ..]) => {
                 let path = rest.join("/");
+                let body: Value = serde_json::from_slice(body).unwrap();
+                let items = body["Items"].as_object().unwrap();
+                let size: usize = items.iter().map(|(key, text)| key.len() + text.as_str().unwrap().len()).sum();
+                let limit = state.variable_limit?;
+                if size > limit << 10 {
+                    return refused(500, &format!("variables are limited to {limit}KiB in total size"));
+                }
                 if std::mem::take(&mut state.pause_first) {
                     let mut items = state.variables[&path].items.clone();
                     items.insert("status".into(), "paused".into());
@@ -696,7 +707,6 @@ impl Cluster {
                 if query["cas"] != index.to_string() {
                     return refused(409, &present.to_string());
                 }
-                let body: Value = serde_json::from_slice(body).unwrap();
                 let items = ["id", "status", "job"].map(|key| body["Items"][key].as_str().unwrap());
                 let label = ["nomad-restart", items[0], items[1], query["cas"], items[2]].join("%3A");
                 assert_eq!(query["idempotency_token"], label);
