@@ -61,6 +61,9 @@ impl Cluster {
 #[derive(Clone)]
 pub struct Api {
     client: Client,
+    /// A server limits the connections of each address. Restarts and stops use this client, so that they never take the
+    /// connection that the driver needs for its record.
+    batch_client: Client,
     pub namespace: String,
     region: Option<String>,
     last_trouble: Arc<Mutex<Option<Instant>>>,
@@ -116,9 +119,13 @@ impl Api {
         let mut tls = cluster.tls.clone();
         tls.tls_skip_verify |= connect::switch("NOMAD_SKIP_VERIFY") == Some(true);
         let token = given(&cluster.token).map(str::to_owned).or_else(|| variable("NOMAD_TOKEN"));
-        let client = Client::new(&cluster.address, "NOMAD_ADDR or --address", &tls, variable("NOMAD_HTTP_AUTH"))?;
+        let connect = || {
+            let client = Client::new(&cluster.address, "NOMAD_ADDR or --address", &tls, variable("NOMAD_HTTP_AUTH"))?;
+            client.with_token("X-Nomad-Token", token.clone(), cluster.token_source())
+        };
         Ok(Api {
-            client: client.with_token("X-Nomad-Token", token, cluster.token_source())?,
+            client: connect()?,
+            batch_client: connect()?,
             namespace: if cluster.namespace.is_empty() { "default" } else { &cluster.namespace }.into(),
             region: cluster.region().map(str::to_owned),
             last_trouble: Arc::default(),
@@ -131,6 +138,11 @@ impl Api {
 
     pub fn in_namespace(&self, namespace: &str) -> Api {
         Api { namespace: namespace.into(), ..self.clone() }
+    }
+
+    /// Returns a copy for the requests of a batch.
+    pub fn for_batch(&self) -> Api {
+        Api { client: self.batch_client.clone(), ..self.clone() }
     }
 
     /// Only lists work across namespaces.

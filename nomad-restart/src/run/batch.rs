@@ -20,6 +20,8 @@ use crate::source::Source;
 
 /// The least time between two lines on the wait for one allocation.
 const QUIET: Duration = Duration::from_secs(5);
+/// A batch is safe only for the reading that chose it. What cannot be sent within this time is left to a later batch.
+const SENDING: Duration = Duration::from_secs(3);
 
 impl Driver<'_> {
     pub(super) fn begin_batch(
@@ -40,7 +42,11 @@ impl Driver<'_> {
         }
         self.bystanders = Bystanders::new(now, &self.decider.record);
         self.take_risks(now, &batch);
+        let deadline = Instant::now() + SENDING;
         for alloc in batch {
+            if !self.requests.wait_for_room(&self.decider.record.settings.scope, deadline) {
+                break;
+            }
             self.decider.sent(&alloc.id, Instant::now());
             let scope = &self.decider.record.settings.scope;
             let id = alloc.id.clone();

@@ -1,9 +1,8 @@
 //! At its end, the driver reports the result and repeats its warnings. It writes the record last, with all those events.
 
-use std::thread;
 use std::time::{Duration, Instant};
 
-use super::{Driver, End, Halt, TICK};
+use super::{Driver, End, Halt};
 use crate::event::EventKind;
 use crate::http::Error;
 use crate::reading::Reading;
@@ -27,10 +26,7 @@ impl Driver<'_> {
         if !self.lease.was_held() {
             return end;
         }
-        let since = Instant::now();
-        while self.requests.is_any_open() && since.elapsed() < LAST_CALLS {
-            thread::sleep(TICK / 10);
-        }
+        self.requests.wait_for_answers(Instant::now() + LAST_CALLS);
         if matches!(end, Ok(End::Paused | End::Failed) | Err(_)) && !self.decider.record.is_over() {
             self.say.how_to_go_on();
         }

@@ -1,13 +1,17 @@
 //! Sends the requests that restart or stop allocations. Each has a thread, because its answer can take minutes.
 
 use std::thread::{self, JoinHandle};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crate::api::Api;
 use crate::decide::{Decider, Disturbance};
 use crate::http::Error;
 use crate::model::Alloc;
 use crate::settings::Scope;
+
+/// Each request holds a connection until its answer, and by default Nomad allows 100 connections for an address.
+const MOST_CONNECTIONS: usize = 50;
+const POLL: Duration = Duration::from_millis(20);
 
 #[derive(Default)]
 pub struct Requests(Vec<OpenRequest>);
@@ -19,15 +23,31 @@ struct OpenRequest {
 
 impl Requests {
     pub fn send(&mut self, api: &Api, scope: &Scope, disturbance: Disturbance, alloc: Alloc) {
-        let api = api.clone();
+        let api = api.for_batch();
         let scope = scope.clone();
         let id = alloc.id.clone();
         self.0
             .push(OpenRequest { alloc: id, thread: thread::spawn(move || request(&api, &scope, &alloc, disturbance)) });
     }
 
-    pub fn is_any_open(&self) -> bool {
-        self.0.iter().any(|request| !request.thread.is_finished())
+    /// Waits until the requests for another allocation can be sent. Returns false if that is not so by `deadline`.
+    pub fn wait_for_room(&self, scope: &Scope, deadline: Instant) -> bool {
+        let most_allocs = (MOST_CONNECTIONS / scope.tasks.len().max(1)).max(1);
+        self.wait_until_fewer_than(most_allocs, deadline)
+    }
+
+    pub fn wait_for_answers(&self, deadline: Instant) {
+        self.wait_until_fewer_than(1, deadline);
+    }
+
+    fn wait_until_fewer_than(&self, count: usize, deadline: Instant) -> bool {
+        while self.0.iter().filter(|request| !request.thread.is_finished()).count() >= count {
+            if Instant::now() >= deadline {
+                return false;
+            }
+            thread::sleep(POLL);
+        }
+        true
     }
 
     /// Passes on the answers that have arrived. Fails if Nomad has refused a request for good.

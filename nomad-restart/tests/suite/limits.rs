@@ -1,5 +1,7 @@
 //! A restart keeps within the limits of its server. These tests use the stand-in server.
 
+use std::time::Duration;
+
 use crate::options::start;
 use crate::program::{has, lacks};
 use crate::stand_in::Cluster;
@@ -24,4 +26,13 @@ fn the_record_fits_into_the_variable_of_an_old_server() {
     has(&text, "done: 40 of 40");
     lacks(&text, "trying again");
     has(&start(&old_server(400), "-batch-size=1").exits(2), "400 allocations are too many for one record");
+}
+
+#[test]
+fn a_large_batch_leaves_connections_to_others() {
+    let cluster = Cluster::new("system", 60);
+    cluster.state().shutdown_delay = Duration::from_secs(4);
+    has(&start(&cluster, "-batch-size=60").exits(0), "done: 60 of 60");
+    assert!(cluster.is_each_restarted_once());
+    assert!(cluster.state().most_open_restarts <= 50);
 }

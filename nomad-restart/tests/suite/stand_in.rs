@@ -155,6 +155,9 @@ pub struct State {
     pub task_shutdown_delay: Duration,
     /// Every allocation that the program restarted or stopped, in order.
     pub calls: Vec<String>,
+    open_restarts: usize,
+    /// The most requests for a restart that ever waited for their answers at once.
+    pub most_open_restarts: usize,
     /// The fewest allocations that ever served at once.
     pub lowest: usize,
     index: u64,
@@ -473,6 +476,8 @@ impl Cluster {
             shutdown_delay: Duration::ZERO,
             task_shutdown_delay: Duration::ZERO,
             calls: Vec::new(),
+            open_restarts: 0,
+            most_open_restarts: 0,
             lowest: count,
             index: 100,
         };
@@ -658,8 +663,11 @@ impl Cluster {
                 }
                 state.restart(i);
                 state.calls.push((*id).to_owned());
+                state.open_restarts += 1;
+                state.most_open_restarts = state.most_open_restarts.max(state.open_restarts);
                 drop(state);
                 thread::sleep(delay + KILL);
+                self.state().open_restarts -= 1;
                 found(json!({ "Index": 0 }))
             }
             ("PUT", ["allocation", id, "stop"]) => {
