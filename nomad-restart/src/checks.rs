@@ -132,14 +132,18 @@ pub fn of_consul(
             check.passes() || (check.status == ConsulStatus::Warning && seen.has(OnUpdate::IgnoreWarnings));
         let name = format!("Consul's check {}", check.name);
         let problem = || describe(group, &name, check.status.name(), &check.output);
-        let verdict = match is_passing {
-            true if has_run || has_recovered => Verdict::Passing,
-            true => Verdict::Unknown(format!("{name} may not have run since the start")),
-            false if !has_run => Verdict::Unknown(problem()),
-            false if check.status == ConsulStatus::Critical && seen.origin() == CheckOrigin::Job => {
-                Verdict::Failing(problem())
-            }
-            false => Verdict::Warning(problem()),
+        // Maintenance and the checks of a node say nothing about the allocation's processes.
+        let is_own = matches!(seen.origin(), CheckOrigin::Job | CheckOrigin::Sidecar);
+        let verdict = if is_passing && (has_run || has_recovered) {
+            Verdict::Passing
+        } else if is_passing {
+            Verdict::Unknown(format!("{name} may not have run since the start"))
+        } else if !has_run {
+            Verdict::Unknown(problem())
+        } else if check.status == ConsulStatus::Critical && is_own {
+            Verdict::Failing(problem())
+        } else {
+            Verdict::Warning(problem())
         };
         CheckResult {
             key: format!("{}/{}/{}", group.name, check.service_name, check.name),

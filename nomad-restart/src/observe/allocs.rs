@@ -24,6 +24,8 @@ struct TaskStart {
     first_seen: Instant,
     /// Its age when first seen. This compares the clocks of two machines.
     earlier: Duration,
+    /// An observation has reported its age, which must not sink afterwards.
+    is_observed: bool,
     /// IDs of Consul's checks.
     was_critical: BTreeSet<String>,
     passed: CheckKeys,
@@ -38,6 +40,7 @@ impl TaskStart {
             time,
             first_seen,
             earlier,
+            is_observed: false,
             was_critical: BTreeSet::new(),
             passed: CheckKeys::new(),
             first_failures: FirstFailures::default(),
@@ -113,12 +116,13 @@ impl<'a> HealthReader<'a> {
     pub fn observe(&mut self, job: &Job, alloc: &Alloc) -> Result<Observation, Error> {
         let group = self.own_group(job, alloc)?;
         let mut start = self.take_start(alloc);
+        start.is_observed = true;
         let observation = self.with_checks(alloc, group, &mut start);
         self.starts.insert(alloc.id.clone(), start);
         observation
     }
 
-    /// Observes the holder of an owed slot. Its age is only the time that it was seen to run.
+    /// Observes the holder of an owed slot. Unless it was observed before, its age is only the time that it was seen to run.
     pub fn observe_holder(
         &mut self,
         job: &Job,
@@ -126,7 +130,9 @@ impl<'a> HealthReader<'a> {
         slot: &Slot,
         scope: &Scope,
     ) -> Result<Observation, Error> {
-        if let Some(start) = self.starts.get_mut(&alloc.id) {
+        if let Some(start) = self.starts.get_mut(&alloc.id)
+            && !start.is_observed
+        {
             start.earlier = Duration::ZERO;
         }
         let mut seen = self.observe(job, alloc)?;

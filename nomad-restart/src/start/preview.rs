@@ -160,7 +160,7 @@ fn check_intervals(reading: &Reading, group: &str, settings: &Settings) -> Resul
         let interval = Period(slowest.interval());
         if interval.0 > deadline.0 {
             return Err(Error::Other(format!(
-                "{group}: check {} has an interval of {interval}, so it may not run within --healthy-deadline \
+                "{group}: a check ({}) has an interval of {interval}, so it may not run within --healthy-deadline \
                  {deadline}; use a --healthy-deadline longer than {interval}",
                 slowest.name
             )));
