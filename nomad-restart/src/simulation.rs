@@ -1,8 +1,8 @@
 //! Checks the law of the restart (see `decide`) in seeded stories on a simulated clock.
 //!
 //! A `story` draws a job, options and events from its seed. The `operator` runs the program's own observer, decision and
-//! record against a simulated `cluster`, whose `scheduler` must agree with the `recordings` of a real Nomad. The `judge`
-//! knows the true slot and process of every allocation, which the cluster's `answers` do not show.
+//! record against a simulated `cluster`, whose `scheduler`, `deployments` and `checks` must agree with the `recordings` of
+//! real servers. The `judge` knows the true slot and process of every allocation, which the cluster's `answers` do not show.
 //!
 //! `RESTART_SEEDS=FROM..TO` chooses other seeds for the slow test. A failure prints its seed and everything that happened.
 
@@ -10,7 +10,9 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 mod answers;
+mod checks;
 mod cluster;
+mod deployments;
 mod judge;
 mod operator;
 mod recordings;

@@ -1,17 +1,19 @@
-//! Answers the restart's questions about a simulated cluster, with no more than Nomad's API would show.
+//! Answers the restart's questions about a simulated cluster, with no more than Nomad and Consul would show.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use serde_json::{Value, from_value, json};
 
-use super::cluster::{ClientStatus, Cluster, Desired, Seconds, SimAlloc};
+use super::checks::CheckState;
+use super::cluster::{ClientStatus, Cluster, Desired, Seconds, SimAlloc, TaskEventKind};
+use super::deployments::DeploymentState;
 use crate::http::Error;
 use crate::model::{
     Alloc, Check, Deployment, DeploymentStatus, DesiredTransition, Evaluation, Job, LastDrain, Node, RegisteredService,
-    TaskState,
+    TaskEvent, TaskState,
 };
 use crate::source::{Moment, Source};
 
@@ -22,23 +24,45 @@ const CHECK: &str = "alive";
 pub struct SimulatedApi {
     pub cluster: RefCell<Cluster>,
     can_read_nodes: bool,
-    job: Job,
+    /// The versions of the job that were asked for, by their numbers.
+    jobs: RefCell<BTreeMap<usize, Job>>,
     zero: Instant,
 }
 
 impl SimulatedApi {
     pub fn new(cluster: Cluster, can_read_nodes: bool) -> SimulatedApi {
-        let groups = (0..cluster.spec.counts.len()).map(|group| {
-            json!({
-                "Name": group_name(group), "Count": 1, "Tasks": [{ "Name": TASK }],
-                "ReschedulePolicy": (!cluster.spec.is_system).then(|| json!({ "Unlimited": true })),
-                "Services": [{ "Provider": "nomad", "Checks": [{ "Name": CHECK }] }],
-            })
-        });
-        let kind = if cluster.spec.is_system { "system" } else { "service" };
-        let job = from_value(json!({ "ID": JOB, "Type": kind, "TaskGroups": Vec::from_iter(groups) })).unwrap();
-        SimulatedApi { cluster: RefCell::new(cluster), can_read_nodes, job, zero: Instant::now() }
+        SimulatedApi { cluster: RefCell::new(cluster), can_read_nodes, jobs: RefCell::default(), zero: Instant::now() }
     }
+
+    fn version(&self, version: usize) -> Job {
+        self.jobs.borrow_mut().entry(version).or_insert_with(|| job(&self.cluster.borrow(), version)).clone()
+    }
+}
+
+fn job(cluster: &Cluster, version: usize) -> Job {
+    let spec = &cluster.spec;
+    let check = json!({
+        "Name": CHECK, "Interval": Duration::from_secs(spec.check.interval).as_nanos() as u64,
+        "FailuresBeforeCritical": spec.check.consul.map_or(0, |consul| consul.failures_before_critical),
+    });
+    let provider = if spec.check.consul.is_some() { "consul" } else { "nomad" };
+    let task = json!({
+        "Name": TASK, "Config": { "definition": cluster.versions[version].definition },
+        "Services": [{ "Name": JOB, "Provider": provider, "Checks": [check] }],
+    });
+    let groups = spec.counts.iter().enumerate().map(|(group, count)| {
+        json!({
+            "Name": group_name(group), "Count": if spec.is_system { 1 } else { *count }, "Tasks": [task],
+            "ReschedulePolicy": (!spec.is_system).then(|| json!({ "Unlimited": true })),
+        })
+    });
+    let kind = if spec.is_system { "system" } else { "service" };
+    from_value(json!({ "ID": JOB, "Type": kind, "Version": version, "TaskGroups": groups.collect::<Value>() })).unwrap()
+}
+
+/// The ID of a service in Consul needs an allocation's ID of the real length.
+pub fn alloc_id(id: u64) -> String {
+    format!("{id:036}")
 }
 
 pub fn group_name(group: usize) -> String {
@@ -47,6 +71,21 @@ pub fn group_name(group: usize) -> String {
 
 fn timestamp(time: Seconds) -> Timestamp {
     Timestamp::UNIX_EPOCH + Duration::from_secs(time)
+}
+
+/// Returns the last ten events that the servers know.
+fn events(alloc: &SimAlloc) -> Vec<TaskEvent> {
+    let mut events = Vec::new();
+    for event in alloc.events[..alloc.report.events].iter().rev().take(10).rev() {
+        let kinds: &[&str] = match event.kind {
+            TaskEventKind::Start => &["Started"],
+            TaskEventKind::RequestedExit => &["Restart Signaled", "Terminated", "Restarting"],
+            TaskEventKind::Crash => &["Terminated", "Restarting"],
+        };
+        let time = timestamp(event.time).as_nanosecond() as i64;
+        events.extend(kinds.iter().map(|kind| TaskEvent { kind: (*kind).into(), time, ..TaskEvent::default() }));
+    }
+    events.split_off(events.len().saturating_sub(10))
 }
 
 fn listed(alloc: &SimAlloc) -> Alloc {
@@ -69,18 +108,19 @@ fn listed(alloc: &SimAlloc) -> Alloc {
         state: if report.is_task_running { "running" } else { idle }.into(),
         failed: report.status == ClientStatus::Failed,
         started_at: report.started.map(timestamp),
-        events: None,
+        events: Some(events(alloc)),
     };
     let group = group_name(alloc.slot.group);
     Alloc {
-        id: alloc.id.to_string(),
+        id: alloc_id(alloc.id),
         name: format!("{JOB}.{group}[{}]", alloc.name),
         task_group: group,
         node_id: alloc.node.to_string(),
         node_name: alloc.node.to_string(),
         client_status: status.into(),
         desired_status: desired.into(),
-        next_allocation: alloc.next.map(|id| id.to_string()),
+        next_allocation: alloc.next.map(alloc_id),
+        job_version: alloc.version as u64,
         create_index: alloc.id,
         create_time: timestamp(alloc.created).as_nanosecond() as i64,
         deployment_status: Some(DeploymentStatus { canary: alloc.is_canary, healthy: report.verdict }),
@@ -97,33 +137,32 @@ impl Source for SimulatedApi {
     }
 
     fn job(&self, _: &str) -> Result<Option<Job>, Error> {
-        let mut job = self.job.clone();
-        if job.is_service() {
-            for (group, count) in job.task_groups.iter_mut().zip(&self.cluster.borrow().spec.counts) {
-                group.count = *count;
-            }
-        }
-        Ok(Some(job))
+        Ok(Some(self.version(self.cluster.borrow().latest_version())))
     }
 
     fn allocs(&self, _: &str) -> Result<Vec<Alloc>, Error> {
         Ok(self.cluster.borrow().allocs.iter().map(listed).collect())
     }
 
-    fn job_of(&self, _: &str) -> Result<Option<Job>, Error> {
-        self.job(JOB)
+    fn job_of(&self, alloc: &str) -> Result<Option<Job>, Error> {
+        Ok(self.cluster.borrow().alloc(alloc.parse().unwrap()).map(|alloc| self.version(alloc.version)))
     }
 
     fn deployment(&self, _: &str) -> Result<Option<Deployment>, Error> {
         let cluster = self.cluster.borrow();
         let mut deployment = Deployment::default();
-        deployment.status = if cluster.is_deploying { "running" } else { "successful" }.into();
+        deployment.status = match cluster.deployment {
+            DeploymentState::Running => "running",
+            DeploymentState::Failed => "failed",
+            DeploymentState::Successful | DeploymentState::Collected => "successful",
+        }
+        .into();
         deployment.modify_index = cluster.allocs.iter().map(|alloc| alloc.id).max().unwrap_or(0);
         Ok(Some(deployment))
     }
 
     fn deployment_allocs(&self, _: &str) -> Result<Vec<Alloc>, Error> {
-        self.allocs(JOB)
+        Ok(Vec::new())
     }
 
     fn evaluations(&self, _: &str) -> Result<Vec<Evaluation>, Error> {
@@ -131,7 +170,10 @@ impl Source for SimulatedApi {
         let with_status =
             |status: &str| Evaluation { id: status.into(), status: status.into(), ..Evaluation::default() };
         let mut evaluations = Vec::new();
-        if cluster.needs_evaluation || cluster.allocs.iter().any(|alloc| cluster.awaits_reschedule(alloc)) {
+        if cluster.needs_evaluation
+            || cluster.lacks_deployment()
+            || cluster.allocs.iter().any(|alloc| cluster.awaits_reschedule(alloc))
+        {
             evaluations.push(with_status("pending"));
         }
         if cluster.is_blocked {
@@ -177,17 +219,34 @@ impl Source for SimulatedApi {
         let Some(alloc) = cluster.alloc(alloc.parse().unwrap()).filter(|alloc| cluster.is_reachable(alloc)) else {
             return Err(Error::Refused { status: 404, text: "No path to node".into() });
         };
-        let status =
-            if alloc.process.is_some_and(|process| process.serves(cluster.time)) { "success" } else { "failure" };
-        let timestamp = timestamp(cluster.time).as_second();
-        Ok(vec![Check { check: CHECK.into(), status: status.into(), timestamp, ..Check::default() }])
+        let (status, time) = match alloc.check.shown {
+            CheckState::Deregistered | CheckState::NotRun => ("pending", 0),
+            CheckState::Passed(time) => ("success", time),
+            CheckState::Failed(time) => ("failure", time),
+        };
+        let timestamp = timestamp(time).as_second();
+        Ok(vec![Check { check: CHECK.into(), task: TASK.into(), status: status.into(), timestamp, ..Check::default() }])
     }
 
     fn has_consul(&self) -> bool {
-        false
+        true
     }
 
     fn ask_consul(&self, path: &str) -> Result<Value, Error> {
-        panic!("no simulated job has checks in Consul, but the restart asks for {path}")
+        assert!(path.starts_with("health/state/any"), "the simulation cannot answer {path}");
+        Ok(self.cluster.borrow().allocs.iter().filter(|alloc| alloc.is_live()).filter_map(in_consul).collect())
     }
+}
+
+fn in_consul(alloc: &SimAlloc) -> Option<Value> {
+    let (status, output) = match alloc.check.shown {
+        CheckState::Deregistered => return None,
+        CheckState::NotRun => ("critical", ""),
+        CheckState::Passed(_) => ("passing", "200 OK"),
+        CheckState::Failed(_) => ("critical", "500"),
+    };
+    Some(json!({
+        "CheckID": "_nomad-check-c", "Name": CHECK, "Node": alloc.node.to_string(), "ServiceName": JOB,
+        "ServiceID": format!("_nomad-task-{}-{TASK}-{JOB}-", alloc_id(alloc.id)), "Status": status, "Output": output,
+    }))
 }

@@ -2,6 +2,9 @@
 
 use fastrand::Rng;
 
+use super::checks::{CheckSpec, SimCheck};
+use super::deployments::{DeploymentState, Version};
+
 /// A time or a duration on the simulated clock.
 pub type Seconds = u64;
 
@@ -23,6 +26,7 @@ pub struct JobSpec {
     pub survives_disconnect: bool,
     /// The first two allocations of each group have the same name.
     pub repeats_name: bool,
+    pub check: CheckSpec,
 }
 
 /// The true identity of a slot. A system job numbers its slots as the nodes.
@@ -97,6 +101,21 @@ pub struct ClientReport {
     pub started: Option<Seconds>,
     pub is_task_running: bool,
     pub verdict: Option<bool>,
+    /// The servers know this many of the task's events.
+    pub events: usize,
+}
+
+#[derive(Clone, Copy)]
+pub struct TaskEvent {
+    pub kind: TaskEventKind,
+    pub time: Seconds,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum TaskEventKind {
+    Start,
+    RequestedExit,
+    Crash,
 }
 
 pub struct SimAlloc {
@@ -109,13 +128,18 @@ pub struct SimAlloc {
     pub desired: Desired,
     pub is_migrating: bool,
     pub is_canary: bool,
-    /// A deployment is going to replace it.
-    pub is_outdated: bool,
+    pub version: usize,
+    /// Its client never judges it.
+    pub is_slow: bool,
+    pub events: Vec<TaskEvent>,
+    pub check: SimCheck,
     pub next: Option<u64>,
     pub report: ClientReport,
     pub process: Option<Process>,
     /// When the client starts a new process, in place of any that runs.
     pub next_start: Option<Seconds>,
+    /// Its task fails for good in the next second, in which its client also reports that.
+    pub is_killed: bool,
     pub failed_at: Option<Seconds>,
 }
 
@@ -132,10 +156,26 @@ impl SimAlloc {
         self.is_live() && self.report.status != ClientStatus::Unknown
     }
 
-    pub fn fail(&mut self, time: Seconds) {
+    fn fail(&mut self, time: Seconds) {
         self.process = None;
         self.next_start = None;
         self.failed_at = Some(time);
+    }
+
+    fn start(&mut self, process: Process, rng: &mut Rng) {
+        let time = process.started;
+        if self.process.replace(process).is_some() {
+            self.events.push(TaskEvent { kind: TaskEventKind::RequestedExit, time });
+        }
+        self.events.push(TaskEvent { kind: TaskEventKind::Start, time });
+        self.check.task_starts(time, rng);
+    }
+
+    fn crash(&mut self, time: Seconds) {
+        self.process = None;
+        self.next_start = Some(time + RESTART_DELAY);
+        self.events.push(TaskEvent { kind: TaskEventKind::Crash, time });
+        self.check.task_ends();
     }
 
     /// The client of an allocation stops it if it should, and tells the servers about its task.
@@ -150,13 +190,14 @@ impl SimAlloc {
         } else if let Some(process) = self.process {
             report.status = ClientStatus::Running;
             report.started = Some(process.started);
-            if process.serves(time) && time >= process.ready + VERDICT_TIME {
+            if !self.is_slow && process.serves(time) && time >= process.ready + VERDICT_TIME {
                 report.verdict.get_or_insert(true);
             }
         } else {
             report.status = ClientStatus::Pending;
         }
         report.is_task_running = self.process.is_some();
+        report.events = self.events.len();
     }
 }
 
@@ -196,6 +237,12 @@ pub enum Event {
     },
     Canary,
     Promote,
+    /// A version without a canary is registered. A slow deployment does not get past its first allocation.
+    Update {
+        is_slow: bool,
+    },
+    FailDeployment,
+    Revert,
     /// Every process that starts from now on has this fault.
     Break(Fault),
     /// New processes are sound again, and the faulty ones are restarted.
@@ -211,8 +258,9 @@ pub struct Cluster {
     pub allocs: Vec<SimAlloc>,
     pub needs_evaluation: bool,
     pub is_blocked: bool,
-    pub is_deploying: bool,
-    pub awaits_promotion: bool,
+    pub versions: Vec<Version>,
+    pub deployment: DeploymentState,
+    pub progress_deadline: Seconds,
     fault: Option<Fault>,
     rng: Rng,
 }
@@ -235,8 +283,9 @@ impl Cluster {
             allocs: Vec::new(),
             needs_evaluation: false,
             is_blocked: false,
-            is_deploying: false,
-            awaits_promotion: false,
+            versions: vec![Version::default()],
+            deployment: DeploymentState::Successful,
+            progress_deadline: 0,
             fault: None,
             rng,
         };
@@ -246,7 +295,15 @@ impl Cluster {
         for _ in 0..10 {
             cluster.tick();
         }
-        cluster.time = BEGINNING;
+        // Each check begins at another point of its interval.
+        cluster.time = BEGINNING - 20;
+        for alloc in &mut cluster.allocs {
+            alloc.check = SimCheck::new(cluster.spec.check);
+            alloc.check.task_starts(cluster.time, &mut cluster.rng);
+        }
+        while cluster.time < BEGINNING {
+            cluster.tick();
+        }
         cluster
     }
 
@@ -275,22 +332,24 @@ impl Cluster {
         self.run_clients();
     }
 
-    /// The processes of a frozen client go on, but the servers hear nothing of them.
+    /// The processes of a frozen client go on, but it runs no checks, and the servers hear nothing of them.
     fn run_clients(&mut self) {
         let time = self.time;
         for alloc in self.allocs.iter_mut().filter(|alloc| !alloc.has_ended()) {
             if alloc.next_start.take_if(|start| *start <= time).is_some() {
-                alloc.process = Some(Process { started: time, ready: time + self.rng.u64(1..=4), fault: self.fault });
+                let process = Process { started: time, ready: time + self.rng.u64(1..=4), fault: self.fault };
+                alloc.start(process, &mut self.rng);
+            }
+            if std::mem::take(&mut alloc.is_killed) {
+                alloc.fail(time);
             }
             match alloc.process.filter(|process| process.is_broken(time)).and_then(|process| process.fault) {
-                Some(Fault { kind: FaultKind::Crash, .. }) => {
-                    alloc.process = None;
-                    alloc.next_start = Some(time + RESTART_DELAY);
-                }
+                Some(Fault { kind: FaultKind::Crash, .. }) => alloc.crash(time),
                 Some(Fault { kind: FaultKind::Fail, .. }) => alloc.fail(time),
                 Some(Fault { kind: FaultKind::Hang, .. }) | None => {}
             }
             if self.nodes[alloc.node].frozen_since.is_none() {
+                alloc.check.tick(time, alloc.process.is_some_and(|process| process.serves(time)));
                 alloc.synchronize(time);
             }
         }
@@ -309,7 +368,7 @@ impl Cluster {
                 );
             }
             Event::Stop(id) => self.change(|alloc| alloc.id == id, |alloc| alloc.is_migrating = true),
-            Event::Fail(id) => self.change(|alloc| alloc.id == id, |alloc| alloc.fail(time)),
+            Event::Fail(id) => self.change(|alloc| alloc.id == id, |alloc| alloc.is_killed = true),
             Event::Drain(node) => {
                 self.nodes[node].is_ineligible = true;
                 self.nodes[node].is_draining = true;
@@ -334,7 +393,10 @@ impl Cluster {
                 node.is_collected = false;
             }
             Event::Scale { group, count } => self.scale(group, count),
-            Event::Canary => self.deploy_canary(),
+            Event::Canary => self.update(true, false),
+            Event::Update { is_slow } => self.update(false, is_slow),
+            Event::FailDeployment => self.fail_deployment(),
+            Event::Revert => self.revert(),
             Event::Promote => self.promote(),
             Event::Break(fault) => self.fault = Some(fault),
             Event::Repair => {
@@ -365,6 +427,7 @@ impl Cluster {
         let mut allocs = std::mem::take(&mut self.allocs);
         allocs.retain(|alloc| !alloc.has_ended() || self.awaits_reschedule(alloc));
         self.allocs = allocs;
+        self.collect_deployment();
         for node in 0..self.nodes.len() {
             self.nodes[node].is_collected = self.is_down(node);
         }

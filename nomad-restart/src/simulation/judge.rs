@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::answers::group_name;
-use super::cluster::{Cluster, Desired, Process, Seconds, SimAlloc, SlotId};
+use super::checks::CheckState;
+use super::cluster::{ClientStatus, Cluster, Desired, Seconds, SimAlloc, SlotId, TaskEventKind};
 use crate::settings::{Amount, Settings};
 
 /// Says how the law was broken.
@@ -27,6 +28,15 @@ struct Run {
     /// The allocations that the run has to restart, each with the start of its task as the servers knew it.
     due: BTreeMap<u64, Option<Seconds>>,
     disturbed: BTreeSet<u64>,
+    /// The allocations that the run has reported as healthy, by their IDs.
+    restarted: BTreeMap<u64, Restarted>,
+}
+
+struct Restarted {
+    slot: SlotId,
+    /// The start of the process that was reported as healthy.
+    started: Seconds,
+    has_failed: bool,
 }
 
 impl Judge {
@@ -41,19 +51,50 @@ impl Judge {
         self.run = Run { due: chosen.map(|alloc| (alloc.id, alloc.report.started)).collect(), ..Run::default() };
     }
 
+    /// A new driver cannot know what became of an allocation that was collected before it began.
+    pub fn begin_driver(&mut self, cluster: &Cluster) {
+        self.run.restarted.retain(|id, _| cluster.alloc(*id).is_some());
+    }
+
+    pub fn note_restarted(&mut self, alloc: &SimAlloc) {
+        let restarted = Restarted { slot: alloc.slot, started: alloc.report.started.unwrap(), has_failed: false };
+        self.run.restarted.insert(alloc.id, restarted);
+    }
+
+    /// The user goes on after a failure, either of this allocation or of the whole run.
+    pub fn excuse(&mut self, alloc: Option<u64>) {
+        self.run.restarted.retain(|id, _| alloc.is_some_and(|excused| excused != *id));
+    }
+
     pub fn note_reading(&mut self, cluster: &Cluster) {
+        // A failure that was collected before any reading showed it leaves a slot that has to be filled.
+        self.run.restarted.retain(|id, restarted| {
+            let Some(alloc) = cluster.alloc(*id) else {
+                if restarted.has_failed && is_wanted(restarted.slot, cluster) {
+                    self.owed.insert(restarted.slot, Disturbance { alloc: *id, time: cluster.time });
+                }
+                return false;
+            };
+            alloc.desired == Desired::Run && !alloc.is_migrating
+        });
         let filled = cluster.allocs.iter().filter(|alloc| alloc.is_live() && is_wanted(alloc.slot, cluster));
         self.seen_filled.extend(filled.map(|alloc| alloc.slot));
     }
 
     /// Settles the slots that have served for long enough since their disturbance, or are no longer wanted.
     pub fn follow(&mut self, cluster: &Cluster, settings: &Settings) {
+        for (id, restarted) in &mut self.run.restarted {
+            restarted.has_failed |= cluster.alloc(*id).is_some_and(|alloc| alloc.report.status == ClientStatus::Failed);
+        }
         self.owed.retain(|slot, disturbance| {
             let is_filled = cluster.allocs.iter().filter(|alloc| alloc.slot == *slot).any(|alloc| {
-                serving(alloc, cluster).is_some_and(|process| {
-                    (alloc.id != disturbance.alloc || process.started > disturbance.time)
-                        && cluster.time - process.ready >= settings.min_healthy_time.0.as_secs()
-                })
+                let Some(process) = alloc.process else { return false };
+                let is_new =
+                    if alloc.id == disturbance.alloc { process.started > disturbance.time } else { !alloc.is_canary };
+                is_new
+                    && alloc.is_live()
+                    && process.serves(cluster.time)
+                    && cluster.time - process.ready >= settings.min_healthy_time.0.as_secs()
             });
             is_wanted(*slot, cluster) && !is_filled
         });
@@ -70,12 +111,41 @@ impl Judge {
             let proven = others.filter(|other| self.is_proven(other, cluster, settings));
             let proven = BTreeSet::from_iter(proven.map(|other| other.slot)).len();
             let floor = self.floor(group, cluster, settings);
-            let may_serve = alloc.process.is_some_and(|process| !process.is_broken(cluster.time));
-            if may_serve && proven < floor {
+            if !may_serve(alloc, cluster) {
+                continue;
+            }
+            if let Some(harm) = self.visible_harm(cluster) {
+                return Err(format!("{} was disturbed although {harm}", alloc.id));
+            }
+            if proven < floor {
                 return Err(format!("{} was disturbed while {proven} others were proven, and not {floor}", alloc.id));
             }
         }
         Ok(())
+    }
+
+    /// Every stop causes an evaluation, and every evaluation can deploy the latest version.
+    pub fn check_evaluation(&self, cluster: &Cluster) -> Result<(), Violation> {
+        let mut staying = cluster.allocs.iter().filter(|alloc| alloc.is_connected() && !alloc.is_migrating);
+        match staying.find(|alloc| cluster.is_outdated(alloc) && may_serve(alloc, cluster)) {
+            Some(outdated) => Err(format!("a request could move {} to another version", outdated.id)),
+            None => Ok(()),
+        }
+    }
+
+    /// Describes a crash or a failed check of an allocation that the run has restarted, if the servers show one.
+    fn visible_harm(&self, cluster: &Cluster) -> Option<String> {
+        self.run.restarted.iter().find_map(|(id, Restarted { started, .. })| {
+            let alloc = cluster.alloc(*id).filter(|alloc| !cluster.nodes[alloc.node].is_missed)?;
+            let mut reported = alloc.events[..alloc.report.events].iter();
+            let has_crashed = reported.any(|event| event.kind == TaskEventKind::Crash && event.time > *started);
+            let fails_check = matches!(alloc.check.shown, CheckState::Failed(_))
+                && cluster.is_reachable(alloc)
+                && alloc.is_connected()
+                && alloc.report.started == Some(*started);
+            (has_crashed || fails_check || alloc.report.status == ClientStatus::Failed)
+                .then(|| format!("{id} had failed after its restart"))
+        })
     }
 
     /// Notes a request that Nomad carries out.
@@ -94,6 +164,9 @@ impl Judge {
         if let Some(slot) = self.some_owed_slot() {
             return Err(format!("the restart completed while it owed {slot:?}"));
         }
+        if let Some(harm) = self.visible_harm(cluster) {
+            return Err(format!("the restart completed although {harm}"));
+        }
         let mut staying = cluster.allocs.iter().filter(|alloc| alloc.is_connected() && !alloc.is_migrating);
         match staying.find(|alloc| self.run.due.get(&alloc.id) == Some(&alloc.report.started)) {
             Some(missed) => Err(format!("the restart completed without {}", missed.id)),
@@ -101,10 +174,13 @@ impl Judge {
         }
     }
 
+    /// A process counts if it has served at the end of `--min-healthy-time`, and no result can yet show a later fault.
     fn is_proven(&self, alloc: &SimAlloc, cluster: &Cluster, settings: &Settings) -> bool {
         let least = settings.min_healthy_time.0.as_secs();
-        !self.owed.contains_key(&alloc.slot)
-            && serving(alloc, cluster).is_some_and(|process| cluster.time - process.started >= least)
+        let Some(process) = alloc.process else { return false };
+        let last_known = (process.started + least).max(cluster.time - cluster.spec.check.blind_time());
+        let is_in_slot = alloc.is_live() && !alloc.is_canary && !self.owed.contains_key(&alloc.slot);
+        is_in_slot && last_known.max(process.ready) <= cluster.time && !process.is_broken(last_known)
     }
 
     fn floor(&self, group: usize, cluster: &Cluster, settings: &Settings) -> usize {
@@ -121,9 +197,8 @@ impl Judge {
     }
 }
 
-/// Returns the process of an allocation that serves in its slot.
-fn serving(alloc: &SimAlloc, cluster: &Cluster) -> Option<Process> {
-    alloc.process.filter(|process| process.serves(cluster.time) && alloc.is_live() && !alloc.is_canary)
+fn may_serve(alloc: &SimAlloc, cluster: &Cluster) -> bool {
+    alloc.process.is_some_and(|process| !process.is_broken(cluster.time))
 }
 
 fn is_wanted(slot: SlotId, cluster: &Cluster) -> bool {

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use super::answers::{JOB, SimulatedApi};
+use super::answers::{JOB, SimulatedApi, alloc_id};
 use super::cluster::{BEGINNING, Cluster, Event, Seconds};
 use super::judge::{Judge, Violation};
 use super::story::Story;
-use crate::decide::{Decider, Progress, Step};
+use crate::decide::{Decider, Disturbance, Progress, Settlement, Step};
 use crate::observe::Observer;
 use crate::record::{Record, Status, VARIABLE_BYTES};
 use crate::settings::OnError;
@@ -100,10 +100,12 @@ impl Operator<'_> {
     }
 
     fn drive(&mut self, mut observer: Observer, mut decider: Decider) -> Result<Exit, Violation> {
+        self.judge.begin_driver(&self.api.cluster.borrow());
         while self.time() < END_OF_TIME {
             if let Some(exit) = self.tick(&mut observer, &mut decider)? {
                 if exit == Exit::Failed {
                     decider.record.status = Status::Failed;
+                    self.judge.excuse(None);
                 }
                 self.variable = Some(decider.record.items(VARIABLE_BYTES));
                 return Ok(exit);
@@ -121,21 +123,30 @@ impl Operator<'_> {
         let decision = decider.decide(&reading);
         for report in decision.reports.iter().filter(|report| !matches!(report.progress, Progress::Waiting(_))) {
             self.note(format!("{}: {:?}", report.alloc, report.progress));
+            if let Progress::Settled(Settlement::Proven { holder: Some(holder), .. }) = &report.progress {
+                self.judge.note_restarted(self.api.cluster.borrow().alloc(holder.parse().unwrap()).unwrap());
+            }
         }
         match decision.step {
             Step::ReadAgain(_) | Step::Wait(_) | Step::Confirm => {}
             Step::Evaluate => {
+                self.judge.check_evaluation(&self.api.cluster.borrow())?;
                 self.apply(Event::Evaluate);
                 decider.evaluated();
             }
-            Step::Disturb(batch, _) => {
+            Step::Disturb(batch, disturbance) => {
                 let batch = Vec::from_iter(batch.iter().map(|alloc| alloc.id.parse().unwrap()));
-                return self.disturb(&batch, decider);
+                return self.disturb(&batch, disturbance, decider);
             }
-            Step::SlotFailed(failure) if self.story.settings.on_error == OnError::Ask => {
+            Step::SlotFailed(failure) => {
+                self.note(format!("{failure:?}"));
+                if self.story.settings.on_error == OnError::Fail {
+                    return Ok(Some(Exit::Failed));
+                }
+                self.judge.excuse(Some(failure.alloc.parse().unwrap()));
                 decider.skip(&failure.alloc, self.api.time());
             }
-            Step::SlotFailed(_) | Step::FailForSkipped(_) => return Ok(Some(Exit::Failed)),
+            Step::FailForSkipped(_) => return Ok(Some(Exit::Failed)),
             Step::Fail(why) => {
                 self.note(why);
                 return Ok(Some(Exit::Failed));
@@ -146,9 +157,17 @@ impl Operator<'_> {
     }
 
     /// The write of the record can fail, and the driver can die before each request.
-    fn disturb(&mut self, batch: &[u64], decider: &mut Decider) -> Result<Option<Exit>, Violation> {
+    fn disturb(
+        &mut self,
+        batch: &[u64],
+        disturbance: Disturbance,
+        decider: &mut Decider,
+    ) -> Result<Option<Exit>, Violation> {
         self.note(format!("the batch is {batch:?}"));
         self.judge.check_batch(batch, &self.api.cluster.borrow(), &self.story.settings)?;
+        if disturbance != Disturbance::Restart {
+            self.judge.check_evaluation(&self.api.cluster.borrow())?;
+        }
         if self.happens_once_in(20) {
             return Ok(None);
         }
@@ -156,17 +175,17 @@ impl Operator<'_> {
             if self.is_killed(20) {
                 return Ok(Some(Exit::Killed));
             }
-            decider.sent(&id.to_string(), self.api.time().instant);
-            if !self.deliver(*id)? || self.happens_once_in(10) {
-                decider.lost_answer(&id.to_string(), "no answer".into(), self.api.time().instant);
+            decider.sent(&alloc_id(*id), self.api.time().instant);
+            if !self.deliver(*id, disturbance)? || self.happens_once_in(10) {
+                decider.lost_answer(&alloc_id(*id), "no answer".into(), self.api.time().instant);
             }
         }
         Ok(None)
     }
 
     /// Returns false if the request does not arrive.
-    fn deliver(&mut self, id: u64) -> Result<bool, Violation> {
-        let replace = self.story.settings.scope.replace;
+    fn deliver(&mut self, id: u64, disturbance: Disturbance) -> Result<bool, Violation> {
+        let replace = disturbance != Disturbance::Restart;
         let cluster = self.api.cluster.borrow();
         let alloc = cluster.alloc(id).unwrap();
         if (!replace && !cluster.is_reachable(alloc)) || (!self.story.is_mild && self.happens_once_in(10)) {

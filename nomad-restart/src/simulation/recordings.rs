@@ -8,6 +8,7 @@ use fastrand::Rng;
 use serde::Deserialize;
 
 use super::answers::{JOB, SimulatedApi};
+use super::checks::CheckSpec;
 use super::cluster::{Cluster, Event, JobSpec};
 use crate::model::{Alloc, Deployment, Evaluation, Node};
 use crate::source::Source;
@@ -26,7 +27,7 @@ impl Answers {
     fn facts(&self) -> Vec<String> {
         let mut facts = vec![
             format!("blocked: {}", self.evaluations.iter().any(Evaluation::is_blocked)),
-            format!("deploying: {}", self.deployment.as_ref().is_some_and(Deployment::is_active)),
+            format!("deployment: {:?}", self.deployment.as_ref().map(|deployment| &deployment.status)),
         ];
         for node in &self.nodes {
             let last_drain = node.last_drain.as_ref().map(|drain| &drain.status);
@@ -39,8 +40,9 @@ impl Answers {
             let next =
                 alloc.next().map(|id| self.allocs.iter().find(|next| next.id == id).map(|next| &next.client_status));
             facts.push(format!(
-                "[{} {} {}, tasks: {:?}, migrating: {}, canary: {}, next: {next:?}",
+                "[{} version {} {} {}, tasks: {:?}, migrating: {}, canary: {}, next: {next:?}",
                 alloc.name.rsplit_once('[').unwrap().1,
+                alloc.job_version,
                 alloc.desired_status,
                 alloc.client_status,
                 Vec::from_iter(alloc.tasks().map(|(_, task)| (&task.state, task.failed))),
@@ -54,8 +56,10 @@ impl Answers {
 }
 
 /// The subject of a story is the first allocation, which runs on node 0.
-fn events(step: &str, subject: u64, is_system: bool) -> Vec<Event> {
-    let nodes = if is_system { 0..1 } else { 0..3 };
+fn events(step: &str, subject: u64, cluster: &Cluster) -> Vec<Event> {
+    let last_of =
+        |version| cluster.allocs.iter().rfind(|alloc| alloc.is_live() && alloc.version == version).unwrap().id;
+    let nodes = if cluster.spec.is_system { 0..1 } else { 0..3 };
     match step {
         "deploy" => Vec::new(),
         "restart" => vec![Event::Restart(subject)],
@@ -74,6 +78,11 @@ fn events(step: &str, subject: u64, is_system: bool) -> Vec<Event> {
         "scale-up" => vec![Event::Scale { group: 0, count: 3 }],
         "canary" => vec![Event::Canary],
         "promote" => vec![Event::Promote],
+        "update" => vec![Event::Update { is_slow: true }],
+        "fail-deployment" => vec![Event::FailDeployment],
+        "stop-old" => vec![Event::Stop(last_of(0))],
+        "stop-new" => vec![Event::Stop(last_of(1))],
+        "revert" => vec![Event::Revert],
         _ => panic!("unknown step {step}"),
     }
 }
@@ -81,12 +90,14 @@ fn events(step: &str, subject: u64, is_system: bool) -> Vec<Event> {
 fn compare(story: &str, recording: &str) {
     let is_system = story.starts_with("system");
     let survives_disconnect = story.contains("disconnect");
-    let spec = JobSpec { is_system, counts: vec![3], nodes: 3, survives_disconnect, repeats_name: false };
+    let check = CheckSpec { interval: 1, consul: None };
+    let spec = JobSpec { is_system, counts: vec![3], nodes: 3, survives_disconnect, repeats_name: false, check };
     let api = SimulatedApi::new(Cluster::new(spec, Rng::with_seed(0)), true);
     let subject = api.cluster.borrow().allocs[0].id;
     for line in recording.lines() {
         let real: Answers = serde_json::from_str(line).unwrap();
-        for event in events(&real.step, subject, is_system) {
+        let events = events(&real.step, subject, &api.cluster.borrow());
+        for event in events {
             api.cluster.borrow_mut().apply(event);
         }
         for _ in 0..60 {
@@ -113,5 +124,5 @@ fn the_simulated_cluster_answers_as_nomad_did() {
             compared += 1;
         }
     }
-    assert!(compared >= 21, "only {compared} recordings were found");
+    assert!(compared >= 28, "only {compared} recordings were found");
 }

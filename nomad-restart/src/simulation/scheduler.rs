@@ -1,6 +1,8 @@
 //! The simulated servers stop, replace and link allocations as Nomad does in the recordings.
 
+use super::checks::SimCheck;
 use super::cluster::{ClientReport, ClientStatus, Cluster, Desired, Seconds, SimAlloc, SlotId, WantedSlot};
+use super::deployments::DeploymentState;
 
 const RESCHEDULE_DELAY: Seconds = 5;
 
@@ -10,7 +12,12 @@ impl Cluster {
         self.advance_drains();
         self.advance_deployment();
         if std::mem::take(&mut self.needs_evaluation) || !self.spec.is_system {
-            self.is_deploying |= !self.spec.is_system && self.allocs.iter().all(|alloc| !alloc.is_live());
+            if self.spec.is_system {
+                self.spread_failed_version();
+            } else if self.deployment == DeploymentState::Successful && self.allocs.iter().all(|alloc| !alloc.is_live())
+            {
+                self.begin_deployment();
+            }
             self.is_blocked = false;
             for position in 0..self.slots.len() {
                 self.reconcile(position);
@@ -83,7 +90,7 @@ impl Cluster {
     }
 
     /// Without a predecessor, an allocation of a service gets a name that no other slot has.
-    fn replace(&mut self, position: usize, predecessor: Option<u64>) {
+    pub fn replace(&mut self, position: usize, predecessor: Option<u64>) {
         let WantedSlot { id, name } = self.slots[position];
         let is_shared =
             self.slots.iter().any(|other| other.id != id && other.id.group == id.group && other.name == name);
@@ -120,22 +127,27 @@ impl Cluster {
             desired: Desired::Run,
             is_migrating: false,
             is_canary: false,
-            is_outdated: self.awaits_promotion,
+            version: self.version_to_place(),
+            is_slow: false,
+            events: Vec::new(),
+            check: SimCheck::new(self.spec.check),
             next: None,
             report: ClientReport {
                 status: ClientStatus::Pending,
                 started: None,
                 is_task_running: false,
                 verdict: None,
+                events: 0,
             },
             process: None,
             next_start: Some(self.time + 1),
+            is_killed: false,
             failed_at: None,
         });
         self.allocs.last_mut()
     }
 
-    /// Drains and deployments go by the clients' verdicts, and do not notice a restart in place.
+    /// Drains go by the clients' verdicts, and do not notice a restart in place.
     fn is_steady(&self) -> bool {
         let mut connected = self.allocs.iter().filter(|alloc| alloc.is_connected());
         !self.is_blocked && connected.all(|alloc| alloc.report.verdict.is_some() && !alloc.is_migrating)
@@ -162,54 +174,9 @@ impl Cluster {
         }
     }
 
-    fn advance_deployment(&mut self) {
-        if !self.is_deploying || self.awaits_promotion || !self.is_steady() {
-            return;
-        }
-        let Some(old) = self.allocs.iter_mut().find(|alloc| alloc.is_connected() && alloc.is_outdated) else {
-            self.is_deploying = false;
-            return;
-        };
-        old.desired = Desired::Stop;
-        let id = old.id;
-        if let Some(position) = self.slots.iter().position(|slot| slot.id == old.slot) {
-            self.replace(position, Some(id));
-        }
-    }
-
-    /// The canary of a service runs beside the allocation whose name it has. That of a system job replaces it.
-    pub fn deploy_canary(&mut self) {
-        let Some(slot) = self.slots.first().copied() else { return };
-        if self.is_deploying {
-            return;
-        }
-        let Some(canary) = self.place(slot) else { return };
-        canary.is_canary = true;
-        let id = canary.id;
-        self.is_deploying = true;
-        self.awaits_promotion = true;
-        self.change(|alloc| alloc.id != id, |alloc| alloc.is_outdated = true);
-        if self.spec.is_system {
-            self.change(
-                |alloc| alloc.slot == slot.id && alloc.id != id,
-                |alloc| {
-                    alloc.desired = Desired::Stop;
-                    alloc.next = Some(id);
-                },
-            );
-        }
-    }
-
-    pub fn promote(&mut self) {
-        self.awaits_promotion = false;
-        let slot = self.allocs.iter().find(|alloc| alloc.is_canary && alloc.is_live()).map(|canary| canary.slot);
-        self.change(|alloc| Some(alloc.slot) == slot && !alloc.is_canary, |alloc| alloc.desired = Desired::Stop);
-        self.change(|alloc| alloc.is_canary, |alloc| alloc.is_canary = false);
-    }
-
     /// A lower count gives up vacant slots first, and then those with the highest names. A deployment forbids scaling.
     pub fn scale(&mut self, group: usize, count: usize) {
-        if self.is_deploying {
+        if self.is_deploying() {
             return;
         }
         for _ in count..self.spec.counts[group] {
@@ -226,5 +193,6 @@ impl Cluster {
                 .push(WantedSlot { id: SlotId { group, number: self.index as usize }, name: self.free_name(group) });
         }
         self.spec.counts[group] = count;
+        self.register_counts();
     }
 }

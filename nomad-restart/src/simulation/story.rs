@@ -5,6 +5,7 @@ use std::time::Duration;
 use fastrand::Rng;
 
 use super::answers::group_name;
+use super::checks::{CheckSpec, ConsulSpec};
 use super::cluster::{BEGINNING, Cluster, Event, Fault, FaultKind, JobSpec, Seconds, SlotId};
 use crate::settings::{Amount, BatchWait, OnError, Period, Scope, Settings};
 
@@ -45,12 +46,20 @@ impl Story {
             nodes: rng.usize(2..=4),
             survives_disconnect: rng.bool(),
             repeats_name: rng.u8(0..4) == 0,
+            check: draw_check(&mut rng),
         };
         let mut planned = Vec::new();
         if !is_mild && rng.u8(0..4) > 0 {
             let kind = rng.choice([FaultKind::Crash, FaultKind::Fail, FaultKind::Hang]).unwrap();
-            let event = Event::Break(Fault { kind, after: rng.u64(0..12) });
+            let longest = rng.choice([12, 40]).unwrap();
+            let event = Event::Break(Fault { kind, after: rng.u64(0..longest) });
             planned.push(PlannedEvent { time: BEGINNING + rng.u64(0..20), event });
+        }
+        if !is_mild && rng.u8(0..5) == 0 {
+            let time = BEGINNING + rng.u64(1..SHORT);
+            let event = if rng.bool() { Event::Canary } else { Event::Update { is_slow: rng.bool() } };
+            planned.push(PlannedEvent { time, event });
+            planned.push(PlannedEvent { time: time + rng.u64(1..8), event: Event::FailDeployment });
         }
         Story {
             settings: draw_settings(&mut rng, &spec, is_mild),
@@ -83,8 +92,13 @@ impl Story {
         for planned in &mut self.planned {
             planned.time = time;
         }
-        self.planned.push(PlannedEvent { time, event: Event::Repair });
-        self.planned.push(PlannedEvent { time: time + SHORT, event: Event::Evaluate });
+        for event in [Event::Repair, Event::FailDeployment, Event::Revert] {
+            self.planned.push(PlannedEvent { time, event });
+        }
+        // Each evaluation reverts only one allocation of a system job.
+        for round in 1..=5 {
+            self.planned.push(PlannedEvent { time: time + round * SHORT, event: Event::Evaluate });
+        }
         self.settings.min_running = None;
         self.is_mild = true;
     }
@@ -97,7 +111,7 @@ impl Story {
         let Some(target) = self.rng.choice(live) else { return };
         let node = target.node;
         let nodes = if self.rng.bool() { 0..self.spec.nodes } else { node..node + 1 };
-        let events = match self.rng.u8(0..9) {
+        let events = match self.rng.u8(0..11) {
             0 => vec![Event::Stop(target.id)],
             1 => vec![Event::Drain(node)],
             2 => nodes.map(Event::Preempt).collect(),
@@ -105,6 +119,10 @@ impl Story {
             4 if !self.spec.is_system => vec![Event::Scale { group: target.slot.group, count: self.draw_count() }],
             5 => vec![Event::Canary],
             6 if !self.is_mild => vec![Event::Fail(target.id)],
+            7 => vec![Event::Update { is_slow: false }],
+            8 if cluster.is_reachable(target) => vec![Event::Restart(target.id)],
+            // A real agent of Consul would go on checking the tasks of a frozen client.
+            _ if self.spec.check.consul.is_some() => return,
             _ => vec![Event::Freeze(node)],
         };
         let longest = if self.is_mild || self.rng.bool() { SHORT } else { 10 * SHORT };
@@ -132,6 +150,14 @@ fn ending(event: Event) -> Option<Event> {
         Event::Canary => Some(Event::Promote),
         _ => None,
     }
+}
+
+fn draw_check(rng: &mut Rng) -> CheckSpec {
+    if rng.u8(0..4) > 0 {
+        return CheckSpec { interval: rng.choice([1, 1, 2, 5, 8]).unwrap(), consul: None };
+    }
+    let consul = ConsulSpec { failures_before_critical: rng.choice([1, 3]).unwrap(), is_delayed: rng.bool() };
+    CheckSpec { interval: rng.choice([1, 2, 4]).unwrap(), consul: Some(consul) }
 }
 
 fn draw_settings(rng: &mut Rng, spec: &JobSpec, is_mild: bool) -> Settings {
