@@ -100,7 +100,7 @@ const RELEASED_RECORDS: [&str; 5] = [
     include_str!("record-1ba3880.json"),
     include_str!("record-0e718cc9.json"),
     include_str!("record-08202f51.json"),
-    include_str!("record-0.10.0.json"),
+    include_str!("record-0d52e559.json"),
 ];
 
 /// Runs a test on all released records at once, because each restart waits for several seconds.
