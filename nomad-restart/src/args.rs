@@ -13,8 +13,8 @@ const AFTER_HELP: &str = r#"Options also work as Nomad spells them: -batch-size=
 
 Ctrl-C pauses a restart. Its record is the Nomad variable nomad-restart/JOB, so every machine can go on with it.
 
-Exit codes: 0 done or detached, 1 allocations have failed or did not come back, or a wait could not end, 2 error,
-3 cancelled, 4 paused or taken over.
+Exit codes: 0 done or detached, 1 allocations have failed or did not come back, a wait could not end, or --replace
+would change their version, 2 error, 3 cancelled, 4 paused or taken over.
 
 Set CONSUL_HTTP_ADDR to wait for Consul's checks. Also read: NOMAD_HTTP_AUTH, CONSUL_HTTP_TOKEN, CONSUL_HTTP_TOKEN_FILE,
 CONSUL_HTTP_AUTH, CONSUL_HTTP_SSL, CONSUL_HTTP_SSL_VERIFY, CONSUL_CACERT, CONSUL_CAPATH, CONSUL_CLIENT_CERT,

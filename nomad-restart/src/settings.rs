@@ -25,7 +25,7 @@ pub struct Options {
     /// Never leave fewer healthy allocations in a group, whatever else is down [default: all but one batch]
     #[arg(long, value_name = "N|P%")]
     min_running: Option<Amount>,
-    /// How long a restarted allocation must stay healthy, and any other must have run, to count as up [default: 10s]
+    /// How long an allocation must stay healthy to count as up; its checks then have to confirm that [default: 10s]
     #[arg(long, value_name = "TIME")]
     min_healthy_time: Option<Period>,
     /// Stop if an allocation is not healthy after this time, or another wait makes no progress [default: 5m]

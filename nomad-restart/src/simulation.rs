@@ -56,11 +56,11 @@ fn the_law_holds_in_a_sample() {
     }
 }
 
-/// These stories have coincidences that the sample lacks, such as a client that returns just before a batch, or an old
-/// drain of an ineligible node. A change to the draws gives their seeds other stories.
+/// These stories have coincidences that the sample lacks, such as a settled slot that is owed again after a resume, or the
+/// restart of a system job's failed canary. A change to the draws gives their seeds other stories.
 #[test]
 fn the_law_holds_in_rare_stories() {
-    check([485, 6250, 6355, 7421, 9483, 17825, 18775, 19281]);
+    check([644, 2103, 3694]);
 }
 
 #[test]

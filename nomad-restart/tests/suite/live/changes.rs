@@ -7,8 +7,16 @@ use super::probe::{Probe, keeps};
 use super::{system_job, web};
 use crate::program::{Running, has, lacks, signal};
 
-pub const SCENARIOS: &[fn(&Lab)] =
-    &[resumed_after_failure, slow_replacement, scaled, stopped_and_purged, parts, system];
+pub const SCENARIOS: &[fn(&Lab)] = &[
+    resumed_after_failure,
+    slow_replacement,
+    crash_after_its_batch,
+    failed_deployment,
+    scaled,
+    stopped_and_purged,
+    parts,
+    system,
+];
 
 fn resumed_after_failure(lab: &Lab) {
     lab.deploy(&job_file("resume-failed"));
@@ -24,6 +32,30 @@ fn slow_replacement(lab: &Lab) {
     keeps(lab, "replace-unhealthy", 1, 2, || {
         has(&lab.restart("-replace replace-unhealthy").exits(0), "done: 2 of 2");
     });
+}
+
+fn crash_after_its_batch(lab: &Lab) {
+    lab.deploy(&web("crashing", 2));
+    let driver = lab.restart("-batch-wait=1h crashing").until("between batches");
+    let allocs = lab.list("job/crashing/allocations");
+    let restarted = allocs.iter().find(|alloc| alloc["TaskStates"]["srv"]["Restarts"] == 1).unwrap();
+    lab.put(
+        &format!("client/allocation/{}/signal", restarted["ID"].as_str().unwrap()),
+        &json!({ "Signal": "SIGKILL" }),
+    );
+    has(&driver.exits(1), "1 of 2 restarted, 1 untouched");
+}
+
+fn failed_deployment(lab: &Lab) {
+    let file = web("abandoned", 2).replace("max_parallel     = 2", "max_parallel = 1");
+    lab.deploy(&file);
+    lab.submit(&file.replace("sleep 4", "sleep 900"));
+    until("the update begins", || lab.list("job/abandoned/allocations").len() == 3);
+    let id = &lab.get("job/abandoned/deployment")["ID"];
+    lab.put(&format!("deployment/fail/{}", id.as_str().unwrap()), &json!({ "DeploymentID": id }));
+    has(&lab.restart("-replace abandoned").exits(1), "nomad job revert abandoned 0");
+    lab.put("job/abandoned/revert", &json!({ "JobID": "abandoned", "JobVersion": 0 }));
+    keeps(lab, "abandoned", 1, 2, || has(&lab.restart("-replace abandoned").exits(0), "done: "));
 }
 
 /// A restart that stays in its first batch. No allocation is old enough to count towards a floor.
