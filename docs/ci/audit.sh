@@ -10,7 +10,7 @@
 #
 # RAFTSCOPE=program runs another program than `raftscope`.
 #
-# It exits as `raftscope audit` does.
+# It exits as `raftscope audit` does, and with 2 if one of its own steps fails.
 set -eu
 
 if [ $# -lt 2 ]; then
@@ -19,7 +19,10 @@ if [ $# -lt 2 ]; then
 fi
 evidence=$1 reports=$2
 shift 2
+# A command that fails, such as cp on a full disk, usually exits with 1. Here, that code means a wrong count.
+trap 'if [ $? = 1 ]; then exit 2; fi' EXIT
 mkdir -p "$reports"
+rm -f "$reports/audit.txt" "$reports/audit.json" "$reports/audit.sarif" "$reports/audit.xml"
 # A cache can restore the ledger with a wider mode, or with another owner. If chmod fails, a private copy replaces it below.
 if [ -f "$reports/ledger.db" ]; then chmod go= "$reports/ledger.db" || true; fi
 
@@ -57,4 +60,5 @@ else
     fi
 fi
 cat "$reports/audit.txt"
+trap - EXIT
 exit "$code"

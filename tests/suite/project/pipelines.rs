@@ -119,6 +119,15 @@ fn the_script_ends_as_the_audit_does_and_leaves_every_report() {
 }
 
 #[test]
+fn a_failed_step_of_the_script_is_no_wrong_count_and_leaves_no_old_report() {
+    let runner = Runner::new();
+    fs::create_dir_all(runner.path("reports/ledger.new/cannot-be-removed")).unwrap();
+    fs::write(runner.path("reports/audit.xml"), "from the last run").unwrap();
+    runner.run_to(2, &script(&data_dir("oracles/healthy"), ""), "");
+    assert!(!runner.path("reports/audit.xml").exists());
+}
+
+#[test]
 #[ignore = "slow"]
 fn the_script_fails_once_for_each_fault_if_asked_to() {
     let (runner, data) = (Runner::new(), data_dir("oracles/waiting_child_stopped"));
