@@ -144,6 +144,7 @@ pub fn diagnose(
             let answer = question.answer(report, verdict, paged, ProblemSource::Ledger(ledger))?;
             let observe = || Observation::of_ledger(answer.report.clone(), ledger);
             let metrics = question.wants_metrics.then(observe).transpose()?;
+            let metrics = metrics.map(|observation| observation.with_unreadable(&span.unreplayed));
             Ok(ClusterDiagnosis { since: span.entries.map(|_| first), doubts, metrics, ..answer })
         }
     }

@@ -12,6 +12,7 @@
 # - A page is never split. If `doctor` first takes two faults for one, they keep sharing a page.
 # - If a server stops, a new incident can page up to 90 seconds later.
 # - If a failed batch job is collected during a gap of every recorder, its page resolves.
+# - If a cron job's cluster gets another ID, or its file is removed on purpose, RaftscopeSilent fires for a day.
 # - With `honor_labels: true`, a Nomad namespace that equals the target's own `namespace` label counts as no namespace.
 # - If `external_labels` has a `namespace`, Prometheus adds it to the alerts that have none.
 groups:
@@ -35,14 +36,22 @@ groups:
       - record: cluster:raftscope_reference
         expr: bottomk by (job, cluster_id) (1, instance:raftscope_current)
 
+      # The single runs that could not see what they were asked about, such as a timer whose token has lost its policy.
+      # A run with gaps or unreadable entries has no sure answer either, but it has seen the rest of its log.
+      - record: instance:raftscope_blind
+        expr: |
+          raftscope_answered == 0
+          unless (raftscope_following == 1 or raftscope_gaps > 0 or raftscope_unreadable_entries > 0)
+
       # The errors that each target knows of. The value is the entry at which the error began.
       # A target that dies or falls behind keeps its errors for up to a day, unless a current target has them too.
+      # A blind target can report new errors, but keeps its old ones until it sees again.
       - record: instance:raftscope_errors
         expr: |
           raftscope_error_start_index and on (job, instance, cluster_id) instance:raftscope_current
           or (
             instance:raftscope_errors
-            unless on (job, instance, cluster_id) instance:raftscope_current
+            unless on (job, instance, cluster_id) (instance:raftscope_current unless instance:raftscope_blind)
             unless on (cluster_id, error) (
               raftscope_error_start_index and on (job, instance, cluster_id) instance:raftscope_current
             )
@@ -62,7 +71,7 @@ groups:
           and on (job, instance, cluster_id) cluster:raftscope_reference
 
       # The errors that have not ended. The reference decides alone about an error whose start it has seen.
-      # It may have missed any other error, so the word of another target is enough for those.
+      # It may have missed any other error, so the word of another target is enough for those. A blind one ends none.
       - record: cluster:raftscope_lasting_errors
         expr: |
           cluster:raftscope_reported_errors
@@ -73,6 +82,7 @@ groups:
               > on (job, cluster_id) group_left cluster:raftscope_reference
               <= on (job, cluster_id) group_left () (
                 raftscope_last_index and on (job, instance, cluster_id) cluster:raftscope_reference
+                unless instance:raftscope_blind
               )
             )
           )
@@ -257,18 +267,28 @@ groups:
             {{- with label "repair" $info }} Repair: {{ . }}{{ end }}
             {{- end }}
 
+      # The targets that cannot be scraped, and those that have lost the file of a cron job or a timer within a day.
+      # A file without a cluster ID is from an empty log, so any other file of that target can be its successor.
+      - record: instance:raftscope_missing
+        expr: |
+          group by (job, instance) (
+            up == 0 and on (job, instance) last_over_time(raftscope_following[1d])
+            or up{job="raftscope"} == 0
+            or (
+              last_over_time(raftscope_following{cluster_id!=""}[1d]) == 0 unless on (job, instance, cluster_id) raftscope_following
+              or last_over_time(raftscope_following{cluster_id=""}[1d]) == 0 unless on (job, instance) raftscope_following
+            )
+            unless on (job, instance) (last_over_time(up[1d]) unless up)
+          )
+
       - alert: RaftscopeSilent
         expr: |
           max by (job, instance) (
-            up == 0 and on (job, instance) last_over_time(raftscope_following[1d])
-            or up{job="raftscope"} == 0
+            instance:raftscope_missing
             or time() - raftscope_diagnosis_timestamp_seconds > 120 and raftscope_following == 1
             or time() - raftscope_diagnosis_timestamp_seconds > 900
           )
-          or (
-            absent(raftscope_following{evidence!="live"})
-            unless on () (up == 0 and on (job, instance) last_over_time(raftscope_following[1d]) or up{job="raftscope"} == 0)
-          )
+          or (absent(raftscope_following{evidence!="live"}) unless on () instance:raftscope_missing)
         for: 1m
         labels:
           severity: critical
@@ -276,6 +296,35 @@ groups:
           summary: >-
             {{ with $labels.instance }}raftscope on {{ . }} does not report{{ else }}No raftscope reports{{ end }}
           description: Incidents can go unnoticed. Check that it runs, and that it can read the server's data directory.
+
+      # Only you know whether a timer should exist. Enable this rule if you run `doctor --live --format prometheus`.
+      # - alert: RaftscopeTimerAbsent
+      #   expr: absent(raftscope_following{evidence="live"})
+      #   for: 15m
+      #   labels:
+      #     severity: critical
+      #   annotations:
+      #     summary: The timer that reads the cluster's health checks does not report
+
+      - alert: RaftscopeBlind
+        expr: max by (job, instance, cluster_id) (instance:raftscope_blind)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: raftscope on {{ $labels.instance }} cannot tell what is wrong
+          description: >-
+            Incidents can go unnoticed. Its log may be empty, its token may lack a policy, or a client or Consul may not
+            answer. To see the reason, run its command without -q and --format prometheus.
+
+      - alert: RaftscopeUnreadableEntries
+        expr: max by (cluster_id) (raftscope_unreadable_entries - raftscope_enterprise_entries) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: raftscope cannot read {{ $value }} entries of the raft log
+          description: What they did is unknown. If Nomad was upgraded, upgrade raftscope too. Otherwise run raftscope info.
 
       # `doctor --live` reads no log, so its answer always seems new.
       - alert: NomadLogStopped

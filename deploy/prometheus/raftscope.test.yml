@@ -476,3 +476,65 @@ tests:
         exp_samples:
           - labels: '{alertname="NomadLogStopped"}'
             value: 1
+
+  - name: a blind timer is an alert, and its page stays until a run has seen the check pass
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_following{job="raftscope", instance="a", cluster_id="c"}', values: "1x20" }
+      - { series: 'raftscope_first_index{job="raftscope", instance="a", cluster_id="c"}', values: "0x20" }
+      - { series: 'raftscope_following{job="live", instance="m", cluster_id="c", evidence="live"}', values: "0x20" }
+      - { series: 'raftscope_first_index{job="live", instance="m", cluster_id="c", evidence="live"}', values: "0x20" }
+      - { series: 'raftscope_last_index{job="live", instance="m", cluster_id="c", evidence="live"}', values: "900x20" }
+      - { series: 'raftscope_answered{job="live", instance="m", cluster_id="c", evidence="live"}', values: "1x4 0x9 1x5" }
+      - series: 'raftscope_error_start_index{job="live", instance="m", cluster_id="c", evidence="live", incident="i", error="e", page="hung"}'
+        values: "500x4 stale"
+    promql_expr_test:
+      - expr: count by (alertname, incident) (ALERTS{alertstate="firing"})
+        eval_time: 14m
+        exp_samples:
+          - { labels: '{alertname="NomadIncident", incident="hung"}', value: 1 }
+          - { labels: '{alertname="RaftscopeBlind"}', value: 1 }
+      - { expr: ALERTS, eval_time: 18m, exp_samples: [] }
+
+  - name: an empty log is an alert, which ends when the log has entries again
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_following{job="node", instance="a"}', values: "0x5 stale" }
+      - { series: 'raftscope_answered{job="node", instance="a"}', values: "0x5 stale" }
+      - { series: 'raftscope_following{job="node", instance="a", cluster_id="c"}', values: "_x6 0x9" }
+      - { series: 'raftscope_answered{job="node", instance="a", cluster_id="c"}', values: "_x6 1x9" }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS)
+        eval_time: 4m
+        exp_samples: [{ labels: '{alertname="RaftscopeBlind"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 12m, exp_samples: [] }
+
+  - name: a lost file is an alert beside the file of another cluster, unless its target was removed
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_following{job="node", instance="a", cluster_id="kept"}', values: "0x60" }
+      - { series: 'raftscope_following{job="node", instance="a", cluster_id="lost"}', values: "0x4 stale" }
+      - { series: 'raftscope_following{job="live", instance="m", cluster_id="kept", evidence="live"}', values: "0x4 stale" }
+      - { series: 'raftscope_following{job="node", instance="removed", cluster_id="kept"}', values: "0x4 stale" }
+      - { series: 'up{job="node", instance="removed"}', values: "1x4 stale" }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - { labels: '{alertname="RaftscopeSilent", instance="a"}', value: 1 }
+          - { labels: '{alertname="RaftscopeSilent", instance="m"}', value: 1 }
+
+  - name: unreadable entries are only a warning, and those of Nomad Enterprise are not even that
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_following{instance="a", cluster_id="new"}', values: "0x5" }
+      - { series: 'raftscope_answered{instance="a", cluster_id="new"}', values: "0x5" }
+      - { series: 'raftscope_unreadable_entries{instance="a", cluster_id="new"}', values: "7x5" }
+      - { series: 'raftscope_enterprise_entries{instance="a", cluster_id="new"}', values: "4x5" }
+      - { series: 'raftscope_answered{instance="b", cluster_id="enterprise"}', values: "0x5" }
+      - { series: 'raftscope_unreadable_entries{instance="b", cluster_id="enterprise"}', values: "4x5" }
+      - { series: 'raftscope_enterprise_entries{instance="b", cluster_id="enterprise"}', values: "4x5" }
+    promql_expr_test:
+      - expr: count by (alertname, cluster_id, severity) (ALERTS)
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="RaftscopeUnreadableEntries", cluster_id="new", severity="warning"}', value: 1 }]

@@ -24,8 +24,14 @@ pub(super) fn add_evidence(families: &mut Families, observation: &Observation) {
     families.gauge("gaps", "Ranges of entries that the log or the ledger lacks.", observation.gaps as f64);
     let help = "1 if no problem can hide in missing or unreadable entries.";
     families.gauge("evidence_complete", help, f64::from(u8::from(report.complete)));
-    let unreadable = observation.replayed.as_ref().map(|replayed| replayed.unreadable_entries as f64);
-    families.gauge("unreadable_entries", "Entries that cannot be decoded, or have an unknown type.", unreadable);
+    let help = "0 if the run could not answer its question, so that the lack of an incident proves nothing.";
+    families.gauge("answered", help, f64::from(u8::from(report.is_answered() && report.is_examined)));
+    if let Some(unreadable) = &observation.unreadable {
+        let help = "Entries that cannot be decoded, or have an unknown type.";
+        families.gauge("unreadable_entries", help, unreadable.all as f64);
+        let help = "The unreadable entries that belong to Nomad Enterprise.";
+        families.gauge("enterprise_entries", help, unreadable.of_enterprise as f64);
+    }
     families.gauge("ledger_size_bytes", "The size of the ledger.", observation.ledger_bytes.map(|bytes| bytes as f64));
 }
 

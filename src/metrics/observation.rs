@@ -8,8 +8,8 @@ use crate::doctor::{Doctor, DoctorReport};
 use crate::filter::{EntryType, Facts, Filter, JobFact};
 use crate::health::timeline::JobAvailability;
 use crate::ledger::{LedgerError, LedgerFile, LedgerSummary};
-use crate::replay::Replay;
 use crate::replay::base::Hole;
+use crate::replay::{Reached, Replay};
 use crate::types::{Index, JobKey, Term};
 
 pub struct Observation {
@@ -21,15 +21,20 @@ pub struct Observation {
     /// Problems that began after this entry are known from their start.
     pub(super) first_index: Index,
     pub(super) gaps: usize,
+    pub(super) unreadable: Option<UnreadableEntries>,
     pub(super) replayed: Option<ReplayObservation>,
     pub(super) ledger_bytes: Option<u64>,
+}
+
+pub(super) struct UnreadableEntries {
+    pub all: usize,
+    pub of_enterprise: usize,
 }
 
 /// What a ledger does not have.
 pub(super) struct ReplayObservation {
     pub term: Term,
     pub elections: usize,
-    pub unreadable_entries: usize,
     pub jobs: Vec<(JobKey, JobAvailability)>,
 }
 
@@ -48,7 +53,6 @@ impl Observation {
         let replayed = ReplayObservation {
             term: reached.term,
             elections: doctor.elections_in_last_hour(report.at),
-            unreadable_entries: reached.undecodable.len() + reached.unknown_type.len(),
             jobs: jobs.map(|(key, capacity)| (key.clone(), capacity)).collect(),
         };
         let has_gap = reached.passed.iter().any(|damage| Hole::of(damage).is_some());
@@ -58,9 +62,11 @@ impl Observation {
             last_entry_time: doctor.now().time,
             first_index: if has_gap { doctor.replayed_from() } else { replay.base.index() },
             gaps: reached.passed.len() + usize::from(reached.stopped_by.is_some()),
+            unreadable: None,
             replayed: Some(replayed),
             ledger_bytes: None,
         }
+        .with_unreadable(reached)
     }
 
     pub fn of_ledger(report: DoctorReport, ledger: &LedgerFile) -> Result<Self, LedgerError> {
@@ -76,9 +82,15 @@ impl Observation {
             last_entry_time,
             first_index: Index(0),
             gaps: 0,
+            unreadable: None,
             replayed: None,
             ledger_bytes: None,
         }
+    }
+
+    pub(crate) fn with_unreadable(self, reached: &Reached) -> Self {
+        let all = reached.undecodable.len() + reached.unknown_type.len();
+        Observation { unreadable: Some(UnreadableEntries { all, of_enterprise: reached.enterprise.len() }), ..self }
     }
 
     /// A ledger reaches further back than the replay that is being recorded.

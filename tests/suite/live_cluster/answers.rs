@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::server::{PlayedCluster, Token, recorded, recorded_answer};
 use super::{diagnosis, problem, text};
+use crate::metrics::Metrics;
 use crate::support::commands::{check_sarif, check_schema, run_to};
 
 #[test]
@@ -234,6 +235,20 @@ fn a_list_is_whole_only_if_the_rules_prove_it() {
     });
     let coverage = &cluster.run(1, "audit --json").json()["coverage"];
     assert!(text(&coverage["text"]).contains("covers only the namespaces default and shop"), "{coverage}");
+}
+
+#[test]
+fn the_metrics_show_a_token_that_can_see_no_job() {
+    let answered = |cluster: PlayedCluster| {
+        Metrics::parse(&cluster.run(0, "doctor -q --format prometheus").stdout).value("answered")
+    };
+    assert_eq!(answered(PlayedCluster::new(Token::Recommended)), Some(1.0));
+    let without_policy = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        if ["job", "alloc", "eval", "deployment"].iter().any(|list| path.starts_with(list)) {
+            answer.set(403, "Permission denied");
+        }
+    });
+    assert_eq!(answered(without_policy), Some(0.0));
 }
 
 #[test]

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::report::page::log_of;
 use crate::support::commands::{fixture, refused, run_to};
+use crate::support::synth::server::{Backend, StandInServer};
 
 #[cfg(target_os = "linux")]
 mod following;
@@ -55,13 +56,30 @@ impl Metrics {
         self.0.get(name).map(Vec::as_slice).unwrap_or_default()
     }
 
-    fn value(&self, name: &str) -> Option<f64> {
+    pub fn value(&self, name: &str) -> Option<f64> {
         self.samples(name).first().map(|sample| sample.value)
     }
 
     /// The values by one label.
     pub fn by(&self, name: &str, label: &str) -> BTreeMap<String, f64> {
         self.samples(name).iter().map(|sample| (sample.labels[label].clone(), sample.value)).collect()
+    }
+}
+
+#[test]
+fn a_run_says_whether_it_has_answered_and_what_it_could_not_read() {
+    let folder = tempfile::tempdir().unwrap();
+    StandInServer::new(folder.path(), Backend::Bolt);
+    assert_eq!(Metrics::of(&[folder.path().to_str().unwrap()]).value("answered"), Some(0.0));
+    assert_eq!(Metrics::of(&[&fixture("oracles/healthy")]).value("answered"), Some(1.0));
+
+    let log = fixture("oracles/unknown_types");
+    let ledger = folder.path().join("ledger.db").display().to_string();
+    run_to(3, &["audit", "--db", &ledger, &log]);
+    for path in [log, ledger] {
+        let metrics = Metrics::of(&[&path]);
+        let values = ["answered", "unreadable_entries", "enterprise_entries"].map(|name| metrics.value(name));
+        assert_eq!(values, [0.0, 5.0, 1.0].map(Some), "{path}");
     }
 }
 
