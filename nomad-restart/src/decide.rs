@@ -16,8 +16,8 @@
 //! - Every request that can disturb an allocation is a step of this decision, and so is an evaluation. None of them moves
 //!   an allocation that may serve to another version of the job.
 //!
-//! `watch` judges one owed slot, `settled` follows the slot afterwards, and `harm` tells both what a failure is. `between`
-//! decides what happens when no batch is under way.
+//! `watch` judges one owed slot, and `settled` follows the slot afterwards. `harm` defines the failures for both.
+//! `between` decides what happens when no batch is under way.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

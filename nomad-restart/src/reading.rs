@@ -30,9 +30,9 @@ impl Reading {
         self.observations.values().filter(move |seen| seen.alloc.task_group == group)
     }
 
-    /// Returns the time after which every check of a group has had a result.
-    pub fn longest_lag(&self, group: &str) -> Duration {
-        self.observations_of(group).map(Observation::longest_lag).max().unwrap_or_default()
+    /// Returns the time after which every observed check has had a result.
+    pub fn longest_lag(&self) -> Duration {
+        self.observations.values().map(Observation::longest_lag).max().unwrap_or_default()
     }
 
     pub fn node(&self, id: &str) -> Option<&Node> {

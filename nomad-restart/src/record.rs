@@ -140,6 +140,10 @@ impl Record {
 
     /// Makes this process the driver. The skipped slots return to the batch.
     pub fn resume(&mut self, time: Timestamp) {
+        if self.status == Status::Failed {
+            excuse(&mut self.restarting);
+        }
+        excuse(&mut self.skipped);
         self.status = Status::Running;
         self.driver = driver();
         self.note.clear();
@@ -259,6 +263,12 @@ impl Record {
 
     pub fn progress(&self) -> String {
         format!("{} of {} restarted", self.restarted.len(), self.total)
+    }
+}
+
+fn excuse(slots: &mut [Slot]) {
+    for slot in slots {
+        slot.note.is_excused = true;
     }
 }
 

@@ -223,7 +223,7 @@ impl<'a> Driver<'a> {
             Step::Fail(why) => return Err(self.fail(reading, &why)),
             Step::FailForSkipped(allocs) => {
                 let ids = Vec::from_iter(allocs.iter().map(|alloc| self.say.id(alloc))).join(", ");
-                return Err(self.fail(reading, &format!("{ids} did not come back")));
+                return Err(self.fail(reading, &format!("{ids} failed or did not come back")));
             }
             Step::Complete(warnings) => return Err(self.complete(reading, warnings)),
         }

@@ -45,6 +45,9 @@ pub struct SlotNote {
     /// The readiness checks that passed before the disturbance. They have to pass again, even in a later run.
     #[serde(default, skip_serializing_if = "CheckKeys::is_empty")]
     pub passed: CheckKeys,
+    /// The user has chosen to go on after a failure. The slot may have been repaired, so only its present health counts.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_excused: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -125,6 +128,7 @@ impl Slot {
                 index,
                 time: now.time.wall,
                 passed: seen.passed.clone(),
+                is_excused: false,
             },
         }
     }

@@ -28,6 +28,8 @@ const BOOKKEEPING: [&str; 11] = [
     "VersionTag",
 ];
 const COUNT: [&str; 2] = ["Count", "Scaling"];
+/// In these maps, an empty value differs from a missing one.
+const USER_DATA: [&str; 3] = ["Config", "Env", "Meta"];
 
 /// Everything that one version of a job says about one group, apart from its count.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -46,7 +48,9 @@ impl Definition {
 fn without(mut value: Value, keys: &[&str]) -> Value {
     match &mut value {
         Value::Object(fields) => fields.retain(|key, field| {
-            *field = without(field.take(), &[]);
+            if !USER_DATA.contains(&&**key) {
+                *field = without(field.take(), &[]);
+            }
             !keys.contains(&&**key) && is_set(field)
         }),
         Value::Array(items) => {
@@ -151,6 +155,6 @@ mod tests {
         assert_eq!(first, job(1, 5, "web:1", json!({})));
         let updated = job(1, 2, "web:2", Value::Null);
         assert_eq!([first[0] == updated[0], first[1] == updated[1]], [true, false]);
-        assert_ne!(first[0], job(1, 2, "web:1", json!({ "retry": "1" }))[0]);
+        assert_ne!(first[0], job(1, 2, "web:1", json!({ "retry": "" }))[0]);
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::stall::{Milestone, Stall};
+use super::stall::{Milestone, Obstacle, Stall};
 use super::{Decider, Disturbance, Step, UnsettledSlot};
 use crate::drain::NEXT_STOP;
 use crate::health::Observation;
@@ -25,15 +25,6 @@ pub fn time_to_watch(floor: usize, group: &Group, reading: &Reading) -> Duration
 
 fn hidden_delay(group: &Group, reading: &Reading) -> Duration {
     reading.observations_of(&group.name).map(Observation::hidden_delay).max().unwrap_or_default()
-}
-
-/// A wait that fails if it makes no progress.
-struct Obstacle {
-    why: String,
-    remedy: &'static str,
-    reached: Milestone,
-    /// The wait may take this much longer than others.
-    grace: Duration,
 }
 
 impl Decider {
@@ -72,21 +63,22 @@ impl Decider {
 
     pub(super) fn between_batches(&mut self, reading: &Reading, unsettled: &[UnsettledSlot]) -> Step {
         let now = &reading.now;
-        if let Some(doubt) = self.settled.doubt() {
-            return Step::Wait(doubt);
+        let group = self.record.next_group(now);
+        if group.is_some() && self.record.is_resting(now.time) {
+            return match self.record.settings.batch_wait {
+                BatchWait::Fixed(wait) => Step::Wait(format!("waiting {wait} between batches")),
+                BatchWait::Ask => Step::Confirm,
+            };
+        }
+        if let Some(obstacle) = self.settled.obstacle(reading) {
+            return self.wait_for(obstacle, reading);
         }
         let scope = &self.record.settings.scope;
         // This replaces the failed allocations, and proves before any stop that the token can have a node filled again.
         if scope.evaluates(&now.job) && !self.has_evaluated && matches!(reading.rollout, Rollout::Settled) {
             return Step::Evaluate;
         }
-        let Some(group) = self.record.next_group(now) else { return self.conclude(reading, unsettled) };
-        if self.record.is_resting(now.time) {
-            return match self.record.settings.batch_wait {
-                BatchWait::Fixed(wait) => Step::Wait(format!("waiting {wait} between batches")),
-                BatchWait::Ask => Step::Confirm,
-            };
-        }
+        let Some(group) = group else { return self.conclude(reading, unsettled) };
         self.record.batch_ended = None;
         if let Some(obstacle) = self.other_work(group, reading) {
             return self.wait_for(obstacle, reading);
@@ -105,7 +97,7 @@ impl Decider {
                     why: format!("waiting: {why}"),
                     remedy: budget.remedy(),
                     reached: Milestone::AllocationsUp(budget.up()),
-                    grace: group.shutdown().saturating_add(reading.longest_lag(&group.name)),
+                    grace: group.shutdown().saturating_add(reading.longest_lag()),
                 };
                 self.wait_for(obstacle, reading)
             }
@@ -183,7 +175,7 @@ impl Decider {
                 why: format!("waiting: {}", first.text),
                 remedy: "repair that, or give the slot up with --cancel",
                 reached: Milestone::SlotsOwed(unsettled.len()),
-                grace: reading.observations.values().map(Observation::longest_lag).max().unwrap_or_default(),
+                grace: reading.longest_lag(),
             };
             return self.wait_for(obstacle, reading);
         }

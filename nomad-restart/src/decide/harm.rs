@@ -1,16 +1,15 @@
-//! Decides whether an allocation that the run has restarted has failed. The rules are the same during its batch and after it.
+//! Decides whether an allocation that the run has restarted has failed.
 
 use jiff::Timestamp;
 
-use crate::checks::Verdict;
-use crate::health::Observation;
+use crate::checks::{CheckKeys, Verdict};
 use crate::model::{Alloc, Job};
 use crate::reading::Reading;
 
-/// Each variant has the reason.
+/// A sign that a restart has done harm, with the reason.
 #[derive(Clone)]
 pub enum Harm {
-    /// One of Nomad's checks has failed once, or a readiness check no longer passes. The next result may clear that.
+    /// A check fails, but may well pass again: it has failed only once, it is about readiness, or the tasks are starting.
     Suspected(String),
     Certain(String),
 }
@@ -23,39 +22,40 @@ pub fn final_failure(alloc: &Alloc, job: &Job) -> Option<String> {
     (alloc.has_finished() && !job.is_batch()).then(|| "its tasks ended".into())
 }
 
-/// Names a task that has crashed after `time`, which is by the clock of the allocation's node.
-pub fn crash(alloc: &Alloc, time: Option<Timestamp>) -> Option<String> {
-    let (name, _) = alloc.tasks().find(|(_, task)| task.has_crash_after(time))?;
+/// Names a task that has crashed after `time`, which is by the clock of the allocation's node. A brief task serves nobody,
+/// and may need several attempts.
+pub fn crash(alloc: &Alloc, job: &Job, time: Option<Timestamp>) -> Option<String> {
+    let is_brief = |task| job.group(&alloc.task_group).is_some_and(|group| group.is_brief(task));
+    let (name, _) = alloc.tasks().find(|(name, task)| task.has_crash_after(time) && !is_brief(name))?;
     Some(format!("task {name} crashed after the restart"))
 }
 
-/// Judges an allocation that was healthy when its tasks had last started at `started`.
-pub fn since_health(alloc: &Alloc, started: Option<Timestamp>, reading: &Reading) -> Option<Harm> {
+/// Judges an allocation that was healthy when its tasks had last started at `started`. `ready` has the readiness checks
+/// that it passed then.
+pub fn since_health(alloc: &Alloc, started: Option<Timestamp>, ready: &CheckKeys, reading: &Reading) -> Option<Harm> {
     if alloc.is_unreachable() {
         return None;
     }
-    if let Some(why) = final_failure(alloc, &reading.now.job).or_else(|| crash(alloc, started)) {
+    let job = &reading.now.job;
+    if let Some(why) = final_failure(alloc, job).or_else(|| crash(alloc, job, started)) {
         return Some(Harm::Certain(why));
     }
     if let Some((name, _)) = alloc.tasks().find(|(_, task)| task.has_check_restart_after(started)) {
         return Some(Harm::Certain(format!("failed its checks after the restart, so Nomad restarted task {name}")));
     }
-    // If somebody else has restarted the tasks, their checks may fail until they are up again.
     let seen = reading.observations.get(&alloc.id)?;
-    if alloc.started() != started || seen.interruption().is_some() {
+    if seen.interruption().is_some() {
         return None;
     }
-    of_checks(seen)
-}
-
-fn of_checks(seen: &Observation) -> Option<Harm> {
+    // If somebody else has restarted the tasks, their checks may fail until they are up again.
+    let is_starting = alloc.started() != started;
     let mut harm = None;
     for check in &seen.checks {
         let Verdict::Failing(why) = &check.verdict else { continue };
-        if !check.is_readiness && check.is_confirmed {
+        if !check.is_readiness && check.is_confirmed && !is_starting {
             return Some(Harm::Certain(format!("fails its checks after the restart: {why}")));
         }
-        if !check.is_readiness || seen.passed.contains(&check.key) {
+        if !check.is_readiness || ready.contains(&check.key) {
             harm = Some(Harm::Suspected(why.clone()));
         }
     }

@@ -8,7 +8,8 @@ use std::time::Instant;
 
 use super::SlotFailure;
 use super::harm::{self, Harm};
-use crate::health::{Health, Observation};
+use super::stall::{Milestone, Obstacle};
+use crate::health::Health;
 use crate::model::short;
 use crate::reading::Reading;
 use crate::record::Record;
@@ -25,7 +26,7 @@ pub struct SettledSlots {
     /// The holders that existed in the last reading.
     present: BTreeSet<String>,
     concerns: BTreeMap<String, Concern>,
-    /// The user has resumed a failed run. What is wrong in the next reading is owed, but does not stop the run again.
+    /// The user has resumed a failed run. A holder that has failed by the next reading is owed, but does not stop it again.
     excuses_harm: bool,
 }
 
@@ -62,11 +63,11 @@ impl SettledSlots {
                 }
                 continue;
             };
-            let seen = reading.observations.get(&alloc.id);
+            let is_up = is_up(&slot, reading, record);
             let last = earlier.concerns.get(&alloc.id);
-            let mut harm = harm::since_health(alloc, slot.started, reading);
-            // A reading during a batch has the checks of only some holders.
-            if seen.is_none() && harm.is_none() && alloc.stays() && !alloc.is_unreachable() {
+            let mut harm = harm::since_health(alloc, slot.started, &slot.note.passed, reading);
+            // Only a pass clears a concern. A client can be silent, and a reading can lack the checks of some holders.
+            if harm.is_none() && !is_up && alloc.stays() && !alloc.is_unreachable() {
                 harm = last.map(|concern| concern.harm.clone());
             }
             match harm {
@@ -79,7 +80,7 @@ impl SettledSlots {
                     self.concerns.insert(alloc.id.clone(), Concern { harm, since });
                 }
                 None if !alloc.stays() => continue,
-                None if seen.is_some_and(|seen| is_up(seen, &slot, record)) => slot.started = alloc.started(),
+                None if is_up => slot.started = alloc.started(),
                 None => {}
             }
             self.present.insert(alloc.id.clone());
@@ -97,15 +98,20 @@ impl SettledSlots {
         Some(failure)
     }
 
-    /// Returns why the run has to wait for the next result of a check.
-    pub fn doubt(&self) -> Option<String> {
-        let (id, Concern { harm: Harm::Suspected(why) | Harm::Certain(why), .. }) = self.concerns.first_key_value()?;
-        Some(format!("waiting for the next result of {}, which this run has restarted: {why}", short(id)))
+    /// Returns the wait for the next results of checks, if any are suspected.
+    pub fn obstacle(&self, reading: &Reading) -> Option<Obstacle> {
+        let (id, Concern { harm: Harm::Suspected(why), .. }) = self.concerns.first_key_value()? else { return None };
+        Some(Obstacle {
+            why: format!("waiting for the next result of {}, which this run has restarted: {why}", short(id)),
+            remedy: "repair its checks",
+            reached: Milestone::Suspicions(self.concerns.len()),
+            grace: reading.longest_lag(),
+        })
     }
 }
 
-fn is_up(seen: &Observation, slot: &Slot, record: &Record) -> bool {
-    seen.health(&slot.excused(record.excused())) == Health::Up
+fn is_up(slot: &Slot, reading: &Reading, record: &Record) -> bool {
+    reading.observations.get(&slot.alloc).is_some_and(|seen| seen.health(&slot.excused(record.excused())) == Health::Up)
 }
 
 impl Concern {

@@ -3,6 +3,15 @@
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
+/// A wait that fails if it makes no progress.
+pub struct Obstacle {
+    pub why: String,
+    pub remedy: &'static str,
+    pub reached: Milestone,
+    /// The wait may take this much longer than others.
+    pub grace: Duration,
+}
+
 /// How far the thing that is waited for has come.
 #[derive(Clone, Copy)]
 pub enum Milestone {
@@ -12,6 +21,8 @@ pub enum Milestone {
     Migrations(usize),
     AllocationsUp(usize),
     SlotsOwed(usize),
+    /// The number of restarted allocations whose checks have to pass again.
+    Suspicions(usize),
 }
 
 /// Keeps the best milestone of each kind, so that a wait also ends if its reasons take turns.
@@ -21,11 +32,12 @@ pub struct Stall {
     migrations: Option<usize>,
     allocations_up: Option<usize>,
     slots_owed: Option<Reverse<usize>>,
+    suspicions: Option<Reverse<usize>>,
 }
 
 impl Stall {
     pub fn new(since: Instant) -> Stall {
-        Stall { since, deployment: None, migrations: None, allocations_up: None, slots_owed: None }
+        Stall { since, deployment: None, migrations: None, allocations_up: None, slots_owed: None, suspicions: None }
     }
 
     pub fn time_without_progress(&mut self, reached: Milestone, time: Instant) -> Duration {
@@ -34,6 +46,7 @@ impl Stall {
             Milestone::Migrations(count) => raise(&mut self.migrations, count),
             Milestone::AllocationsUp(count) => raise(&mut self.allocations_up, count),
             Milestone::SlotsOwed(count) => raise(&mut self.slots_owed, Reverse(count)),
+            Milestone::Suspicions(count) => raise(&mut self.suspicions, Reverse(count)),
         };
         if is_progress {
             self.since = time;

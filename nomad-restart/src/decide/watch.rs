@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use super::harm::{self, Harm};
 use super::vacancy;
 use crate::health::{Contact, Health, HealthySince, Observation, up_word};
-use crate::model::{Alloc, Group, Migrate};
+use crate::model::{Alloc, Group, Job, Migrate};
 use crate::reading::{JobNow, Reading};
 use crate::record::Record;
 use crate::registration::LOOK;
@@ -62,8 +62,6 @@ struct HealthyPeriod {
 pub struct Watch {
     since: Instant,
     request: Request,
-    /// The slot was left unfinished before. Whatever failed then may have been repaired.
-    is_inherited: bool,
     /// The holders that were healthy in the last reading.
     healthy: BTreeMap<String, HealthyPeriod>,
     /// The holders that were healthy in any reading, each with the start that its tasks then had.
@@ -78,7 +76,6 @@ impl Watch {
         Watch {
             since,
             request: Request::Sent,
-            is_inherited: false,
             healthy: BTreeMap::new(),
             was_healthy: BTreeMap::new(),
             unproven: Vec::new(),
@@ -89,11 +86,11 @@ impl Watch {
     /// The driver that noted the slot may have died before its request, or after it.
     pub fn inherited(since: Instant) -> Watch {
         let request = Request::InDoubt { since, why: "its last driver saw no answer".into() };
-        Watch { request, ..Watch::without_request(since) }
+        Watch { request, ..Watch::sent(since) }
     }
 
     pub fn without_request(since: Instant) -> Watch {
-        Watch { request: Request::None, is_inherited: true, ..Watch::sent(since) }
+        Watch { request: Request::None, ..Watch::sent(since) }
     }
 
     pub fn doubt_request(&mut self, why: String, since: Instant) {
@@ -150,7 +147,7 @@ impl Watch {
         let mut time = Duration::ZERO;
         for seen in self.unproven.iter().filter_map(|id| reading.observations.get(id)) {
             let lag = seen.longest_lag();
-            if self.healthy.contains_key(&seen.alloc.id) {
+            if self.was_healthy.get(&seen.alloc.id) == Some(&seen.alloc.started()) {
                 let for_verdict = seen.verdict_rules().map(Migrate::min_healthy_time).unwrap_or_default();
                 let least = record.settings.min_healthy_time.0.max(for_verdict);
                 time = time.max(lag.saturating_mul(2).saturating_add(least));
@@ -211,21 +208,26 @@ impl Watch {
         first_obstacle.map_or(Ok(Proof { is_checked }), Err)
     }
 
-    /// A failure that follows this driver's request stops the restart, even if Nomad restarts or replaces the allocation.
+    /// A slot that is owed outside the batch has already failed, and the user has gone on.
+    fn is_excused(&self, slot: &Slot) -> bool {
+        slot.note.is_excused || matches!(self.request, Request::None)
+    }
+
+    /// A failure that follows the request stops the restart, even if Nomad restarts or replaces the allocation.
     fn new_failure(&self, slot: &Slot, reading: &Reading, scope: &Scope) -> Option<Progress> {
         let now = &reading.now;
-        if self.is_inherited || now.job.stop {
+        if self.is_excused(slot) || now.job.stop {
             return None;
         }
         for alloc in slot.history(now) {
             if alloc.is_unreachable() || (scope.replace && alloc.id == slot.alloc) {
                 continue;
             }
-            if let Some(why) = harm::final_failure(alloc, &now.job).or_else(|| new_crash(slot, alloc)) {
+            if let Some(why) = harm::final_failure(alloc, &now.job).or_else(|| new_crash(slot, alloc, &now.job)) {
                 return Some(Progress::failed(alloc, &why));
             }
             if let Some(started) = self.was_healthy.get(&alloc.id)
-                && let Some(Harm::Certain(why)) = harm::since_health(alloc, *started, reading)
+                && let Some(Harm::Certain(why)) = harm::since_health(alloc, *started, &slot.note.passed, reading)
             {
                 return Some(Progress::failed(alloc, &why));
             }
@@ -250,7 +252,7 @@ impl Watch {
         let verdict_rules = if slot.is_older_than(alloc) { seen.verdict_rules() } else { None };
         // A client judges a new allocation once and for all, so after a repair only present health counts.
         if let Some(rules) = verdict_rules
-            && !self.is_inherited
+            && !self.is_excused(slot)
             && alloc.client_verdict() == Some(false)
         {
             return Err(Progress::failed(alloc, &format!("its client calls it unhealthy by {rules}")));
@@ -322,12 +324,12 @@ impl Progress {
 }
 
 /// Names a crash that came after the request. The disturbed allocation can have crashed before it.
-fn new_crash(slot: &Slot, alloc: &Alloc) -> Option<String> {
+fn new_crash(slot: &Slot, alloc: &Alloc, job: &Job) -> Option<String> {
     if alloc.id != slot.alloc {
-        return harm::crash(alloc, None);
+        return harm::crash(alloc, job, None);
     }
     let signal = alloc.tasks().flat_map(|(_, task)| task.signals_after(slot.started)).min_by_key(|event| event.time)?;
-    harm::crash(alloc, signal.timestamp())
+    harm::crash(alloc, job, signal.timestamp())
 }
 
 fn finished(slot: &Slot, holder: &Alloc) -> Settlement {

@@ -178,6 +178,7 @@ impl<'a> SlotItems<'a> {
             index: required(items, "last_index")?,
             time: required(items, "started")?,
             passed: CheckKeys::new(),
+            is_excused: false,
         };
         Ok(SlotItems { items, unready: structured(items, "unready")?, notes: structured(items, "slots")?, unknown })
     }
@@ -236,7 +237,7 @@ mod tests {
     fn a_record_is_read_back() {
         let started: Timestamp = "2026-12-17T15:14:57.673399081Z".parse().unwrap();
         let position = SlotPosition::Count { group: "g".into(), name: "web.g[0]".into(), is_shared: false };
-        let note = SlotNote { position, index: 60, time: started, passed: ["g/warm".into()].into() };
+        let note = SlotNote { position, index: 60, time: started, passed: ["g/warm".into()].into(), is_excused: true };
         let slot = |alloc: &str, started| Slot {
             alloc: alloc.into(),
             started,

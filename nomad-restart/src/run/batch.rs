@@ -20,7 +20,7 @@ use crate::source::Source;
 
 /// The least time between two lines on the wait for one allocation.
 const QUIET: Duration = Duration::from_secs(5);
-/// A batch is safe only for the reading that chose it. What cannot be sent within this time is left to a later batch.
+/// A batch is safe only for the reading that chose it. A request that has no room within this time is left to a later batch.
 const SENDING: Duration = Duration::from_secs(3);
 
 impl Driver<'_> {

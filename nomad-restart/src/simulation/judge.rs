@@ -139,10 +139,12 @@ impl Judge {
             let alloc = cluster.alloc(*id).filter(|alloc| !cluster.nodes[alloc.node].is_missed)?;
             let mut reported = alloc.events[..alloc.report.events].iter();
             let has_crashed = reported.any(|event| event.kind == TaskEventKind::Crash && event.time > *started);
-            let fails_check = matches!(alloc.check.shown, CheckState::Failed(_))
+            // Just after somebody else's restart, a failure may be that of the old process.
+            let lag = if alloc.report.started == Some(*started) { 0 } else { cluster.spec.check.blind_time() + 2 };
+            let fails_check = alloc.report.is_task_running
                 && cluster.is_reachable(alloc)
                 && alloc.is_connected()
-                && alloc.report.started == Some(*started);
+                && matches!(alloc.check.shown, CheckState::Failed(time) if time > alloc.report.started.unwrap() + lag);
             (has_crashed || fails_check || alloc.report.status == ClientStatus::Failed)
                 .then(|| format!("{id} had failed after its restart"))
         })

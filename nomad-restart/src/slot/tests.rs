@@ -37,6 +37,7 @@ fn occupancy(kind: &str, before: &str, count: usize, after: &str) -> String {
         index: 9,
         time: Timestamp::UNIX_EPOCH,
         passed: CheckKeys::new(),
+        is_excused: false,
     };
     let mut slot = Slot { alloc: "1".into(), started: None, unready: CheckKeys::new(), note };
     slot.locate(&job(kind, count, before));

@@ -1,7 +1,7 @@
 //! A run answers for what it has restarted, until it ends. These tests use the stand-in server.
 
 use crate::options::{interrupt, run, start};
-use crate::program::{Running, has};
+use crate::program::{Running, has, lacks};
 use crate::stand_in::{Cluster, Stop};
 
 /// Returns a driver that has restarted the first allocation, and waits for the next batch.
@@ -32,6 +32,17 @@ fn a_crash_during_a_pause_stops_the_next_driver() {
 }
 
 #[test]
+fn a_pause_does_not_excuse_a_crash_in_the_batch_but_a_failure_does() {
+    let cluster = Cluster::new("service", 1);
+    interrupt(start(&cluster, "-verbose -min-healthy-time=1h").until("it has to stay up"));
+    cluster.state().crash(0);
+    has(&run(&cluster, "-resume -healthy-deadline=2h web").exits(1), "task srv crashed after the restart");
+    for _ in 0..2 {
+        interrupt(run(&cluster, "-resume -verbose web").until("waiting: task srv is pending"));
+    }
+}
+
+#[test]
 fn a_crash_in_the_batch_is_not_waited_out() {
     let cluster = Cluster::new("service", 1);
     let driver = start(&cluster, "-verbose -min-healthy-time=1h").until("it has to stay up");
@@ -59,7 +70,7 @@ fn a_run_answers_for_a_replacement_too() {
 }
 
 #[test]
-fn a_lost_readiness_is_waited_for() {
+fn a_lost_readiness_is_waited_for_until_it_passes_again() {
     let cluster = Cluster::new("service", 2);
     cluster.state().check_mode = "readiness";
     cluster.hold(1);
@@ -68,8 +79,14 @@ fn a_lost_readiness_is_waited_for() {
     cluster.state().allocs[0].is_down = true;
     cluster.release(1);
     let driver = driver.until("waiting for the next result of 00000000");
+    interrupt(driver);
+    let driver = run(&cluster, "-resume web").until("waiting for the next result of 00000000");
+    cluster.state().allocs[0].is_unreachable = true;
     cluster.state().allocs[0].is_down = false;
-    has(&driver.exits(0), "done: 2 of 2");
+    let requests = cluster.state().requests;
+    cluster.until("more readings", |state| state.requests > requests + 20);
+    cluster.state().allocs[0].is_unreachable = false;
+    lacks(&driver.exits(0), "have no result");
 }
 
 #[test]
@@ -81,7 +98,7 @@ fn the_user_can_go_on_but_the_run_still_fails() {
     cluster.state().crash(0);
     let driver = driver.until("left as it is");
     cluster.release(1);
-    has(&driver.exits(1), "00000000 did not come back");
+    has(&driver.exits(1), "00000000 failed or did not come back");
     assert_eq!(cluster.state().calls.len(), 3);
 }
 
