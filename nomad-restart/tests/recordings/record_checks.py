@@ -16,7 +16,17 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from record import HERE, SECOND, api, fields, keep, record_isolated, sleeping_job, start_cluster, until
+from record import (
+    HERE,
+    SECOND,
+    api,
+    fields,
+    keep,
+    record_isolated,
+    sleeping_job,
+    start_cluster,
+    until,
+)
 
 INTERVAL = 5
 STEP_SECONDS = 32
