@@ -103,8 +103,8 @@ pub fn diagnose(
             // The doctor gets the whole audit, because a filter that matches no count leaves the evidence complete.
             let whole_audit = auditor::audit_all_jobs(replay, &request, &mut companions, driver)?;
             let asked = DoctorQuestion { scope: question.filter.scope(), subject: subject.as_ref() };
-            let mut report = doctor.report(replay, &whole_audit.report, asked, question.path);
-            let mut audit = auditor::select(whole_audit, &request, replay)?;
+            let mut report = doctor.report(replay, &whole_audit.draft, asked, question.path);
+            let mut audit = whole_audit.into_answer(&request, replay)?;
             doctor.forget_resolved();
             report.stops = doctor.stops.take().map(StopLog::finish).unwrap_or_default();
             let verdict = subject.and_then(|subject| doctor.verdict(subject, replay.state()));

@@ -9,13 +9,17 @@
 //! | keep | `list`, [`fault`] | The findings about one job and one period form a fault, which is kept up to date. |
 //! | sum up | `results`, `changes` | A caller gets all faults, or only those that have changed. |
 //! | test | [`prove`], [`remedy`] | An altered replay tests a cause, and a replayed reconcile tests the remedy. |
-//! | answer | [`report`], `answer` | The faults are filtered, and get a verdict. |
+//! | select | `draft`, `baseline`, `answer` | The range, the filter and the baseline are applied to a draft of the report. |
+//! | judge | `verdict`, [`report`] | One function gives the verdict, and the draft becomes the report. |
 //! | word | [`words`] | Faults and verdicts become sentences. |
 
 #[doc(hidden)]
 pub mod answer;
+#[doc(hidden)]
+pub mod baseline;
 mod changes;
 mod detect;
+pub(crate) mod draft;
 pub mod fault;
 pub mod finding;
 mod list;
@@ -28,6 +32,7 @@ pub mod restore;
 mod results;
 mod stateless;
 mod subscriber;
+pub(crate) mod verdict;
 pub mod words;
 
 use std::collections::BTreeMap;

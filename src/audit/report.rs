@@ -1,29 +1,28 @@
 //! The audit as one document, with its verdict.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use clap::ValueEnum;
 use serde::Serialize;
 
-use super::answer::selection::WholeAudit;
+use super::draft::DraftReport;
 use super::fault::Fault;
 use super::finding::{self, Finding, FindingKind, Severity, Until};
-use super::{Audited, remedy, restore};
-use crate::coverage::CoverageLimits;
+use super::verdict::{self, Doubt};
+use super::{Audited, baseline, remedy};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::evidence::DamageKind;
 use crate::evidence::coverage::PartialSource;
 use crate::evidence::window::Window;
 use crate::filter::Filter;
+use crate::replay::Replay;
 use crate::replay::base::{Base, Hole};
 use crate::replay::notes::Notes;
 use crate::replay::rules::{RulesFrom, VersionStretch};
-use crate::replay::{self, Replay};
 use crate::types::{Index, JobKey, Term, Version};
 
-const SCHEMA_VERSION: u32 = 2;
+pub(super) const SCHEMA_VERSION: u32 = 2;
 
 /// The value of `store` and of `rules_from` if the evidence is a ledger.
 pub(crate) const LEDGER: &str = "ledger";
@@ -86,7 +85,7 @@ impl EvidenceSummary {
         self.store == LEDGER && !self.rules_also_possible.is_empty()
     }
 
-    fn of(replay: &Replay, audited: &Audited) -> Self {
+    pub(super) fn of(replay: &Replay, audited: &Audited) -> Self {
         let missing = |first_index, last_index| MissingEntries { first_index, last_index };
         let stopped = replay.reached.stopped_by.iter().filter(|damage| damage.kind == DamageKind::Gap);
         let stopped = stopped.filter_map(|damage| Some(missing(damage.first?, damage.last?)));
@@ -214,40 +213,42 @@ impl FailOn {
         }
     }
 
-    fn verdict(self, faults: &[Fault], findings: &[Finding], complete: bool) -> AuditVerdict {
-        let fails = faults.iter().any(|fault| self.fails_by(fault)) || findings.iter().any(|f| self.fails(f));
-        match (fails, complete) {
-            (true, _) => AuditVerdict::Findings,
-            (false, true) => AuditVerdict::Clean,
-            (false, false) => AuditVerdict::Inconclusive,
-        }
-    }
-
     pub fn fails_by(self, fault: &Fault) -> bool {
         if self.least_severity().is_some() {
             return fault.findings.iter().any(|finding| self.fails(finding));
         }
-        let does_harm = match self {
-            FailOn::Ever => fault.findings.iter().any(|finding| !finding.is_harmless()),
-            _ => fault.wrong_now && !fault.is_harmless(),
-        };
-        does_harm && !fault.known
+        self.objects_to_fault(fault) && !fault.known
     }
 
     /// Whether a finding that is no part of a fault makes the verdict `findings`.
     pub fn fails(self, finding: &Finding) -> bool {
+        self.objects_to(finding) && !finding.known
+    }
+
+    /// Returns true if the fault fails the audit, or would fail it without a baseline or a ledger.
+    #[doc(hidden)]
+    pub fn objects_to_fault(self, fault: &Fault) -> bool {
+        match self {
+            FailOn::Now | FailOn::New => fault.wrong_now && !fault.is_harmless(),
+            FailOn::Ever => fault.findings.iter().any(|finding| !finding.is_harmless()),
+            FailOn::Error | FailOn::Warning | FailOn::Note => fault.findings.iter().any(|found| self.objects_to(found)),
+        }
+    }
+
+    /// Returns true if the finding fails the audit, or would fail it without a baseline or a ledger.
+    #[doc(hidden)]
+    pub fn objects_to(self, finding: &Finding) -> bool {
         if let Some(least) = self.least_severity() {
-            return finding.severity >= least && !finding.is_about_evidence() && !finding.known;
+            return finding.severity >= least && !finding.is_about_evidence();
         }
         let ever = self == FailOn::Ever;
-        let is_wrong = match finding.kind {
+        match finding.kind {
             // Somebody asked for it.
             FindingKind::RestartBelowThreshold => true,
             FindingKind::StatusMismatch | FindingKind::SummaryShape => ever || finding.until == Some(Until::Never),
             FindingKind::SnapshotMismatch => ever,
             _ => false,
-        };
-        is_wrong && !finding.known
+        }
     }
 
     /// Whether people see a finding without `--all`.
@@ -274,106 +275,38 @@ impl AuditPlan<'_> {
         mut notes: impl Notes,
     ) -> Result<AuditReport, Error> {
         remedy::find(&mut audited.faults, replay);
-        let whole = self.unfiltered_report(audited, replay, &mut notes);
-        let report = self.filtered_report(whole, replay)?;
+        let mut draft = DraftReport::of_replay(audited, replay, self.filter, &mut notes);
+        self.narrow_replayed(&mut draft, replay)?;
+        let report = draft.into_report(self.fail_on, None);
         self.warn_of_filter(&report, replay.last(), notes);
         Ok(report)
     }
+}
 
-    /// Finishes a report from [`AuditPlan::unfiltered_report`].
-    pub(crate) fn filtered_report(&self, whole: AuditReport, replay: &Replay) -> Result<AuditReport, Error> {
-        let mut report = self.narrow(whole, replay.since().unwrap_or_default(), replay)?;
-        if let Some(limits) = CoverageLimits::of_audit(replay.state(), self.filter.scope()) {
-            report.complete &= limits.is_complete;
-        }
-        Ok(report)
-    }
-
-    /// Returns a report with every fault and finding of the range.
-    pub(crate) fn unfiltered_report(&self, audited: Audited, replay: &Replay, notes: impl Notes) -> AuditReport {
-        let from = replay.since().unwrap_or_default();
-        let limits = CoverageLimits::of_audit(replay.state(), self.filter.scope());
-        let is_answered = replay.reached.is_sure()
-            && !matches!(replay.base, Base::Nothing(_))
-            && !replay.begins_before_base()
-            && limits.as_ref().is_none_or(|limits| limits.answered);
-        let whole = WholeAudit { summary: EvidenceSummary::of(replay, &audited), audited, from, is_answered };
-        let report = self.report_on_range(whole, notes);
-        let restores = restore::indexes(replay).filter(|index| (from..=replay.range.1).contains(index)).collect();
-        let (versions, version_words) = (replay.chosen.stretches.clone(), replay.chosen.versions());
-        let mut report = AuditReport { versions, version_words, restores, ..report };
-        report.judge_again(self.fail_on);
-        report
-    }
+/// Returns true if the log does not show its version, and another one would apply some entry differently.
+pub(super) fn depends_on_guess(versions: &[VersionStretch]) -> bool {
+    versions.iter().any(|stretch| stretch.is_guess && stretch.rivals_in_words().is_some())
 }
 
 impl AuditReport {
     /// `reaches` is false if the replay ended early or began without a base.
     pub fn new(evidence: EvidenceSummary, audited: Audited, fail_on: FailOn, reaches: bool) -> Self {
-        let Audited { faults, findings, parents, .. } = audited;
-        let is_empty =
-            evidence.entries == 0 && evidence.base.index == Index(0) && faults.is_empty() && findings.is_empty();
-        let complete = reaches && !is_empty && !findings.iter().any(Finding::is_about_evidence);
-        let verdict = fail_on.verdict(&faults, &findings, complete && !evidence.is_ledger_with_guess());
-        let wrong_now = faults.iter().filter(|fault| fault.wrong_now).count();
-        let healed = faults.len() - wrong_now;
-        let schema_version = SCHEMA_VERSION;
-        AuditReport {
-            schema_version,
-            versions: Vec::new(),
-            version_words: evidence.rules.clone(),
-            evidence,
-            verdict,
-            complete,
-            wrong_now,
-            healed,
-            nothing_checked: is_empty.then_some(NothingChecked::NoEntries),
-            wrong_outside_filter: Vec::new(),
-            restores: Vec::new(),
-            faults,
-            findings,
-            parents,
-            has_baseline: false,
+        let mut draft = DraftReport::new(evidence, audited);
+        if !reaches {
+            draft.doubts.push(Doubt::MissingEntries);
         }
-    }
-
-    /// Returns the report on a log, or a range of it, without entries.
-    pub(crate) fn of_nothing(path: &Path) -> Result<Self, Error> {
-        let summary = EvidenceSummary::of_nothing(&replay::open(path)?.window);
-        Ok(AuditReport::new(summary, Audited::default(), FailOn::default(), true))
+        draft.into_report(fail_on, None)
     }
 
     /// Marks the findings that a baseline lists, and decides the verdict again. A fault is known if the baseline
     /// lists each of its findings that could fail the audit.
     pub fn apply_baseline(&mut self, fail_on: FailOn, lists: impl Fn(&Finding) -> bool) {
-        for finding in self.faults.iter_mut().flat_map(|fault| &mut fault.findings).chain(&mut self.findings) {
-            finding.known |= lists(finding);
-        }
-        for fault in &mut self.faults {
-            // A baseline from a snapshot or from an older release lacks the symptoms that had ended before the base.
-            let base = self.evidence.base.index;
-            let ignores_healed = fault.wrong_now && matches!(fail_on, FailOn::Now | FailOn::New);
-            let can_fail =
-                |finding: &&Finding| if ignores_healed { finding.end().is_none() } else { finding.reaches(base) };
-            let mut later = fault.findings.iter().filter(can_fail).peekable();
-            if later.peek().is_some() && later.all(|finding| finding.known) {
-                fault.findings.iter_mut().for_each(|finding| finding.known = true);
-            }
-            fault.known |= fault.findings.iter().all(|finding| finding.known);
-        }
+        // A finished report shows only whether it had a doubt, so our own commands apply their baseline to the draft.
+        let has_doubt = self.verdict != AuditVerdict::Clean && !self.is_conclusive();
+        let doubt = has_doubt.then_some(Doubt::MissingEntries);
+        baseline::mark_known(&mut self.faults, &mut self.findings, self.evidence.base.index, fail_on, lists);
         self.has_baseline = true;
-        self.verdict = self.verdict_under(fail_on);
-    }
-
-    /// Renews the totals and the verdict after the lists have changed.
-    pub(super) fn judge_again(&mut self, fail_on: FailOn) {
-        self.wrong_now = self.faults.iter().filter(|fault| fault.wrong_now).count();
-        self.healed = self.faults.len() - self.wrong_now;
-        self.verdict = self.verdict_under(fail_on);
-    }
-
-    fn verdict_under(&self, fail_on: FailOn) -> AuditVerdict {
-        fail_on.verdict(&self.faults, &self.findings, self.is_conclusive())
+        self.verdict = verdict::judge(&self.faults, &self.findings, doubt.as_slice(), fail_on);
     }
 
     /// Returns true if no fault can hide in missing evidence, or behind a guessed version.
@@ -381,10 +314,8 @@ impl AuditReport {
         self.complete && !self.depends_on_guessed_version()
     }
 
-    /// Returns true if the log does not show its version, and another one would apply some entry differently.
     pub(super) fn depends_on_guessed_version(&self) -> bool {
-        self.evidence.is_ledger_with_guess()
-            || self.versions.iter().any(|stretch| stretch.is_guess && stretch.rivals_in_words().is_some())
+        self.evidence.is_ledger_with_guess() || depends_on_guess(&self.versions)
     }
 
     /// Keeps at most `limit` faults and as many other findings, and prefers those that fail the audit. The verdict and

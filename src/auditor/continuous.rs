@@ -61,7 +61,7 @@ pub trait FindingListener {
     fn start_over(&mut self, cause: StartCause);
 
     /// Receives an answer with the faults that have changed. It has a new finding, and can also have earlier ones.
-    fn found(&mut self, answer: &mut AuditAnswer) -> Result<(), Error>;
+    fn found(&mut self, answer: &AuditAnswer) -> Result<(), Error>;
 
     /// The log now begins with the entry `first`. Of the findings before it, only the `remembered` ones can come again.
     fn compacted(&mut self, first: Index, remembered: &[&Finding]);
@@ -147,8 +147,8 @@ impl ContinuousAudit<'_> {
                 recorder.flush_if_due(replay)?;
             }
             if let Some(news) = news {
-                let mut answer = auditor.news(news, reported, replay)?;
-                listener.found(&mut answer)?;
+                let answer = auditor.news(news, reported, replay)?;
+                listener.found(&answer)?;
                 reported = answer.reached;
                 if let Some(recorder) = &mut auditor.recorder {
                     recorder

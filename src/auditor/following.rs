@@ -1,10 +1,11 @@
 //! What an audit in progress does after each read of a growing log. It passes on only the faults that have changed.
 
-use super::running::answer;
-use super::{AuditAnswer, Auditor, select};
+use super::unfiltered::UnfilteredAudit;
+use super::{AuditAnswer, Auditor};
 use crate::audit::fault::Fault;
 use crate::audit::remedy::RemedyTrial;
 use crate::audit::report::FailOn;
+use crate::audit::verdict::Doubt;
 use crate::audit::{AuditResults, ChangedFindings};
 use crate::error::Error;
 use crate::fsm::state::State;
@@ -66,20 +67,21 @@ impl Auditor<'_> {
             trial.advise(&mut results.audited.faults);
         }
         self.renew_filter(replay);
-        let all_jobs = answer(results, &self.request, replay, ());
-        Ok(AuditAnswer { report: self.request.plan.filtered_report(all_jobs.report, replay)?, ..all_jobs })
+        UnfilteredAudit::new(results, &self.request, replay, ()).into_brief_answer(&self.request, replay)
     }
 
     /// Returns the answer up to now. Its totals include the faults that have been forgotten.
     pub(super) fn so_far(&self, replay: &Replay) -> Result<AuditAnswer, Error> {
         let Auditor { request, audit, .. } = self;
         self.renew_filter(replay);
-        let mut answer = select(answer(audit.results_so_far(replay.state()), request, replay, ()), request, replay)?;
-        answer.report.complete &= !audit.forgotten().has_damage;
-        if request.plan.filter.is_empty() && replay.since().is_none() {
-            answer.report.healed += audit.forgotten().healed;
+        let mut whole = UnfilteredAudit::new(audit.results_so_far(replay.state()), request, replay, ());
+        if audit.forgotten().has_damage {
+            whole.draft.doubts.push(Doubt::MissingEntries);
         }
-        Ok(answer)
+        if request.plan.filter.is_empty() && replay.since().is_none() {
+            whole.draft.forgotten_faults = audit.forgotten().healed;
+        }
+        whole.into_answer(request, replay)
     }
 
     /// The check finds new tokens. Its error is ignored, because compaction can remove a name that was valid.

@@ -1,12 +1,12 @@
 //! Audits a log, a state or a ledger in one call, and returns one answer.
 //!
 //! ```text
-//! start → replay → prove the causes → read older copies → save to the ledger → try the remedy → filter → answer
+//! start → replay → prove the causes → read older copies → save to the ledger → try the remedy → filter → verdict
 //! ```
 //!
 //! [`crate::audit`] finds the faults, and [`crate::record`] saves them. This module puts those steps in order. `running.rs`
-//! has an audit in progress, which the commands that drive their own replay use too. `continuous.rs` follows a running
-//! server, with the steps in `following.rs`.
+//! has an audit in progress, which the commands that drive their own replay use too. `unfiltered.rs` has the last two steps.
+//! `continuous.rs` follows a running server, with the steps in `following.rs`.
 
 #[doc(hidden)]
 pub mod continuous;
@@ -15,6 +15,7 @@ mod following;
 mod older;
 mod request;
 mod running;
+mod unfiltered;
 
 use std::path::Path;
 
@@ -28,8 +29,6 @@ pub use self::{
 pub use crate::audit::answer::AuditAnswer;
 #[doc(inline)]
 pub use crate::audit::answer::faults::{JobFault, NegativeCount};
-use crate::audit::answer::json_log::JsonLogScope;
-use crate::audit::answer::scope::AuditScope;
 #[doc(inline)]
 pub use crate::audit::fault::negative::SubtractedChild;
 use crate::error::Error;
@@ -37,6 +36,7 @@ use crate::filter::Filter;
 use crate::ledger::{LedgerFile, StoredCounts};
 use crate::replay::{Replay, ReplayPlan, ReplaySource, Subscriber, TrialOutcome};
 use crate::rows::LogBodies;
+use unfiltered::UnfilteredAudit;
 
 /// Audits a server's data directory, a copy of its log, a backup or a ledger, as `raftscope audit PATH` does.
 pub fn audit_path(path: impl AsRef<Path>) -> Result<AuditAnswer, Error> {
@@ -73,26 +73,25 @@ pub fn audit(
     let answer = match source {
         AuditSource::Ledger(counts) => {
             counts.check_last_state()?;
-            counts.audit(&request.plan, request.explains_summary, driver)?
+            counts.audit(&request.plan, request.baseline, request.explains_summary, driver)?
         }
         AuditSource::Replay(replay) => {
             replay.check_last_state()?;
-            let whole = audit_all_jobs(replay, request, &mut [], driver)?;
-            select(whole, request, replay)?
+            audit_all_jobs(replay, request, &mut [], driver)?.into_answer(request, replay)?
         }
     };
     request.plan.warn_of_filter(&answer.report, answer.last, driver);
     Ok(answer)
 }
 
-/// Runs the replay, and returns its answer before the filter. `companions` see the same entries. If there are any, the
+/// Runs the replay, and returns its results before the filter. `companions` see the same entries. If there are any, the
 /// replay's version must have been inferred already.
 pub(crate) fn audit_all_jobs(
     replay: &mut Replay,
     request: &AuditRequest<'_>,
     companions: &mut [&mut dyn Subscriber],
     driver: impl ReplayDriver,
-) -> Result<AuditAnswer, Error> {
+) -> Result<UnfilteredAudit, Error> {
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
     let start = |replay: &Replay| Auditor::start(*request, replay, &bodies, request.open_ledger(replay)?);
@@ -106,19 +105,4 @@ pub(crate) fn audit_all_jobs(
     // This continues after the entries of the trial.
     driver.replay_range(replay, &mut auditor.subscribers(companions))?;
     auditor.finish(replay, driver)
-}
-
-/// Applies the filter to the answer about all jobs, and records what was checked.
-pub(crate) fn select(whole: AuditAnswer, request: &AuditRequest<'_>, replay: &Replay) -> Result<AuditAnswer, Error> {
-    let report = request.plan.filtered_report(whole.report, replay)?;
-    let mut scope = AuditScope::after_replay(replay, &report, request.plan.filter);
-    let mut causes = report.faults.iter().flat_map(|fault| &fault.causes);
-    if request.options.prove && causes.any(|cause| scope.reconstructed.contains(cause.first.at.index)) {
-        let omission = "--prove can test a cause among those entries only with an older backup in --backup";
-        scope.omissions.push(omission.to_owned());
-    }
-    scope.omissions.extend(whole.scope.omissions);
-    let mut answer = AuditAnswer { report, scope, ..whole };
-    answer.limit_to(JsonLogScope::after_replay(replay), &request.plan);
-    Ok(answer)
 }

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use crate::audit::baseline::AcceptedFindings;
 use crate::audit::report::{AuditPlan, FailOn};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
@@ -14,6 +15,7 @@ use crate::replay::{Replay, ReplayExtent, ReplayPlan, StartOptions};
 pub struct AuditRequest<'r> {
     /// The plan chooses the faults to list, and those that fail the audit.
     pub plan: AuditPlan<'r>,
+    pub baseline: Option<&'r dyn AcceptedFindings>,
     pub options: AuditOptions<'r>,
     pub delivery: FindingDelivery,
     /// Also explain each count in the summary of the job that the filter names.
@@ -34,6 +36,7 @@ impl<'r> AuditRequest<'r> {
     pub fn new(filter: &'r Filter, types: &'r MessageTypes) -> Self {
         AuditRequest {
             plan: AuditPlan { fail_on: FailOn::default(), filter, types },
+            baseline: None,
             options: AuditOptions::default(),
             delivery: FindingDelivery::Confirmed,
             explains_summary: false,

@@ -2,8 +2,8 @@
 
 use super::older;
 use super::request::AuditRequest;
+use super::unfiltered::UnfilteredAudit;
 use crate::acts::Subject;
-use crate::audit::answer::AuditAnswer;
 use crate::audit::answer::broken::BrokenCount;
 use crate::audit::answer::summary::SummaryTracker;
 use crate::audit::report::FailOn;
@@ -60,8 +60,8 @@ impl<'a> Auditor<'a> {
         all
     }
 
-    /// Completes the ledger after the replay has run, and returns the answer about all jobs.
-    pub(crate) fn finish(self, replay: &mut Replay, mut notes: impl Notes) -> Result<AuditAnswer, Error> {
+    /// Completes the ledger after the replay has run, and returns the results about all jobs.
+    pub(crate) fn finish(self, replay: &mut Replay, mut notes: impl Notes) -> Result<UnfilteredAudit, Error> {
         let Auditor { request, audit, recorder, summary } = self;
         let mut results = audit.into_results(replay.state());
         if request.options.prove {
@@ -81,10 +81,10 @@ impl<'a> Auditor<'a> {
         // A ledger that took these findings has applied the copies already.
         older.apply(&mut results.audited.faults);
         remedy::find(&mut results.audited.faults, replay);
-        let mut answer = answer(results, &request, replay, notes);
-        answer.scope.omissions = older.omissions;
-        answer.job_summary = summary.and_then(|summary| summary.finish(replay));
-        Ok(answer)
+        let mut whole = UnfilteredAudit::new(results, &request, replay, notes);
+        whole.omissions = older.omissions;
+        whole.job_summary = summary.and_then(|summary| summary.finish(replay));
+        Ok(whole)
     }
 
     /// Ends an audit whose caller wants only the ledger.
@@ -99,16 +99,4 @@ impl<'a> Auditor<'a> {
         let results = self.audit.into_results(state);
         BrokenCount::by_entry(entry, results.audited.all_findings(), &results.children)
     }
-}
-
-/// Makes the answer about all jobs.
-pub(super) fn answer(
-    results: AuditResults,
-    request: &AuditRequest<'_>,
-    replay: &Replay,
-    notes: impl Notes,
-) -> AuditAnswer {
-    let AuditResults { audited, children } = results;
-    let report = request.plan.unfiltered_report(audited, replay, notes);
-    AuditAnswer { children, reached: replay.reached.index, last: replay.last(), ..AuditAnswer::new(report) }
 }

@@ -10,7 +10,8 @@ use super::cluster::targets::CheckTarget;
 use super::episodes::CheckGap;
 use super::{DescriptionSource, Doctor, DoctorReport};
 use crate::acts::{Subject, job_name};
-use crate::audit::report::AuditReport;
+use crate::audit::draft::DraftReport;
+use crate::audit::verdict;
 use crate::coverage::topics::CheckTopic;
 use crate::coverage::{CoverageLimits, KnownState, QuestionScope, topics};
 use crate::evidence::coverage::PartialSource;
@@ -39,11 +40,11 @@ impl Doctor<'_> {
     pub(crate) fn report(
         &self,
         replay: &Replay,
-        audit: &AuditReport,
+        audit: &DraftReport,
         question: DoctorQuestion<'_>,
         path: &Path,
     ) -> DoctorReport {
-        let (state, complete) = (replay.state(), audit.complete && self.is_complete());
+        let (state, complete) = (replay.state(), verdict::is_complete(&audit.doubts) && self.is_complete());
         let problems = self.problems_after(Duration::ZERO, state, DescriptionSource::Checks);
         let mut report = DoctorReport::new(problems, &audit.faults, self.now, complete, path);
         report.taken_down =
@@ -61,8 +62,10 @@ impl Doctor<'_> {
                 None => self.gap_of_jobs(&limits, scope),
             };
             let is_readable = replay.reached.is_sure() && self.stored.was_all_readable();
-            limits.answered =
-                is_readable && limits.stale.is_none() && audit.nothing_checked.is_none() && gap < CheckGap::OwnSymptoms;
+            limits.answered = is_readable
+                && limits.stale.is_none()
+                && verdict::nothing_checked(&audit.doubts).is_none()
+                && gap < CheckGap::OwnSymptoms;
             report.complete = limits.answered && gap == CheckGap::None;
             if let Some(checks) = &self.tracker.health.live_checks {
                 for (reason, allocs) in checks.unread_counts() {

@@ -1,7 +1,7 @@
 //! `record::audit` was released before `auditor` existed, and now calls it.
 
 use crate::audit::report::{AuditPlan, AuditReport};
-use crate::auditor::{self, AuditRequest, Auditor};
+use crate::auditor::{AuditRequest, Auditor};
 use crate::error::Error;
 use crate::record::{AuditOptions, FindingDelivery};
 use crate::replay::notes::Notes;
@@ -18,6 +18,7 @@ pub fn audit(
 ) -> Result<AuditReport, Error> {
     let request = AuditRequest {
         plan: *plan,
+        baseline: None,
         options,
         delivery: FindingDelivery::Returned,
         explains_summary: false,
@@ -27,7 +28,7 @@ pub fn audit(
     let bodies = LogBodies::of(&evidence);
     let mut auditor = Auditor::start(request, replay, &bodies, request.open_ledger(replay)?)?;
     run(replay, &mut auditor.subscribers(&mut []))?;
-    let answer = auditor::select(auditor.finish(replay, &mut notes)?, &request, replay)?;
+    let answer = auditor.finish(replay, &mut notes)?.into_answer(&request, replay)?;
     plan.warn_of_filter(&answer.report, answer.last, notes);
     Ok(answer.report)
 }

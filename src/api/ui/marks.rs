@@ -117,7 +117,7 @@ impl TimeMarks {
         let mut history = ActHistory::answering(&Wanted::default(), &replay, &bodies);
         let everything = Filter::default();
         let request = AuditRequest::new(&everything, types);
-        let audit = audit_all_jobs(&mut replay, &request, &mut [&mut doctor, &mut history], ())?.report;
+        let audit = audit_all_jobs(&mut replay, &request, &mut [&mut doctor, &mut history], ())?.draft;
         let report = doctor.report(&replay, &audit, DoctorQuestion::CLUSTER, Path::new(&evidence.window.path));
         // `finish` folds the variables that `nomad-restart` wrote into its restarts.
         let writers = VariableWriters::among(&history.acts, history.namesakes());

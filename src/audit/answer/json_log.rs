@@ -2,11 +2,11 @@
 
 use serde::Serialize;
 
-use super::AuditAnswer;
 use crate::audit::finding::Rule;
-use crate::audit::report::{AuditPlan, AuditReport};
+use crate::audit::report::AuditReport;
+use crate::audit::verdict::Doubt;
 use crate::evidence::excerpt::Excerpt;
-use crate::filter::JobFact;
+use crate::filter::{Filter, JobFact};
 use crate::replay::Replay;
 use crate::types::JobKey;
 use crate::words::{capitalized, json_log};
@@ -25,9 +25,6 @@ pub struct JsonLogScope {
     /// True if no server has such a log, so that no newer copy can show whether an entry was committed.
     #[serde(skip)]
     pub(crate) is_edited: bool,
-    /// True if only an assumed parent makes the report incomplete.
-    #[serde(skip)]
-    pub(crate) lacks_only_parent: bool,
 }
 
 impl JsonLogScope {
@@ -41,12 +38,18 @@ impl JsonLogScope {
             missing_parents: unused.missing_parents.keys().cloned().collect(),
             without_effect: json_log::without_effect(replay),
             is_edited: is_typed || log.facts().excerpt.is_some(),
-            lacks_only_parent: false,
         }
     }
 
     pub(crate) fn of_ledger(excerpt: Option<&Excerpt>) -> Self {
         JsonLogScope { excerpt: excerpt.cloned(), is_edited: excerpt.is_some(), ..JsonLogScope::default() }
+    }
+
+    /// Returns a doubt if the filter asks for a parent that an excerpt only assumes.
+    pub(crate) fn doubt(&self, filter: &Filter) -> Option<Doubt> {
+        let is_asked_for =
+            |parent: &JobKey| filter.asks_for(&JobFact { parent: Some((*parent.id).into()), ..JobFact::of(parent) });
+        self.excerpt.as_ref()?.assumed_parents.iter().any(is_asked_for).then_some(Doubt::AssumedParent)
     }
 
     /// Returns the lines that follow the totals of the report.
@@ -75,19 +78,4 @@ fn elections_before_faults(excerpt: &Excerpt, report: &AuditReport) -> Vec<Strin
             election.term, election.after_index, election.before_index
         )
     }))
-}
-
-impl AuditAnswer {
-    /// An assumed parent's counts can have been wrong from the start, so an audit that asks for it cannot be clean.
-    pub(crate) fn limit_to(&mut self, mut scope: JsonLogScope, plan: &AuditPlan<'_>) {
-        let is_asked_for = |parent: &JobKey| {
-            plan.filter.asks_for(&JobFact { parent: Some((*parent.id).into()), ..JobFact::of(parent) })
-        };
-        if scope.excerpt.as_ref().is_some_and(|excerpt| excerpt.assumed_parents.iter().any(is_asked_for)) {
-            scope.lacks_only_parent = self.report.complete;
-            self.report.complete = false;
-            self.report.judge_again(plan.fail_on);
-        }
-        self.scope.json_log = scope;
-    }
 }

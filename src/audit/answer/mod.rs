@@ -1,6 +1,6 @@
 //! The one answer of an audit, from which every format is printed. A log, a state and a ledger all give this type.
 //!
-//! `selection` narrows it to a range and a filter, and `scope` records what was checked. `json_log` adds the limits of a
+//! `selection` applies the filter, and `scope` records what was checked. `json_log` adds the limits of a
 //! filtered or hand-written log. `json` has the answer's form in JSON, and `faults` has what other programs can read of it.
 
 pub mod broken;
@@ -17,11 +17,15 @@ use std::path::Path;
 
 use self::scope::AuditScope;
 use self::summary::ExplainedSummary;
+use super::Audited;
+use super::baseline::AcceptedFindings;
+use super::draft::DraftReport;
 use super::fault::negative::NegativeChildren;
 use super::finding::Finding;
-use super::report::{AuditPlan, AuditReport, FailOn};
+use super::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn};
 use super::words::verdict::ScopedVerdict;
 use crate::error::Error;
+use crate::replay;
 use crate::types::Index;
 
 /// What an audit has found, and what it could check.
@@ -41,12 +45,12 @@ pub struct AuditAnswer {
 }
 
 impl AuditAnswer {
-    /// Returns an answer that knows no more than its report.
-    pub(crate) fn new(report: AuditReport) -> Self {
+    /// Gives a draft its verdict, and returns an answer that knows no more than that draft.
+    pub(crate) fn judge(draft: DraftReport, fail_on: FailOn, baseline: Option<&dyn AcceptedFindings>) -> Self {
         AuditAnswer {
-            report,
+            scope: AuditScope { doubts: draft.doubts.clone(), ..AuditScope::default() },
+            report: draft.into_report(fail_on, baseline),
             children: NegativeChildren::default(),
-            scope: AuditScope::default(),
             job_summary: None,
             reached: Index(0),
             last: Index(0),
@@ -57,7 +61,8 @@ impl AuditAnswer {
     /// Returns the answer for a log, or a range of it, without entries.
     #[doc(hidden)]
     pub fn of_nothing(path: &Path) -> Result<Self, Error> {
-        AuditReport::of_nothing(path).map(AuditAnswer::new)
+        let summary = EvidenceSummary::of_nothing(&replay::open(path)?.window);
+        Ok(AuditAnswer::judge(DraftReport::new(summary, Audited::default()), FailOn::default(), None))
     }
 
     /// Returns the report with all its faults and findings. Every total and every verdict comes from this one.
@@ -98,12 +103,6 @@ impl AuditAnswer {
     #[doc(hidden)]
     pub fn reached(&self) -> Index {
         self.reached
-    }
-
-    /// Marks the findings that a baseline lists. This must come before [`AuditAnswer::shorten`].
-    #[doc(hidden)]
-    pub fn apply_baseline(&mut self, fail_on: FailOn, lists: impl Fn(&Finding) -> bool) {
-        self.report.apply_baseline(fail_on, lists);
     }
 
     /// Lists at most `limit` faults, and as many other findings.

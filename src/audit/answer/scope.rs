@@ -10,6 +10,7 @@ use super::reconstructed::ReconstructedRanges;
 use super::tally::AuditedEntries;
 use crate::audit::fault::Fault;
 use crate::audit::report::AuditReport;
+use crate::audit::verdict::Doubt;
 use crate::coverage::CoverageLimits;
 use crate::filter::{Filter, JobFact};
 use crate::fsm::row::{GroupSummary, Job};
@@ -35,24 +36,24 @@ pub struct AuditScope {
     /// A clause for each further thing that the evidence cannot show.
     #[serde(skip)]
     pub omissions: Vec<String>,
+    /// The doubts on which the verdict rests.
+    #[serde(skip)]
+    pub(crate) doubts: Vec<Doubt>,
 }
 
 impl AuditScope {
-    /// The replay must have reached the end of its range.
-    pub(crate) fn after_replay(replay: &Replay, report: &AuditReport, filter: &Filter) -> Self {
+    /// Records what a replay has checked. It must have reached the end of its range.
+    pub(crate) fn add_replay(&mut self, replay: &Replay, report: &AuditReport, filter: &Filter) {
         let state = replay.state();
         let jobs = state.summaries().map(|(key, summary)| {
             let job = state.job(key).map(|job| &**job);
             let parent = job.map_or("", |job| if job.parent_id.is_empty() { &key.id } else { &job.parent_id });
             FinalSummary { key, parent, status: job.map(|job| job.status.as_str()), groups: &summary.groups, job }
         });
-        AuditScope {
-            checked: Some(CheckedJobs::select(jobs, report, filter)),
-            coverage: CoverageLimits::of_audit(state, filter.scope()),
-            entries: Some(AuditedEntries::of_replay(replay, report.evidence.entries)),
-            reconstructed: ReconstructedRanges::in_replay(replay),
-            ..AuditScope::default()
-        }
+        self.checked = Some(CheckedJobs::select(jobs, report, filter));
+        self.coverage = CoverageLimits::of_audit(state, filter.scope());
+        self.entries = Some(AuditedEntries::of_replay(replay, report.evidence.entries));
+        self.reconstructed = ReconstructedRanges::in_replay(replay);
     }
 }
 

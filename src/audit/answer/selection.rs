@@ -1,30 +1,22 @@
-//! Narrows an audit to a range and a filter. The audits of a log and of a ledger both become reports here.
+//! Applies a filter to the draft of a report, for both a log and a ledger.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use crate::audit::Audited;
+use crate::audit::draft::DraftReport;
 use crate::audit::fault::Fault;
 use crate::audit::finding::{Finding, FindingKind};
-use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, NothingChecked};
+use crate::audit::report::{AuditPlan, AuditReport, NothingChecked};
+use crate::audit::verdict::Doubt;
+use crate::coverage::CoverageLimits;
 use crate::error::Error;
 use crate::evidence::Scanned;
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::replay::Replay;
 use crate::replay::notes::Notes;
 use crate::types::Index;
-
-/// All that an audit has found up to the end of its range.
-pub(crate) struct WholeAudit {
-    pub audited: Audited,
-    pub summary: EvidenceSummary,
-    /// The first index of the range.
-    pub from: Index,
-    /// False if the evidence lacks a part of what was asked for.
-    pub is_answered: bool,
-}
 
 /// What a filter needs to know of a log or a ledger.
 pub(crate) trait AuditedEvidence {
@@ -38,42 +30,25 @@ pub(crate) trait AuditedEvidence {
 }
 
 impl AuditPlan<'_> {
-    pub(crate) fn select(
-        &self,
-        whole: WholeAudit,
-        evidence: &dyn AuditedEvidence,
-        notes: impl Notes,
-    ) -> Result<AuditReport, Error> {
-        let from = whole.from;
-        self.narrow(self.report_on_range(whole, notes), from, evidence)
-    }
-
-    pub(crate) fn report_on_range(&self, whole: WholeAudit, mut notes: impl Notes) -> AuditReport {
-        let WholeAudit { mut audited, summary, from, mut is_answered } = whole;
-        let Audited { faults, findings, .. } = &mut audited;
-        // Damage before the range is not listed, but a fault in the range could hide behind it.
-        if let Some(finding) = findings.iter().find(|f| f.is_about_evidence() && f.at.index < from) {
-            let (kind, index) = (finding.kind.name().replace('_', " "), finding.at.index);
-            notes.warn(format!("{kind} at index {index}, before the range: a fault in the range could hide behind it"));
-            is_answered = false;
+    /// Applies the filter to the draft of a replay that has reached the end of its range.
+    pub(crate) fn narrow_replayed(&self, draft: &mut DraftReport, replay: &Replay) -> Result<(), Error> {
+        if CoverageLimits::of_audit(replay.state(), self.filter.scope()).is_some_and(|limits| !limits.is_complete) {
+            draft.doubts.push(Doubt::UncheckedJobs);
         }
-        faults.retain(|fault| fault.findings.iter().any(|finding| finding.reaches(from)));
-        findings.retain(|finding| finding.reaches(from));
-        faults.sort_by_key(|fault| (!fault.wrong_now, fault.wrong_now && fault.is_harmless()));
-        AuditReport::new(summary, audited, self.fail_on, is_answered)
+        self.narrow(draft, replay.since().unwrap_or_default(), replay)
     }
 
-    /// Applies the filter to the report on a range that begins at `from`.
+    /// Applies the filter to the draft about a range that begins at `from`.
     pub(crate) fn narrow(
         &self,
-        mut report: AuditReport,
+        draft: &mut DraftReport,
         from: Index,
         evidence: &dyn AuditedEvidence,
-    ) -> Result<AuditReport, Error> {
+    ) -> Result<(), Error> {
         if self.filter.is_empty() {
-            return Ok(report);
+            return Ok(());
         }
-        let AuditReport { faults, findings, parents, .. } = &mut report;
+        let DraftReport { faults, findings, parents, .. } = draft;
         let is_hidden = |fault: &mut Fault| !fault.findings.iter().any(|f| f.reaches(from) && self.wants(f, evidence));
         let hidden = Vec::from_iter(faults.extract_if(.., is_hidden));
         findings.retain(|finding| finding.is_about_evidence() || self.wants(finding, evidence));
@@ -84,13 +59,11 @@ impl AuditPlan<'_> {
         let failed =
             BTreeSet::from_iter(hidden.iter().filter(|f| f.wrong_now || self.fail_on.fails_by(f)).map(Fault::key));
         parents.retain(|parent| has_match && !failed.contains(parent));
-        report.complete &= has_match;
-        report.judge_again(self.fail_on);
-        report.wrong_outside_filter = hidden.iter().filter(|fault| fault.wrong_now).map(Fault::key).collect();
+        draft.wrong_outside_filter = hidden.iter().filter(|fault| fault.wrong_now).map(Fault::key).collect();
         if !has_match {
-            report.nothing_checked = Some(NothingChecked::NoMatch);
+            draft.doubts.push(Doubt::NoMatch);
         }
-        Ok(report)
+        Ok(())
     }
 
     pub(crate) fn warn_of_filter(&self, report: &AuditReport, last: Index, mut notes: impl Notes) {

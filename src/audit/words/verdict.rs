@@ -4,6 +4,7 @@ use super::{FaultWords, doubt, job_name, list, number, upgrade_advice};
 use crate::audit::answer::scope::AuditScope;
 use crate::audit::fault::Fault;
 use crate::audit::report::{AuditReport, MissingEntries, NothingChecked};
+use crate::audit::verdict::Doubt;
 use crate::evidence::coverage::PartialSource;
 use crate::words::{counted, first_of};
 
@@ -271,13 +272,18 @@ impl ScopedVerdict<'_> {
         (!sentences.is_empty()).then(|| sentences.join(" "))
     }
 
+    /// Returns true if only an assumed parent makes the report incomplete. The assumptions of an excerpt say that.
+    fn lacks_only_parent(&self) -> bool {
+        self.scope.doubts.iter().filter(|doubt| doubt.makes_incomplete()).eq([&Doubt::AssumedParent])
+    }
+
     /// Says which entries or tables the evidence lacks.
     pub fn missing_evidence(&self) -> Option<String> {
         let ScopedVerdict { report, scope } = self;
         if report.evidence.partial_source().is_some() {
             return scope.coverage.as_ref().map(|limits| limits.text.clone()).filter(|text| !text.is_empty());
         }
-        if report.complete || report.nothing_checked.is_some() || scope.json_log.lacks_only_parent {
+        if report.complete || report.nothing_checked.is_some() || self.lacks_only_parent() {
             return None;
         }
         let stopped = report.evidence.stopped_at.map(|index| format!("The replay ended at entry {index}. "));

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use raftscope::audit::baseline::AcceptedFindings;
 use raftscope::audit::report::FailOn;
 use raftscope::auditor::AuditAnswer;
 use raftscope::error::Error;
@@ -37,10 +38,10 @@ pub struct OldAuditFlags {
 }
 
 impl OldAuditFlags {
-    /// Carries out `--baseline` and `--write-baseline` for an audit that runs once.
+    /// Notes the stale lines of `--baseline`, and carries out `--write-baseline`, for an audit that runs once.
     pub fn use_baselines(
         &self,
-        answer: &mut AuditAnswer,
+        answer: &AuditAnswer,
         selection: &Selection,
         fail_on: FailOn,
         reporter: &Reporter,
@@ -51,17 +52,14 @@ impl OldAuditFlags {
         {
             baseline.note_stale_lines(answer.report(), selection, fail_on, reporter);
         }
-        self.apply_baseline(answer, fail_on);
         if let Some(path) = &self.write_baseline {
             baseline::write(answer.report(), path, reporter)?;
         }
         Ok(())
     }
 
-    pub fn apply_baseline(&self, answer: &mut AuditAnswer, fail_on: FailOn) {
-        if let Some(baseline) = &self.baseline {
-            answer.apply_baseline(fail_on, |finding| baseline.knows(finding));
-        }
+    pub fn accepted_findings(&self) -> Option<&dyn AcceptedFindings> {
+        Some(self.baseline.as_ref()?)
     }
 }
 

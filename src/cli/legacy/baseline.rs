@@ -6,6 +6,7 @@ use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftscope::audit::baseline::AcceptedFindings;
 use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::{Finding, FindingKind, Until};
 use raftscope::audit::report::{AuditReport, FailOn};
@@ -117,18 +118,13 @@ impl Baseline {
         }
     }
 
-    pub fn knows(&self, finding: &Finding) -> bool {
-        let found = Fingerprint::of(finding);
-        self.findings.iter().any(|line| line.accepts(&found))
-    }
-
-    /// Notes the lines that excuse nothing in a report. No baseline may have been applied to that report yet.
+    /// Notes the lines that excuse nothing in a report.
     pub fn note_stale_lines(&self, report: &AuditReport, selection: &Selection, fail_on: FailOn, reporter: &Reporter) {
         if !report.complete || !report.evidence.altered.is_empty() {
             return;
         }
-        let faults = report.faults.iter().filter(|fault| fault.wrong_now || fail_on.fails_by(fault));
-        let others = report.findings.iter().filter(|f| f.until == Some(Until::Never) || fail_on.fails(f));
+        let faults = report.faults.iter().filter(|fault| fault.wrong_now || fail_on.objects_to_fault(fault));
+        let others = report.findings.iter().filter(|f| f.until == Some(Until::Never) || fail_on.objects_to(f));
         let needed: BTreeSet<_> = faults.flat_map(|fault| &fault.findings).chain(others).map(Fingerprint::of).collect();
         let unneeded = self.findings.iter().filter(|line| !needed.iter().any(|found| line.accepts(found)));
         let stale =
@@ -143,6 +139,13 @@ impl Baseline {
             "{} {noun} of the baseline no longer {verb} an open fault, and would excuse a later one; remove {pronoun}: {names}",
             stale.len()
         ));
+    }
+}
+
+impl AcceptedFindings for Baseline {
+    fn accepts(&self, finding: &Finding) -> bool {
+        let found = Fingerprint::of(finding);
+        self.findings.iter().any(|line| line.accepts(&found))
     }
 }
 

@@ -19,7 +19,6 @@ use super::markdown::{self, ReportSource};
 use super::postmortem::{PostMortem, start_at};
 use super::review::PeriodReview;
 use super::{LogView, ReportPage};
-use crate::audit::report::AuditReport;
 use crate::auditor::{AuditAnswer, AuditRequest, ReplayDriver};
 use crate::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
 use crate::doctor::{DoctorReport, LiveChecks, Mark};
@@ -216,7 +215,7 @@ impl ReportRequest<'_> {
     ) -> Result<String, Error> {
         Ok(match details {
             EvidenceDetails::Nothing => {
-                html::page(&ReportPage::new(AuditReport::of_nothing(self.path)?, LogView::default()))
+                html::page(&ReportPage::new(AuditAnswer::of_nothing(self.path)?.report, LogView::default()))
             }
             EvidenceDetails::Replay { replay, audit } => {
                 let page = self.page_with_charts(*audit, mortem, replay, options, driver)?;

@@ -24,19 +24,17 @@ impl AuditCommand {
         following.interval = self.old.interval.unwrap_or(INTERVAL);
         let server = self.metrics.serve(reporter)?;
         let audit = ContinuousAudit { path, request: self.request(), metrics: server.as_ref() };
-        let mut printer = FindingPrinter { command: self, lines: FindingLines::new(&self.output, self.fail_on) };
-        let mut answer = match audit.run(&mut following, &mut printer, reporter)? {
+        let mut printer = FindingPrinter { lines: FindingLines::new(&self.output, self.fail_on) };
+        let answer = match audit.run(&mut following, &mut printer, reporter)? {
             Some(last) => last,
             None => AuditAnswer::of_nothing(path)?,
         };
-        self.old.apply_baseline(&mut answer, self.fail_on);
         printer.lines.summary(answer.scoped_verdict(), reporter)?;
         Ok(following.exit())
     }
 }
 
 struct FindingPrinter<'c> {
-    command: &'c AuditCommand,
     lines: FindingLines<'c>,
 }
 
@@ -45,8 +43,7 @@ impl FindingListener for FindingPrinter<'_> {
         self.lines.feed.start_over(cause);
     }
 
-    fn found(&mut self, answer: &mut AuditAnswer) -> Result<(), Error> {
-        self.command.old.apply_baseline(answer, self.command.fail_on);
+    fn found(&mut self, answer: &AuditAnswer) -> Result<(), Error> {
         self.lines.print_new(answer)
     }
 

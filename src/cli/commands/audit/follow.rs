@@ -97,8 +97,7 @@ impl AuditCommand {
         // The notes about the evidence are the same each time.
         let quiet = reporter.quieter();
         let exit = on_each_change(self.old.interval.unwrap_or(INTERVAL), source.paths(), reporter, |ends| {
-            let mut answer = self.ask(source, if last.is_some() { &quiet } else { reporter })?.answer;
-            self.old.apply_baseline(&mut answer, self.fail_on);
+            let answer = self.ask(source, if last.is_some() { &quiet } else { reporter })?.answer;
             let evidence = &answer.report().evidence;
             if let Some(last) = &last
                 && let Some(why) = exchanged(ends, [last.report().evidence.cluster.clone(), evidence.cluster.clone()])

@@ -59,7 +59,7 @@ impl AuditCommand {
         let reporter = &if is_text { reporter.without_version() } else { reporter.clone() };
 
         let AuditOutcome { mut answer, preview } = self.ask(source, reporter)?;
-        self.old.use_baselines(&mut answer, &self.selection, self.fail_on, reporter)?;
+        self.old.use_baselines(&answer, &self.selection, self.fail_on, reporter)?;
         let exit = self.replay.exit(answer.report().verdict);
 
         self.warn_of_omissions(answer.scoped_verdict(), reporter);

@@ -141,6 +141,7 @@ impl AuditCommand {
         let ledger = LedgerOptions { keep_specs: self.keep_specs, retention: self.retention };
         AuditRequest {
             plan: AuditPlan { fail_on: self.fail_on, filter: &self.selection.filter, types: &self.selection.types },
+            baseline: self.old.accepted_findings(),
             options: AuditOptions { prove: self.prove, min_running: self.min_running, db: self.db.as_deref(), ledger },
             delivery: FindingDelivery::Confirmed,
             explains_summary: self.selection.name.is_some() && !self.follow,

@@ -14,12 +14,15 @@ use crate::audit::answer::AuditAnswer;
 use crate::audit::answer::broken::BrokenCount;
 use crate::audit::answer::json_log::JsonLogScope;
 use crate::audit::answer::scope::{AuditScope, CheckedJobs, FinalSummary};
-use crate::audit::answer::selection::{AuditedEvidence, WholeAudit};
+use crate::audit::answer::selection::AuditedEvidence;
 use crate::audit::answer::tally::AuditedEntries;
+use crate::audit::baseline::AcceptedFindings;
+use crate::audit::draft::DraftReport;
 use crate::audit::fault::rewind::CountHistory;
 use crate::audit::fault::{Fault, job_of, negative};
 use crate::audit::finding::{Finding, FindingKind, Until};
 use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn, LEDGER, MissingEntries, ReplayBase};
+use crate::audit::verdict::Doubt;
 use crate::error::Error;
 use crate::filter::{Filter, JobFact};
 use crate::ledger::reader::gaps::StateGaps;
@@ -36,7 +39,7 @@ impl LedgerFile {
     #[doc(hidden)]
     pub fn audit_of_nothing(&self) -> Result<AuditAnswer, LedgerError> {
         let summary = self.query(|conn| self.evidence_summary(conn))?;
-        Ok(AuditAnswer::new(AuditReport::new(summary, Audited::default(), FailOn::default(), true)))
+        Ok(AuditAnswer::judge(DraftReport::new(summary, Audited::default()), FailOn::default(), None))
     }
 
     /// A ledger does not have the counters that an entry only made worse.
@@ -66,6 +69,7 @@ impl StoredCounts<'_> {
     pub(crate) fn audit(
         &self,
         plan: &AuditPlan<'_>,
+        baseline: Option<&dyn AcceptedFindings>,
         wants_summary: bool,
         notes: impl Notes,
     ) -> Result<AuditAnswer, Error> {
@@ -88,14 +92,22 @@ impl StoredCounts<'_> {
         let end = ledger.query(|conn| self.early_end(conn, &found))?;
         let audited = ledger.query(|conn| self.audited(conn, found, end.as_ref()))?;
         let summary = ledger.query(|conn| self.summary(conn, &audited))?;
+        let mut draft = DraftReport::of_range(summary, audited, self.from, notes);
         let begins_before_base = self.from > Index(0) && self.from <= self.base;
-        let whole = WholeAudit { audited, summary, from: self.from, is_answered: !begins_before_base };
-        let mut report = plan.select(whole, self, notes)?;
+        if begins_before_base {
+            draft.doubts.push(Doubt::MissingEntries);
+        }
+        let json_log = JsonLogScope::of_ledger(ledger.excerpt());
+        draft.doubts.extend(json_log.doubt(plan.filter));
+        plan.narrow(&mut draft, self.from, self)?;
         let sql = "SELECT DISTINCT idx FROM snapshot WHERE role = 'restored' AND idx BETWEEN ?1 AND ?2
                    UNION SELECT last_idx FROM source WHERE kind = 'restore' AND last_idx BETWEEN ?1 AND ?2 ORDER BY 1";
         let range = [int(self.from.0), int(self.to.0)];
-        report.restores = ledger.query(|conn| conn.rows(sql, range, |row| row.get(0).map(index)))?;
-        omissions.extend(ledger.query(|conn| omissions_of_faults(conn, &report, end.as_ref()))?);
+        draft.restores = ledger.query(|conn| conn.rows(sql, range, |row| row.get(0).map(index)))?;
+        let answer = AuditAnswer::judge(draft, plan.fail_on, baseline);
+
+        let report = &answer.report;
+        omissions.extend(ledger.query(|conn| omissions_of_faults(conn, report, end.as_ref()))?);
         if report.faults.iter().any(|fault| self.gaps.iter().any(|gap| outlasts(fault, gap))) {
             omissions.push(
                 "a count that is wrong on both sides of a gap may have healed in it, and gone wrong again for another \
@@ -110,15 +122,12 @@ impl StoredCounts<'_> {
         // An entry before the range decides the counts in it too.
         let disputed_entries = ledger.query(|conn| disputed::read(conn, self.to))?;
         omissions.extend(disputed::clause(&disputed_entries));
-        let checked = Some(ledger.query(|_| self.checked_jobs(&report, plan.filter))?);
-        let entries = Some(ledger.query(|conn| self.entry_tally(conn, &report))?);
+        let checked = Some(ledger.query(|_| self.checked_jobs(report, plan.filter))?);
+        let entries = Some(ledger.query(|conn| self.entry_tally(conn, report))?);
         let reconstructed = self.reconstructed.clone();
         let scope =
-            AuditScope { checked, entries, reconstructed, disputed_entries, omissions, ..AuditScope::default() };
-        let mut answer =
-            AuditAnswer { children, scope, reached: self.reached, last: ledger.last, ..AuditAnswer::new(report) };
-        answer.limit_to(JsonLogScope::of_ledger(ledger.excerpt()), plan);
-        Ok(answer)
+            AuditScope { checked, entries, reconstructed, disputed_entries, json_log, omissions, ..answer.scope };
+        Ok(AuditAnswer { children, scope, reached: self.reached, last: ledger.last, ..answer })
     }
 
     /// The audit that wrote an entry without a state has counted it.

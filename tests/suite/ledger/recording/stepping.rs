@@ -97,7 +97,7 @@ pub struct HeardFindings {
 impl FindingListener for HeardFindings {
     fn start_over(&mut self, _: StartCause) {}
 
-    fn found(&mut self, answer: &mut AuditAnswer) -> Result<(), Error> {
+    fn found(&mut self, answer: &AuditAnswer) -> Result<(), Error> {
         let findings = answer.report().all_findings();
         self.most_at_once = self.most_at_once.max(findings.len());
         for Finding { at, kind, counter, .. } in findings {
@@ -141,7 +141,7 @@ struct BusyListener;
 impl FindingListener for BusyListener {
     fn start_over(&mut self, _: StartCause) {}
 
-    fn found(&mut self, _: &mut AuditAnswer) -> Result<(), Error> {
+    fn found(&mut self, _: &AuditAnswer) -> Result<(), Error> {
         Err(LedgerError { file: "ledger.db".to_owned(), problem: LedgerProblem::Busy }.into())
     }
 
@@ -156,7 +156,7 @@ impl FindingListener for LateReader {
         self.0.execute_batch("BEGIN; CREATE TEMP TABLE seen AS SELECT idx FROM entry").unwrap();
     }
 
-    fn found(&mut self, _: &mut AuditAnswer) -> Result<(), Error> {
+    fn found(&mut self, _: &AuditAnswer) -> Result<(), Error> {
         Ok(())
     }
 
