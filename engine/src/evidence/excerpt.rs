@@ -1,14 +1,14 @@
 //! A log whose gaps are deliberate, because somebody has filtered it or written it by hand.
 //!
-//! An `ExcerptLog` does not report the indexes that it lacks, so a replay goes on as if those entries changed nothing.
+//! An `ExcerptLayer` does not report the indexes that its log lacks, so a replay goes on as if those entries changed nothing.
 //! `replay/excerpt/` works out what else the replay has to assume.
 
 use std::ops::{ControlFlow, RangeInclusive};
 
 use serde::{Deserialize, Serialize};
 
-use super::{DamageKind, EvidenceError, Log, LogFacts, LogSink, Scanned};
-use crate::types::{Index, IndexSpan, JobKey, Term};
+use super::{DamageKind, EvidenceError, Log, LogFacts, LogLayer, LogSink, Scanned};
+use crate::types::{Index, JobKey, Term};
 
 /// The rows that an excerpt only assumes point to this index, which no entry has.
 pub(crate) const ASSUMED_ROWS: Index = Index(0);
@@ -44,20 +44,15 @@ pub struct UnseenElection {
     pub before_index: Index,
 }
 
-pub(crate) struct ExcerptLog {
-    pub log: Box<dyn Log>,
+pub(crate) struct ExcerptLayer {
     pub excerpt: Excerpt,
     /// The payload at [`ASSUMED_ROWS`].
     pub assumed_rows: Vec<u8>,
 }
 
-impl Log for ExcerptLog {
-    fn bounds(&self) -> IndexSpan {
-        self.log.bounds()
-    }
-
-    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
-        self.log.scan(range, &mut |scanned| match &scanned {
+impl LogLayer for ExcerptLayer {
+    fn scan(&self, log: &dyn Log, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+        log.scan(range, &mut |scanned| match &scanned {
             // Text that cannot be read has an offset, and a doubt has no indexes. Nobody has left those out on purpose.
             Scanned::Damaged(gap) if gap.kind == DamageKind::Gap && gap.offset.is_none() && gap.first.is_some() => {
                 ControlFlow::Continue(())
@@ -66,11 +61,11 @@ impl Log for ExcerptLog {
         })
     }
 
-    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
-        if index == ASSUMED_ROWS { Ok(Some(self.assumed_rows.clone())) } else { self.log.data(index) }
+    fn data(&self, log: &dyn Log, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
+        if index == ASSUMED_ROWS { Ok(Some(self.assumed_rows.clone())) } else { log.data(index) }
     }
 
-    fn facts(&self) -> LogFacts<'_> {
-        LogFacts { excerpt: Some(&self.excerpt), json: self.log.facts().json, ..LogFacts::default() }
+    fn add_facts<'l>(&'l self, facts: &mut LogFacts<'l>) {
+        facts.excerpt = Some(&self.excerpt);
     }
 }

@@ -8,10 +8,12 @@ use std::ops::{ControlFlow, RangeInclusive};
 
 use memchr::memmem;
 
+use super::json::JsonFacts;
+use super::log::LogDoubts;
 use super::snapshot::Snapshot;
 use super::spool::EntryMark;
 use super::window::{TermSpan, Window, extend_terms};
-use super::{Damage, DamageKind, Evidence, EvidenceError, Log, LogSink, LogType, NoLog, Scanned};
+use super::{Damage, DamageKind, Evidence, EvidenceError, Log, LogFacts, LogLayer, LogSink, LogType, Scanned};
 use crate::types::{Index, IndexSpan};
 
 /// The number of entries before a snapshot that are searched for an ID that the snapshot also contains.
@@ -132,23 +134,37 @@ impl Evidence {
     /// Takes the entries of another log that lead to those of this one. Returns a note for each run of them.
     pub(crate) fn fill_gaps_from(&mut self, other: Box<dyn Log>, source: &str) -> Vec<String> {
         let fills = GapFill::all(&*self.log, &*other, &self.snapshots);
+        if fills.is_empty() {
+            return Vec::new();
+        }
         let earlier_notes = self.window.notes.len();
-        if !fills.is_empty() {
-            fills.iter().for_each(|fill| fill.add_to(&mut self.window, source));
-            let live = std::mem::replace(&mut self.log, Box::new(NoLog));
-            self.log = Box::new(JoinedLog { live, retired: other, fills });
+        for fill in &fills {
+            fill.add_to(&mut self.window, source);
+        }
+        let doubts = other.facts().json.map(|json| json.doubts_naming(source)).unwrap_or_default();
+        self.wrap_log(GapFills::new(&*self.log, other, fills));
+        if !doubts.is_empty() {
+            self.wrap_log(LogDoubts(doubts));
         }
         self.window.notes.split_off(earlier_notes)
     }
 }
 
-pub(super) struct JoinedLog<L> {
-    pub live: L,
-    pub retired: L,
-    pub fills: Vec<GapFill>,
+/// The entries that another log supplies to the live one.
+pub(super) struct GapFills<L> {
+    retired: L,
+    fills: Vec<GapFill>,
+    /// The joined log has the limits of JSON if either part has them.
+    json: Option<JsonFacts>,
 }
 
-impl<L: Log> JoinedLog<L> {
+impl<L: Log> GapFills<L> {
+    pub fn new(live: &dyn Log, retired: L, fills: Vec<GapFill>) -> Self {
+        let filled: Vec<_> = fills.iter().map(|fill| fill.first..=fill.last).collect();
+        let json = JsonFacts::of_join(live.facts().json, retired.facts().json, &filled);
+        GapFills { retired, fills, json }
+    }
+
     /// The part of `range` that the retired store supplies.
     fn filled(&self, range: &RangeInclusive<Index>) -> Option<RangeInclusive<Index>> {
         let mut parts = self.fills.iter().map(|fill| fill.first.max(*range.start())..=fill.last.min(*range.end()));
@@ -168,21 +184,25 @@ impl<L: Log> JoinedLog<L> {
     }
 }
 
-impl<L: Log> Log for JoinedLog<L> {
-    fn bounds(&self) -> IndexSpan {
-        let (first, last) = self.live.bounds()?;
+impl<L: Log> LogLayer for GapFills<L> {
+    fn add_facts<'l>(&'l self, facts: &mut LogFacts<'l>) {
+        facts.json = self.json.as_ref();
+    }
+
+    fn bounds(&self, log: &dyn Log) -> IndexSpan {
+        let (first, last) = log.bounds()?;
         Some((self.fills.first().map_or(first, |fill| fill.first.min(first)), last))
     }
 
-    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
-        let (live_first, _) = self.live.bounds().unwrap_or_default();
+    fn scan(&self, log: &dyn Log, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+        let (live_first, _) = log.bounds().unwrap_or_default();
         if let Some(front) = self.filled(&(*range.start()..=live_first.prev().min(*range.end())))
             && self.scan_retired(front, sink)?.is_break()
         {
             return Ok(());
         }
         let mut failure = None;
-        self.live.scan(range, &mut |scanned| {
+        log.scan(range, &mut |scanned| {
             let gap = if let Scanned::Damaged(damage) = &scanned { plain_gap(damage) } else { None };
             let Some((gap, filled)) = gap.and_then(|gap| self.filled(&gap).map(|filled| (gap, filled))) else {
                 return sink(scanned);
@@ -198,7 +218,7 @@ impl<L: Log> Log for JoinedLog<L> {
         failure.map_or(Ok(()), Err)
     }
 
-    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
-        if self.filled(&(index..=index)).is_some() { self.retired.data(index) } else { self.live.data(index) }
+    fn data(&self, log: &dyn Log, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
+        if self.filled(&(index..=index)).is_some() { self.retired.data(index) } else { log.data(index) }
     }
 }

@@ -4,17 +4,17 @@
 //! finds nothing, everything below it is looked through, within bounds and always in the same order.
 
 use std::io;
-use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::backend::{self, RAFT_DB, RaftStores, stores_of};
 use super::describe::{GIVE, describe};
 use super::file::File;
-use super::joined::{GapFill, JoinedLog};
-use super::json::{self, JsonFacts, JsonLog, TypeNumber};
+use super::joined::{GapFill, GapFills};
+use super::json::{self, JsonLog, TypeNumber};
+use super::layer::{LayeredLog, LogLayer};
 use super::listed::print;
-use super::log::{EvidenceError, Log, LogFacts, LogSink, NoLog, Remarks};
+use super::log::{EvidenceError, Log, LogFacts, NoLog, Remarks};
 use super::loose::LooseFile;
 use super::parcel::{self, Packing};
 use super::place::Dir;
@@ -24,7 +24,6 @@ use super::snapshot::{self, Snapshot, stream};
 use super::store::{Store, is_bolt, open_raft_db, open_wal};
 use super::window::{self, Window};
 use super::{clusters, node_id, pipe, wal};
-use crate::types::{Index, IndexSpan};
 
 /// A backup in a compressed tar in a zip is as deep as anybody packs.
 pub(super) const MOST_LAYERS: usize = 5;
@@ -45,34 +44,16 @@ pub struct Located {
     pub(super) warnings: Vec<String>,
 }
 
-/// A log with what was found beside it.
-pub(super) struct LocatedLog {
-    pub log: Box<dyn Log>,
+/// What was found beside a log.
+pub(super) struct LogSurroundings {
     pub node_id: Option<String>,
     pub warnings: Vec<String>,
-    pub json_facts: Option<Arc<JsonFacts>>,
 }
 
-impl Log for LocatedLog {
-    fn bounds(&self) -> IndexSpan {
-        self.log.bounds()
-    }
-
-    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
-        self.log.scan(range, sink)
-    }
-
-    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
-        self.log.data(index)
-    }
-
-    fn facts(&self) -> LogFacts<'_> {
-        LogFacts {
-            json: self.json_facts.as_deref(),
-            node_id: self.node_id.as_deref(),
-            search_warnings: &self.warnings,
-            ..LogFacts::default()
-        }
+impl LogLayer for LogSurroundings {
+    fn add_facts<'l>(&'l self, facts: &mut LogFacts<'l>) {
+        facts.node_id = self.node_id.as_deref();
+        facts.search_warnings = &self.warnings;
     }
 }
 
@@ -93,9 +74,10 @@ impl Located {
         logs.map(|(live, retired)| GapFill::all(live, retired, &self.snapshots)).unwrap_or_default()
     }
 
-    pub(super) fn joined(&self, fills: Vec<GapFill>) -> JoinedLog<&dyn Log> {
-        let retired = self.retired.as_ref().and_then(Store::log);
-        JoinedLog { live: self.store.log().unwrap_or(&NoLog), retired: retired.unwrap_or(&NoLog), fills }
+    pub(super) fn joined(&self, fills: Vec<GapFill>) -> impl Log {
+        let log = self.store.log().unwrap_or(&NoLog);
+        let retired = self.retired.as_ref().and_then(Store::log).unwrap_or(&NoLog);
+        LayeredLog { log, layer: GapFills::new(log, retired, fills) }
     }
 
     /// As [`window::of`], for the log with these fills.

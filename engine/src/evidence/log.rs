@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::excerpt::Excerpt;
 use super::json::JsonFacts;
+use super::layer::LogLayer;
 use crate::types::{Index, IndexSpan, Position, Term};
 
 /// raft's log types, by their number in the log (storage.md 3.1).
@@ -140,7 +141,7 @@ pub trait Log: Send + Sync {
     /// The payload of one entry, as in [`Record::data`]; `None` where the log does not hold it.
     fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError>;
 
-    /// A log that wraps another one passes on those of its facts that still hold.
+    /// [`Evidence::wrap_log`](super::Evidence::wrap_log) keeps these facts when it changes a log.
     #[doc(hidden)]
     fn facts(&self) -> LogFacts<'_> {
         LogFacts::default()
@@ -151,7 +152,7 @@ pub trait Log: Send + Sync {
 #[doc(hidden)]
 #[derive(Default)]
 pub struct LogFacts<'l> {
-    /// This is `None` unless the entries were read from JSON.
+    /// This is `None` unless some of the entries were read from JSON.
     pub json: Option<&'l JsonFacts>,
     /// What a replay assumes, if the user has said that the gaps of this log are deliberate.
     pub excerpt: Option<&'l Excerpt>,
@@ -159,13 +160,18 @@ pub struct LogFacts<'l> {
     pub skipped: &'l [Index],
     /// The indexes of all empty entries in order, if a pass over the log has noted them.
     pub noops: Option<&'l [Index]>,
-    /// The text of the file `node-id` in the log's data directory. A log that is altered or followed has none.
+    /// The text of the file `node-id` in the log's data directory. A log that is followed has none.
     pub node_id: Option<&'l str>,
     /// The reasons why the user may have meant other evidence in the same folder.
     pub search_warnings: &'l [String],
 }
 
-impl LogFacts<'_> {
+impl<'l> LogFacts<'l> {
+    /// Returns the facts for a log that wraps this one. It may have other empty entries, so their list is left out.
+    pub(crate) fn inherited_from(log: &'l dyn Log) -> Self {
+        LogFacts { noops: None, ..log.facts() }
+    }
+
     /// Returns false if the range is known to have no empty entry, without reading it.
     pub(crate) fn may_have_noop_in(&self, range: &RangeInclusive<Index>) -> bool {
         let Some(noops) = self.noops else { return true };
@@ -317,34 +323,25 @@ impl Remarks {
     }
 }
 
-/// A log that may lack entries though none shows it. Whoever scans it beyond its last entry is told.
-pub struct DoubtfulLog {
-    pub log: Box<dyn Log>,
-    pub doubts: Vec<String>,
-}
+/// The reasons why a log may lack entries, although no entry shows that. A scan past the last entry reports them.
+pub(super) struct LogDoubts(pub Vec<String>);
 
-impl Log for DoubtfulLog {
-    fn bounds(&self) -> IndexSpan {
-        self.log.bounds()
-    }
-
-    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
-        let beyond = self.bounds().is_none_or(|(_, last)| *range.end() > last);
+impl LogLayer for LogDoubts {
+    fn scan(&self, log: &dyn Log, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+        if log.bounds().is_some_and(|(_, last)| *range.end() <= last) {
+            return log.scan(range, sink);
+        }
         let mut flow = ControlFlow::Continue(());
-        self.log.scan(range, &mut |scanned| {
+        log.scan(range, &mut |scanned| {
             flow = sink(scanned);
             flow
         })?;
-        for detail in self.doubts.iter().filter(|_| beyond) {
+        for detail in &self.0 {
             if flow.is_break() {
                 break;
             }
             flow = sink(Scanned::Damaged(Damage::somewhere(detail.clone())));
         }
         Ok(())
-    }
-
-    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
-        self.log.data(index)
     }
 }

@@ -5,7 +5,7 @@
 //! JSON. The `Log` trait hides the format from callers, and reports entries and the damage between them. `snapshot`
 //! reads snapshots, and `listed` makes one from a printed state or a debug bundle, whose `coverage` says what it lacks.
 //! `backups` finds the snapshots that the user adds, `salvage` recovers entries that are no longer in the log,
-//! `excerpt` hides deliberate gaps, and `mirror` follows a running server.
+//! `excerpt` hides deliberate gaps, and `mirror` follows a running server. Whatever changes a log is a `layer` over it.
 //!
 //! This module knows pages and raft's envelope, and only enough of Nomad to recognise its files. It checks every length
 //! before use, opens files read-only, takes no lock and writes nothing but temporary files.
@@ -44,6 +44,7 @@ pub mod excerpt;
 pub mod file;
 mod joined;
 pub mod json;
+mod layer;
 mod listed;
 mod locate;
 mod log;
@@ -78,12 +79,13 @@ pub mod window;
 use std::path::Path;
 
 use crate::types::{Index, Term};
-use joined::JoinedLog;
+use joined::GapFills;
 use json::TypeNumber;
-use locate::{Located, LocatedLog, locate};
-use log::DoubtfulLog;
-use store::Store;
+use locate::{Located, LogSurroundings, locate};
+use log::LogDoubts;
 
+#[doc(hidden)]
+pub use layer::LogLayer;
 #[doc(hidden)]
 pub use listed::answers;
 #[doc(hidden)]
@@ -115,16 +117,18 @@ impl From<Located> for Evidence {
         found.check_log_reaches_snapshots();
         let fills = found.fills();
         let (window, doubts) = found.window(&fills);
-        let json_facts = if let Store::Json(json) = &found.store { Some(json.facts.clone()) } else { None };
-        let mut log = found.store.into_log(!found.snapshots.is_empty());
-        if let Some(retired) = found.retired.filter(|_| !fills.is_empty()) {
-            log = Box::new(JoinedLog { live: log, retired: retired.into_log(false), fills });
+        let log = found.store.into_log(!found.snapshots.is_empty());
+        let mut evidence = Evidence { log, snapshots: found.snapshots, window };
+        if let Some(retired) = found.retired
+            && !fills.is_empty()
+        {
+            evidence.wrap_log(GapFills::new(&*evidence.log, retired.into_log(false), fills));
         }
-        let log = if doubts.is_empty() { log } else { Box::new(DoubtfulLog { log, doubts }) };
-        let mut evidence = Evidence { log, snapshots: found.snapshots, window }.with_lost_entries();
-        evidence.log =
-            Box::new(LocatedLog { log: evidence.log, node_id: found.node_id, warnings: found.warnings, json_facts });
-        evidence
+        if !doubts.is_empty() {
+            evidence.wrap_log(LogDoubts(doubts));
+        }
+        evidence.wrap_log(LogSurroundings { node_id: found.node_id, warnings: found.warnings });
+        evidence.with_lost_entries()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::ops::{ControlFlow, RangeInclusive};
 
-use super::{Damage, Evidence, EvidenceError, Log, LogFacts, LogSink, Scanned, at_or_after};
+use super::{Damage, Evidence, EvidenceError, Log, LogLayer, LogSink, Scanned, at_or_after};
 use crate::types::{Index, IndexSpan};
 
 impl Evidence {
@@ -10,30 +10,28 @@ impl Evidence {
     /// describes the store.
     pub(crate) fn omit(&mut self, ranges: Vec<RangeInclusive<Index>>) {
         if !ranges.is_empty() {
-            let log = std::mem::replace(&mut self.log, Box::new(super::NoLog));
-            let mut log = OmittingLog { log, omitted: ranges, bounds: None };
-            log.bounds = log.find_bounds();
-            self.log = Box::new(log);
+            let mut layer = OmittedEntries { omitted: ranges, bounds: None };
+            layer.bounds = layer.find_bounds(&*self.log);
+            self.wrap_log(layer);
         }
     }
 }
 
-struct OmittingLog {
-    log: Box<dyn Log>,
+struct OmittedEntries {
     omitted: Vec<RangeInclusive<Index>>,
     bounds: IndexSpan,
 }
 
-impl OmittingLog {
+impl OmittedEntries {
     fn omits(&self, index: Index) -> bool {
         self.omitted.iter().any(|range| range.contains(&index))
     }
 
-    fn find_bounds(&self) -> IndexSpan {
-        let (mut first, last) = self.log.bounds()?;
+    fn find_bounds(&self, log: &dyn Log) -> IndexSpan {
+        let (mut first, last) = log.bounds()?;
         for range in &self.omitted {
             if range.contains(&first) {
-                (first, _) = at_or_after(&*self.log, range.end().next())?;
+                (first, _) = at_or_after(log, range.end().next())?;
             }
         }
         if !self.omits(last) {
@@ -41,7 +39,7 @@ impl OmittingLog {
         }
         let mut kept = first;
         // The next scan reports an error.
-        let _ = self.log.entries(first..=last, &mut |record| {
+        let _ = log.entries(first..=last, &mut |record| {
             if !self.omits(record.index) {
                 kept = record.index;
             }
@@ -50,17 +48,13 @@ impl OmittingLog {
     }
 }
 
-impl Log for OmittingLog {
-    fn facts(&self) -> LogFacts<'_> {
-        LogFacts { json: self.log.facts().json, ..LogFacts::default() }
-    }
-
-    fn bounds(&self) -> IndexSpan {
+impl LogLayer for OmittedEntries {
+    fn bounds(&self, _: &dyn Log) -> IndexSpan {
         self.bounds
     }
 
-    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
-        let Some(((first, last), stored)) = self.bounds.zip(self.log.bounds()) else { return Ok(()) };
+    fn scan(&self, log: &dyn Log, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+        let Some(((first, last), stored)) = self.bounds.zip(log.bounds()) else { return Ok(()) };
         let (start, end) = range.into_inner();
         let start = if first > stored.0 { start.max(first) } else { start };
         let end = if last < stored.1 { end.min(last) } else { end };
@@ -68,7 +62,7 @@ impl Log for OmittingLog {
             return Ok(());
         }
         let mut omitted_from = None;
-        self.log.scan(start..=end, &mut |scanned| {
+        log.scan(start..=end, &mut |scanned| {
             let (index, last) = match &scanned {
                 Scanned::Entry(record) => (Some(record.index), Some(record.index.prev())),
                 Scanned::Damaged(damage) => (damage.first, damage.last),
@@ -91,7 +85,7 @@ impl Log for OmittingLog {
         Ok(())
     }
 
-    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
-        if self.omits(index) { Ok(None) } else { self.log.data(index) }
+    fn data(&self, log: &dyn Log, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
+        if self.omits(index) { Ok(None) } else { log.data(index) }
     }
 }

@@ -8,7 +8,7 @@ use std::ops::{ControlFlow, RangeInclusive};
 use jiff::{SignedDuration, Timestamp};
 
 use super::snapshot::Snapshot;
-use super::{Damage, DamageKind, Evidence, EvidenceError, Log, LogSink, LogType, Scanned, at_or_after};
+use super::{Damage, DamageKind, Evidence, EvidenceError, Log, LogLayer, LogSink, LogType, Scanned, at_or_after};
 use crate::types::{Index, IndexSpan, Position, Term};
 
 /// Requests that waited during the restore can precede its empty entry.
@@ -137,7 +137,7 @@ impl Evidence {
 
     /// Reports as damage each gap that an outdated log store has left. Unlike the gap of a follower that installed a
     /// snapshot, it stands for entries that this server had, and the entries before it were applied.
-    pub(super) fn with_lost_entries(self) -> Self {
+    pub(super) fn with_lost_entries(mut self) -> Self {
         let Some((first, last)) = self.log.bounds() else { return self };
         let inside = self.snapshots.iter().map(Snapshot::info).filter(|info| first < info.index && info.index < last);
         let lost: Vec<_> = inside
@@ -148,7 +148,10 @@ impl Evidence {
                 (!self.restored_at(info.index)).then(|| before.next()..=info.index)
             })
             .collect();
-        if lost.is_empty() { self } else { Evidence { log: Box::new(OutdatedLog { log: self.log, lost }), ..self } }
+        if !lost.is_empty() {
+            self.wrap_log(LostEntries { lost });
+        }
+        self
     }
 }
 
@@ -167,28 +170,20 @@ fn entry_before(log: &dyn Log, index: Index) -> Option<Position> {
     Some(found)
 }
 
-struct OutdatedLog {
-    log: Box<dyn Log>,
+/// The entries that an outdated log store lacks.
+struct LostEntries {
     lost: Vec<RangeInclusive<Index>>,
 }
 
-impl Log for OutdatedLog {
-    fn bounds(&self) -> IndexSpan {
-        self.log.bounds()
-    }
-
-    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+impl LogLayer for LostEntries {
+    fn scan(&self, log: &dyn Log, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
         let is_lost = |gap: &Damage| gap.first.is_some_and(|first| self.lost.iter().any(|lost| lost.contains(&first)));
-        self.log.scan(range, &mut |scanned| match scanned {
+        log.scan(range, &mut |scanned| match scanned {
             Scanned::Damaged(gap) if gap.offset.is_none() && is_lost(&gap) => {
                 let detail = format!("{}: the server restarted on a log store that lacks them", gap.detail);
                 sink(Scanned::Damaged(Damage { offset: Some(0), detail, ..gap }))
             }
             scanned => sink(scanned),
         })
-    }
-
-    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
-        self.log.data(index)
     }
 }

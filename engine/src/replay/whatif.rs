@@ -76,7 +76,8 @@ pub struct Altered<L> {
 impl<L: Log> Altered<L> {
     /// The log as it is.
     pub fn new(log: L) -> Self {
-        Altered { log, last: Index(u64::MAX), patched: BTreeMap::new(), skipped: Vec::new(), told: Vec::new() }
+        let skipped = log.facts().skipped.to_vec();
+        Altered { log, last: Index(u64::MAX), patched: BTreeMap::new(), skipped, told: Vec::new() }
     }
 
     /// The log as it was when it ended at `last`.
@@ -142,8 +143,7 @@ impl<L: Log> Altered<L> {
 
 impl<L: Log> Log for Altered<L> {
     fn facts(&self) -> LogFacts<'_> {
-        let LogFacts { json, excerpt, .. } = self.log.facts();
-        LogFacts { json, excerpt, skipped: &self.skipped, ..LogFacts::default() }
+        LogFacts { skipped: &self.skipped, ..LogFacts::inherited_from(&self.log) }
     }
 
     fn bounds(&self) -> IndexSpan {

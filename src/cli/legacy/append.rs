@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::mem;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
@@ -11,7 +10,7 @@ use jiff::Timestamp;
 use raftscope::entry::encode;
 use raftscope::entry::message_type::{MAX_NUMBER, MessageTypes};
 use raftscope::error::Error;
-use raftscope::evidence::{Evidence, EvidenceError, Log, LogFacts, LogSink, LogType, NoLog, Record, Scanned};
+use raftscope::evidence::{Evidence, EvidenceError, Log, LogLayer, LogSink, LogType, Record, Scanned};
 use raftscope::types::{Index, IndexSpan, Position, Term};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -58,8 +57,7 @@ impl AppendFlag {
         if let Some(first) = added.first() {
             // Later snapshots belong to the real history.
             evidence.snapshots.retain(|snapshot| snapshot.info().index < first.index);
-            let log = mem::replace(&mut evidence.log, Box::new(NoLog));
-            evidence.log = Box::new(ExtendedLog { log, added });
+            evidence.wrap_log(AppendedEntries { added });
             reporter.warn(format!("this history did not happen ({}); the output is not evidence", phrases.join("; ")));
         }
         Ok(phrases)
@@ -167,32 +165,27 @@ impl JsonLine {
     }
 }
 
-struct ExtendedLog {
-    log: Box<dyn Log>,
+struct AppendedEntries {
     /// In order of index, and never empty.
     added: Vec<AddedEntry>,
 }
 
-impl ExtendedLog {
+impl AppendedEntries {
     fn added_in(&self, range: RangeInclusive<Index>) -> impl Iterator<Item = &AddedEntry> {
         let earlier = self.added.partition_point(|entry| entry.index < *range.start());
         self.added.iter().skip(earlier).take_while(move |entry| range.contains(&entry.index))
     }
 }
 
-impl Log for ExtendedLog {
-    fn facts(&self) -> LogFacts<'_> {
-        LogFacts { json: self.log.facts().json, ..LogFacts::default() }
-    }
-
-    fn bounds(&self) -> IndexSpan {
-        let first = self.log.bounds().map_or(self.added.first()?.index, |(first, _)| first);
+impl LogLayer for AppendedEntries {
+    fn bounds(&self, log: &dyn Log) -> IndexSpan {
+        let first = log.bounds().map_or(self.added.first()?.index, |(first, _)| first);
         Some((first, self.added.last()?.index))
     }
 
-    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+    fn scan(&self, log: &dyn Log, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
         let mut has_stopped = false;
-        self.log.scan(range.clone(), &mut |scanned| {
+        log.scan(range.clone(), &mut |scanned| {
             let flow = sink(scanned);
             has_stopped = flow.is_break();
             flow
@@ -205,10 +198,10 @@ impl Log for ExtendedLog {
         Ok(())
     }
 
-    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
+    fn data(&self, log: &dyn Log, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
         match self.added_in(index..=index).next() {
             Some(entry) => Ok(Some(entry.data.clone())),
-            None => self.log.data(index),
+            None => log.data(index),
         }
     }
 }

@@ -1,9 +1,11 @@
 //! Goes through a JSON log once, notes where each entry is, and accounts for every object that is not used.
 
 use std::io;
+use std::sync::Arc;
 
 use serde_json::Value;
 
+use super::facts::EntryPlaces;
 use super::head::{self, Head};
 use super::lines::FileLines;
 use super::split::{self, ObjectFault};
@@ -29,6 +31,7 @@ pub(super) struct LostText {
 }
 
 pub(super) struct JsonContents {
+    pub places: Arc<EntryPlaces>,
     pub facts: JsonFacts,
     /// In the order of the file.
     pub lost: Vec<LostText>,
@@ -171,8 +174,11 @@ impl<'f> ContentsReader<'f> {
         self.remove_repeats()?;
         self.account_for_lost();
         let ContentsReader { lines, entries, lost, has_times, begins_with_command, remarks, .. } = self;
-        let facts = JsonFacts { lines, entries, has_times, begins_with_command };
-        Ok(JsonContents { facts, lost, remarks })
+        let places = Arc::new(EntryPlaces { lines, entries });
+        let doubts = remarks.doubts.clone();
+        let facts =
+            JsonFacts { files: vec![places.clone()], gaps: places.gaps(), doubts, has_times, begins_with_command };
+        Ok(JsonContents { places, facts, lost, remarks })
     }
 
     /// Keeps the first entry of each index. The entries must be sorted.

@@ -1,5 +1,8 @@
 //! What only a log in JSON has: a line for each entry, and keys that somebody may have typed.
 
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
 use super::EntryText;
 use super::lines::FileLines;
 use crate::evidence::msgpack::{DecodeError, Reader, Token};
@@ -8,17 +11,73 @@ use crate::types::{Index, text};
 /// A message quotes at most this many characters of a key.
 const LONGEST_KEY: usize = 40;
 
+/// Where the entries of one file are.
 #[derive(Debug)]
-pub struct JsonFacts {
-    pub(super) lines: FileLines,
+pub(super) struct EntryPlaces {
+    pub lines: FileLines,
     /// By index.
-    pub(super) entries: Vec<EntryText>,
+    pub entries: Vec<EntryText>,
+}
+
+impl EntryPlaces {
+    pub fn entry(&self, index: Index) -> Option<&EntryText> {
+        self.entries.get(self.entries.binary_search_by_key(&index, |entry| entry.index).ok()?)
+    }
+
+    /// Returns the indexes that are missing before each entry, in order.
+    pub fn gaps(&self) -> Vec<RangeInclusive<Index>> {
+        let mut gaps = Vec::new();
+        let mut expected = Index(1);
+        for entry in &self.entries {
+            if expected < entry.index {
+                gaps.push(expected..=entry.index.prev());
+            }
+            expected = entry.index.next();
+        }
+        gaps
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct JsonFacts {
+    /// An entry that several files have is read from the first of them.
+    pub(super) files: Vec<Arc<EntryPlaces>>,
+    /// The indexes that are missing before an entry, in order.
+    pub(super) gaps: Vec<RangeInclusive<Index>>,
+    /// A sentence for each text that was meant as an entry and is not used, although no index is missing for it.
+    pub(super) doubts: Vec<String>,
     pub(super) has_times: bool,
     /// True if entry 1 is a command. A server's first entry is the configuration of its cluster.
     pub begins_with_command: bool,
 }
 
 impl JsonFacts {
+    /// Returns the facts of a log whose gaps the `other` log has `filled`. Each filled range ends where its gap ends.
+    pub(crate) fn of_join(log: Option<&Self>, other: Option<&Self>, filled: &[RangeInclusive<Index>]) -> Option<Self> {
+        let Some(log) = log else {
+            // The remaining gaps are those of a server's own log.
+            return Some(JsonFacts { gaps: Vec::new(), ..other?.clone() });
+        };
+        let mut joined = log.clone();
+        for gap in &mut joined.gaps {
+            if let Some(fill) = filled.iter().find(|fill| fill.end() == gap.end()) {
+                *gap = *gap.start()..=fill.start().prev();
+            }
+        }
+        joined.gaps.retain(|gap| !gap.is_empty());
+        if let Some(other) = other {
+            joined.files.extend_from_slice(&other.files);
+            joined.has_times &= other.has_times;
+            joined.begins_with_command |= other.begins_with_command;
+        }
+        Some(joined)
+    }
+
+    /// Returns the doubts about this file's entries, for an answer that also rests on other files.
+    pub(crate) fn doubts_naming(&self, path: &str) -> Vec<String> {
+        self.doubts.iter().map(|doubt| format!("{path}: {doubt}")).collect()
+    }
+
     /// Returns a note for each thing that the JSON does not preserve.
     pub fn losses(&self) -> Vec<&'static str> {
         let mut notes = vec![
@@ -32,19 +91,17 @@ impl JsonFacts {
 
     /// Returns the last index that is missing before an entry, or `None` if the entries count up from 1.
     pub fn last_missing(&self) -> Option<Index> {
-        self.last_missing_between_entries().or_else(|| {
-            let first = self.entries.first()?.index;
-            (first > Index(1)).then(|| first.prev())
-        })
+        self.gaps.last().map(|gap| *gap.end())
     }
 
     pub fn last_missing_between_entries(&self) -> Option<Index> {
-        let mut pairs = self.entries.iter().zip(self.entries.iter().skip(1));
-        pairs.rfind(|(earlier, later)| earlier.index.next() < later.index).map(|(_, later)| later.index.prev())
+        let gap = self.gaps.last()?;
+        (*gap.start() > Index(1)).then_some(*gap.end())
     }
 
-    pub(super) fn entry(&self, index: Index) -> Option<&EntryText> {
-        self.entries.get(self.entries.binary_search_by_key(&index, |entry| entry.index).ok()?)
+    /// Returns the place of an entry in its file, as in `line 3`.
+    pub(crate) fn place(&self, index: Index) -> Option<String> {
+        self.files.iter().find_map(|file| Some(file.lines.place(file.entry(index)?.offset)))
     }
 
     /// Says which key of an entry is wrong. The offset in `error` is in the `payload`, which is not in the file.
@@ -56,7 +113,7 @@ impl JsonFacts {
             }
             _ => return None,
         };
-        Some(format!("{}: {why}", self.lines.place(self.entry(index)?.offset)))
+        Some(format!("{}: {why}", self.place(index)?))
     }
 }
 

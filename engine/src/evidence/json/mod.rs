@@ -17,10 +17,11 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::file::{File, Pieces};
-use super::log::{Damage, DamageKind, EvidenceError, Log, LogSink, Record, Remarks};
+use super::log::{Damage, DamageKind, EvidenceError, Log, LogFacts, LogSink, Record, Remarks};
 use super::sequence::Sequence;
 use crate::types::{Index, IndexSpan};
 use contents::{JsonContents, LostText};
+use facts::EntryPlaces;
 #[doc(hidden)]
 pub use facts::JsonFacts;
 use head::Head;
@@ -32,7 +33,8 @@ pub type TypeNumber = fn(&str) -> Option<u8>;
 pub struct JsonLog {
     pub(super) file: File,
     numbers: TypeNumber,
-    pub(super) facts: Arc<JsonFacts>,
+    places: Arc<EntryPlaces>,
+    facts: JsonFacts,
     /// In the order of the file.
     lost: Vec<LostText>,
     pub(super) remarks: Remarks,
@@ -73,8 +75,8 @@ fn begins_with_bracket(text: &[u8]) -> bool {
 impl JsonLog {
     /// Goes through the file once. `None` when nothing in it is an entry.
     pub fn open(file: File, numbers: TypeNumber) -> io::Result<Option<Self>> {
-        let Some(JsonContents { facts, lost, remarks }) = contents::read(&file)? else { return Ok(None) };
-        Ok(Some(JsonLog { file, numbers, facts: Arc::new(facts), lost, remarks }))
+        let Some(JsonContents { places, facts, lost, remarks }) = contents::read(&file)? else { return Ok(None) };
+        Ok(Some(JsonLog { file, numbers, places, facts, lost, remarks }))
     }
 
     /// An entry, with its payload in `data`; or what is wrong with it.
@@ -93,14 +95,18 @@ impl JsonLog {
                 let term = term.unwrap_or_default();
                 Ok(Record { index: entry.index, term, kind, data, appended_at })
             }
-            Err(why) => Err(format!("{}: {why}", self.facts.lines.place(entry.offset))),
+            Err(why) => Err(format!("{}: {why}", self.places.lines.place(entry.offset))),
         })
     }
 }
 
 impl Log for JsonLog {
+    fn facts(&self) -> LogFacts<'_> {
+        LogFacts { json: Some(&self.facts), ..LogFacts::default() }
+    }
+
     fn bounds(&self) -> IndexSpan {
-        let entries = &self.facts.entries;
+        let entries = &self.places.entries;
         entries.first().zip(entries.last()).map(|(first, last)| (first.index, last.index))
     }
 
@@ -111,8 +117,8 @@ impl Log for JsonLog {
         let mut lost = self.lost.iter().filter(|lost| !inside || lost.after >= start.prev()).peekable();
         let mut pieces = Pieces::new(self.file.clone());
         let mut data = Vec::new();
-        let from = self.facts.entries.partition_point(|entry| entry.index < start);
-        for entry in self.facts.entries.get(from..).unwrap_or_default() {
+        let from = self.places.entries.partition_point(|entry| entry.index < start);
+        for entry in self.places.entries.get(from..).unwrap_or_default() {
             while let Some(lost) = lost.next_if(|lost| lost.after < entry.index) {
                 sequence.hole(lost.damage.clone());
             }
@@ -136,7 +142,7 @@ impl Log for JsonLog {
     }
 
     fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
-        let Some(entry) = self.facts.entry(index) else { return Ok(None) };
+        let Some(entry) = self.places.entry(index) else { return Ok(None) };
         let mut data = Vec::new();
         let record = self.record(entry, &mut Pieces::new(self.file.clone()), &mut data)?;
         record.map(|record| Some(record.data.to_vec())).map_err(|why| EvidenceError::Unreadable {

@@ -9,7 +9,7 @@ use crate::entry::body::misc::NamedBody;
 use crate::entry::message::Message;
 use crate::entry::wire::{Wire, wire_struct};
 use crate::error::Error;
-use crate::evidence::excerpt::{ASSUMED_ROWS, Excerpt, ExcerptLog, UnseenElection};
+use crate::evidence::excerpt::{ASSUMED_ROWS, Excerpt, ExcerptLayer, UnseenElection};
 use crate::evidence::json::encode::encode;
 use crate::evidence::msgpack::Reader;
 use crate::evidence::{Log, LogType, Record};
@@ -31,14 +31,14 @@ wire_struct! {
     }
 }
 
-/// Reads the log once, and returns it as an excerpt.
-pub(super) fn find(log: Box<dyn Log>) -> Result<ExcerptLog, Error> {
+/// Reads the log once, and returns the layer that makes it an excerpt.
+pub(super) fn find(log: &dyn Log) -> Result<ExcerptLayer, Error> {
     let mut survey = ExcerptSurvey::new();
     log.entries(Index(1)..=Index(u64::MAX), &mut |record| survey.add(&record))?;
     let mut assumed_rows = vec![JOB_REGISTER];
     encode(survey.assumed_rows().to_string().as_bytes(), false, &mut assumed_rows)
         .map_err(|error| Error::Internal(error.to_string()))?;
-    Ok(ExcerptLog { log, excerpt: survey.finish(), assumed_rows })
+    Ok(ExcerptLayer { excerpt: survey.finish(), assumed_rows })
 }
 
 /// Returns the state before the first entry. It has only the built-in rows, unless the log is an excerpt.

@@ -12,7 +12,6 @@ use std::mem;
 use super::ReplaySource;
 use super::notes::Notes;
 use crate::error::Error;
-use crate::evidence::NoLog;
 use crate::evidence::window::StoreKind;
 use crate::types::Index;
 
@@ -35,8 +34,7 @@ impl ReplaySource {
             notes.note("--ignore-gaps does not use the snapshots beside the log");
         }
         self.proven = Index(0);
-        let log = mem::replace(&mut evidence.log, Box::new(NoLog));
-        evidence.log = Box::new(assumptions::find(log)?);
+        evidence.wrap_log(assumptions::find(&*evidence.log)?);
         Ok(())
     }
 }

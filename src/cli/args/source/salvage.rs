@@ -10,7 +10,7 @@ use raftscope::entry::message_type::number_of;
 use raftscope::error::Error;
 use raftscope::evidence::salvage::{self, Carver};
 use raftscope::evidence::window::{StoreKind, TermSpan};
-use raftscope::evidence::{Damage, EvidenceError, Log, LogFacts, LogSink, LogType, NoLog, Record, Scanned};
+use raftscope::evidence::{Damage, EvidenceError, Log, LogLayer, LogSink, LogType, Record, Scanned};
 use raftscope::replay::{Replay, ReplaySource, committed};
 use raftscope::types::{Index, IndexSpan, Term};
 
@@ -38,8 +38,7 @@ pub fn open(path: &Path, reporter: &Reporter) -> Result<ReplaySource, Error> {
             altered.push(format!("salvage {entries}"));
             (evidence.window.first_index, evidence.window.last_index) = bounds.unzip();
             evidence.window.terms = terms.chunk_by(|a, b| a.1 == b.1).filter_map(term_span).collect();
-            let live = mem::replace(&mut evidence.log, Box::new(NoLog));
-            evidence.log = Box::new(SalvagedLog { live, carved, bounds });
+            evidence.wrap_log(SalvagedEntries { carved, bounds });
         }
     }
     if carver.is_some_and(|carver| !carver.is_unchanged()) {
@@ -105,13 +104,12 @@ struct CarvedEntry {
     appended_at: Option<Timestamp>,
 }
 
-struct SalvagedLog {
-    live: Box<dyn Log>,
+struct SalvagedEntries {
     carved: BTreeMap<Index, CarvedEntry>,
     bounds: IndexSpan,
 }
 
-impl SalvagedLog {
+impl SalvagedEntries {
     /// Hands out the carved entries from `from` until before `end`, and a gap for each run that is still missing.
     fn fill(&self, from: Index, end: Index, sink: LogSink<'_>) -> ControlFlow<()> {
         let gap = |first: Index, last: Index| {
@@ -130,21 +128,17 @@ impl SalvagedLog {
     }
 }
 
-impl Log for SalvagedLog {
-    fn facts(&self) -> LogFacts<'_> {
-        LogFacts { node_id: self.live.facts().node_id, ..LogFacts::default() }
-    }
-
-    fn bounds(&self) -> IndexSpan {
+impl LogLayer for SalvagedEntries {
+    fn bounds(&self, _: &dyn Log) -> IndexSpan {
         self.bounds
     }
 
-    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+    fn scan(&self, log: &dyn Log, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
         let Some((first, last)) = self.bounds else { return Ok(()) };
         let (mut next, to) = (first.max(*range.start()), last.min(*range.end()));
         let mut flow = ControlFlow::Continue(());
-        if self.live.bounds().is_some() && next <= to {
-            self.live.scan(next..=to, &mut |scanned| {
+        if log.bounds().is_some() && next <= to {
+            log.scan(next..=to, &mut |scanned| {
                 // `fill` reports what is still missing.
                 let Scanned::Entry(record) = scanned else { return flow };
                 flow = self.fill(mem::replace(&mut next, record.index.next()), record.index, sink);
@@ -161,11 +155,11 @@ impl Log for SalvagedLog {
         Ok(())
     }
 
-    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
+    fn data(&self, log: &dyn Log, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
         match self.carved.get(&index) {
             Some(entry) => Ok(Some(entry.data.clone())),
-            None if self.live.bounds().is_none() => Ok(None),
-            None => self.live.data(index),
+            None if log.bounds().is_none() => Ok(None),
+            None => log.data(index),
         }
     }
 }
