@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::facts::EntryPlaces;
 use super::head::{self, Head};
 use super::lines::FileLines;
-use super::split::{self, ObjectFault};
+use super::split::{self, FileEnd, ObjectFault};
 use super::{EntryText, JsonFacts, begins_with_bracket, has_entry};
 use crate::evidence::file::File;
 use crate::evidence::log::{Damage, Remarks};
@@ -41,12 +41,12 @@ pub(super) struct JsonContents {
 /// Returns `None` if nothing in the file is meant to be an entry.
 pub(super) fn read(file: &File) -> io::Result<Option<JsonContents>> {
     let mut reader = ContentsReader::new(file);
-    split::objects(file, |offset, object| match object {
+    let end = split::objects(file, |offset, object| match object {
         Ok(text) => reader.add_object(offset, text),
         Err(fault) => reader.add_broken(offset, fault),
     })?;
     if !reader.entries.is_empty() {
-        return reader.finish().map(Some);
+        return reader.finish(end).map(Some);
     }
     let first_entry = reader.lost.into_iter().find(|lost| lost.is_entry).map(|lost| lost.damage.detail);
     match first_entry.or(reader.at_index_zero.into_iter().next()).or(reader.first_too_long) {
@@ -149,7 +149,7 @@ impl<'f> ContentsReader<'f> {
         self.lost.push(LostText { after, damage, is_entry });
     }
 
-    fn finish(mut self) -> io::Result<JsonContents> {
+    fn finish(mut self, end: FileEnd) -> io::Result<JsonContents> {
         if !begins_with_bracket(&self.file.read_up_to(0, 4096)?) {
             self.remarks.notes.push("ignoring the text before the first entry".into());
         }
@@ -173,11 +173,15 @@ impl<'f> ContentsReader<'f> {
         }
         self.remove_repeats()?;
         self.account_for_lost();
-        let ContentsReader { lines, entries, lost, has_times, begins_with_command, remarks, .. } = self;
+        let ContentsReader { lines, entries, lost, has_times, begins_with_command, mut remarks, .. } = self;
         let places = Arc::new(EntryPlaces { lines, entries });
         let doubts = remarks.doubts.clone();
         let facts =
             JsonFacts { files: vec![places.clone()], gaps: places.gaps(), doubts, has_times, begins_with_command };
+        // This doubt is not among the facts, because another file can have the later entries.
+        if end == FileEnd::InsideArray {
+            remarks.doubts.push("the file ends before its array is closed, so later entries may be missing".into());
+        }
         Ok(JsonContents { places, facts, lost, remarks })
     }
 

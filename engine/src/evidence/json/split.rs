@@ -33,28 +33,30 @@ impl ObjectFault {
 }
 
 /// Calls `found` with the offset of each object that is not inside another, and its text or what is wrong with it. What
-/// stands between them (an array's brackets, commas, line ends) is passed over.
-pub fn objects(file: &File, mut found: impl FnMut(u64, Result<&[u8], ObjectFault>)) -> io::Result<()> {
+/// stands between them (an array's brackets, commas, line ends) is passed over. Returns how the file ends.
+pub fn objects(file: &File, mut found: impl FnMut(u64, Result<&[u8], ObjectFault>)) -> io::Result<FileEnd> {
     let mut pieces = Pieces::new(file.clone());
     let (mut at, mut least) = (0, 1);
-    // A colon comes next before it: it is a field of an object whose own brace is damaged.
-    let mut is_field = false;
+    let mut punctuation = Punctuation::default();
+    let mut is_last_whole = false;
     while at < file.len() {
         let text = pieces.ahead(at, least)?;
         let Some(b'{') = text.first() else {
             let between = text.split(|byte| *byte == b'{').next().unwrap_or_default();
-            let last = between.iter().rfind(|byte| !byte.is_ascii_whitespace());
-            is_field = last.map_or(is_field, |byte| *byte == b':');
+            punctuation.read(between);
             at += between.len() as u64;
             continue;
         };
         // A prompt such as `Password:` can precede an entry.
         let is_entry = || text.get(1..).is_some_and(|fields| fields.trim_ascii_start().starts_with(FIRST_KEY));
-        if std::mem::take(&mut is_field) && !is_entry() {
+        // An object after a colon is a field of an object whose own brace is damaged.
+        if punctuation.begin_object() == Some(b':') && !is_entry() {
             found(at, Err(ObjectFault::LacksBeginning));
         }
         let is_all = text.len() as u64 == file.len() - at;
-        let end = match end_of(text) {
+        let object_end = end_of(text);
+        is_last_whole = matches!(object_end, ObjectEnd::Here(_));
+        let end = match object_end {
             ObjectEnd::Here(end) => {
                 found(at, Ok(text.get(..end).unwrap_or_default()));
                 end
@@ -78,7 +80,45 @@ pub fn objects(file: &File, mut found: impl FnMut(u64, Result<&[u8], ObjectFault
         };
         (at, least) = (at + end as u64, 1);
     }
-    Ok(())
+    // An object that breaks off has been reported, and can have swallowed the end of its array.
+    Ok(if is_last_whole && punctuation.open_brackets > 0 { FileEnd::InsideArray } else { FileEnd::Closed })
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum FileEnd {
+    Closed,
+    /// The file ends between two objects of an array.
+    InsideArray,
+}
+
+/// Follows the text between the objects.
+#[derive(Default)]
+struct Punctuation {
+    /// The last byte since the previous object, apart from white space.
+    last: Option<u8>,
+    /// Brackets count only inside an array of objects, because stray text before it can have any.
+    open_brackets: u64,
+}
+
+impl Punctuation {
+    fn read(&mut self, text: &[u8]) {
+        for &byte in text.iter().filter(|byte| !byte.is_ascii_whitespace()) {
+            match byte {
+                b'[' if self.open_brackets > 0 => self.open_brackets += 1,
+                b']' if self.open_brackets > 0 => self.open_brackets -= 1,
+                _ => {}
+            }
+            self.last = Some(byte);
+        }
+    }
+
+    /// Returns the last byte before the object.
+    fn begin_object(&mut self) -> Option<u8> {
+        if self.last == Some(b'[') {
+            self.open_brackets = 1;
+        }
+        self.last.take()
+    }
 }
 
 enum ObjectEnd {
@@ -164,6 +204,17 @@ mod tests {
                 let (all, others) = found(&text, before);
                 assert_eq!((all.iter().map(String::as_str).collect(), &others), (objects.clone(), &rest), "{text}");
             }
+        }
+    }
+
+    #[test]
+    fn an_array_must_be_closed_whatever_text_surrounds_it() {
+        let end = |text: &str| objects(&File::from_memory("logs.json", text.into()), |_, _| {}).unwrap();
+        for text in ["[{}", "[\n{},\n", "[sudo] password:\n[{}, {}", "[{},\n[truncated]", "[{}]\n[{}"] {
+            assert_eq!(end(text), FileEnd::InsideArray, "{text}");
+        }
+        for text in ["{}\n{}", "[{}]", "[{},]\n$ [", "x[1: {}", "[{}\n[WARN] slow\n]", "[{},\n[{}]", "[{}, {\"a\":"] {
+            assert_eq!(end(text), FileEnd::Closed, "{text}");
         }
     }
 
