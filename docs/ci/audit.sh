@@ -54,8 +54,8 @@ if [ -e "$reports/ledger.db-wal" ] || [ -e "$reports/ledger.db-shm" ] || [ -e "$
 else
     copy_ledger
     audit --db "$reports/ledger.new" "$@" >"$reports/audit.txt" || code=$?
-    # A killed run leaves a ledger that is whole only with those files, so the old one stays.
-    if [ ! -e "$reports/ledger.new-wal" ] && [ ! -e "$reports/ledger.new-journal" ]; then
+    # A killed run leaves a ledger that is whole only with those files, so the old one stays. An empty log leaves none.
+    if [ -e "$reports/ledger.new" ] && [ ! -e "$reports/ledger.new-wal" ] && [ ! -e "$reports/ledger.new-journal" ]; then
         mv "$reports/ledger.new" "$reports/ledger.db"
     fi
 fi

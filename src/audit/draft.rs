@@ -2,11 +2,12 @@
 
 use super::baseline::{self, AcceptedFindings};
 use super::fault::Fault;
-use super::finding::Finding;
+use super::finding::{Finding, FindingKind};
 use super::report::{AuditReport, EvidenceSummary, FailOn, SCHEMA_VERSION, depends_on_guess};
 use super::verdict::{self, Doubt};
 use super::{Audited, restore};
 use crate::coverage::CoverageLimits;
+use crate::entry::message_type::short;
 use crate::filter::Filter;
 use crate::replay::Replay;
 use crate::replay::base::Base;
@@ -95,6 +96,14 @@ impl DraftReport {
             draft.doubts.push(Doubt::GuessedVersion);
         }
         draft
+    }
+
+    /// Notes that no job has ever existed. That is a doubt if an entry has tried to register one.
+    pub fn note_lack_of_jobs(&mut self) {
+        let mut refusals = self.findings.iter().filter(|finding| finding.kind == FindingKind::RejectedEntry);
+        if refusals.any(|refusal| short(&refusal.at.entry) == "JobRegister") {
+            self.doubts.push(Doubt::AllJobsRefused);
+        }
     }
 
     /// Applies the baseline, and gives the report its verdict.

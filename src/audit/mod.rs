@@ -72,6 +72,7 @@ pub struct Audit<'b> {
     detectors: Vec<Box<dyn Detector>>,
     findings: FindingList<'b>,
     types: MessageTypes,
+    has_seen_job: bool,
     term: Term,
     first_term: Option<Term>,
     /// The first entry of `term`.

@@ -309,9 +309,9 @@ impl AuditReport {
         self.verdict = verdict::judge(&self.faults, &self.findings, doubt.as_slice(), fail_on);
     }
 
-    /// Returns true if no fault can hide in missing evidence, or behind a guessed version.
+    /// Returns true if no fault can hide in missing or refused entries, or behind a guessed version.
     pub(super) fn is_conclusive(&self) -> bool {
-        self.complete && !self.depends_on_guessed_version()
+        self.complete && !self.depends_on_guessed_version() && self.verdict != AuditVerdict::Inconclusive
     }
 
     pub(super) fn depends_on_guessed_version(&self) -> bool {

@@ -40,6 +40,8 @@ impl Audited {
 pub struct AuditResults {
     pub audited: Audited,
     pub children: NegativeChildren,
+    /// True if a job has existed at any time.
+    pub has_seen_job: bool,
 }
 
 impl Audit<'_> {
@@ -87,7 +89,11 @@ impl Audit<'_> {
             findings.push(kept.finding);
         }
         let (faults, findings) = self.describe(findings, state);
-        AuditResults { audited: Audited { faults, findings, ..self.audited.clone() }, children }
+        AuditResults {
+            audited: Audited { faults, findings, ..self.audited.clone() },
+            children,
+            has_seen_job: self.has_seen_job,
+        }
     }
 
     /// Describes faults without their repeats, and with only a few entries of each cause.

@@ -53,6 +53,7 @@ impl Subscriber for Audit<'_> {
         }
         self.commit_signs.entry(record);
         self.follow_jobs(&entry);
+        self.has_seen_job |= !entry.net.jobs.is_empty();
         self.findings.senders.entry(&entry);
         self.audited.entries += 1;
         match entry.step.outcome {
@@ -179,6 +180,7 @@ impl Audit<'_> {
     fn start(&mut self, state: &State, at: &EntryRef) {
         self.commit_signs.skip_to(at.index);
         self.forecast.forget_jobs();
+        self.has_seen_job |= state.jobs().next().is_some();
         if !self.lacks_base {
             self.children.snapshot(state, at, &mut self.findings);
         }

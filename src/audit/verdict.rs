@@ -10,6 +10,8 @@ use super::report::{AuditVerdict, FailOn, NothingChecked};
 /// A reason why an audit that finds no fault may have missed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Doubt {
+    /// The evidence has neither an entry nor a state.
+    NoEvidence,
     /// The range has no entry and no state.
     EmptyRange,
     /// The filter matches no job and no entry.
@@ -24,12 +26,14 @@ pub(crate) enum Doubt {
     GuessedVersion,
     /// An excerpt lacks the beginning of a parent, whose counts can have been wrong already.
     AssumedParent,
+    /// The log registers jobs, but none of them ever existed.
+    AllJobsRefused,
 }
 
 impl Doubt {
-    /// Returns true if the audit has not checked everything that it was asked to.
+    /// Returns true if something that the audit was asked to check is missing.
     pub fn makes_incomplete(self) -> bool {
-        self != Doubt::GuessedVersion
+        !matches!(self, Doubt::GuessedVersion | Doubt::AllJobsRefused)
     }
 
     /// Nearly every debug bundle has a job that changed while it was taken, so that alone does not prevent a pass.
@@ -38,7 +42,7 @@ impl Doubt {
     }
 }
 
-/// Returns true if the audit has checked everything that it was asked to.
+/// Returns true if nothing that the audit was asked to check is missing.
 pub(crate) fn is_complete(doubts: &[Doubt]) -> bool {
     !doubts.iter().any(|doubt| doubt.makes_incomplete())
 }

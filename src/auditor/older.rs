@@ -30,7 +30,7 @@ pub(super) fn find(
         let source = ReplaySource::open_unverified(path, ())?;
         let Some(last) = source.evidence.window.last_index.filter(|last| *last < first) else { continue };
         let Ok(Some(mut older)) = source.replay(&plan, ()) else { continue };
-        let AuditResults { audited, children } = audit(&mut older, &plan)?;
+        let AuditResults { audited, children, .. } = audit(&mut older, &plan)?;
         if older.state().cluster_id() != replay.state().cluster_id() {
             continue;
         }

@@ -90,7 +90,7 @@ impl<'a> Auditor<'a> {
     /// Ends an audit whose caller wants only the ledger.
     pub fn into_ledger(self, state: &State) -> Result<Ledger, Error> {
         let recorder = self.recorder.ok_or_else(|| Error::Internal("the audit has no ledger".into()))?;
-        let AuditResults { mut audited, children } = self.audit.into_results(state);
+        let AuditResults { mut audited, children, .. } = self.audit.into_results(state);
         recorder.finish_batch(state, FindingBatch::whole(&mut audited, &children), ())
     }
 

@@ -22,12 +22,11 @@ pub(crate) struct UnfilteredAudit {
 
 impl UnfilteredAudit {
     pub(super) fn new(results: AuditResults, request: &AuditRequest<'_>, replay: &Replay, notes: impl Notes) -> Self {
-        UnfilteredAudit {
-            draft: DraftReport::of_replay(results.audited, replay, request.plan.filter, notes),
-            children: results.children,
-            omissions: Vec::new(),
-            job_summary: None,
+        let mut draft = DraftReport::of_replay(results.audited, replay, request.plan.filter, notes);
+        if !results.has_seen_job {
+            draft.note_lack_of_jobs();
         }
+        UnfilteredAudit { draft, children: results.children, omissions: Vec::new(), job_summary: None }
     }
 
     /// Applies the filter, gives the verdict, and records what was checked.

@@ -48,7 +48,29 @@ impl ScopedVerdict<'_> {
 
     /// Says what was assumed of a log in JSON, and which of its entries had no effect.
     pub fn json_limits(&self) -> Vec<String> {
-        self.scope.json_log.sentences(self.report)
+        let json_log = &self.scope.json_log;
+        let mut sentences = json_log.sentences(self.report);
+        let can_assume_more = !json_log.without_effect.is_empty() && json_log.excerpt.is_none();
+        if can_assume_more && self.scope.doubts.contains(&Doubt::AllJobsRefused) {
+            let advice = "If you wrote this log by hand, add --ignore-gaps to assume its namespaces and node pools.";
+            sentences.push(advice.to_owned());
+        }
+        sentences
+    }
+
+    /// Returns a clause that says why the evidence is incomplete, if it is.
+    pub fn incompleteness(&self) -> Option<String> {
+        let doubts = &self.scope.doubts;
+        if self.missing_evidence().is_some() {
+            let tally = self.unreplayed_entries().map(|tally| format!("; {tally}")).unwrap_or_default();
+            Some(format!("a fault could hide where it cannot be read{tally}"))
+        } else if doubts.contains(&Doubt::AssumedParent) {
+            Some("a parent is older than the excerpt, so its counts can have been wrong already".to_owned())
+        } else if doubts.contains(&Doubt::AllJobsRefused) {
+            Some("every job in it was refused, so no count was checked".to_owned())
+        } else {
+            None
+        }
     }
 
     /// Removes the advice to look at a newer copy, if no server has such a log.
@@ -125,6 +147,8 @@ impl ScopedVerdict<'_> {
         let has_replayed_all = !has_counted_entries && !starts_from_nothing;
         if !report.wrong_outside_filter.is_empty() {
             "No wrong count matches the filter.".to_owned()
+        } else if scope.doubts.contains(&Doubt::AllJobsRefused) {
+            "No job was checked, because every job was refused.".to_owned()
         } else if self.has_no_job() && scope.checked.as_ref().is_some_and(|checked| checked.is_filtered) {
             format!("No job was checked, because no matching job exists {}.", self.end())
         } else if self.has_no_job() {

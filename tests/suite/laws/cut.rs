@@ -50,7 +50,7 @@ struct WholeLog {
     truth: BTreeSet<Statement>,
 }
 
-fn statements(AuditResults { audited, children }: &AuditResults) -> BTreeSet<Statement> {
+fn statements(AuditResults { audited, children, .. }: &AuditResults) -> BTreeSet<Statement> {
     let mut said = BTreeSet::new();
     for finding in audited.all_findings().into_iter().filter(|finding| finding.counter.is_some()) {
         let Some(parent) = finding.parent_key() else { continue };

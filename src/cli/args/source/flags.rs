@@ -2,6 +2,7 @@
 
 use clap::Args;
 use raftscope::audit::report::AuditVerdict;
+use raftscope::auditor::AuditAnswer;
 use raftscope::coverage::{self, QuestionScope};
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
@@ -105,6 +106,11 @@ impl ReplayFlags {
         } else {
             Exit::Incomplete
         }
+    }
+
+    /// `--allow-incomplete` accepts a part of the evidence, but not its total lack.
+    pub fn exit_of_audit(&self, answer: &AuditAnswer) -> Exit {
+        if answer.lacks_all_evidence() { Exit::Incomplete } else { self.exit(answer.report().verdict) }
     }
 
     pub fn exit(&self, verdict: AuditVerdict) -> Exit {

@@ -67,15 +67,16 @@ impl AuditCommand {
     pub(super) fn warn_of_omissions(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) {
         let format = self.output.style.format;
         // With --allow-incomplete, the exit code no longer says that evidence is missing, so even a quiet run warns.
-        let is_excused = self.replay.allow_incomplete && verdict.missing_evidence().is_some();
-        let warner = if is_excused { &reporter.immediate() } else { reporter };
+        let excused = if self.replay.allow_incomplete { verdict.incompleteness() } else { None };
+        let warner = if excused.is_some() { &reporter.immediate() } else { reporter };
         if !matches!(format, Format::Table | Format::Json) {
             for caveat in verdict.caveats() {
                 warner.warn(caveat);
             }
-        } else if is_excused && (verdict.scope.coverage.is_none() || reporter.is_quiet()) {
-            let tally = verdict.unreplayed_entries().map(|tally| format!("; {tally}")).unwrap_or_default();
-            warner.warn(format!("the evidence is incomplete: a fault could hide where it cannot be read{tally}"));
+        } else if let Some(reason) = excused
+            && (verdict.scope.coverage.is_none() || reporter.is_quiet())
+        {
+            warner.warn(format!("the evidence is incomplete: {reason}"));
         }
         if format != Format::Table {
             for omission in verdict.omissions() {

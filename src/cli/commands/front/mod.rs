@@ -87,7 +87,7 @@ impl FrontPage {
                 }
                 _ => self.output.document(&AnswerJson::new(&answer))?,
             }
-            return Ok(self.replay.exit(answer.report().verdict));
+            return Ok(self.replay.exit_of_audit(&answer));
         };
         let rows = &self.selection;
         let request = AuditRequest::new(&rows.filter, &rows.types);
@@ -141,6 +141,6 @@ impl FrontPage {
             ))?;
             pipe::explain_suggestions(&path, reporter);
         }
-        Ok(self.replay.exit(report.verdict))
+        Ok(self.replay.exit_of_audit(&answer))
     }
 }

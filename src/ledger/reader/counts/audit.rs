@@ -21,7 +21,7 @@ use crate::audit::draft::DraftReport;
 use crate::audit::fault::rewind::CountHistory;
 use crate::audit::fault::{Fault, job_of, negative};
 use crate::audit::finding::{Finding, FindingKind, Until};
-use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn, LEDGER, MissingEntries, ReplayBase};
+use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, LEDGER, MissingEntries, ReplayBase};
 use crate::audit::verdict::Doubt;
 use crate::error::Error;
 use crate::filter::{Filter, JobFact};
@@ -39,7 +39,8 @@ impl LedgerFile {
     #[doc(hidden)]
     pub fn audit_of_nothing(&self) -> Result<AuditAnswer, LedgerError> {
         let summary = self.query(|conn| self.evidence_summary(conn))?;
-        Ok(AuditAnswer::judge(DraftReport::new(summary, Audited::default()), FailOn::default(), None))
+        let is_empty = self.query(|conn| conn.last_idx())?.is_none();
+        Ok(AuditAnswer::of_empty_range(summary, is_empty))
     }
 
     /// A ledger does not have the counters that an entry only made worse.
@@ -96,6 +97,9 @@ impl StoredCounts<'_> {
         let begins_before_base = self.from > Index(0) && self.from <= self.base;
         if begins_before_base {
             draft.doubts.push(Doubt::MissingEntries);
+        }
+        if !ledger.query(|conn| conn.has("SELECT 1 FROM job_row WHERE idx <= ?", indexes([self.to])))? {
+            draft.note_lack_of_jobs();
         }
         let json_log = JsonLogScope::of_ledger(ledger.excerpt());
         draft.doubts.extend(json_log.doubt(plan.filter));
