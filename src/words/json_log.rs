@@ -34,10 +34,19 @@ pub fn assumptions(excerpt: &Excerpt) -> Vec<String> {
         _ => ("parents", "JOB".into()),
     };
     clauses.push(format!(
-        "the excerpt does not begin with the {noun} {}, so the counts are assumed to start at zero; if you exported \
-         it, use `raftscope logs --json {job}`, which keeps the parent, its purges and the reconciles",
+        "the excerpt does not begin with the {noun} {}, so the counts are assumed to start at zero; audit the \
+         whole log, or, if that has the parent's first entry, export it with `raftscope logs --json {job}`",
         first_of(&parents, NAMED)
     ));
+    let updates: Vec<String> = excerpt.updates_of_older_children.iter().map(Index::to_string).collect();
+    match updates.as_slice() {
+        [] => {}
+        [only] => clauses.push(format!("entry {only} updates a child that is older than the excerpt, and is left out")),
+        _ => clauses.push(format!(
+            "entries {} update children that are older than the excerpt, and are left out",
+            first_of(&updates, NAMED)
+        )),
+    }
     clauses
 }
 

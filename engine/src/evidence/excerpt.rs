@@ -19,8 +19,11 @@ pub struct Excerpt {
     pub entries: u64,
     /// The number of indexes before the last entry that have no entry.
     pub ignored_entries: u64,
-    /// The parents that have a child before their own first registration. Their counts begin at zero.
+    /// The parents that are older than the excerpt. Their counts begin at zero.
     pub assumed_parents: Vec<JobKey>,
+    /// The entries that register a child which is older than the excerpt, in order. The replay leaves that child out.
+    #[serde(skip)]
+    pub updates_of_older_children: Vec<Index>,
     pub assumed_namespaces: Vec<String>,
     pub assumed_node_pools: Vec<String>,
     /// The elections whose own entries are missing, in order.

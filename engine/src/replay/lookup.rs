@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use serde_json::Value;
 
 use crate::entry::message_type::{FIRST_ENTERPRISE_RECORD, is_enterprise_command};
+use crate::evidence::excerpt::Excerpt;
 use crate::evidence::msgpack::DecodeError;
 use crate::evidence::snapshot::Snapshot;
 use crate::evidence::{Log, Record, Scanned};
@@ -24,8 +25,8 @@ impl<'e> LogLookup<'e> {
         LogLookup { log, snapshots, bodies: LogBodies::new(log).with_snapshots(snapshots) }
     }
 
-    pub fn is_excerpt(&self) -> bool {
-        self.log.facts().excerpt.is_some()
+    pub fn excerpt(&self) -> Option<&Excerpt> {
+        self.log.facts().excerpt
     }
 }
 

@@ -1,9 +1,10 @@
 //! Finds what the entries of an excerpt take for granted, and makes the state that its replay starts from.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashSet};
 
 use serde_json::{Value, json};
 
+use super::parents::ParentSurvey;
 use crate::entry::body::job::JobBody;
 use crate::entry::body::misc::NamedBody;
 use crate::entry::message::Message;
@@ -17,7 +18,7 @@ use crate::fsm::Fsm;
 use crate::fsm::rules::Rules;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
-use crate::types::{ChildId, Index, JobKey, LaunchKind, Position, Term};
+use crate::types::{Index, JobKey, LaunchKind, Position, Term};
 
 /// A payload begins with its type, and that of a job's registration suits the assumed rows.
 const JOB_REGISTER: u8 = 4;
@@ -94,9 +95,7 @@ struct ExcerptSurvey {
     elections: Vec<UnseenElection>,
     namespaces: UsedNames,
     node_pools: UsedNames,
-    /// A parent stays here after its purge, because the excerpt then shows that it does not exist.
-    registered: HashSet<JobKey>,
-    assumed_parents: BTreeMap<JobKey, LaunchKind>,
+    parents: ParentSurvey,
 }
 
 impl ExcerptSurvey {
@@ -108,8 +107,7 @@ impl ExcerptSurvey {
             elections: Vec::new(),
             namespaces: UsedNames::new(&["default"]),
             node_pools: UsedNames::new(&["default", "all"]),
-            registered: HashSet::new(),
-            assumed_parents: BTreeMap::new(),
+            parents: ParentSurvey::default(),
         }
     }
 
@@ -122,12 +120,16 @@ impl ExcerptSurvey {
         if record.kind != LogType::Command {
             return;
         }
-        match Message::read(record.data) {
-            Some(Ok(Message::NamespaceUpsert(request))) => self.namespaces.create(&request.namespaces),
-            Some(Ok(Message::NodePoolUpsert(request))) => self.node_pools.create(&request.pools),
-            Some(Ok(Message::JobRegister(request))) => {
+        let Some(Ok(message)) = Message::read(record.data) else { return };
+        self.parents.follows_gap = self.entries < record.index.0;
+        self.parents.add(record.index, &message);
+        match message {
+            Message::NamespaceUpsert(request) => self.namespaces.create(&request.namespaces),
+            Message::NodePoolUpsert(request) => self.node_pools.create(&request.pools),
+            Message::JobRegister(request) => {
                 if let Some(job) = &request.job {
-                    self.add_job(job);
+                    self.namespaces.require(&job.namespace);
+                    self.node_pools.require(&job.node_pool);
                 }
             }
             _ => {}
@@ -144,21 +146,8 @@ impl ExcerptSurvey {
         self.last = (record.index, record.term.max(earlier_term));
     }
 
-    fn add_job(&mut self, job: &JobBody<'_>) {
-        let namespace = if job.namespace.is_empty() { "default" } else { &job.namespace };
-        self.namespaces.require(namespace);
-        self.node_pools.require(&job.node_pool);
-        self.registered.insert(JobKey::new(namespace, &*job.id));
-        let parent = JobKey::new(namespace, &*job.parent_id);
-        if !parent.id.is_empty() && self.registered.insert(parent.clone()) {
-            // A periodic parent would refuse a child whose ID has no time.
-            let launch = ChildId::with_parent(&job.id, &job.parent_id).filter(|child| child.launch_second.is_some());
-            self.assumed_parents.insert(parent, launch.map_or(LaunchKind::Dispatch, |child| child.kind));
-        }
-    }
-
     fn assumed_rows(&self) -> Value {
-        let jobs = Vec::from_iter(self.assumed_parents.iter().map(|(parent, kind)| parent_body(parent, *kind)));
+        let jobs = Vec::from_iter(self.parents.older_parents().iter().map(|(parent, kind)| parent_body(parent, *kind)));
         json!({"Jobs": jobs, "Namespaces": self.namespaces.bodies(), "NodePools": self.node_pools.bodies()})
     }
 
@@ -167,7 +156,8 @@ impl ExcerptSurvey {
         Excerpt {
             entries: self.entries,
             ignored_entries: last.0.saturating_sub(self.entries),
-            assumed_parents: self.assumed_parents.into_keys().collect(),
+            assumed_parents: self.parents.older_parents().into_keys().collect(),
+            updates_of_older_children: self.parents.updates_of_older_children,
             assumed_namespaces: self.namespaces.assumed.into_iter().collect(),
             assumed_node_pools: self.node_pools.assumed.into_iter().collect(),
             elections: self.elections,

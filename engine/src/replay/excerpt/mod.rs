@@ -1,11 +1,12 @@
 //! Replays a filtered or hand-written log as if its missing entries changed nothing (docs/internals/evidence.md).
 //!
 //! The state machine stays as Nomad's is, and two steps come before it. `assumptions` finds the rows that the entries
-//! need and do not create, and the replay starts from a state with those rows. `narrow` removes from an entry the parts
-//! that are about objects outside the excerpt, for which Nomad would refuse all of it.
+//! need and do not create, among them the older `parents`, and the replay starts from a state with those rows. `narrow`
+//! removes from an entry the parts that are about objects outside the excerpt.
 
 mod assumptions;
 mod narrow;
+mod parents;
 
 use std::mem;
 

@@ -2,16 +2,18 @@
 
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
 use crate::entry::body::deployment::DeploymentDelete;
+use crate::entry::body::eval::EvalUpdate;
 use crate::entry::body::job::JobBatchDeregister;
 use crate::entry::message::Message;
 use crate::evidence::Record;
+use crate::evidence::excerpt::Excerpt;
 use crate::evidence::msgpack::Result as Decoded;
 use crate::fsm::Fsm;
 use crate::fsm::id::Id;
 use crate::fsm::outcome::FsmStep;
 use crate::fsm::state::State;
 use crate::replay::lookup::LogLookup;
-use crate::types::JobKey;
+use crate::types::{Index, JobKey};
 
 /// Applies an entry of the log that `lookup` reads. Only an excerpt's entries are narrowed first.
 pub(in crate::replay) fn apply(
@@ -21,8 +23,8 @@ pub(in crate::replay) fn apply(
     lookup: &LogLookup<'_>,
 ) -> FsmStep {
     if let Some(Ok(whole)) = message
-        && lookup.is_excerpt()
-        && let Some(narrowed) = narrow(whole, fsm.state())
+        && let Some(excerpt) = lookup.excerpt()
+        && let Some(narrowed) = narrow(whole, record.index, excerpt, fsm.state())
     {
         return fsm.apply_with(record, Some(&Ok(narrowed)), lookup);
     }
@@ -30,8 +32,13 @@ pub(in crate::replay) fn apply(
 }
 
 /// Returns `None` if the message is applied as it is.
-fn narrow<'a>(message: &Message<'a>, state: &State) -> Option<Message<'a>> {
+fn narrow<'a>(message: &Message<'a>, index: Index, excerpt: &Excerpt, state: &State) -> Option<Message<'a>> {
     match message {
+        // The status of that child depends on allocations and evaluations that the excerpt lacks.
+        Message::JobRegister(request) if excerpt.updates_of_older_children.binary_search(&index).is_ok() => {
+            let evals = request.eval.iter().cloned().collect();
+            Some(Message::EvalUpdate(EvalUpdate { evals, ..EvalUpdate::default() }))
+        }
         Message::JobBatchDeregister(request) => narrow_collection(request, state).map(Message::JobBatchDeregister),
         Message::DeploymentDelete(request) => narrow_deployments(request, state).map(Message::DeploymentDelete),
         Message::ApplyPlanResults(plan) => narrow_plan(plan, state).map(|plan| Message::ApplyPlanResults(plan.into())),
