@@ -68,6 +68,24 @@ pub fn without_effect(replay: &Replay) -> Vec<String> {
     clauses
 }
 
+/// Describes the keys that were ignored because of their case.
+pub fn miscased_keys(unused: &UnusedEntries) -> Vec<String> {
+    const MOST: usize = 10;
+    let mut keys: Vec<_> = unused.miscased_keys.iter().collect();
+    keys.sort_by_key(|(_, index)| **index);
+    let mut clauses = Vec::new();
+    for (key, index) in keys.iter().take(MOST) {
+        clauses.push(format!(
+            "entry {index}: the key {:?} is ignored, because keys are case-sensitive; write {:?}",
+            key.written, key.known
+        ));
+    }
+    if keys.len() > MOST {
+        clauses.push(format!("the log has {} in the wrong case", counted(keys.len() - MOST, "more key")));
+    }
+    clauses
+}
+
 pub fn undecodable(unused: &UnusedEntries) -> Vec<String> {
     with_reasons(&unused.undecodable, "cannot be decoded", "cannot be decoded")
 }

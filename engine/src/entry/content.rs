@@ -3,7 +3,7 @@
 
 use sha2::{Digest as _, Sha256};
 
-use super::wire::Wire;
+use super::wire::{Wire, WireLayout};
 use crate::evidence::msgpack::{DecodeError, MAX_DEPTH, Reader, Result, Token};
 
 /// A digest of a whole value; the default is that of nothing, as is nil's.
@@ -47,6 +47,8 @@ pub struct WithContent<T> {
 }
 
 impl<'a, T: Wire<'a>> Wire<'a> for WithContent<T> {
+    const LAYOUT: WireLayout = T::LAYOUT;
+
     fn read(r: &mut Reader<'a>) -> Result<Self> {
         let mut ahead = r.clone();
         let body = T::read(r)?;

@@ -2,7 +2,7 @@
 //! docs/nomad/storage.md 4.1).
 
 use super::body::{acl, alloc, cluster, deployment, eval, job, misc, node, restart, service, volume};
-use super::wire::Wire;
+use super::wire::{Wire, WireLayout};
 use crate::evidence::msgpack::{Reader, Result};
 use crate::types::Version;
 
@@ -47,6 +47,14 @@ macro_rules! messages {
                     $($number => Wire::read(&mut body).map(Message::$variant),)*
                     other => Ok(Message::Other(other)),
                 })
+            }
+
+            /// Returns the keys that are read from the body of a message type.
+            pub(super) fn layout(kind: u8) -> WireLayout {
+                match kind {
+                    $($number => <$body as Wire<'a>>::LAYOUT,)*
+                    _ => WireLayout::Opaque,
+                }
             }
 
             /// Reads a command's payload as a job restart of the early design, whatever its number.
@@ -143,6 +151,8 @@ impl<'a> Wire<'a> for Unread {
 }
 
 impl<'a, T: Wire<'a>> Wire<'a> for Box<T> {
+    const LAYOUT: WireLayout = T::LAYOUT;
+
     fn read(r: &mut Reader<'a>) -> Result<Self> {
         T::read(r).map(Box::new)
     }

@@ -15,6 +15,7 @@ pub mod json;
 pub mod json_text;
 pub mod message;
 pub mod message_type;
+pub(crate) mod miscased;
 pub mod redact;
 pub mod wire;
 pub mod writer;

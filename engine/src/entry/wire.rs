@@ -14,7 +14,22 @@ pub type WireText<'a> = Cow<'a, str>;
 
 /// A value that can be read from msgpack; nil reads as the zero value.
 pub trait Wire<'a>: Sized {
+    #[doc(hidden)]
+    const LAYOUT: WireLayout = WireLayout::Opaque;
+
     fn read(r: &mut Reader<'a>) -> Result<Self>;
+}
+
+/// The keys that a [`Wire`] type reads.
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub enum WireLayout {
+    /// The value has no keys, or its reader does not declare them.
+    Opaque,
+    Struct(&'static [(&'static str, WireLayout)]),
+    List(&'static WireLayout),
+    /// A map whose keys are data. The layout is that of its values.
+    Map(&'static WireLayout),
 }
 
 macro_rules! scalars {
@@ -35,12 +50,16 @@ impl<'a> Wire<'a> for Index {
 }
 
 impl<'a, T: Wire<'a>> Wire<'a> for Option<T> {
+    const LAYOUT: WireLayout = T::LAYOUT;
+
     fn read(r: &mut Reader<'a>) -> Result<Self> {
         if r.take_nil() { Ok(None) } else { T::read(r).map(Some) }
     }
 }
 
 impl<'a, T: Wire<'a>> Wire<'a> for Vec<T> {
+    const LAYOUT: WireLayout = WireLayout::List(&T::LAYOUT);
+
     fn read(r: &mut Reader<'a>) -> Result<Self> {
         let mut out = Vec::new();
         r.items(|r| {
@@ -57,6 +76,8 @@ impl<'a, T: Wire<'a>> Wire<'a> for Vec<T> {
 pub struct Pairs<K, V>(pub Vec<(K, V)>);
 
 impl<'a, K: Wire<'a>, V: Wire<'a>> Wire<'a> for Pairs<K, V> {
+    const LAYOUT: WireLayout = WireLayout::Map(&V::LAYOUT);
+
     fn read(r: &mut Reader<'a>) -> Result<Self> {
         let mut out = Vec::new();
         for _ in 0..r.map()?.unwrap_or(0) {
@@ -114,6 +135,8 @@ macro_rules! wire_struct {
         }
 
         impl<'a> $crate::entry::wire::Wire<'a> for $name<'a> {
+            $crate::entry::wire::declare_layout!('a, $($ty = $key,)*);
+
             fn read(r: &mut $crate::evidence::msgpack::Reader<'a>) -> $crate::evidence::msgpack::Result<Self> {
                 let mut out = Self { at: r.position() as u64, ..Self::default() };
                 $crate::entry::wire::read_fields!(r, out, $($field = $key,)*);
@@ -135,6 +158,8 @@ macro_rules! kept_struct {
         }
 
         impl<'a> $crate::entry::wire::Wire<'a> for $name {
+            $crate::entry::wire::declare_layout!('a, $($ty = $key,)*);
+
             fn read(r: &mut $crate::evidence::msgpack::Reader<'a>) -> $crate::evidence::msgpack::Result<Self> {
                 let mut out = Self::default();
                 $crate::entry::wire::read_fields!(r, out, $($field = $key,)*);
@@ -144,6 +169,14 @@ macro_rules! kept_struct {
     )*};
 }
 pub(crate) use kept_struct;
+
+macro_rules! declare_layout {
+    ($wire:lifetime, $($ty:ty = $key:literal,)*) => {
+        const LAYOUT: $crate::entry::wire::WireLayout =
+            $crate::entry::wire::WireLayout::Struct(&[$(($key, <$ty as $crate::entry::wire::Wire<$wire>>::LAYOUT),)*]);
+    };
+}
+pub(crate) use declare_layout;
 
 macro_rules! read_fields {
     ($r:ident, $out:ident, $($field:ident = $key:literal,)*) => {

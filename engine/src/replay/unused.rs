@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, HashSet};
 
 use super::{Replay, Replayed, Subscriber};
 use crate::entry::message::Message;
-use crate::evidence::{Damage, DamageKind};
+use crate::entry::miscased::{self, MiscasedKey};
+use crate::evidence::{Damage, DamageKind, LogType};
 use crate::fsm::outcome::Outcome;
 use crate::types::{Index, JobKey};
 
@@ -23,6 +24,8 @@ pub struct UnusedEntries {
     pub undecodable: BTreeMap<Index, String>,
     /// The first child's entry for each parent that never appears.
     pub missing_parents: BTreeMap<JobKey, Index>,
+    /// The first entry with each key that differs from a known one only in case.
+    pub miscased_keys: BTreeMap<MiscasedKey, Index>,
     /// The jobs that an entry has removed, apart from launched children that are not parents themselves.
     removed: HashSet<JobKey>,
 }
@@ -70,6 +73,11 @@ impl Subscriber for UnusedEntries {
             }
             Outcome::Undecodable(_) => _ = self.undecodable.insert(index, entry.detail().unwrap_or_default()),
             _ => {}
+        }
+        if entry.record.kind == LogType::Command {
+            for key in miscased::find(entry.record.data) {
+                self.miscased_keys.entry(key).or_insert(index);
+            }
         }
         if self.knows_parents {
             self.follow_parents(&entry);

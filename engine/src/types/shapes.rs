@@ -182,6 +182,19 @@ pub(crate) fn kind_by_field_name(name: &str) -> Option<&'static FieldKind> {
     KINDS.get(name).copied()
 }
 
+/// Returns the name of a field that differs from `name` only in case, unless some field has exactly that name.
+pub(crate) fn field_name_in_other_case(name: &str) -> Option<&'static str> {
+    static SPELLINGS: LazyLock<HashMap<String, Vec<&str>, FixedState>> = LazyLock::new(|| {
+        let mut spellings: HashMap<String, Vec<&str>, FixedState> = HashMap::default();
+        for field in TABLE.structs.iter().flat_map(|shape| &shape.fields) {
+            spellings.entry(field.name.to_ascii_lowercase()).or_default().push(field.name);
+        }
+        spellings
+    });
+    let spellings = SPELLINGS.get(&name.to_ascii_lowercase())?;
+    if spellings.contains(&name) { None } else { spellings.first().copied() }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

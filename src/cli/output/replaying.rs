@@ -7,7 +7,7 @@ use raftscope::types::Index;
 use raftscope::words::entry_and_term;
 
 use super::terminal::Reporter;
-use crate::cli::args::source::salvage;
+use crate::cli::args::source::{json_log, salvage};
 
 impl Reporter {
     /// Finishes a lazy inference of the version, with the progress shown.
@@ -32,6 +32,7 @@ impl Reporter {
         replay.run(&mut preceded_by(&mut progress, subscribers))?;
         drop(progress);
         replay.warn_of_mismatches(self);
+        json_log::warn_of_miscased_keys(replay, self);
         if !self.is_unsure() && salvage::can_help(replay) {
             self.note("--salvage replays the entries that can be carved from the damaged log");
         }
@@ -45,6 +46,7 @@ impl Reporter {
         replay.run_to(to, &mut preceded_by(&mut progress, subscribers))?;
         drop(progress);
         replay.warn_of_mismatches(self);
+        json_log::warn_of_miscased_keys(replay, self);
         Ok(())
     }
 

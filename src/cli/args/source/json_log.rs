@@ -71,8 +71,16 @@ pub(super) fn advice_on_gaps(evidence: &Evidence, path: &Path, line: &CommandLin
     Some(format!("{advice}if you filtered this log or wrote it by hand, {remedy} --{OPTION}"))
 }
 
+/// An ignored key can turn a fault into a pass, so even a quiet run warns of it.
+pub fn warn_of_miscased_keys(replay: &Replay, reporter: &Reporter) {
+    for clause in json_log::miscased_keys(replay.unused_entries()) {
+        reporter.warn_always(&clause);
+    }
+}
+
 /// Names the entries that a replay could not use, for a command whose answer does not show them.
 pub fn note_unused(replay: &Replay, reporter: &Reporter) {
+    warn_of_miscased_keys(replay, reporter);
     let unused = replay.unused_entries();
     for clause in json_log::without_effect(replay).into_iter().chain(json_log::undecodable(unused)) {
         reporter.note(clause);
