@@ -2,7 +2,8 @@
 //!
 //! This file selects the entries, `row.rs` turns each one into a row, and `columns.rs` shows it. `replayed.rs` lists
 //! entries along a replay, which `--resolve` and filters by job need, and `counts.rs` follows the counts of parents in
-//! that replay. `follow.rs` and `salvage.rs` implement the options of the same names.
+//! that replay. `export.rs` checks that the JSON of a parent has all that changes its counts. `follow.rs` and
+//! `salvage.rs` implement the options of the same names.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -13,11 +14,12 @@ use raftscope::evidence::{self, Damage, Evidence, Log, Record, Scanned};
 use raftscope::filter::attribution::roster::{JobRoster, can_select_parents, selects_parent};
 use raftscope::filter::attribution::{AttributedEntry, Attribution};
 use raftscope::filter::{EntryType, Facts, JobFact, carried};
+use raftscope::history::subject::Subject;
 use raftscope::render::{Format, RowWriter};
 use raftscope::replay::reconstruct::Reconstruction;
 use raftscope::replay::rules::RulesName;
 use raftscope::replay::{Replay, Replayed};
-use raftscope::types::Index;
+use raftscope::types::{Index, JobKey};
 
 use self::status::KnownChanges;
 use crate::cli::args::ask::{AskedName, NamespaceFlag};
@@ -35,6 +37,7 @@ use crate::cli::output::terminal::{self, Reporter};
 
 mod columns;
 mod counts;
+mod export;
 mod follow;
 mod heading;
 mod replayed;
@@ -44,6 +47,7 @@ mod status;
 mod unattributed;
 
 use counts::ParentCounts;
+use export::{ExportCheck, Omission};
 use heading::WaitingRows;
 use replayed::ListedLog;
 use row::{LogRow, RowDecoder, SalvageMark};
@@ -211,6 +215,16 @@ impl LogsCommand {
         self.output.style.format == Format::Table && !self.salvage
     }
 
+    /// Returns JOB if it is a parent, and if the output is a log that `audit --ignore-gaps` can read.
+    fn exported_parent(&self) -> Option<&JobKey> {
+        let style = &self.output.style;
+        if !matches!(style.format, Format::Json | Format::Ndjson) || style.jq.is_some() || self.follow {
+            return None;
+        }
+        let Some(Subject::Job(job)) = self.selection.filter.subject() else { return None };
+        self.selection.name.as_ref()?.roster()?.parents.get(job)
+    }
+
     fn can_show_counts(&self) -> bool {
         self.is_plain_table() && can_select_parents(&self.selection.filter)
     }
@@ -238,6 +252,8 @@ struct Pass<'p> {
     first_printed: Option<Index>,
     /// This is `None` unless the table shows the counts of parents.
     counts: Option<ParentCounts<'p>>,
+    /// This is `None` unless the output is the export of a parent.
+    export: Option<ExportCheck>,
     terminal_width: Option<usize>,
     /// Entries that were left out but might have matched, had they been readable to the end.
     unsure: Vec<Index>,
@@ -268,6 +284,7 @@ impl<'p> Pass<'p> {
             printed: 0,
             first_printed: None,
             counts: None,
+            export: None,
             terminal_width: terminal::width(),
             unsure: Vec::new(),
             attribution: None,
@@ -339,6 +356,9 @@ impl<'p> Pass<'p> {
 
     fn restore(&mut self, evidence: &Evidence, index: Index) {
         self.reporter.note(format!("snapshot restored at index {index}; no entry is missing there"));
+        if let Some(export) = &mut self.export {
+            export.add(Omission::Restore(index));
+        }
         // A restore has no entry, but the same leader writes the one after it.
         if let Some(counts) = &self.counts
             && let Some((_, term)) = evidence::at_or_after(&*evidence.log, index)
@@ -391,6 +411,11 @@ impl<'p> Pass<'p> {
         self.entry(record, None, None);
         if let Some(counts) = &mut self.counts {
             counts.end_entry(record, self.printed > printed_before);
+        }
+        if let Some(export) = &mut self.export
+            && let Some(entry) = self.reconstruction.entry(record.index)
+        {
+            export.reconstructed(entry, self.printed > printed_before);
         }
     }
 
@@ -493,6 +518,9 @@ impl<'p> Pass<'p> {
     fn damage(&mut self, damage: &Damage) {
         self.damaged = true;
         self.reporter.warn(damage.detail.as_str());
+        if let Some(export) = &mut self.export {
+            export.add(Omission::Damage);
+        }
     }
 
     /// Writes what is due, warns of what was left out, and decides the exit code.
@@ -503,6 +531,9 @@ impl<'p> Pass<'p> {
         self.print_waiting_rows()?;
         self.out.finish()?;
         self.report();
+        if let Some(warning) = self.export.as_ref().and_then(ExportCheck::warning) {
+            self.reporter.warn(warning);
+        }
         if let Some(first) = self.unsure.first() {
             self.reporter.warn(format!(
                 "{} entries that cannot be decoded are left out, though they might match the filter: index {first}{}; \

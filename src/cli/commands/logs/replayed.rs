@@ -14,6 +14,7 @@ use raftscope::replay::{
 use raftscope::types::Index;
 
 use super::counts::{self, DeferredNotes};
+use super::export::ExportCheck;
 use super::{LogsCommand, Pass};
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::json_log;
@@ -158,6 +159,7 @@ impl<'l, 'p> Listing<'l, 'p> {
         if let Some(counts) = &mut pass.counts {
             counts.start(replay, next);
         }
+        pass.export = pass.command.exported_parent().map(|parent| ExportCheck::new(parent.clone(), replay, next));
         Ok(Listing { pass, evidence: replay.evidence.clone(), next })
     }
 
@@ -225,6 +227,9 @@ impl Subscriber for Listing<'_, '_> {
         }
         if let Some(counts) = &mut self.pass.counts {
             counts.end_entry(entry.record, self.pass.printed > printed_before);
+        }
+        if let Some(export) = &mut self.pass.export {
+            export.replayed(&entry, self.pass.printed > printed_before);
         }
     }
 
