@@ -5,6 +5,7 @@ use super::request::AuditRequest;
 use super::unfiltered::UnfilteredAudit;
 use crate::acts::Subject;
 use crate::audit::answer::broken::BrokenCount;
+use crate::audit::answer::last_run::LastRun;
 use crate::audit::answer::summary::SummaryTracker;
 use crate::audit::report::FailOn;
 use crate::audit::{Audit, AuditResults, remedy};
@@ -12,6 +13,7 @@ use crate::error::Error;
 use crate::fsm::state::State;
 use crate::ledger::{FindingBatch, Ledger};
 use crate::record::{self, Recorder};
+use crate::replay::clock::EntryTime;
 use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
 use crate::rows::Bodies;
@@ -63,14 +65,18 @@ impl<'a> Auditor<'a> {
     /// Completes the ledger after the replay has run, and returns the results about all jobs.
     pub(crate) fn finish(self, replay: &mut Replay, mut notes: impl Notes) -> Result<UnfilteredAudit, Error> {
         let Auditor { request, audit, recorder, summary } = self;
+        let last_replayed_time = audit.time;
         let mut results = audit.into_results(replay.state());
         if request.options.prove {
             results.audited.prove(replay)?;
         }
         let mut older = older::find(&mut results, &request, replay)?;
+        let mut last_run = None;
         if let Some(mut recorder) = recorder {
             if request.plan.fail_on == FailOn::New {
                 recorder.mark_known(&mut results.audited);
+                let log_end_time = time_of_log_end(replay, last_replayed_time)?;
+                last_run = recorder.earlier_end().map(|ledger_end| LastRun { ledger_end, log_end_time });
             }
             let batch = FindingBatch {
                 older: Some(&mut older),
@@ -84,6 +90,7 @@ impl<'a> Auditor<'a> {
         let mut whole = UnfilteredAudit::new(results, &request, replay, notes);
         whole.omissions = older.omissions;
         whole.job_summary = summary.and_then(|summary| summary.finish(replay));
+        whole.last_run = last_run;
         Ok(whole)
     }
 
@@ -99,4 +106,12 @@ impl<'a> Auditor<'a> {
         let results = self.audit.into_results(state);
         BrokenCount::by_entry(entry, results.audited.all_findings(), &results.children)
     }
+}
+
+/// An entry without a time has that of the last one before it, which only a replay that has reached it knows.
+fn time_of_log_end(replay: &Replay, last_replayed_time: Option<EntryTime>) -> Result<Option<EntryTime>, Error> {
+    if replay.reached.index == replay.last() {
+        return Ok(last_replayed_time);
+    }
+    Ok(EntryTime::at(&*replay.evidence.log, replay.last())?)
 }

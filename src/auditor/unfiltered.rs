@@ -4,6 +4,7 @@ use super::request::AuditRequest;
 use crate::audit::AuditResults;
 use crate::audit::answer::AuditAnswer;
 use crate::audit::answer::json_log::JsonLogScope;
+use crate::audit::answer::last_run::LastRun;
 use crate::audit::answer::summary::ExplainedSummary;
 use crate::audit::draft::DraftReport;
 use crate::audit::fault::negative::NegativeChildren;
@@ -18,6 +19,7 @@ pub(crate) struct UnfilteredAudit {
     /// A clause for each thing that the older copies of the log cannot show.
     pub(super) omissions: Vec<String>,
     pub(super) job_summary: Option<ExplainedSummary>,
+    pub(super) last_run: Option<LastRun>,
 }
 
 impl UnfilteredAudit {
@@ -26,7 +28,7 @@ impl UnfilteredAudit {
         if !results.has_seen_job {
             draft.note_lack_of_jobs();
         }
-        UnfilteredAudit { draft, children: results.children, omissions: Vec::new(), job_summary: None }
+        UnfilteredAudit { draft, children: results.children, omissions: Vec::new(), job_summary: None, last_run: None }
     }
 
     /// Applies the filter, gives the verdict, and records what was checked.
@@ -57,6 +59,7 @@ impl UnfilteredAudit {
         let mut answer = AuditAnswer {
             children: self.children,
             job_summary: self.job_summary,
+            last_run: self.last_run,
             reached: replay.reached.index,
             last: replay.last(),
             ..AuditAnswer::judge(self.draft, request.plan.fail_on, request.baseline)

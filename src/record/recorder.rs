@@ -243,6 +243,11 @@ impl<'b> Recorder<'b> {
         drained.open
     }
 
+    /// Returns the last entry that the ledger had before this replay, or `None` for a new ledger.
+    pub(crate) fn earlier_end(&self) -> Option<Index> {
+        self.writer.earlier_end()
+    }
+
     /// Marks the findings that the ledger had before this replay.
     pub fn mark_known(&mut self, audited: &mut Audited) {
         self.writer.mark_known(audited);

@@ -7,6 +7,7 @@ pub mod broken;
 pub(crate) mod faults;
 pub mod json;
 pub mod json_log;
+pub(crate) mod last_run;
 pub mod reconstructed;
 pub mod scope;
 pub(crate) mod selection;
@@ -15,6 +16,7 @@ pub(crate) mod tally;
 
 use std::path::{Path, PathBuf};
 
+use self::last_run::LastRun;
 use self::scope::AuditScope;
 use self::summary::ExplainedSummary;
 use super::Audited;
@@ -42,6 +44,8 @@ pub struct AuditAnswer {
     pub(crate) reached: Index,
     /// The end of the evidence, from which `--filter index=~N` counts.
     pub(crate) last: Index,
+    /// This is set under `--fail-on new`, if an earlier run has written the ledger.
+    pub(crate) last_run: Option<LastRun>,
     /// A copy of the report whose lists a limit has shortened.
     pub(crate) shortened: Option<AuditReport>,
 }
@@ -56,6 +60,7 @@ impl AuditAnswer {
             job_summary: None,
             reached: Index(0),
             last: Index(0),
+            last_run: None,
             shortened: None,
         }
     }

@@ -222,6 +222,11 @@ impl<'b> LedgerWriter<'b> {
         self.attempt(|writer| Ok(writer.stretches.write(&writer.run, open, revisions)?));
     }
 
+    /// Returns the last entry of the current history that the ledger had before this run.
+    pub(crate) fn earlier_end(&self) -> Option<Index> {
+        self.run.ranges.ledger_last
+    }
+
     /// Marks what an audit of the same replay found and the ledger knew before.
     pub fn mark_known(&mut self, audited: &mut Audited) {
         self.mark_known_from(audited, Index(0));

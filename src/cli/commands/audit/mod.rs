@@ -5,6 +5,7 @@
 
 use std::path::PathBuf;
 
+use jiff::Timestamp;
 use raftscope::auditor::{AuditAnswer, AuditRequest, AuditSource, OtherCopies, audit};
 use raftscope::error::Error;
 use raftscope::render::Format;
@@ -65,8 +66,15 @@ impl AuditCommand {
         self.warn_of_omissions(answer.scoped_verdict(), reporter);
         self.apply_limit(&mut answer, reporter);
         let is_silent = reporter.is_quiet() && is_text && exit == Exit::Success && preview.is_none();
-        if !is_silent {
+        if is_silent {
+            for warning in answer.faults_between_runs() {
+                reporter.warn_always(&warning);
+            }
+        } else {
             self.print(&answer, preview.as_ref(), reporter)?;
+        }
+        if let Some(warning) = answer.stalled_log(Timestamp::now()) {
+            reporter.warn_always(&warning);
         }
         if reporter.is_quiet() && exit == Exit::Success {
             // A quiet success drops its warnings, but must not hide what it has assumed or left out of a log in JSON.
