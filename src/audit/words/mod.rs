@@ -85,7 +85,7 @@ impl FaultWords {
                 format!(" The advice for {like} applies here too.")
             };
             self.explanation.retain(|paragraph| !paragraph.is_empty());
-            self.explanation.insert(0, format!("The cause of this fault is not fully known either.{advice}"));
+            self.explanation.insert(0, format!("The cause of this fault is not fully known.{advice}"));
             self.remedy.clear();
         }
         self
