@@ -15,6 +15,7 @@ mod lost_output;
 mod min_running;
 mod mutations;
 mod negative;
+mod nightly;
 mod production;
 mod prove;
 mod recorded_children;

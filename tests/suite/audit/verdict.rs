@@ -7,6 +7,8 @@ use serde_json::json;
 
 use super::production::{report, text};
 use crate::support::commands::{copy_tree, fixture, refused, run_to};
+use crate::support::synth::server::{Backend, StandInServer};
+use crate::support::typed_log::{TypedLog, parent, purge};
 
 fn recorded(name: &str) -> String {
     fixture(&format!("reports/{name}/raft.tar.xz"))
@@ -51,8 +53,35 @@ fn a_ledger_names_a_queued_without_calling_it_stale() {
 #[test]
 fn a_log_of_refused_entries_gets_no_all_clear() {
     let folder = tempfile::tempdir().unwrap();
-    let said = text(0, &["audit", "--rules", "1.0.4", &typed_log(folder.path(), "prod", "", false)]);
+    let log = typed_log(folder.path(), "prod", "", false);
+    let ledger = write(folder.path(), "ledger.db", "");
+    let said = text(3, &["audit", "--rules", "1.0.4", "--db", &ledger, &log]);
     assert!(said.starts_with("No job was checked") && said.contains("refused 2 entries"), "{said}");
+    assert!(said.contains("add --ignore-gaps"), "{said}");
+    run_to(3, &["audit", &ledger]);
+    let excused = run_to(0, &["audit", "--rules", "1.0.4", "--quiet", "--allow-incomplete", &log]);
+    assert!(excused.stderr.contains("every job in it was refused"), "{}", excused.stderr);
+}
+
+#[test]
+fn a_refusal_is_no_doubt_if_another_job_has_existed() {
+    let mut refused = parent("other");
+    refused["Body"]["Job"]["Namespace"] = "unknown".into();
+    TypedLog::new([parent("cron"), refused, purge("cron")]).run(0, "audit");
+}
+
+#[test]
+fn no_option_excuses_an_empty_log_but_one_excuses_an_empty_range() {
+    let folder = tempfile::tempdir().unwrap();
+    StandInServer::new(folder.path(), Backend::Bolt);
+    let empty = folder.path().to_str().unwrap();
+    for command in [&["audit", empty][..], &[empty]] {
+        let said = text(3, &[command, &["--quiet", "--allow-incomplete"]].concat());
+        assert!(said.contains("Nothing was checked"), "{said}");
+    }
+    let log = TypedLog::new([parent("cron")]);
+    log.run(3, "audit --since 2030-01-01T00:00:00Z");
+    log.run(0, "audit --since 2030-01-01T00:00:00Z --allow-incomplete");
 }
 
 #[test]

@@ -1,10 +1,14 @@
 //! `--ignore-gaps` replays a filtered or hand-written log, and every answer says what it has assumed.
 
+use std::collections::BTreeSet;
+use std::path::Path;
+
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::typed_logs::{child, parent, registration, write_log};
 use crate::support::commands::{check_schema, fixture, refused, run, run_to};
+use crate::support::recordings::logs;
 
 const ASSUMED: &str = "--ignore-gaps assumes that the missing entries changed nothing";
 
@@ -140,6 +144,115 @@ fn an_assumed_parent_is_no_good_news() {
     check_schema("state", &state);
     assert_eq!(state["Jobs"][0]["ID"], "etl");
     assert_eq!(state["JobSummaries"][0]["Children"], json!({"Pending": 1, "Running": 0, "Dead": 0}));
+}
+
+fn entry(index: u64, name: &str, body: Value) -> Value {
+    json!({"Index": index, "CommandType": format!("{name}RequestType"), "Body": body})
+}
+
+fn eval_of(index: u64, job: &str) -> Value {
+    entry(
+        index,
+        "EvalUpdate",
+        json!({"Evals": [{"ID": "e", "Namespace": "default", "JobID": job, "Status": "complete"}]}),
+    )
+}
+
+fn collection(index: u64, job: &str) -> Value {
+    entry(index, "JobBatchDeregister", json!({"Jobs": {format!("default.{job}"): {"Purge": true}}}))
+}
+
+fn audit_excerpt(code: i32, entries: &[Value]) -> Value {
+    let folder = TempDir::new().unwrap();
+    run_to(code, &["audit", "--ignore-gaps", "--json", "--rules", "1.0.4", &write_log(&folder, entries)]).json()
+}
+
+#[test]
+fn a_parent_is_new_only_if_nothing_shows_that_it_is_older() {
+    let purge = entry(5, "JobDeregister", json!({"Namespace": "default", "JobID": "cron", "Purge": true}));
+    let mut copy_of_older_parent = child(20, "");
+    copy_of_older_parent["Body"]["Job"]["CreateIndex"] = 3.into();
+    for entries in [
+        vec![purge, parent(10)],
+        vec![collection(5, "cron"), parent(10)],
+        vec![parent(10), eval_of(20, "cron/periodic-1")],
+        vec![parent(10), collection(20, "cron/periodic-1")],
+        vec![parent(10), copy_of_older_parent],
+        vec![eval_of(20, "cron/periodic-1")],
+    ] {
+        assert_eq!(audit_excerpt(3, &entries)["excerpt"]["assumed_parents"].as_array().unwrap().len(), 1);
+    }
+    audit_excerpt(0, &[parent(10), child(20, ""), eval_of(30, "cron/periodic-20"), collection(40, "other/periodic-1")]);
+    audit_excerpt(0, &[parent(1), eval_of(2, "cron/periodic-1")]);
+}
+
+#[test]
+fn the_update_of_an_older_child_is_no_cause() {
+    let mut scaling = child(20, "running");
+    scaling["Body"]["EnforceIndex"] = true.into();
+    scaling["Body"]["JobModifyIndex"] = 7.into();
+    let mut revert = child(20, "pending");
+    revert["Body"]["Job"]["CreateIndex"] = 7.into();
+    for entries in [vec![scaling], vec![revert], vec![eval_of(10, "cron/periodic-20"), child(20, "running")]] {
+        assert_eq!(audit_excerpt(3, &entries)["faults"], json!([]));
+    }
+}
+
+const LACKS_ENTRIES: &str = "lacks entries that change the counts";
+
+#[test]
+fn logs_warns_of_an_export_that_lacks_what_changes_the_counts() {
+    let log = fixture("reports/error-changes-its-sign/raft.tar.xz");
+    let warnings = |options: &[&str]| run_to(0, &[&["logs", "default/etl", &log], options].concat()).stderr;
+    assert!(warnings(&["--json"]).contains("the reconcile at entry 28 also counted children in another namespace"));
+    assert!(warnings(&["--json", "--since", "26", "--until", "27"]).contains(LACKS_ENTRIES));
+    for options in [&["--json", "--until", "27"][..], &["--jq", "length"], &["--format", "table"]] {
+        assert!(!warnings(options).contains(LACKS_ENTRIES), "{options:?}");
+    }
+}
+
+/// Returns the entries that an audit blames.
+fn causes(audit: &Value) -> BTreeSet<u64> {
+    let causes = audit["faults"].as_array().unwrap().iter().flat_map(|fault| fault["causes"].as_array().unwrap());
+    causes.map(|cause| cause["index"].as_u64().unwrap()).collect()
+}
+
+/// The export of a parent does not pass where its log fails, unless `logs` has warned, and blames no other entry.
+fn check_export(log: &str, job: &str) {
+    let folder = TempDir::new().unwrap();
+    let truth = run(&["audit", "--all", "--json", job, log]);
+    let exported = run(&["logs", "--json", job, log]);
+    let path = path_in(&folder, "export.json");
+    std::fs::write(&path, &exported.stdout).unwrap();
+    let answer = run(&["audit", "--all", "--json", "--ignore-gaps", &path]);
+    let is_warned = exported.stderr.contains("this export");
+    assert!(truth.code != 1 || answer.code != 0 || is_warned, "{}", exported.line);
+    if answer.code != 2 {
+        assert!(causes(&answer.json()).is_subset(&causes(&truth.json())), "{}", exported.line);
+    }
+}
+
+fn check_exports(log: &str) {
+    let filter =
+        r#"[.Jobs[] | select(.ParentID == "" and (.Periodic or .ParameterizedJob)) | "job:\(.Namespace)/\(.ID)"]"#;
+    let parents = run(&["state", "--jq", filter, log]).json();
+    assert_ne!(parents, json!([]), "{log}");
+    for parent in parents.as_array().unwrap() {
+        check_export(log, parent.as_str().unwrap());
+    }
+}
+
+#[test]
+fn no_export_of_a_compacted_log_hides_a_fault_or_invents_a_cause() {
+    check_exports(&fixture("compacted/purge/raft.tar.xz"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn no_export_of_any_compacted_log_hides_a_fault_or_invents_a_cause() {
+    for log in logs(Path::new(&fixture("compacted"))) {
+        check_exports(log.to_str().unwrap());
+    }
 }
 
 #[test]

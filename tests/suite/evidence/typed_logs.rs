@@ -147,6 +147,52 @@ fn a_typed_log_gets_no_needless_advice() {
 }
 
 #[test]
+fn an_array_without_its_end_is_incomplete() {
+    let folder = TempDir::new().unwrap();
+    for end in [",\n", "", "\r\n[truncated]"] {
+        let log = write_text(&folder, &format!("[\n{},\n{}{end}", parent(1), child(2, "")));
+        assert_says(&run_to(3, &["audit", "--rules", "1.0.4", &log]), "before its array is closed");
+        run_to(3, &["audit", "--rules", "1.0.4", "--ignore-gaps", &log]);
+        assert_says(&run_to(0, &["audit", "--rules", "1.0.4", "-q", "--allow-incomplete", &log]), "incomplete");
+    }
+}
+
+#[test]
+fn a_key_in_the_wrong_case_gets_a_warning() {
+    let folder = TempDir::new().unwrap();
+    let job =
+        json!({"ID": "web", "status": "running", "priority": 5, "Meta": {"id": "x"}, "Periodic": {"enabled": true}});
+    let body = json!({"Namespace": "default", "JobID": "web", "purge": true});
+    let stop = json!({"Index": 2, "CommandType": "JobDeregisterRequestType", "Body": body});
+    let log = write_log(&folder, &[registration(1, job), stop]);
+    for line in [&["audit", "--quiet"][..], &["audit", "--json"], &["state"]] {
+        let ran = run_to(0, &[line, &["--rules", "1.0.4", &log]].concat());
+        for (index, key) in [(1, "Status"), (1, "Priority"), (1, "Enabled"), (2, "Purge")] {
+            let written = key.to_lowercase();
+            let warning = format!("entry {index}: the key {written:?} is ignored, because keys are case-sensitive");
+            assert_says(&ran, &format!("{warning}; write {key:?}"));
+        }
+        assert_eq!(ran.stderr.matches("case-sensitive").count(), 4, "{}", ran.stderr);
+    }
+}
+
+#[test]
+fn two_files_have_the_limits_of_both() {
+    let older = TempDir::new().unwrap();
+    let newer = TempDir::new().unwrap();
+    let later = write_log(&newer, &[child(2, "Running"), child(3, ""), child(4, "")]);
+    let mut earlier = vec![parent(1), child(2, "Running")];
+    let audit =
+        |code, earlier: &[Value]| run_to(code, &["audit", "--rules=1.0.4", &write_log(&older, earlier), &later]);
+    let ran = audit(0, &earlier);
+    assert_says(&ran, "Entry 2 was refused");
+    assert!(!ran.stderr.contains("lacks entries"), "{}", ran.stderr);
+
+    earlier.push(child(1, "running"));
+    assert_says(&audit(3, &earlier), "index 1 already belongs to another entry");
+}
+
+#[test]
 fn a_single_entry_is_no_range() {
     let ran = audit(3, &[parent(1), child(3, "")]);
     assert_says(&ran, "for entry 3, only the counts");

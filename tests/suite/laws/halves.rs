@@ -1,12 +1,14 @@
-//! A ledger that is written in two runs equals one that is written at once.
+//! A ledger that is written in two runs equals one that is written at once. A log in two overlapping files has the
+//! answer and the ledger of the whole file.
 //!
 //! This law runs the program on real logs, and compares every table. `ledger::growth` cuts long generated logs, and
 //! compares the tables of the audit.
 
 use serde_json::Value;
 
-use super::support::answer::quoted;
+use super::support::answer::{ask, document, quoted};
 use super::support::ledger::StoredLedger;
+use super::support::recording::{first_recording, more_recordings};
 use super::support::trial::{Trial, try_law};
 use crate::support::cases::fixture;
 
@@ -89,4 +91,50 @@ fn holds_for_a_cut_right_before_a_lost_end() {
 #[test]
 fn holds_for_a_fault_that_is_older_than_the_log() {
     try_law(vec![fixture("reports/negative-without-child/raft.tar.xz")], |trial| check_cuts(trial, vec![53]));
+}
+
+/// Returns the exit code and the answer of `audit` without the path, and writes the ledger.
+fn audit_files(files: &[&str], ledger: &str) -> (Value, String) {
+    let (last, others) = files.split_last().unwrap();
+    let others: Vec<String> = others.iter().map(|file| quoted(file)).collect();
+    let ran = ask(&format!("audit --all --json --keep-specs --db {} {}", quoted(ledger), others.join(" ")), last);
+    let mut answer = document(&ran);
+    answer["evidence"]["path"].take();
+    answer["exit_code"] = ran.code.into();
+    (answer, ran.line)
+}
+
+fn check_overlap(trial: &mut Trial<'_>) {
+    let exported = trial.ask("logs --format ndjson").stdout;
+    let entries: Vec<&str> = exported.lines().collect();
+    // Without its snapshots, only a log that begins with entry 1 has a state.
+    if entries.len() < 3 || entries[0].parse::<Value>().unwrap()["Index"] != 1 {
+        return;
+    }
+    let mut cuts = trial.some(2, 1..entries.len());
+    cuts.sort();
+    let [whole, older, newer] = ["whole", "older", "newer"].map(|name| trial.file(&format!("{name}.ndjson")));
+    for (file, part) in [(&whole, &entries[..]), (&older, &entries[..=cuts[1]]), (&newer, &entries[cuts[0]..])] {
+        std::fs::write(file, part.join("\n")).unwrap();
+    }
+    let [whole_ledger, joined_ledger] = ["whole.db", "joined.db"].map(|name| trial.file(name));
+    let (expected, whole_line) = audit_files(&[&whole], &whole_ledger);
+    let (found, joined_line) = audit_files(&[&older, &newer], &joined_ledger);
+    let lines = [joined_line.as_str(), whole_line.as_str()];
+    trial.tally.require_equal("the answer", &found, &expected, &lines);
+    let [whole, joined] = [whole_ledger, joined_ledger].map(StoredLedger::open);
+    for table in whole.tables() {
+        trial.tally.require_same(&format!("the table {table}"), &rows(&joined, &table), &rows(&whole, &table), &lines);
+    }
+}
+
+#[test]
+fn two_overlapping_files_equal_the_whole_file() {
+    try_law(vec![first_recording()], check_overlap);
+}
+
+#[test]
+#[ignore = "slow"]
+fn two_overlapping_files_equal_the_whole_file_on_more_recordings() {
+    try_law(more_recordings(), check_overlap);
 }

@@ -1,13 +1,15 @@
-//! A filter or a limit makes no sentence false, and a limit changes no verdict.
+//! A filter or a limit makes no sentence false, and neither a limit nor an empty baseline changes a verdict.
 //!
 //! A test cannot judge every sentence. This one checks the verdicts, the words "created" and "deleted" in `diff`, and the
 //! sentences that deny something.
 
 use serde_json::{Value, json};
 
-use super::support::answer::{document, index, job_operand, quoted};
+use super::support::answer::{ask, document, index, job_operand, quoted};
 use super::support::listing::Listing;
-use super::support::trial::Trial;
+use super::support::recording::{first_recording, more_recordings};
+use super::support::trial::{Trial, try_law};
+use crate::support::commands::fixture;
 use crate::support::run::Output;
 
 law!(check);
@@ -133,4 +135,46 @@ fn created_and_deleted(table: &Output) -> Vec<Value> {
     let rows = table.stdout.lines().filter_map(|line| line.split_once("  "));
     let changes = rows.map(|(row, rest)| (row, rest.split_whitespace().next()));
     changes.filter(|(_, change)| matches!(change, Some("created" | "deleted"))).map(|pair| json!(pair)).collect()
+}
+
+/// Returns the lines with which an empty baseline or a limit gives another exit code than `audit` has without them.
+fn changed_exit_codes(audit: &str, evidence: &str) -> Vec<String> {
+    let baseline = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&baseline, r#"{"schema_version": 1, "findings": []}"#).unwrap();
+    let expected = ask(audit, evidence).code;
+    let with_baseline = format!("--baseline {}", quoted(baseline.path().to_str().unwrap()));
+    let runs = [&with_baseline, "--limit 0", "--limit 1"].map(|option| ask(&format!("{audit} {option}"), evidence));
+    runs.into_iter().filter(|ran| ran.code != expected).map(|ran| ran.line).collect()
+}
+
+fn check_exit_code(trial: &mut Trial<'_>) {
+    let job = job_operand(&trial.jobs()[0]);
+    let (_, until) = trial.span();
+    let audits = ["audit".to_owned(), "audit --fail-on ever".to_owned(), format!("audit --until {until} {job}")];
+    for audit in trial.some(1, audits) {
+        for evidence in [trial.recording.path.clone(), trial.ledger()] {
+            let changed = changed_exit_codes(&audit, &evidence).join("\n    ");
+            trial.tally.require(changed.is_empty(), "the exit code has changed", &[&changed]);
+        }
+    }
+}
+
+#[test]
+fn an_empty_baseline_and_a_limit_keep_the_exit_code() {
+    try_law(vec![first_recording()], check_exit_code);
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_empty_baseline_and_a_limit_keep_the_exit_code_on_more_recordings() {
+    try_law(more_recordings(), check_exit_code);
+}
+
+#[test]
+fn an_empty_baseline_and_a_limit_keep_the_exit_code_of_partial_evidence() {
+    let bundle = fixture("servers/prints-and-bundles/dispatching/1.7.7-2.tgz");
+    let typed = fixture("hand-written/log.ndjson");
+    for (audit, evidence) in [("audit", &bundle), ("audit", &typed), ("audit --ignore-gaps --until 25", &typed)] {
+        assert_eq!(changed_exit_codes(audit, evidence), Vec::<String>::new());
+    }
 }
