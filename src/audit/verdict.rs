@@ -10,9 +10,7 @@ use super::report::{AuditVerdict, FailOn, NothingChecked};
 /// A reason why an audit that finds no fault may have missed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Doubt {
-    /// The evidence has neither an entry nor a state.
-    NoEvidence,
-    /// The range has no entry and no state.
+    /// The evidence or the range has no entry and no state.
     EmptyRange,
     /// The filter matches no job and no entry.
     NoMatch,

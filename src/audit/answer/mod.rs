@@ -14,7 +14,7 @@ pub(crate) mod selection;
 pub mod summary;
 pub(crate) mod tally;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use self::last_run::LastRun;
 use self::scope::AuditScope;
@@ -25,10 +25,8 @@ use super::draft::DraftReport;
 use super::fault::negative::NegativeChildren;
 use super::finding::Finding;
 use super::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn};
-use super::verdict::Doubt;
 use super::words::verdict::ScopedVerdict;
 use crate::error::Error;
-use crate::evidence::Evidence;
 use crate::replay;
 use crate::types::Index;
 
@@ -68,33 +66,8 @@ impl AuditAnswer {
     /// Returns the answer for a log, or a range of it, without entries.
     #[doc(hidden)]
     pub fn of_nothing(path: &Path) -> Result<Self, Error> {
-        AuditAnswer::of_nothing_in(path, &[])
-    }
-
-    /// Does what [`AuditAnswer::of_nothing`] does, for an audit that was also given `other_paths`.
-    #[doc(hidden)]
-    pub fn of_nothing_in(path: &Path, other_paths: &[PathBuf]) -> Result<Self, Error> {
-        let holds_nothing = |evidence: &Evidence| evidence.log.bounds().is_none() && evidence.snapshots.is_empty();
-        let evidence = replay::open(path)?;
-        let mut is_empty = holds_nothing(&evidence);
-        for other in other_paths {
-            is_empty = is_empty && holds_nothing(&replay::open(other)?);
-        }
-        Ok(AuditAnswer::of_empty_range(EvidenceSummary::of_nothing(&evidence.window), is_empty))
-    }
-
-    pub(crate) fn of_empty_range(summary: EvidenceSummary, is_evidence_empty: bool) -> Self {
-        let mut draft = DraftReport::new(summary, Audited::default());
-        if is_evidence_empty {
-            draft.doubts.push(Doubt::NoEvidence);
-        }
-        AuditAnswer::judge(draft, FailOn::default(), None)
-    }
-
-    /// Returns true if the evidence has neither an entry nor a state, whatever the range.
-    #[doc(hidden)]
-    pub fn lacks_all_evidence(&self) -> bool {
-        self.scope.doubts.contains(&Doubt::NoEvidence)
+        let summary = EvidenceSummary::of_nothing(&replay::open(path)?.window);
+        Ok(AuditAnswer::judge(DraftReport::new(summary, Audited::default()), FailOn::default(), None))
     }
 
     /// Returns the report with all its faults and findings. Every total and every verdict comes from this one.

@@ -103,6 +103,12 @@ impl LedgerFile {
         open().map_err(|problem| LedgerError { file: name, problem })
     }
 
+    /// Returns true if the ledger has neither an entry nor a state.
+    #[doc(hidden)]
+    pub fn is_empty(&self) -> bool {
+        self.last == Index(0)
+    }
+
     /// Returns what was assumed, if the ledger was recorded from an excerpt.
     #[doc(hidden)]
     pub fn excerpt(&self) -> Option<&Excerpt> {

@@ -79,6 +79,8 @@ fn no_option_excuses_an_empty_log_but_one_excuses_an_empty_range() {
         let said = text(3, &[command, &["--quiet", "--allow-incomplete"]].concat());
         assert!(said.contains("Nothing was checked"), "{said}");
     }
+    run_to(3, &["doctor", "--allow-incomplete", empty]);
+    run_to(3, &["report", "-o", "-", "--allow-incomplete", empty]);
     let log = TypedLog::new([parent("cron")]);
     log.run(3, "audit --since 2030-01-01T00:00:00Z");
     log.run(0, "audit --since 2030-01-01T00:00:00Z --allow-incomplete");

@@ -1,8 +1,6 @@
 //! The options that say how to replay the evidence, and the exit code for evidence that is incomplete.
 
 use clap::Args;
-use raftscope::audit::report::AuditVerdict;
-use raftscope::auditor::AuditAnswer;
 use raftscope::coverage::{self, QuestionScope};
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
@@ -105,19 +103,6 @@ impl ReplayFlags {
             Exit::Success
         } else {
             Exit::Incomplete
-        }
-    }
-
-    /// `--allow-incomplete` accepts a part of the evidence, but not its total lack.
-    pub fn exit_of_audit(&self, answer: &AuditAnswer) -> Exit {
-        if answer.lacks_all_evidence() { Exit::Incomplete } else { self.exit(answer.report().verdict) }
-    }
-
-    pub fn exit(&self, verdict: AuditVerdict) -> Exit {
-        match verdict {
-            AuditVerdict::Findings => Exit::Findings,
-            AuditVerdict::Inconclusive if !self.allow_incomplete => Exit::Incomplete,
-            _ => Exit::Success,
         }
     }
 }

@@ -24,6 +24,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftscope::audit::report::AuditVerdict;
 use raftscope::compare::ServerLog;
 use raftscope::doctor::{GateVerdict, LiveChecks};
 use raftscope::entry::message_type::{MessageTypes, number_of};
@@ -37,6 +38,7 @@ use raftscope::types::Index;
 use super::mistake::{OperandFlaw, OperandMistake};
 use super::operands::OperandForm;
 use super::selection::Selection;
+use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 use abilities::Ability;
 use flags::ReplayFlags;
@@ -146,6 +148,8 @@ pub struct EvidenceSource {
     paths: Vec<PathBuf>,
     content: Content,
     are_options_checked: Cell<bool>,
+    /// True if the files that were opened for a replay have neither an entry nor a state.
+    are_files_empty: Cell<bool>,
     /// What to try if the log that was opened is in JSON, and lacks entries.
     advice_on_gaps: OnceCell<Option<String>>,
 }
@@ -158,6 +162,7 @@ impl EvidenceSource {
             paths,
             content,
             are_options_checked: Cell::new(false),
+            are_files_empty: Cell::new(false),
             advice_on_gaps: OnceCell::new(),
         }
     }
@@ -246,6 +251,17 @@ impl EvidenceSource {
 
     pub fn is_cluster(&self) -> bool {
         self.cluster().is_some()
+    }
+
+    /// Returns the exit code for a verdict on this evidence. `--allow-incomplete` accepts that a part of the evidence is
+    /// missing, but not that all of it is.
+    pub fn exit(&self, verdict: AuditVerdict) -> Exit {
+        let is_empty = self.are_files_empty.get() || self.ledger().is_some_and(LedgerFile::is_empty);
+        match verdict {
+            AuditVerdict::Findings => Exit::Findings,
+            AuditVerdict::Inconclusive if is_empty || !self.flags.allow_incomplete => Exit::Incomplete,
+            AuditVerdict::Inconclusive | AuditVerdict::Clean => Exit::Success,
+        }
     }
 
     /// The results of health checks, which only a running cluster has.
@@ -379,6 +395,7 @@ impl EvidenceSource {
             json_log::state_assumptions(excerpt, &self.line, reporter);
         }
         opened.altered.extend(alterations.apply(&mut opened.evidence, reporter)?);
+        self.are_files_empty.set(opened.evidence.log.bounds().is_none() && opened.evidence.snapshots.is_empty());
         Ok(opened)
     }
 

@@ -61,7 +61,7 @@ impl AuditCommand {
 
         let AuditOutcome { mut answer, preview } = self.ask(source, reporter)?;
         self.old.use_baselines(&answer, &self.selection, self.fail_on, reporter)?;
-        let exit = self.replay.exit_of_audit(&answer);
+        let exit = source.exit(answer.report().verdict);
 
         self.warn_of_omissions(answer.scoped_verdict(), reporter);
         self.apply_limit(&mut answer, reporter);
@@ -101,8 +101,7 @@ impl AuditCommand {
             AuditRequest { copies: (paths.len() > 1).then_some(OtherCopies { paths, plan }), ..self.request() };
         let replay = source.start_replay(&self.selection, plan, request.start_options(), reporter);
         let Some(mut replay) = replay.map_err(|error| suggest_state(error, paths))? else {
-            let answer = AuditAnswer::of_nothing_in(source.path(), paths.get(1..).unwrap_or_default())?;
-            return Ok(AuditOutcome { answer, preview: None });
+            return Ok(AuditOutcome { answer: AuditAnswer::of_nothing(source.path())?, preview: None });
         };
         let answer = audit(AuditSource::Replay(&mut replay), &request, &self.ledger_reporter(reporter))?;
         let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay, &answer)).transpose()?;

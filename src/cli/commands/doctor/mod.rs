@@ -133,12 +133,17 @@ impl DoctorCommand {
         if let Some(ledger) = source.ledger() {
             let span = &crate::cli::args::source::ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
             let stored = DiagnosisSource::Ledger { ledger, span, has_ended_too: self.all };
-            return self.print(diagnose(stored, &self.question(&source), reporter)?, LiveDetails::default(), reporter);
+            return self.print(
+                diagnose(stored, &self.question(&source), reporter)?,
+                LiveDetails::default(),
+                &source,
+                reporter,
+            );
         }
         let mut live = LiveDetails { origin: source.cluster().and_then(LiveAnswer::origin), earlier_failure: None };
         let replay = source.replay(&self.selection, Purpose::History, reporter);
         let Some(mut replay) = replay.inspect_err(|_| live.note_origin(reporter))? else {
-            return self.print(self.without_evidence(path), live, reporter);
+            return self.print(self.without_evidence(path), live, &source, reporter);
         };
         let everything = Filter::default();
         let request = AuditRequest::new(&everything, &self.selection.types);
@@ -162,7 +167,7 @@ impl DoctorCommand {
             reporter
                 .note(format!("most problems that ended before entry {} are not listed{hint}", replay.base.index()));
         }
-        let exit = self.print(diagnosis, live, reporter);
+        let exit = self.print(diagnosis, live, &source, reporter);
         if self.output.style.format == Format::Table && matches!(exit, Ok(Exit::Findings)) {
             crate::cli::args::source::pipe::explain_suggestions(path, reporter);
         }
@@ -221,7 +226,13 @@ impl DoctorCommand {
         Ok(Exit::Success)
     }
 
-    fn print(&self, diagnosis: ClusterDiagnosis, live: LiveDetails<'_>, reporter: &Reporter) -> Result<Exit, Error> {
+    fn print(
+        &self,
+        diagnosis: ClusterDiagnosis,
+        live: LiveDetails<'_>,
+        source: &EvidenceSource,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
         let id = self.selection.id.get();
         if let Some(id) = id.filter(|_| diagnosis.unmatched_id == Some(UnmatchedId::Unknown)) {
             live.note_origin(reporter);
@@ -243,7 +254,7 @@ impl DoctorCommand {
             (Err(Error::Halt(0)), Some(gate)) => verdict_of(gate),
             (printed, _) => printed?,
         };
-        Ok(self.replay.exit(verdict))
+        Ok(source.exit(verdict))
     }
 }
 

@@ -15,11 +15,15 @@ use super::FrontPage;
 use crate::cli::args::source::ledger;
 use crate::cli::commands::doctor::tally::ProblemTally;
 use crate::cli::commands::doctor::text::ProblemText;
-use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
 impl FrontPage {
-    pub(super) fn of_ledger(&self, ledger: &LedgerFile, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn of_ledger(
+        &self,
+        ledger: &LedgerFile,
+        path: &Path,
+        reporter: &Reporter,
+    ) -> Result<AuditVerdict, Error> {
         let span = &ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
         let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: false };
         let question = DiagnosisQuestion::about_problems(&self.selection.filter, path);
@@ -41,7 +45,7 @@ impl FrontPage {
             let next: String = next.iter().map(|command| format!("  raftscope {command} {path}\n")).collect();
             self.output.ready_text(&format!("\nNext:\n{next}"))?;
         }
-        Ok(self.replay.exit(verdict))
+        Ok(verdict)
     }
 }
 

@@ -75,7 +75,7 @@ impl FrontPage {
             reporter.warn("--format csv prints JSON without a command; `raftscope doctor` prints CSV");
         }
         if let Some(ledger) = source.ledger() {
-            return self.of_ledger(ledger, &path, reporter);
+            return Ok(source.exit(self.of_ledger(ledger, &path, reporter)?));
         }
         line.warn_of_unused(&["unsafe-show-secrets"], "without a command; `raftscope history` takes it", reporter);
         let shown = pipe::heading(&path);
@@ -87,7 +87,7 @@ impl FrontPage {
                 }
                 _ => self.output.document(&AnswerJson::new(&answer))?,
             }
-            return Ok(self.replay.exit_of_audit(&answer));
+            return Ok(source.exit(answer.report().verdict));
         };
         let rows = &self.selection;
         let request = AuditRequest::new(&rows.filter, &rows.types);
@@ -141,6 +141,6 @@ impl FrontPage {
             ))?;
             pipe::explain_suggestions(&path, reporter);
         }
-        Ok(self.replay.exit_of_audit(&answer))
+        Ok(source.exit(report.verdict))
     }
 }

@@ -7,6 +7,7 @@ use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use raftscope::audit::report::AuditVerdict;
 use raftscope::error::Error;
 use raftscope::ledger::OutputFile;
 use raftscope::replay::Purpose;
@@ -124,7 +125,7 @@ impl ReportCommand {
             ReportReach::NoCounts => reporter.warn("the problems were checked, but no count was"),
             ReportReach::NothingChecked => reporter.warn("nothing was checked"),
         }
-        Ok(if self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
+        Ok(source.exit(AuditVerdict::Inconclusive))
     }
 
     fn format(&self) -> ReportFormat {

@@ -21,7 +21,7 @@ use crate::audit::draft::DraftReport;
 use crate::audit::fault::rewind::CountHistory;
 use crate::audit::fault::{Fault, job_of, negative};
 use crate::audit::finding::{Finding, FindingKind, Until};
-use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, LEDGER, MissingEntries, ReplayBase};
+use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn, LEDGER, MissingEntries, ReplayBase};
 use crate::audit::verdict::Doubt;
 use crate::error::Error;
 use crate::filter::{Filter, JobFact};
@@ -39,8 +39,7 @@ impl LedgerFile {
     #[doc(hidden)]
     pub fn audit_of_nothing(&self) -> Result<AuditAnswer, LedgerError> {
         let summary = self.query(|conn| self.evidence_summary(conn))?;
-        let is_empty = self.query(|conn| conn.last_idx())?.is_none();
-        Ok(AuditAnswer::of_empty_range(summary, is_empty))
+        Ok(AuditAnswer::judge(DraftReport::new(summary, Audited::default()), FailOn::default(), None))
     }
 
     /// A ledger does not have the counters that an entry only made worse.
