@@ -4,7 +4,7 @@ use super::baseline::{self, AcceptedFindings};
 use super::fault::Fault;
 use super::finding::{Finding, FindingKind};
 use super::report::{AuditReport, EvidenceSummary, FailOn, SCHEMA_VERSION, depends_on_guess};
-use super::verdict::{self, Doubt};
+use super::verdict::{self, AuditDoubt};
 use super::{Audited, restore};
 use crate::coverage::CoverageLimits;
 use crate::entry::message_type::short;
@@ -27,7 +27,7 @@ pub(crate) struct DraftReport {
     pub wrong_outside_filter: Vec<JobKey>,
     /// The number of healed faults that a follower has forgotten, and that are therefore not in `faults`.
     pub forgotten_faults: usize,
-    pub doubts: Vec<Doubt>,
+    pub doubts: Vec<AuditDoubt>,
 }
 
 impl DraftReport {
@@ -36,13 +36,13 @@ impl DraftReport {
         let Audited { faults, findings, parents, .. } = audited;
         let mut doubts = Vec::new();
         if evidence.entries == 0 && evidence.base.index == Index(0) && faults.is_empty() && findings.is_empty() {
-            doubts.push(Doubt::EmptyRange);
+            doubts.push(AuditDoubt::EmptyRange);
         }
         if findings.iter().any(Finding::is_about_evidence) {
-            doubts.push(Doubt::MissingEntries);
+            doubts.push(AuditDoubt::MissingEntries);
         }
         if evidence.is_ledger_with_guess() {
-            doubts.push(Doubt::GuessedVersion);
+            doubts.push(AuditDoubt::GuessedVersion);
         }
         DraftReport {
             versions: Vec::new(),
@@ -74,7 +74,7 @@ impl DraftReport {
         faults.sort_by_key(|fault| (!fault.wrong_now, fault.wrong_now && fault.is_harmless()));
         let mut draft = DraftReport::new(evidence, audited);
         if has_earlier_damage {
-            draft.doubts.push(Doubt::MissingEntries);
+            draft.doubts.push(AuditDoubt::MissingEntries);
         }
         draft
     }
@@ -87,13 +87,13 @@ impl DraftReport {
         draft.version_words = replay.chosen.versions();
         draft.restores = restore::indexes(replay).filter(|index| (from..=replay.range.1).contains(index)).collect();
         if !replay.reached.is_sure() || matches!(replay.base, Base::Nothing(_)) || replay.begins_before_base() {
-            draft.doubts.push(Doubt::MissingEntries);
+            draft.doubts.push(AuditDoubt::MissingEntries);
         }
         if CoverageLimits::of_audit(replay.state(), filter.scope()).is_some_and(|limits| !limits.answered) {
-            draft.doubts.push(Doubt::MissingRows);
+            draft.doubts.push(AuditDoubt::MissingRows);
         }
         if depends_on_guess(&draft.versions) {
-            draft.doubts.push(Doubt::GuessedVersion);
+            draft.doubts.push(AuditDoubt::GuessedVersion);
         }
         draft
     }
@@ -102,7 +102,7 @@ impl DraftReport {
     pub fn note_lack_of_jobs(&mut self) {
         let mut refusals = self.findings.iter().filter(|finding| finding.kind == FindingKind::RejectedEntry);
         if refusals.any(|refusal| short(&refusal.at.entry) == "JobRegister") {
-            self.doubts.push(Doubt::AllJobsRefused);
+            self.doubts.push(AuditDoubt::AllJobsRefused);
         }
     }
 

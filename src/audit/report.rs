@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::draft::DraftReport;
 use super::fault::Fault;
 use super::finding::{self, Finding, FindingKind, Severity, Until};
-use super::verdict::{self, Doubt};
+use super::verdict::{self, AuditDoubt};
 use super::{Audited, baseline, remedy};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
@@ -293,7 +293,7 @@ impl AuditReport {
     pub fn new(evidence: EvidenceSummary, audited: Audited, fail_on: FailOn, reaches: bool) -> Self {
         let mut draft = DraftReport::new(evidence, audited);
         if !reaches {
-            draft.doubts.push(Doubt::MissingEntries);
+            draft.doubts.push(AuditDoubt::MissingEntries);
         }
         draft.into_report(fail_on, None)
     }
@@ -303,7 +303,7 @@ impl AuditReport {
     pub fn apply_baseline(&mut self, fail_on: FailOn, lists: impl Fn(&Finding) -> bool) {
         // A finished report shows only whether it had a doubt, so our own commands apply their baseline to the draft.
         let has_doubt = self.verdict != AuditVerdict::Clean && !self.is_conclusive();
-        let doubt = has_doubt.then_some(Doubt::MissingEntries);
+        let doubt = has_doubt.then_some(AuditDoubt::MissingEntries);
         baseline::mark_known(&mut self.faults, &mut self.findings, self.evidence.base.index, fail_on, lists);
         self.has_baseline = true;
         self.verdict = verdict::judge(&self.faults, &self.findings, doubt.as_slice(), fail_on);

@@ -1,6 +1,6 @@
 //! Decides the verdict of an audit.
 //!
-//! Each stage that meets a limit of the evidence adds a [`Doubt`] to the draft of the report. [`judge`] alone turns the
+//! Each stage that meets a limit of the evidence adds a [`AuditDoubt`] to the draft of the report. [`judge`] alone turns the
 //! findings and those doubts into the verdict, once the filter and the baseline have been applied.
 
 use super::fault::Fault;
@@ -9,7 +9,7 @@ use super::report::{AuditVerdict, FailOn, NothingChecked};
 
 /// A reason why an audit that finds no fault may have missed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Doubt {
+pub(crate) enum AuditDoubt {
     /// The evidence or the range has no entry and no state.
     EmptyRange,
     /// The filter matches no job and no entry.
@@ -28,27 +28,27 @@ pub(crate) enum Doubt {
     AllJobsRefused,
 }
 
-impl Doubt {
+impl AuditDoubt {
     /// Returns true if something that the audit was asked to check is missing.
     pub fn makes_incomplete(self) -> bool {
-        !matches!(self, Doubt::GuessedVersion | Doubt::AllJobsRefused)
+        !matches!(self, AuditDoubt::GuessedVersion | AuditDoubt::AllJobsRefused)
     }
 
     /// Nearly every debug bundle has a job that changed while it was taken, so that alone does not prevent a pass.
     fn makes_inconclusive(self) -> bool {
-        self != Doubt::UncheckedJobs
+        self != AuditDoubt::UncheckedJobs
     }
 }
 
 /// Returns true if nothing that the audit was asked to check is missing.
-pub(crate) fn is_complete(doubts: &[Doubt]) -> bool {
+pub(crate) fn is_complete(doubts: &[AuditDoubt]) -> bool {
     !doubts.iter().any(|doubt| doubt.makes_incomplete())
 }
 
-pub(crate) fn nothing_checked(doubts: &[Doubt]) -> Option<NothingChecked> {
-    if doubts.contains(&Doubt::NoMatch) {
+pub(crate) fn nothing_checked(doubts: &[AuditDoubt]) -> Option<NothingChecked> {
+    if doubts.contains(&AuditDoubt::NoMatch) {
         Some(NothingChecked::NoMatch)
-    } else if doubts.contains(&Doubt::EmptyRange) {
+    } else if doubts.contains(&AuditDoubt::EmptyRange) {
         Some(NothingChecked::NoEntries)
     } else {
         None
@@ -57,7 +57,7 @@ pub(crate) fn nothing_checked(doubts: &[Doubt]) -> Option<NothingChecked> {
 
 /// Returns the verdict on the faults and the other findings that match the filter. Those that a baseline or a ledger
 /// excuses must be marked as known.
-pub(super) fn judge(faults: &[Fault], findings: &[Finding], doubts: &[Doubt], fail_on: FailOn) -> AuditVerdict {
+pub(super) fn judge(faults: &[Fault], findings: &[Finding], doubts: &[AuditDoubt], fail_on: FailOn) -> AuditVerdict {
     if faults.iter().any(|fault| fail_on.fails_by(fault)) || findings.iter().any(|finding| fail_on.fails(finding)) {
         AuditVerdict::Findings
     } else if doubts.iter().any(|doubt| doubt.makes_inconclusive()) {

@@ -5,7 +5,7 @@ use super::{AuditAnswer, Auditor};
 use crate::audit::fault::Fault;
 use crate::audit::remedy::RemedyTrial;
 use crate::audit::report::FailOn;
-use crate::audit::verdict::Doubt;
+use crate::audit::verdict::AuditDoubt;
 use crate::audit::{AuditResults, ChangedFindings};
 use crate::error::Error;
 use crate::fsm::state::State;
@@ -76,7 +76,7 @@ impl Auditor<'_> {
         self.renew_filter(replay);
         let mut whole = UnfilteredAudit::new(audit.results_so_far(replay.state()), request, replay, ());
         if audit.forgotten().has_damage {
-            whole.draft.doubts.push(Doubt::MissingEntries);
+            whole.draft.doubts.push(AuditDoubt::MissingEntries);
         }
         if request.plan.filter.is_empty() && replay.since().is_none() {
             whole.draft.forgotten_faults = audit.forgotten().healed;

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::audit::finding::Rule;
 use crate::audit::report::AuditReport;
-use crate::audit::verdict::Doubt;
+use crate::audit::verdict::AuditDoubt;
 use crate::evidence::excerpt::Excerpt;
 use crate::filter::{Filter, JobFact};
 use crate::replay::Replay;
@@ -46,10 +46,10 @@ impl JsonLogScope {
     }
 
     /// Returns a doubt if the filter asks for a parent that an excerpt only assumes.
-    pub(crate) fn doubt(&self, filter: &Filter) -> Option<Doubt> {
+    pub(crate) fn doubt(&self, filter: &Filter) -> Option<AuditDoubt> {
         let is_asked_for =
             |parent: &JobKey| filter.asks_for(&JobFact { parent: Some((*parent.id).into()), ..JobFact::of(parent) });
-        self.excerpt.as_ref()?.assumed_parents.iter().any(is_asked_for).then_some(Doubt::AssumedParent)
+        self.excerpt.as_ref()?.assumed_parents.iter().any(is_asked_for).then_some(AuditDoubt::AssumedParent)
     }
 
     /// Returns the lines that follow the totals of the report.

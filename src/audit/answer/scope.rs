@@ -10,7 +10,7 @@ use super::reconstructed::ReconstructedRanges;
 use super::tally::AuditedEntries;
 use crate::audit::fault::Fault;
 use crate::audit::report::AuditReport;
-use crate::audit::verdict::Doubt;
+use crate::audit::verdict::AuditDoubt;
 use crate::coverage::CoverageLimits;
 use crate::filter::{Filter, JobFact};
 use crate::fsm::row::{GroupSummary, Job};
@@ -38,7 +38,7 @@ pub struct AuditScope {
     pub omissions: Vec<String>,
     /// The doubts on which the verdict rests.
     #[serde(skip)]
-    pub(crate) doubts: Vec<Doubt>,
+    pub(crate) doubts: Vec<AuditDoubt>,
 }
 
 impl AuditScope {

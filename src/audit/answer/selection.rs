@@ -9,7 +9,7 @@ use crate::audit::draft::DraftReport;
 use crate::audit::fault::Fault;
 use crate::audit::finding::{Finding, FindingKind};
 use crate::audit::report::{AuditPlan, AuditReport, NothingChecked};
-use crate::audit::verdict::Doubt;
+use crate::audit::verdict::AuditDoubt;
 use crate::coverage::CoverageLimits;
 use crate::error::Error;
 use crate::evidence::Scanned;
@@ -33,7 +33,7 @@ impl AuditPlan<'_> {
     /// Applies the filter to the draft of a replay that has reached the end of its range.
     pub(crate) fn narrow_replayed(&self, draft: &mut DraftReport, replay: &Replay) -> Result<(), Error> {
         if CoverageLimits::of_audit(replay.state(), self.filter.scope()).is_some_and(|limits| !limits.is_complete) {
-            draft.doubts.push(Doubt::UncheckedJobs);
+            draft.doubts.push(AuditDoubt::UncheckedJobs);
         }
         self.narrow(draft, replay.since().unwrap_or_default(), replay)
     }
@@ -61,7 +61,7 @@ impl AuditPlan<'_> {
         parents.retain(|parent| has_match && !failed.contains(parent));
         draft.wrong_outside_filter = hidden.iter().filter(|fault| fault.wrong_now).map(Fault::key).collect();
         if !has_match {
-            draft.doubts.push(Doubt::NoMatch);
+            draft.doubts.push(AuditDoubt::NoMatch);
         }
         Ok(())
     }

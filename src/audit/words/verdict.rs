@@ -4,7 +4,7 @@ use super::{FaultWords, doubt, job_name, list, number, upgrade_advice};
 use crate::audit::answer::scope::AuditScope;
 use crate::audit::fault::Fault;
 use crate::audit::report::{AuditReport, MissingEntries, NothingChecked};
-use crate::audit::verdict::Doubt;
+use crate::audit::verdict::AuditDoubt;
 use crate::evidence::coverage::PartialSource;
 use crate::words::{counted, first_of};
 
@@ -51,7 +51,7 @@ impl ScopedVerdict<'_> {
         let json_log = &self.scope.json_log;
         let mut sentences = json_log.sentences(self.report);
         let can_assume_more = !json_log.without_effect.is_empty() && json_log.excerpt.is_none();
-        if can_assume_more && self.scope.doubts.contains(&Doubt::AllJobsRefused) {
+        if can_assume_more && self.scope.doubts.contains(&AuditDoubt::AllJobsRefused) {
             let advice = "If you wrote this log by hand, add --ignore-gaps to assume its namespaces and node pools.";
             sentences.push(advice.to_owned());
         }
@@ -64,9 +64,9 @@ impl ScopedVerdict<'_> {
         if self.missing_evidence().is_some() {
             let tally = self.unreplayed_entries().map(|tally| format!("; {tally}")).unwrap_or_default();
             Some(format!("a fault could hide where it cannot be read{tally}"))
-        } else if doubts.contains(&Doubt::AssumedParent) {
+        } else if doubts.contains(&AuditDoubt::AssumedParent) {
             Some("a parent is older than the excerpt, so its counts can have been wrong already".to_owned())
-        } else if doubts.contains(&Doubt::AllJobsRefused) {
+        } else if doubts.contains(&AuditDoubt::AllJobsRefused) {
             Some("every job in it was refused, so no count was checked".to_owned())
         } else {
             None
@@ -147,7 +147,7 @@ impl ScopedVerdict<'_> {
         let has_replayed_all = !has_counted_entries && !starts_from_nothing;
         if !report.wrong_outside_filter.is_empty() {
             "No wrong count matches the filter.".to_owned()
-        } else if scope.doubts.contains(&Doubt::AllJobsRefused) {
+        } else if scope.doubts.contains(&AuditDoubt::AllJobsRefused) {
             "No job was checked, because every job was refused.".to_owned()
         } else if self.has_no_job() && scope.checked.as_ref().is_some_and(|checked| checked.is_filtered) {
             format!("No job was checked, because no matching job exists {}.", self.end())
@@ -298,7 +298,7 @@ impl ScopedVerdict<'_> {
 
     /// Returns true if only an assumed parent makes the report incomplete. The assumptions of an excerpt say that.
     fn lacks_only_parent(&self) -> bool {
-        self.scope.doubts.iter().filter(|doubt| doubt.makes_incomplete()).eq([&Doubt::AssumedParent])
+        self.scope.doubts.iter().filter(|doubt| doubt.makes_incomplete()).eq([&AuditDoubt::AssumedParent])
     }
 
     /// Says which entries or tables the evidence lacks.

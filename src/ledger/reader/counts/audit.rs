@@ -22,7 +22,7 @@ use crate::audit::fault::rewind::CountHistory;
 use crate::audit::fault::{Fault, job_of, negative};
 use crate::audit::finding::{Finding, FindingKind, Until};
 use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn, LEDGER, MissingEntries, ReplayBase};
-use crate::audit::verdict::Doubt;
+use crate::audit::verdict::AuditDoubt;
 use crate::error::Error;
 use crate::filter::{Filter, JobFact};
 use crate::ledger::reader::gaps::StateGaps;
@@ -95,7 +95,7 @@ impl StoredCounts<'_> {
         let mut draft = DraftReport::of_range(summary, audited, self.from, notes);
         let begins_before_base = self.from > Index(0) && self.from <= self.base;
         if begins_before_base {
-            draft.doubts.push(Doubt::MissingEntries);
+            draft.doubts.push(AuditDoubt::MissingEntries);
         }
         if !ledger.query(|conn| conn.has("SELECT 1 FROM job_row WHERE idx <= ?", indexes([self.to])))? {
             draft.note_lack_of_jobs();
