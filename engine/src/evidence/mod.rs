@@ -5,7 +5,7 @@
 //! JSON. The `Log` trait hides the format from callers, and reports entries and the damage between them. `snapshot`
 //! reads snapshots, and `listed` makes one from a printed state or a debug bundle, whose `coverage` says what it lacks.
 //! `backups` finds the snapshots that the user adds, `salvage` recovers entries that are no longer in the log,
-//! `excerpt` hides deliberate gaps, and `mirror` follows a running server. Whatever changes a log is a `layer` over it.
+//! `excerpt` hides deliberate gaps, and `mirror` follows a running server. A `layer` wraps a log and keeps its facts.
 //!
 //! This module knows pages and raft's envelope, and only enough of Nomad to recognise its files. It checks every length
 //! before use, opens files read-only, takes no lock and writes nothing but temporary files.

@@ -8,7 +8,7 @@ use crate::replay::clock::EntryTime;
 use crate::types::Index;
 use crate::words::times;
 
-/// A leader writes an entry every few minutes, even in an idle cluster.
+/// A leader writes an entry every minute, even in an idle cluster.
 const LONGEST_SILENCE: SignedDuration = SignedDuration::from_hours(1);
 
 #[derive(Clone, Copy, Debug)]
