@@ -23,7 +23,9 @@ fn audit_finds_what_each_case_expects_and_nothing_else() {
         |recording| {
             let audit = shared_audit(recording);
             let report = audit.json();
-            let told = misjudged(&report, audit.code);
+            let evidence = recording.evidence.to_str().unwrap();
+            let timeline = ["timeline", evidence, "--rules", &recording.rules, "--format", "ndjson"];
+            let told = misjudged(&report, audit.code, || !raftscope(timeline).stdout.is_empty());
             assert!(told.is_empty(), "{}\n{}\n{}", audit.line, told.join("\n"), audit.stderr);
             report
         },

@@ -177,8 +177,9 @@ fn put_entry(ours: &mut Finding, key: &str, recorded: &Value) {
     }
 }
 
-/// Severities, counts, verdict and exit code that do not follow from what an audit printed.
-pub fn misjudged(audit: &Value, code: i32) -> Vec<String> {
+/// Severities, counts, verdict and exit code that do not follow from what an audit printed. `has_timeline` says
+/// whether any job of the log has ever existed.
+pub fn misjudged(audit: &Value, code: i32, has_timeline: impl Fn() -> bool) -> Vec<String> {
     let (mut told, mut fails, mut unsure) = (Vec::new(), false, false);
     for finding in all(audit) {
         let (kind, severity) = (finding["kind"].as_str().unwrap(), finding["severity"].as_str().unwrap());
@@ -209,7 +210,10 @@ pub fn misjudged(audit: &Value, code: i32) -> Vec<String> {
     {
         told.push(format!("  {now} faults last, but it says {} and {}", audit["wrong_now"], audit["healed"]));
     }
-    let (due, verdict) = match (fails || now > 0, unsure) {
+    let is_refused_job =
+        |finding: &Value| finding["kind"] == "rejected_entry" && finding["entry"] == "JobRegisterRequestType";
+    let has_only_refused_jobs = all(audit).iter().any(is_refused_job) && !has_timeline();
+    let (due, verdict) = match (fails || now > 0, unsure || has_only_refused_jobs) {
         (true, _) => (1, "findings"),
         (false, true) => (3, "inconclusive"),
         (false, false) => (0, "clean"),
