@@ -1,9 +1,11 @@
 //! Finds the keys of a typed entry that differ from a known key only in case. Nomad ignores them without a word.
+//!
+//! The search follows the keys that the replay reads. Below those, it follows the shapes of Nomad's rows.
 
 use super::message::Message;
 use super::wire::WireLayout;
 use crate::evidence::msgpack::{Reader, Result};
-use crate::types::shapes;
+use crate::types::shapes::{self, FieldKind};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MiscasedKey {
@@ -33,13 +35,47 @@ fn search(reader: &mut Reader<'_>, layout: WireLayout, found: &mut Vec<MiscasedK
         }
         WireLayout::Struct(fields) => {
             reader.fields(|key, reader| {
-                if let Some((_, value)) = fields.iter().find(|(name, _)| name.as_bytes() == key) {
-                    return search(reader, *value, found);
+                let key = String::from_utf8_lossy(key);
+                match fields.iter().find(|(name, _)| *name == key) {
+                    Some((_, WireLayout::Opaque)) => {}
+                    Some((_, value)) => return search(reader, *value, found),
+                    None => found.extend(miscased(&key, fields)),
                 }
-                found.extend(miscased(&String::from_utf8_lossy(key), fields));
+                if let Some(kind) = shapes::kind_by_field_name(&key) {
+                    // The kind is a guess, so the value need not fit it.
+                    let _ = search_shape(&mut reader.clone(), kind, found);
+                }
                 reader.skip()
             })?;
         }
+    }
+    Ok(())
+}
+
+fn search_shape(reader: &mut Reader<'_>, kind: &FieldKind, found: &mut Vec<MiscasedKey>) -> Result<()> {
+    match kind {
+        FieldKind::Nullable(inner) => search_shape(reader, inner, found)?,
+        FieldKind::List(item) => _ = reader.items(|reader| search_shape(reader, item, found))?,
+        FieldKind::Map(value) => {
+            for _ in 0..reader.map()?.unwrap_or(0) {
+                reader.skip()?;
+                search_shape(reader, value, found)?;
+            }
+        }
+        FieldKind::Struct(position) => {
+            let Some(shape) = shapes::at(*position) else { return reader.skip() };
+            reader.fields(|key, reader| {
+                match shape.fields.iter().find(|field| field.name.as_bytes().eq_ignore_ascii_case(key)) {
+                    Some(field) if field.name.as_bytes() == key => return search_shape(reader, &field.kind, found),
+                    Some(field) => {
+                        found.push(MiscasedKey { written: String::from_utf8_lossy(key).into(), known: field.name });
+                    }
+                    None => {}
+                }
+                reader.skip()
+            })?;
+        }
+        _ => reader.skip()?,
     }
     Ok(())
 }

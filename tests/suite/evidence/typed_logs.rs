@@ -177,6 +177,17 @@ fn a_key_in_the_wrong_case_gets_a_warning() {
 }
 
 #[test]
+fn a_key_that_the_replay_does_not_read_gets_that_warning_too() {
+    let folder = TempDir::new().unwrap();
+    let task = json!({"Name": "server", "driver": "exec", "Config": {"name": "x"}, "Resources": {"cpu": 100}});
+    let job = json!({"ID": "web", "TaskGroups": [{"Name": "web", "Tasks": [task]}]});
+    let ran = run_to(0, &["state", "--rules", "1.0.4", &write_log(&folder, &[registration(1, job)])]);
+    assert_says(&ran, r#"write "Driver""#);
+    assert_says(&ran, r#"write "CPU""#);
+    assert_eq!(ran.stderr.matches("case-sensitive").count(), 2, "{}", ran.stderr);
+}
+
+#[test]
 fn two_files_have_the_limits_of_both() {
     let older = TempDir::new().unwrap();
     let newer = TempDir::new().unwrap();
