@@ -221,7 +221,7 @@ fn causes(audit: &Value) -> BTreeSet<u64> {
 fn check_export(log: &str, job: &str) {
     let folder = TempDir::new().unwrap();
     let truth = run(&["audit", "--all", "--json", job, log]);
-    let exported = run(&["logs", "--json", job, log]);
+    let exported = run(&["logs", "--quiet", "--json", job, log]);
     let path = path_in(&folder, "export.json");
     std::fs::write(&path, &exported.stdout).unwrap();
     let answer = run(&["audit", "--all", "--json", "--ignore-gaps", &path]);

@@ -532,7 +532,8 @@ impl<'p> Pass<'p> {
         self.out.finish()?;
         self.report();
         if let Some(warning) = self.export.as_ref().and_then(ExportCheck::warning) {
-            self.reporter.warn(warning);
+            // The audit of this export can pass where that of the log fails, so even a quiet run warns.
+            self.reporter.warn_always(&warning);
         }
         if let Some(first) = self.unsure.first() {
             self.reporter.warn(format!(
