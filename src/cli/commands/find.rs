@@ -105,7 +105,7 @@ impl FindCommand {
         let out = self.output.rows(FIELDS);
         let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
             out.write_all([])?;
-            return Ok(Exit::Findings);
+            return Ok(source.exit_without_entries(Exit::Findings, reporter));
         };
         let named = Vec::from_iter(TableName::ALL.iter().copied().filter(|table| program.mentions(table.name())));
         partial::require_tables(replay.state(), &named, "find")?;

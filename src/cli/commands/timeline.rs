@@ -143,7 +143,7 @@ impl TimelineCommand {
         };
         let Some(mut replay) = replay else {
             self.print(&[])?;
-            return Ok(Exit::Success);
+            return Ok(source.exit_without_entries(Exit::Success, reporter));
         };
         let evidence = replay.evidence.clone();
         let reconstruction = replay.reconstruction();

@@ -79,9 +79,12 @@ fn no_option_excuses_an_empty_log_but_one_excuses_an_empty_range() {
         let said = text(3, &[command, &["--quiet", "--allow-incomplete"]].concat());
         assert!(said.contains("Nothing was checked"), "{said}");
     }
-    run_to(3, &["doctor", "--allow-incomplete", empty]);
+    for command in [&["doctor"][..], &["timeline"], &["history"], &["restarts"], &["find", "true"]] {
+        run_to(3, &[command, &["--allow-incomplete", empty]].concat());
+    }
     run_to(3, &["report", "-o", "-", "--allow-incomplete", empty]);
     let log = TypedLog::new([parent("cron")]);
+    log.run(0, "timeline --since 2030-01-01T00:00:00Z");
     log.run(3, "audit --since 2030-01-01T00:00:00Z");
     log.run(0, "audit --since 2030-01-01T00:00:00Z --allow-incomplete");
 }

@@ -256,12 +256,24 @@ impl EvidenceSource {
     /// Returns the exit code for a verdict on this evidence. `--allow-incomplete` accepts that a part of the evidence is
     /// missing, but not that all of it is.
     pub fn exit(&self, verdict: AuditVerdict) -> Exit {
-        let is_empty = self.are_files_empty.get() || self.ledger().is_some_and(LedgerFile::is_empty);
         match verdict {
             AuditVerdict::Findings => Exit::Findings,
-            AuditVerdict::Inconclusive if is_empty || !self.flags.allow_incomplete => Exit::Incomplete,
+            AuditVerdict::Inconclusive if self.is_empty() || !self.flags.allow_incomplete => Exit::Incomplete,
             AuditVerdict::Inconclusive | AuditVerdict::Clean => Exit::Success,
         }
+    }
+
+    /// Returns the exit code of a listing that had no entry to read. It is `of_empty_range` unless the evidence is empty.
+    pub fn exit_without_entries(&self, of_empty_range: Exit, reporter: &Reporter) -> Exit {
+        if !self.is_empty() {
+            return of_empty_range;
+        }
+        reporter.warn("the answer is empty, because the evidence has neither an entry nor a state");
+        Exit::Incomplete
+    }
+
+    fn is_empty(&self) -> bool {
+        self.are_files_empty.get() || self.ledger().is_some_and(LedgerFile::is_empty)
     }
 
     /// The results of health checks, which only a running cluster has.

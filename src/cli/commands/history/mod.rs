@@ -89,7 +89,7 @@ impl HistoryCommand {
         }
         let Some(mut replay) = source.replay_whole_log(&self.selection, reporter)? else {
             self.lines(Wanted::default()).finish()?;
-            return Ok(Exit::Success);
+            return Ok(source.exit_without_entries(Exit::Success, reporter));
         };
         let wanted = self.wanted_in_log(&replay)?;
         let subject = wanted.subject.clone();

@@ -157,7 +157,8 @@ impl RestartsCommand {
 
     fn list(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
         let Some((found, replay)) = self.find(source, reporter)? else {
-            return self.print(&[]).map(|()| Exit::Success);
+            self.print(&[])?;
+            return Ok(source.exit_without_entries(Exit::Success, reporter));
         };
         if replay.evidence.log.bounds().is_none() {
             reporter.warn("a state has no entries, so it cannot show past restarts; give a server's data directory");
