@@ -79,7 +79,7 @@ fn no_option_excuses_an_empty_log_but_one_excuses_an_empty_range() {
         let said = text(3, &[command, &["--quiet", "--allow-incomplete"]].concat());
         assert!(said.contains("Nothing was checked"), "{said}");
     }
-    for command in [&["doctor"][..], &["timeline"], &["history"], &["restarts"], &["find", "true"]] {
+    for command in [&["doctor"][..], &["state"], &["timeline"], &["history"], &["restarts"], &["find", "true"]] {
         run_to(3, &[command, &["--allow-incomplete", empty]].concat());
     }
     run_to(3, &["report", "-o", "-", "--allow-incomplete", empty]);

@@ -118,7 +118,9 @@ impl StateCommand {
         }
         let replay = match self.replay_to_state(&source, reporter) {
             Ok(Some(replay)) => replay,
-            Ok(None) => return self.print_empty(&tables).map(|()| Exit::Success),
+            Ok(None) => {
+                return self.print_empty(&tables).map(|()| source.exit_without_entries(Exit::Success, reporter));
+            }
             Err(Error::OutOfEvidence(reason)) => {
                 return match self.known_counts(&tables, &source, reporter) {
                     Some(counts) => self.print_counts(&counts, &reason, reporter),
