@@ -442,15 +442,15 @@ pub(crate) fn remedy(fault: &Fault) -> Vec<String> {
     words
 }
 
-/// Returns the hint that takes the place of the remedy if the evidence lacks jobs that the remedy could harm, or if it
-/// is a ledger.
+/// Returns the hint that takes the place of a remedy which was not tried on the last state with all its jobs.
 #[doc(hidden)]
 pub fn unverified_remedy(report: &AuditReport) -> Option<String> {
-    let hint = report.faults.iter().find_map(unverified_remedy_of)?;
-    if report.evidence.store != LEDGER {
-        return report.evidence.partial_source().and(Some(hint));
+    let mut hint = report.faults.iter().find_map(unverified_remedy_of)?;
+    if report.evidence.store == LEDGER {
+        hint += " This remedy was not checked, because that needs a log or a backup to replay.";
+    } else if let Some(index) = report.evidence.stopped_at {
+        hint += &format!(" This remedy was not checked, because the replay ended at entry {index}.");
     }
-    let mut hint = format!("{hint} This remedy was not checked, because that needs a log or a backup to replay.");
     if let Some((Fault { wrong_now: true, .. }, advice)) = upgrade_advice(report) {
         hint += &format!(" {advice}");
     }

@@ -247,6 +247,7 @@ fn a_repair_is_not_checked_on_the_state_from_before_a_hole() {
     let ledger = ledger.to_str().unwrap();
     let audit = report(1, &["--db", ledger, path(&log)]);
     assert!(audit["faults"].as_array().unwrap().iter().all(|fault| fault["remedy"].is_null()), "{audit}");
+    assert!(audit["hint"].as_str().unwrap().contains("because the replay ended at entry 11"), "{audit}");
     for evidence in [path(&log), ledger] {
         let answer = text(1, &["doctor", evidence]);
         assert!(answer.contains("Hint: `nomad system reconcile summaries` may repair this"), "{answer}");
