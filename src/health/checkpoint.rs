@@ -25,6 +25,7 @@ impl HealthRecord {
         }
         for (key, job) in &mut self.jobs {
             job.needs.clone_from(&replayed.job(key).needs);
+            job.sysbatch_needs.clone_from(&replayed.job(key).sysbatch_needs);
         }
         for (id, node) in &mut self.nodes {
             if let Some(replayed) = replayed.nodes.get_mut(id) {

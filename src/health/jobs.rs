@@ -1,5 +1,6 @@
 //! What is known of each job, and how an entry or a snapshot updates it.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::LazyLock;
 
@@ -14,6 +15,7 @@ use super::runs::RunEnd;
 use super::stored::StoredValues;
 use super::thresholds::REPORT_DELAY;
 use super::timeline::Timeline;
+use super::traces::CollectedAllocs;
 use super::{HealthRecord, Mark};
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
@@ -32,6 +34,15 @@ pub struct TrackedJob {
     /// Only for a service or a system job.
     #[serde(skip)]
     pub needs: Option<Rc<JobNeeds>>,
+    /// Only for a sysbatch job without a parent.
+    #[serde(skip)]
+    pub(super) sysbatch_needs: Option<Rc<JobNeeds>>,
+    /// How many nodes the newest allocation could have had. It is set only if the nodes themselves cannot be read.
+    #[serde(skip)]
+    pub(super) available_nodes: Option<i64>,
+    /// The collected allocations of each group of a sysbatch job.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) collected: BTreeMap<String, CollectedAllocs>,
     /// When the job got its current version.
     pub submitted: Mark,
     pub rollout: Rollout,
@@ -114,6 +125,9 @@ impl HealthRecord {
                     job.steady_version = job.steady_version.max(alloc.job.as_ref().map(|own| own.version));
                 }
             }
+            if row.after.is_none() {
+                self.note_collected_row(alloc, state);
+            }
             self.alloc_changed(alloc, state, stored);
             if self.alloc(&alloc.id).interrupted == Some(now) && self.job(&alloc.job_key).needs.is_some() {
                 self.note_exit(alloc, state);
@@ -158,13 +172,15 @@ impl HealthRecord {
                 }
                 may_have_ended.push(row.key);
             }
-            if row.after.is_some_and(|job| is_finished_run(job)) && self.job(row.key).unplaced.is_none() {
-                self.forget_job(row.key);
-            }
         }
         may_have_ended.sort();
         may_have_ended.dedup();
         may_have_ended.into_iter().filter_map(|key| state.job(key)).for_each(|job| self.note_run_end(job, state));
+        for row in &jobs {
+            if row.after.is_some_and(|job| is_finished_run(job)) && self.job(row.key).unplaced.is_none() {
+                self.forget_job(row.key);
+            }
+        }
     }
 
     fn forget_job(&mut self, key: &JobKey) {
@@ -211,6 +227,7 @@ impl HealthRecord {
                 !is_live(job) && state.job(parent).is_some_and(|parent| job.indexes.modify < parent.indexes.create)
             };
             if !job.parent().is_some_and(|parent| is_counted(&parent) || is_inherited(&parent)) {
+                self.note_places(job, state, stored);
                 self.note_run_end(job, state);
             }
             // A sysbatch run that finds no node is dead at once.

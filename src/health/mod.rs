@@ -11,6 +11,7 @@
 //!   says what took an allocation away, and `hindsight.rs` what a later report corrects.
 //! - `runs.rs` says how the runs of batch jobs ended. `parent_runs.rs` sums them up for each parent, and `run_tally.rs`
 //!   says how often they fail. `restores.rs` keeps the ends that a restore has undone.
+//! - `traces.rs` says what the rows that garbage collection has left prove about a job's past.
 //! - `nodes.rs` reads a node, and `node_contacts.rs` says when it was silent.
 //! - `fit/` compares what a group needs with what a node has.
 //! - `graph.rs` says which jobs provide each service and CSI plugin.
@@ -52,9 +53,10 @@ pub mod stored;
 pub mod tasks;
 pub mod thresholds;
 pub mod timeline;
+pub mod traces;
 pub mod track_record;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
@@ -148,6 +150,8 @@ pub struct HealthChanges {
     pub node_differences: NodeDifferences,
     /// After a snapshot, these are the takedowns in the entries without a state that led to it.
     pub takedowns: Vec<WorkingTakedown>,
+    /// After a snapshot, these are the failed batch jobs that none of its allocations shows.
+    pub(crate) collected_runs: BTreeMap<JobKey, traces::CollectedRun>,
 }
 
 /// A command in the log.
@@ -346,11 +350,18 @@ impl HealthRecord {
         state.allocs().for_each(|alloc| self.locate(None, Some(alloc)));
         self.load_allocs(state, stored);
         self.judge_live_checks(state, stored);
+        let removed_jobs = self.take_removed_jobs(state);
         self.load_jobs(state, stored);
+        let collected_runs = self.collected_runs(removed_jobs, state);
         let takedowns = self.judge_takedowns(state, stored);
         self.allocs.retain(|id, _| state.alloc(id).is_some());
         self.stateless = StatelessRecord::default();
-        self.changes = HealthChanges { node_differences: NodeDifferences::ANY, takedowns, ..HealthChanges::default() };
+        self.changes = HealthChanges {
+            node_differences: NodeDifferences::ANY,
+            takedowns,
+            collected_runs,
+            ..HealthChanges::default()
+        };
     }
 }
 

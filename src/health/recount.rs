@@ -92,6 +92,7 @@ impl HealthRecord {
     pub(super) fn recount(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
         let needs = (job.job_type().is_long_running() && !job.is_parent()).then(|| stored.needs(job.origin));
         self.declare_offers(job, needs.as_deref(), stored);
+        self.note_places(job, state, stored);
         let tracked = self.job_mut(&job.key);
         tracked.needs = needs;
         if job.stop {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::traces::GroupPast;
 use super::{HealthRecord, Mark};
 use crate::acts::trouble::Trouble;
 use crate::acts::{job_name, short};
@@ -20,7 +21,7 @@ pub struct RunEnd {
     pub outcome: RunOutcome,
     /// The first failure of a run that failed, and otherwise the end of the allocation.
     pub at: Mark,
-    /// The allocation that decided the outcome.
+    /// The allocation that decided the outcome. It is empty if only the job's summary shows a failure.
     pub alloc: Id,
     /// The end of an allocation that succeeded although Nomad had replaced it, if a replacement succeeded too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -59,7 +60,7 @@ pub(super) struct AllocEnding<'a> {
 }
 
 impl<'a> AllocEnding<'a> {
-    fn of_row(alloc: &'a Alloc, state: &State) -> Self {
+    pub(super) fn of_row(alloc: &'a Alloc, state: &State) -> Self {
         let winner = || state.alloc(&alloc.preempted_by).map(|winner| job_name(&winner.job_key));
         AllocEnding {
             id: &alloc.id,
@@ -169,11 +170,21 @@ impl HealthRecord {
         is_done == Some(true)
     }
 
-    /// How a batch job has ended. `None` while it may still run, and if its allocations were collected.
+    /// How a batch job has ended. `None` while it may still run, and if garbage collection has hidden its outcome.
     pub fn run_end(&self, job: &Job, state: &State) -> Option<RunEnd> {
         if job.is_parent() || !job.job_type().is_batch() || !self.has_ended(job, state) {
             return None;
         }
+        let traces = self.traces(job, state);
+        match self.end_of_rows(job, state) {
+            Some(end) if end.outcome != RunOutcome::Succeeded => Some(end),
+            _ if traces.has_group(&GroupPast::Ambiguous) => traces.failure(),
+            success => traces.failure().or(success),
+        }
+    }
+
+    /// Returns how an ended batch job's remaining allocations have ended.
+    pub(super) fn end_of_rows(&self, job: &Job, state: &State) -> Option<RunEnd> {
         let allocs = Vec::from_iter(state.allocs_of(&job.key).filter(|alloc| super::recount::belongs_to(alloc, job)));
         let version = |alloc: &Alloc| alloc.job.as_ref().map(|job| job.version);
         let newest_version = allocs.iter().map(|alloc| version(alloc)).max()?;
@@ -263,9 +274,12 @@ impl HealthRecord {
         }
         if !job.parent_id.is_empty() {
             self.note_child_end(job, end, state);
-        } else if end.is_some() || is_live {
-            // The end of a dead job outlives the collection of its allocations.
-            self.job_mut(&job.key).ended = end.map(Box::new);
+            return;
+        }
+        // The end of a dead job outlives the collection of its allocations, and says more than its summary does.
+        let ended = &mut self.job_mut(&job.key).ended;
+        if is_live || ended.is_none() || end.as_ref().is_some_and(|end| !end.alloc.is_empty()) {
+            *ended = end.map(Box::new);
         }
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use foldhash::HashSet;
 
 use super::node_pool;
+use super::traces::Reschedule;
 use crate::acts::cache::Cache;
 use crate::acts::job_secrets::{JobSecrets, JobSecretsCache};
 use crate::acts::revealed_values::SecretValues;
@@ -49,7 +50,7 @@ pub struct StoredValues<'b> {
     offers: Cache<Origin, Rc<[JobOffer]>>,
     named_services: Cache<Origin, Rc<[FacilityNeed]>>,
     unknown_pool_settings: Cache<Origin, bool>,
-    reschedule_times: Cache<Origin, Rc<[i64]>>,
+    reschedules: Cache<Origin, Rc<[Reschedule]>>,
     has_failed: Cell<bool>,
 }
 
@@ -88,7 +89,7 @@ impl<'b> StoredValues<'b> {
             offers: Cache::default(),
             named_services: Cache::default(),
             unknown_pool_settings: Cache::default(),
-            reschedule_times: Cache::default(),
+            reschedules: Cache::default(),
             has_failed: Cell::new(false),
         }
     }
@@ -177,11 +178,17 @@ impl<'b> StoredValues<'b> {
         self.named_services.get(self.copies.first(job), || read().unwrap_or_default().into())
     }
 
-    /// Returns when the predecessors of an allocation were rescheduled, in unix nanoseconds.
-    pub fn reschedule_times(&self, alloc: Origin) -> Rc<[i64]> {
-        self.reschedule_times.get(alloc, || {
-            self.value(alloc).read::<AllocDetails<'_>>().reschedules.events.iter().map(|event| event.time).collect()
+    /// Returns the reschedules that led to an allocation, the oldest first.
+    pub fn reschedules(&self, alloc: Origin) -> Rc<[Reschedule]> {
+        self.reschedules.get(alloc, || {
+            self.value(alloc).read::<AllocDetails<'_>>().reschedules.events.iter().map(Reschedule::of).collect()
         })
+    }
+
+    /// Returns how many nodes the scheduler could choose from when it placed an allocation, if the row says so.
+    pub fn available_nodes(&self, alloc: Origin) -> Option<i64> {
+        let row = bodies::object(self, "Allocation", Some(alloc)).ok()?;
+        row["Metrics"]["NodesAvailable"].fields().filter_map(|(_, count)| count.as_int()).reduce(i64::saturating_add)
     }
 
     pub fn has_unknown_pool_setting(&self, pool: Origin) -> bool {

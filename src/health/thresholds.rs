@@ -76,6 +76,9 @@ pub const GATE_WATCH: SignedDuration = seconds(30);
 /// After a single crash that ended so long a run, a wait for three times as long would not fit the usual time limit.
 #[cfg(feature = "live")]
 pub const RARE_CRASH: SignedDuration = minutes(2);
+/// A deploy that is at most this old has had no time to fail and to be collected.
+#[cfg(feature = "live")]
+pub const FRESH_DEPLOY: SignedDuration = seconds(3);
 
 /// The leader may take this long to launch a periodic job.
 pub const TIME_TO_LAUNCH: SignedDuration = seconds(1);

@@ -96,7 +96,9 @@ impl<'l> AllocContext<'l> {
     }
 
     /// Returns the allocations that are to be read one by one.
-    fn choose(&self, lists: &'l JobLists, purpose: &LivePurpose) -> Vec<&'l ListedAlloc> {
+    fn choose(&self, lists: &'l JobLists, plan: &ReadPlan<'_>) -> Vec<&'l ListedAlloc> {
+        let purpose = plan.purpose;
+        let node_counter = node_counter(lists, plan);
         let (mut chosen, mut lost_versions, mut of_job) = (Vec::new(), HashSet::new(), HashMap::new());
         for alloc in lists.allocs.iter().filter(|alloc| !lists.unread.contains(&alloc.job())) {
             let is_older = self.job_created(alloc).is_none();
@@ -107,6 +109,7 @@ impl<'l> AllocContext<'l> {
             let is_wanted = match purpose {
                 LivePurpose::Counts => false,
                 LivePurpose::Tables(_) => true,
+                LivePurpose::Diagnosis if node_counter == Some(&*alloc.id) => true,
                 LivePurpose::Diagnosis => {
                     let is_deployed = || self.deployment(alloc).is_some_and(|deployment| deployment.is_active());
                     (alloc.shows_trouble() || is_deployed()) && {
@@ -148,6 +151,17 @@ impl<'l> AllocContext<'l> {
     }
 }
 
+/// Returns the newest allocation of the named job, if that runs on every node and has had a failure. Its whole row has
+/// the number of nodes, which can show that no collected allocation is missed.
+fn node_counter<'l>(lists: &'l JobLists, plan: &ReadPlan<'_>) -> Option<&'l str> {
+    let job = lists.jobs.iter().find(|job| plan.extent.job == Some(job.key()) && job.kind.is_on_every_node())?;
+    if job.job_summary["Summary"].as_object()?.values().all(|counts| counts["Failed"] == 0 && counts["Lost"] == 0) {
+        return None;
+    }
+    let own = lists.allocs.iter().filter(|alloc| alloc.job() == job.key());
+    own.max_by_key(|alloc| (alloc.create_index, &alloc.id)).map(|alloc| &*alloc.id)
+}
+
 /// Returns the running allocations whose checks the question needs.
 pub(super) fn add(
     plan: &ReadPlan<'_>,
@@ -157,7 +171,7 @@ pub(super) fn add(
     state: &mut AnsweredState,
 ) -> Result<Vec<RunningAlloc>, LiveError> {
     let context = AllocContext::new(lists, specs);
-    let chosen = context.choose(lists, plan.purpose);
+    let chosen = context.choose(lists, plan);
     let answers = plan.api.each("allocations", &chosen, |alloc| {
         let path = ApiPath::of("allocation", &alloc.id, "").in_namespace(&*alloc.namespace);
         let whole = plan.get_once::<ListedRow<WholeAlloc>>(&path, alloc.modify_index);

@@ -209,7 +209,8 @@ fn read_in_mode(
         let regions = servers::regions(&api).ok().flatten();
         let regions = regions.map(|all| format!("; {}", regions_in_words(&all))).unwrap_or_default();
         return Err(Error::Usage(format!(
-            "the cluster has no job `{name}`{place}{doubt}; give the whole ID of one{advice}{regions}"
+            "the cluster has no job `{name}`{place}{doubt}; give the whole ID of one{advice}; if it was a batch job \
+             that has ended, garbage collection may have removed it{regions}"
         )));
     }
     if let Some((job, namespace)) = extent.job.as_ref().zip(request.namespace)

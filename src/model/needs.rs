@@ -40,6 +40,8 @@ pub struct GroupNeeds {
     /// Nanoseconds.
     pub min_healthy_time: i64,
     pub healthy_deadline: SignedDuration,
+    /// Each new version of a service gets a deployment for this group.
+    pub has_deployments: bool,
     pub has_manual_health: bool,
     pub checks: GroupChecks,
     /// A deployment waits for its checks, and not only for its tasks.
@@ -182,6 +184,7 @@ impl GroupNeeds {
                 nanos @ 1.. => SignedDuration::from_nanos(nanos),
                 _ => DEFAULT_HEALTHY_DEADLINE,
             },
+            has_deployments: group.update.max_parallel > 0,
             has_manual_health: group.update.health_check == "manual",
             distinct_hosts: DistinctHosts::of(&job.constraints, &group.constraints),
             devices: group.tasks.iter().flat_map(|task| &task.resources.devices).map(DeviceNeed::of).collect(),

@@ -10,6 +10,7 @@ use crate::doctor::settings::{DecidingSetting, FailedRollout};
 use crate::fsm::row::Deployment;
 use crate::health::rollouts::rollback_target;
 use crate::health::timeline::ServiceState;
+use crate::health::traces::GroupPast;
 use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -82,7 +83,7 @@ fn has_only_some_unhealthy(job: &CheckedJob<'_>) -> bool {
         && timeline.groups().iter().all(|group| group.running >= group.wanted && group.capacity().missing() == 0)
 }
 
-/// Garbage collection removes a failed deployment before its unhealthy allocations, and an older version runs on.
+/// Garbage collection removes a failed deployment and its unhealthy allocations, and an older version runs on.
 fn collected<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     let is_reported = job.open.is_deployment_held || job.open.has_outage || job.is_short();
     if job.tracked.allocs.outdated.is_empty() || job.row.stop || job.row.stable || !job.is_service() || is_reported {
@@ -90,9 +91,12 @@ fn collected<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     }
     let unhealthy =
         job.allocs().filter(|alloc| alloc.is_healthy() == Some(false) && job.is_in_collected_deployment(*alloc));
-    let alloc = unhealthy.min_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id))?;
+    let alloc = unhealthy.min_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id));
+    if alloc.is_none() && !is_failure_unseen(job) {
+        return None;
+    }
     found(move || {
-        let failing = alloc.failures().next();
+        let failing = alloc.and_then(|alloc| alloc.failures().next());
         let reason = "since garbage-collected".to_owned();
         let deployment = FailedDeployment {
             version: job.row.version,
@@ -106,8 +110,16 @@ fn collected<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             .with_error(failing.map(|failing| job.error_of(failing)))
             .with_client_error(failing.and_then(|failing| failing.error(job.cluster)))
             .about(job, failing.map(JobInquiry::TaskFailure))
-            .in_allocs([alloc.row])
+            .in_allocs(alloc.map(|alloc| alloc.row))
     })
+}
+
+/// Returns true if the deployment failed before the replay began, and only the traces show that.
+fn is_failure_unseen(job: &CheckedJob<'_>) -> bool {
+    !job.cluster.has_seen_all_since(job.row.job_modify_index)
+        && job.unfinished_evals().next().is_none()
+        && job.traces().first_eval().is_none()
+        && job.traces().has_group(&GroupPast::FailedDeployment)
 }
 
 impl Symptom {

@@ -1,11 +1,16 @@
-//! A batch job was killed or timed out, and nothing will run it again. Nomad calls its allocation complete.
+//! A batch job was killed or timed out, and Nomad calls its allocation complete. This check also reports a failure that
+//! only the job's summary shows.
 
+use super::support::collected;
 use super::*;
 use crate::health::runs::{RunEnd, RunOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunUnfinished {
     outcome: RunOutcome,
+    /// Nomad can run a sysbatch job again once its allocation has been collected.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    may_run_again: bool,
 }
 
 impl Check for RunUnfinished {
@@ -16,16 +21,32 @@ impl Check for RunUnfinished {
         ..CheckInfo::new("run_unfinished")
     };
 
+    fn run<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
+        let job = if let CheckedObject::Job(job) = object { Some(job) } else { None };
+        if let Some(end) = collected::end_of(object, cluster)
+            && !matches!(end.outcome, RunOutcome::Failed(Some(_)))
+        {
+            let may_run_again = job.is_some_and(CheckedJob::is_on_every_node);
+            return found(move || {
+                collected::diagnose(end, RunUnfinished { outcome: end.outcome.clone(), may_run_again })
+            });
+        }
+        Self::job(job?)
+    }
+
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let is_unfinished = |end: &&RunEnd| matches!(end.outcome, RunOutcome::Killed(_) | RunOutcome::TimedOut);
         let end = job.tracked.ended.as_deref().filter(|_| !job.row.stop).filter(is_unfinished)?;
         found(move || {
             let alloc = job.cluster.alloc(&end.alloc);
-            Diagnosis::new(end.at, RunUnfinished { outcome: end.outcome.clone() })
-                .effect_if(!job.is_on_every_node(), SymptomEffect::Stuck)
-                .about(job, kill_of(job.cluster, end))
-                .in_allocs(alloc.map(|alloc| alloc.row))
-                .next_why(&end.alloc)
+            Diagnosis::new(
+                end.at,
+                RunUnfinished { outcome: end.outcome.clone(), may_run_again: job.is_on_every_node() },
+            )
+            .effect_if(!job.is_on_every_node(), SymptomEffect::Stuck)
+            .about(job, kill_of(job.cluster, end))
+            .in_allocs(alloc.map(|alloc| alloc.row))
+            .next_why(&end.alloc)
         })
     }
 
@@ -34,7 +55,8 @@ impl Check for RunUnfinished {
     }
 
     fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
-        let again = tense.pick("will not run it again", "did not run it again");
+        let present = if self.may_run_again { "has not run it again" } else { "will not run it again" };
+        let again = tense.pick(present, "did not run it again");
         Some(format!("it {}, and Nomad {again}", self.outcome.words()))
     }
 }

@@ -47,7 +47,9 @@ impl Check for RunsFailing {
                     .extent(runs.count)
                     .effect(effect(job, runs))
                     .in_child(&last.child);
-            diagnosis.finding.evidence.allocations.push(last.end.alloc.to_string());
+            if !last.end.alloc.is_empty() {
+                diagnosis.finding.evidence.allocations.push(last.end.alloc.to_string());
+            }
             let inquiry = match last.end.outcome {
                 RunOutcome::Killed(_) if runs.count > 1 => None,
                 RunOutcome::Killed(_) => run_unfinished::kill_of(job.cluster, &last.end),

@@ -1,7 +1,9 @@
 //! A task failed for the first time, or for good, as in a batch or system job.
 
+use super::support::collected;
 use super::*;
 use crate::doctor::cluster::failures::FailingTask;
+use crate::health::runs::RunOutcome;
 use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -20,6 +22,17 @@ impl Check for TaskFailed {
         hiding_time: HidingTime::UpTo(UNRELATED_FAILURES),
         ..CheckInfo::new("task_failed")
     };
+
+    fn run<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
+        if let Some(end) = collected::end_of(object, cluster)
+            && let RunOutcome::Failed(Some(failure)) = &end.outcome
+        {
+            let symptom = TaskFailed { failure: failure.clone(), scope: FailureScope::unknown(), will_retry: false };
+            return found(move || collected::diagnose(end, symptom));
+        }
+        let CheckedObject::Job(job) = object else { return None };
+        Self::job(job)
+    }
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let is_down = |failing: &FailingTask<'e>| {

@@ -21,6 +21,7 @@ use crate::health::live_checks::AllocChecks;
 use crate::health::recount::belongs_to;
 use crate::health::restores::RevivedRun;
 use crate::health::timeline::{GroupAllocs, Recovery, ServiceState};
+use crate::health::traces::JobTraces;
 use crate::model::JobModel;
 use crate::model::needs::JobNeeds;
 use crate::model::replacements::is_withdrawn;
@@ -150,6 +151,10 @@ impl<'e> CheckedJob<'e> {
         let is_unchanged =
             self.allocs().all(|alloc| alloc.tracked.changed.index.max(alloc.row.indexes.create) <= run.restore.index);
         (is_unchanged && self.unfinished_evals().next().is_none()).then_some(run)
+    }
+
+    pub fn traces(&self) -> JobTraces<'e> {
+        self.cluster.health.traces(self.row, self.cluster.state.untraced())
     }
 
     pub fn is_child(&self) -> bool {

@@ -37,7 +37,7 @@ pub(crate) enum NoRetry {
     ReschedulesForbidden,
     ReschedulesSpent,
     SystemJob,
-    /// Nomad runs each version of a sysbatch job only once on a node, even if it evaluates the job again.
+    /// An evaluation runs a sysbatch job again on a node only after the ended allocation there has been collected.
     SysbatchJob,
 }
 
@@ -143,13 +143,12 @@ impl<'e> CheckedJob<'e> {
         self.unfinished_evals().next().is_some()
     }
 
-    /// Returns true if a deployment of the current version placed the allocation, failed, and is gone. If it had
-    /// succeeded, Nomad would call the version stable.
+    /// Returns true if a deployment of the current version placed the allocation, failed, and is gone.
     pub fn is_in_collected_deployment(&self, alloc: CheckedAlloc<'e>) -> bool {
-        !self.row.stable
-            && !alloc.row.deployment_id.is_empty()
+        !alloc.row.deployment_id.is_empty()
             && alloc.version() == self.row.version
             && alloc.row.indexes.create > self.row.job_modify_index
+            && self.traces().lacks_successful_deployment()
             && self.current_deployment().is_none()
     }
 
@@ -202,14 +201,13 @@ impl<'e> CheckedJob<'e> {
 
     /// Returns true if the allocation replaces a failed one that garbage collection has removed.
     pub fn replaces_collected_failure(&self, alloc: CheckedAlloc<'_>) -> bool {
-        !alloc.row.previous.is_empty()
-            && self.cluster.state.alloc(&alloc.row.previous).is_none()
-            && !self.reschedule_times(alloc).is_empty()
+        let reschedules = self.cluster.stored.reschedules(alloc.row.origin);
+        reschedules.last().is_some_and(|last| self.traces().is_collected(last))
     }
 
     /// Returns when the scheduler replaced the failed allocations that came before this one.
     pub fn reschedule_times(&self, alloc: CheckedAlloc<'_>) -> Vec<Mark> {
-        let times = self.cluster.stored.reschedule_times(alloc.row.origin);
-        times.iter().map(|time| Mark::at(alloc.row.indexes.create, *time).at_the_latest()).collect()
+        let reschedules = self.cluster.stored.reschedules(alloc.row.origin);
+        reschedules.iter().map(|own| Mark::at(alloc.row.indexes.create, own.replaced).at_the_latest()).collect()
     }
 }

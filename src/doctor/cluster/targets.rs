@@ -50,10 +50,12 @@ pub(crate) fn all(state: &State, tracker: &Tracker) -> Vec<CheckTarget> {
     let mut tokens = Vec::from_iter(tracker.tokens.used().cloned().map(CheckTarget::Token));
     tokens.sort();
     let others = TABLES.into_iter().flat_map(|table| rows(table, state)).chain(tokens);
+    let collected = tracker.health.changes.collected_runs.keys();
     by_age
         .into_iter()
         .map(|(_, target)| target)
         .chain(tracker.stops.removed_in_bursts(state).into_iter().map(CheckTarget::Job))
+        .chain(collected.filter(|key| state.job(key).is_none()).cloned().map(CheckTarget::Job))
         .chain(others)
         .chain([CheckTarget::Scheduler, CheckTarget::Servers])
         .collect()

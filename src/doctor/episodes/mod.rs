@@ -213,6 +213,7 @@ impl Episodes {
         for (key, descriptions) in found {
             self.note(key, target, descriptions, cluster);
         }
+        self.hold_collected_run(target, cluster);
         if let Some(revisions) = &mut self.revisions {
             for key in before.iter().filter(|key| !now.contains(key)).chain(&now) {
                 match self.open.get(key).and_then(|episode| episode.example.as_ref()) {
@@ -225,6 +226,17 @@ impl Episodes {
             now.shrink_to_fit();
             self.of_target.insert(target.clone(), now);
             self.count(target, cluster);
+        }
+    }
+
+    /// A failure that was collected before a snapshot is found only once. It then lasts like any other collected one.
+    fn hold_collected_run(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+        let CheckTarget::Job(job) = target else { return };
+        let Some(run) = cluster.health.changes.collected_runs.get(job) else { return };
+        if let Some(episode) = self.open.get_mut(&EpisodeKey { topic: ProblemTopic::Outage, object: job.clone() }) {
+            // Only a placement or a version after the snapshot can end the problem.
+            episode.collected.get_or_insert(cluster.now.index.next());
+            episode.job_collected = episode.job_collected.or(run.job_collected);
         }
     }
 
@@ -376,7 +388,10 @@ impl Episodes {
                     let is_down = !job.is_service() && !has_succeeded && job.rows().all(|alloc| alloc.is_terminal());
                     job.tracked.allocs.last_placed < collected
                         && row.job_modify_index < collected
-                        && (job.short_since().is_some() || is_down || key.has_role(CheckRole::Deployment))
+                        && (job.short_since().is_some()
+                            || is_down
+                            || key.has_role(CheckRole::Deployment)
+                            || job.traces().failure().is_some())
                 })
             }
             CheckTarget::Servers => {

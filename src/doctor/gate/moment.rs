@@ -3,6 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use crate::fsm::id::Id;
+use crate::health::traces::GroupPast;
 use crate::types::Index;
 
 #[derive(Clone, Debug, Default)]
@@ -24,10 +25,19 @@ pub(crate) struct DeployMoment {
     /// A group has fewer allocations, started or not, than it wants.
     pub lacks_allocs: bool,
     pub allocs: Vec<AllocFacts>,
+    pub groups: Vec<GroupFacts>,
     /// The open problems of the job and of its runs.
     pub problems: Vec<GateProblem>,
     /// The job runs on every node that fits it, and the token may not read the nodes.
     pub has_unknown_nodes: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GroupFacts {
+    pub name: String,
+    pub past: GroupPast,
+    /// The failures in the job's summary that no remaining allocation of the current version accounts for.
+    pub earlier_failures: i64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -63,6 +73,8 @@ pub(crate) enum JobShape {
     UnfinishedBatch,
     SucceededBatch,
     FailedBatch,
+    /// The batch job has ended, and the allocations that completed may have had an older version.
+    CollectedBatch,
     Parent {
         /// The evidence has no finished run of its current version.
         is_untried: bool,
@@ -113,6 +125,8 @@ pub(crate) struct AllocFacts {
     pub failure: Option<LastTaskFailure>,
     /// Its client has called it healthy in a deployment.
     pub was_healthy: bool,
+    /// Its client was asked for the results of its checks, and has not answered.
+    pub is_client_silent: bool,
     pub tasks: Vec<TaskFacts>,
 }
 
@@ -168,6 +182,8 @@ pub(crate) struct TaskFacts {
     /// When it last failed or was restarted, other than after an exit with 0 by design.
     pub interrupted: Option<Timestamp>,
     pub crashes: Option<TaskCrashes>,
+    /// The last failures of the allocations before this one, if garbage collection has removed one of them.
+    pub collected_crashes: Option<TaskCrashes>,
 }
 
 /// A task keeps its slot when Nomad replaces its allocation.

@@ -21,7 +21,8 @@ use crate::health::live_checks::{CheckStatus, CheckVerdict, UnreadChecks};
 use crate::health::rollouts::rollback_target;
 use crate::health::runs::RunOutcome;
 use crate::health::tasks::TrackedTask;
-use crate::health::thresholds::TIME_TO_PASS_CHECKS;
+use crate::health::thresholds::{TIME_TO_PASS_CHECKS, UNRELATED_FAILURES};
+use crate::health::traces::Reschedule;
 use crate::model::TaskStage;
 use crate::model::statuses::{ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus};
 use crate::words::{Tense, health_check};
@@ -51,10 +52,21 @@ impl DeployMoment {
             has_manual_health: job.needs().groups().is_some_and(|all| all.iter().any(|group| group.has_manual_health)),
             lacks_allocs: job.unplaced_group().is_some(),
             allocs: job.allocs().map(|one| alloc(job, one)).collect(),
+            groups: groups(job),
             problems: problems.iter().filter(is_own).filter_map(|one| problem(one, &standing)).collect(),
             has_unknown_nodes: !topics::can_judge_health(job.row, job.cluster.state.untraced().coverage()),
         }
     }
+}
+
+fn groups(job: &CheckedJob<'_>) -> Vec<GroupFacts> {
+    let traces = job.traces();
+    let groups = traces.groups().map(|group| GroupFacts {
+        name: group.name.to_string(),
+        past: traces.past_of(group),
+        earlier_failures: traces.earlier_failures(group),
+    });
+    groups.collect()
 }
 
 fn requests(job: &CheckedJob<'_>, now: Timestamp) -> Vec<RequestFacts> {
@@ -105,6 +117,11 @@ fn shape(job: &CheckedJob<'_>, standing: &HealthStanding) -> JobShape {
         HealthStanding::Parent(parent) => JobShape::Parent { is_untried: parent.trial.is_some() },
         _ if job.row.job_type().is_long_running() => JobShape::LongRunning,
         HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobShape::SucceededBatch,
+        HealthStanding::Ended(None) => match job.traces().has_completed() {
+            Some(true) => JobShape::SucceededBatch,
+            Some(false) => JobShape::FailedBatch,
+            None => JobShape::CollectedBatch,
+        },
         HealthStanding::Ended(_) | HealthStanding::NeverPlaced => JobShape::FailedBatch,
         _ => JobShape::UnfinishedBatch,
     }
@@ -149,6 +166,8 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
         AllocPhase::Unknown => AllocStage::Gone,
         _ => stage_of_live(job, alloc, checks),
     };
+    let collected_crashes = collected_crashes(job, alloc);
+    let unread = job.check_results(alloc).and_then(|results| results.unread);
     AllocFacts {
         id: alloc.row.id.clone(),
         version: alloc.version(),
@@ -159,8 +178,43 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
         unsound_check: unsound_check(job, alloc),
         failure: last_failure(alloc),
         was_healthy: alloc.is_healthy() == Some(true),
-        tasks: alloc.tracked.tasks.iter().map(|own| task(own, slot(own))).collect(),
+        is_client_silent: matches!(unread, Some(UnreadChecks::SilentClient | UnreadChecks::SkippedClient)),
+        tasks: alloc.tracked.tasks.iter().map(|own| task(own, slot(own), collected_crashes)).collect(),
     }
+}
+
+/// A reschedule can also follow a disconnect, so the job's summary must count a failure that no row shows.
+fn collected_crashes<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<TaskCrashes> {
+    let traces = job.traces();
+    let reschedules = job.cluster.stored.reschedules(alloc.row.origin);
+    if alloc.row.is_terminal()
+        || !reschedules.iter().any(|own| traces.is_collected(own))
+        || traces.earlier_failures(job.group(&alloc.row.task_group)?) == 0
+    {
+        return None;
+    }
+    last_series(&reschedules, alloc.version(), job.tracked.submitted.time?)
+}
+
+/// Returns the last series of failures since a version was submitted. Each run counts from the placement of its
+/// allocation, or from the submission if that is unknown, so it may have been shorter.
+pub(super) fn last_series(reschedules: &[Reschedule], version: u64, submitted: Timestamp) -> Option<TaskCrashes> {
+    let mut placed = submitted;
+    let mut series: Option<TaskCrashes> = None;
+    for reschedule in reschedules {
+        let failed = Timestamp::from_nanosecond(reschedule.failed.into()).ok()?;
+        if failed >= submitted {
+            let mut crashes =
+                TaskCrashes { version, count: 1, last: failed, longest_run: failed.duration_since(placed) };
+            if let Some(earlier) = series.filter(|earlier| failed.duration_since(earlier.last) < UNRELATED_FAILURES) {
+                crashes.count += earlier.count;
+                crashes.longest_run = crashes.longest_run.max(earlier.longest_run);
+            }
+            series = Some(crashes);
+        }
+        placed = placed.max(Timestamp::from_nanosecond(reschedule.replaced.into()).ok()?);
+    }
+    series
 }
 
 fn unsound_check<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<CheckSymptom> {
@@ -245,7 +299,7 @@ fn checks<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> CheckFacts {
     }
 }
 
-fn task(task: &TrackedTask, slot: TaskSlot) -> TaskFacts {
+fn task(task: &TrackedTask, slot: TaskSlot, collected_crashes: Option<TaskCrashes>) -> TaskFacts {
     let crashes = task.run.as_deref().filter(|run| !run.failure.is_at_start()).and_then(|run| {
         let first_run = run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
         let longest_run = run.longest.max(first_run);
@@ -257,6 +311,7 @@ fn task(task: &TrackedTask, slot: TaskSlot) -> TaskFacts {
         running_since: task.running_since.and_then(|since| since.time),
         interrupted: restarted.max(task.last_failure.as_ref().and_then(|failure| failure.time)),
         crashes,
+        collected_crashes,
     }
 }
 

@@ -4,7 +4,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -12,7 +12,8 @@ use super::moment::*;
 use super::submission::{JobSubmission, SubmissionReceipt};
 use super::symptoms::SeenSymptoms;
 use crate::fsm::id::Id;
-use crate::health::thresholds::{CLOCK_TOLERANCE, GATE_WATCH, RARE_CRASH, TIME_TO_PASS_CHECKS};
+use crate::health::thresholds::{CLOCK_TOLERANCE, FRESH_DEPLOY, GATE_WATCH, RARE_CRASH, TIME_TO_PASS_CHECKS};
+use crate::health::traces::GroupPast;
 use crate::types::Index;
 
 /// Both times count from the start of the gate.
@@ -33,6 +34,10 @@ pub(crate) struct GateMemory {
     /// The crashes since the deploy. A client reports only the last ten events of a task.
     crashes: BTreeMap<TaskSlot, TaskCrashes>,
     checks: BTreeMap<Id, RememberedChecks>,
+    /// The allocations whose checks have been read.
+    answered: BTreeSet<Id>,
+    /// How many failures in each group's totals are known not to count against the deploy.
+    harmless_failures: BTreeMap<String, i64>,
     watch: Option<SteadyWatch>,
     /// The last moment showed a failure that the next one must confirm.
     suspicion: Option<GateFailure>,
@@ -91,6 +96,8 @@ pub(crate) enum GateState {
     Failed(GateFailure),
     /// The job runs, but nothing shows whether it passes its health checks.
     Unknown(CheckFacts),
+    /// Nothing that is left has failed, but a failed deploy would leave the same traces after a garbage collection.
+    Ambiguous,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,6 +108,7 @@ pub(crate) enum GateWait {
     Template,
     Recovery,
     EarlierCrash,
+    CollectedCrash,
     Deployment,
     Scheduler,
     Replacement,
@@ -108,6 +116,7 @@ pub(crate) enum GateWait {
     Stop,
     Checks,
     CheckResults,
+    Client,
     UnlistedCheck,
     Allocations,
     EndOfProblem,
@@ -135,6 +144,7 @@ pub(crate) enum GateFailure {
     Batch,
     Runs,
     RunsNowhere,
+    GroupNotDeployed,
     Unsteady,
     OutOfTime(GateWait),
 }
@@ -180,6 +190,8 @@ pub(crate) fn judge(moment: &DeployMoment, mut memory: GateMemory, clock: GateCl
     memory.symptoms.note(&judged, deploy.time);
     view.note_crashes(&mut memory.crashes);
     view.note_checks(&mut memory.checks);
+    view.note_answers(&mut memory.answered);
+    view.note_harmless_failures(&mut memory.harmless_failures);
     let suspicion = memory.suspicion.take();
     let watch = memory.watch.take();
     let state = if let Some(failure) = view.certain_failure() {
@@ -187,8 +199,8 @@ pub(crate) fn judge(moment: &DeployMoment, mut memory: GateMemory, clock: GateCl
     } else if let Some(failure) = view.apparent_failure() {
         memory.suspicion = Some(failure);
         if suspicion == Some(failure) || view.is_late() { GateState::Failed(failure) } else { GateState::Confirming }
-    } else if moment.shape == JobShape::SucceededBatch && moment.scheduling == SchedulingStage::Done {
-        GateState::Passed(GateCaveats { successor: view.successor(), ..GateCaveats::default() })
+    } else if view.has_finished() {
+        view.pass(GateCaveats { successor: view.successor(), ..GateCaveats::default() }, &memory)
     } else if let Some(wait) = view.obstacle(&memory.crashes) {
         view.wait_for(wait)
     } else {
@@ -198,7 +210,7 @@ pub(crate) fn judge(moment: &DeployMoment, mut memory: GateMemory, clock: GateCl
             _ if has_to_end => view.wait_for(GateWait::EndOfBatch),
             SignedDuration::ZERO if watch.is_repeated && view.is_late() => GateState::Failed(GateFailure::Unsteady),
             length if length < GATE_WATCH => GateState::Watching { is_repeated: watch.is_repeated },
-            _ => view.end_of_watch(&memory.checks),
+            _ => view.end_of_watch(&memory),
         }
     };
     match state {
@@ -255,7 +267,42 @@ impl DeployView<'_> {
     }
 
     fn wait_for(&self, wait: GateWait) -> GateState {
-        if self.is_late() { GateState::Failed(GateFailure::OutOfTime(wait)) } else { GateState::Waiting(wait) }
+        match wait {
+            _ if !self.is_late() => GateState::Waiting(wait),
+            GateWait::CollectedCrash => GateState::Ambiguous,
+            GateWait::Client => GateState::Unknown(CheckFacts::Unread),
+            _ => GateState::Failed(GateFailure::OutOfTime(wait)),
+        }
+    }
+
+    fn has_finished(&self) -> bool {
+        matches!(self.moment.shape, JobShape::SucceededBatch | JobShape::CollectedBatch)
+            && self.moment.scheduling == SchedulingStage::Done
+    }
+
+    fn has_group(&self, past: &GroupPast) -> bool {
+        self.moment.groups.iter().any(|group| group.past == *past)
+    }
+
+    /// Returns true if the deploy is the submission of an unchanged file.
+    fn is_resubmission(&self) -> bool {
+        self.moment.versions.last().is_some_and(|current| current.index < self.deploy.index)
+    }
+
+    /// Every pass goes through here, because the rows that are left prove a success only if none that matters is gone.
+    fn pass(&self, caveats: GateCaveats, memory: &GateMemory) -> GateState {
+        let is_ambiguous = |group: &GroupFacts| match group.past {
+            GroupPast::Ambiguous => {
+                memory.harmless_failures.get(&group.name).is_none_or(|harmless| group.earlier_failures > *harmless)
+            }
+            // Garbage collection also removes the evaluation that would show a retry.
+            GroupPast::FailedDeployment => !self.is_resubmission(),
+            _ => false,
+        };
+        if self.moment.shape == JobShape::CollectedBatch || self.moment.groups.iter().any(is_ambiguous) {
+            return GateState::Ambiguous;
+        }
+        GateState::Passed(caveats)
     }
 
     /// Returns the allocations of the current version.
@@ -290,12 +337,36 @@ impl DeployView<'_> {
         self.deployment().is_some_and(DeploymentStage::is_failure)
     }
 
+    /// Returns as much of a series of crashes as counts against the deploy.
+    fn since_deploy(&self, crashes: Option<TaskCrashes>) -> Option<TaskCrashes> {
+        let crashes = crashes.filter(|own| own.version >= self.deploy.version && own.last >= self.deploy.time)?;
+        Some(TaskCrashes {
+            longest_run: crashes.longest_run.min(crashes.last.duration_since(self.deploy.time)),
+            ..crashes
+        })
+    }
+
+    fn note_answers(&self, answered: &mut BTreeSet<Id>) {
+        let read = self.allocs().filter(|alloc| alloc.stage == AllocStage::Running && !alloc.checks.is_unknown());
+        answered.extend(read.map(|alloc| alloc.id.clone()));
+    }
+
+    /// A later collection can remove the rows that show a failure to be old or repaired.
+    fn note_harmless_failures(&self, known: &mut BTreeMap<String, i64>) {
+        // Only its evaluation shows the time of the deploy, and a new job has no older failures.
+        let is_fresh = self.moment.requests.iter().any(|request| request.index == self.deploy.index)
+            && self.deploy.index > self.deploy.job_created
+            && self.moment.now.duration_since(self.deploy.time) <= FRESH_DEPLOY;
+        for group in &self.moment.groups {
+            if group.past == GroupPast::Shown || (is_fresh && !known.contains_key(&group.name)) {
+                known.insert(group.name.clone(), group.earlier_failures);
+            }
+        }
+    }
+
     fn note_crashes(&self, known: &mut BTreeMap<TaskSlot, TaskCrashes>) {
         for task in self.moment.allocs.iter().flat_map(|alloc| &alloc.tasks) {
-            let is_since_deploy =
-                |own: &TaskCrashes| own.version >= self.deploy.version && own.last >= self.deploy.time;
-            let Some(mut crashes) = task.crashes.filter(is_since_deploy) else { continue };
-            crashes.longest_run = crashes.longest_run.min(crashes.last.duration_since(self.deploy.time));
+            let Some(crashes) = self.since_deploy(task.crashes) else { continue };
             let earlier = known.entry(task.slot.clone()).or_insert(crashes);
             let is_another = crashes.last.duration_since(earlier.last).abs() > CLOCK_TOLERANCE;
             *earlier = TaskCrashes {
@@ -358,8 +429,9 @@ impl DeployView<'_> {
         let stays_short = moment.lacks_allocs && !self.has_alloc(AllocStage::AwaitingReplacement);
         Some(match moment.shape {
             _ if moment.scheduling == SchedulingStage::Pending => return None,
-            JobShape::SucceededBatch => return None,
             JobShape::FailedBatch => GateFailure::Batch,
+            _ if moment.groups.iter().any(|group| matches!(group.past, GroupPast::Failed(_))) => GateFailure::GivenUp,
+            JobShape::SucceededBatch | JobShape::CollectedBatch => return None,
             _ if self.is_retry() && (self.outdated_allocs() > 0 || moment.has_manual_health || stays_short) => {
                 GateFailure::NotResumed
             }
@@ -388,19 +460,32 @@ impl DeployView<'_> {
             _ if self.moment.lacks_allocs => GateWait::Allocations,
             _ if self.moment.problems.iter().any(|problem| self.counts(problem)) => GateWait::EndOfProblem,
             _ if self.may_crash_again() => GateWait::EarlierCrash,
-            _ => return None,
+            _ => self.wait_after_collected_crash(crashes)?,
         })
     }
 
     /// A task that crashed has recovered when it has run three times as long as before.
+    fn is_unsteady(&self, crashes: &TaskCrashes, running_since: Timestamp) -> bool {
+        let is_rare = crashes.count == 1 && crashes.longest_run >= RARE_CRASH;
+        !is_rare && self.moment.now.duration_since(running_since) < crashes.longest_run.saturating_mul(3)
+    }
+
+    /// Judges the allocations in whose place the gate has seen no crash itself. A single reschedule does not show how
+    /// long the task had run, so it cannot fail the deploy.
+    fn wait_after_collected_crash(&self, seen: &BTreeMap<TaskSlot, TaskCrashes>) -> Option<GateWait> {
+        let unseen = self.live_allocs().filter(|alloc| alloc.tasks.iter().all(|task| !seen.contains_key(&task.slot)));
+        let counts = unseen.flat_map(|alloc| &alloc.tasks).filter_map(|task| {
+            let crashes = self.since_deploy(task.collected_crashes)?;
+            self.is_unsteady(&crashes, task.running_since?).then_some(crashes.count)
+        });
+        Some(if counts.max()? > 1 { GateWait::Recovery } else { GateWait::CollectedCrash })
+    }
+
     fn is_recovering(&self, crashes: &BTreeMap<TaskSlot, TaskCrashes>) -> bool {
         let is_recovering = |alloc: &AllocFacts, task: &TaskFacts| {
             let Some(own) = crashes.get(&task.slot) else { return false };
-            let is_rare = own.count == 1 && own.longest_run >= RARE_CRASH;
             match task.running_since {
-                Some(since) if alloc.stage.is_live() => {
-                    !is_rare && self.moment.now.duration_since(since) < own.longest_run.saturating_mul(3)
-                }
+                Some(since) if alloc.stage.is_live() => self.is_unsteady(own, since),
                 _ => matches!(alloc.stage, AllocStage::Starting | AllocStage::AwaitingReplacement),
             }
         };
@@ -410,7 +495,8 @@ impl DeployView<'_> {
     /// A crash before the deploy cannot fail it. If there is time, the gate waits to see whether it comes again.
     fn may_crash_again(&self) -> bool {
         let time_to_repeat = |task: &TaskFacts| {
-            let own = task.crashes.filter(|own| own.version >= self.deploy.version && own.last < self.deploy.time)?;
+            let last = task.crashes.or(task.collected_crashes);
+            let own = last.filter(|own| own.version >= self.deploy.version && own.last < self.deploy.time)?;
             own.longest_run.checked_sub(self.moment.now.duration_since(task.running_since?))
         };
         let mut times = self.live_allocs().flat_map(|alloc| &alloc.tasks).filter_map(time_to_repeat);
@@ -451,13 +537,15 @@ impl DeployView<'_> {
         }
     }
 
-    fn end_of_watch(&self, known: &BTreeMap<Id, RememberedChecks>) -> GateState {
-        let checks_of = |alloc: &AllocFacts| known.get(&alloc.id).map_or(alloc.checks, |own| own.facts);
+    fn end_of_watch(&self, memory: &GateMemory) -> GateState {
+        let checks_of = |alloc: &AllocFacts| memory.checks.get(&alloc.id).map_or(alloc.checks, |own| own.facts);
         let unread = Vec::from_iter(self.live_allocs().filter(|alloc| checks_of(alloc).is_unknown()));
+        let has_lost_deployment = self.has_group(&GroupPast::FailedDeployment);
+        let has_gone_silent = |alloc: &AllocFacts| alloc.is_client_silent && memory.answered.contains(&alloc.id);
         // Garbage collection removes a deployment, but leaves its verdicts on the allocations.
         let is_vouched_for = |alloc: &AllocFacts| match self.deployment() {
             _ if checks_of(alloc) == CheckFacts::Unlisted => false,
-            None => alloc.was_healthy,
+            None => alloc.was_healthy && !has_lost_deployment,
             Some(stage) => stage == DeploymentStage::Successful,
         };
         let (outdated_allocs, shape) = (self.outdated_allocs(), self.moment.shape);
@@ -465,7 +553,15 @@ impl DeployView<'_> {
             _ if self.live_allocs().next().is_none() && (shape == JobShape::LongRunning || outdated_allocs > 0) => {
                 GateState::Failed(GateFailure::RunsNowhere)
             }
+            _ if self.has_group(&GroupPast::NotDeployed) => GateState::Failed(GateFailure::GroupNotDeployed),
+            _ if has_lost_deployment && (outdated_allocs > 0 || self.moment.has_manual_health) => {
+                GateState::Failed(GateFailure::Deployment {
+                    version: self.moment.version,
+                    stage: DeploymentStage::Failed,
+                })
+            }
             _ if self.live_allocs().any(|alloc| checks_of(alloc).is_unsound()) => self.wait_for(GateWait::Checks),
+            None if self.live_allocs().any(has_gone_silent) => self.wait_for(GateWait::Client),
             Some(alloc) if checks_of(alloc) == CheckFacts::Unread && !self.is_late() => {
                 GateState::Waiting(GateWait::CheckResults)
             }
@@ -474,14 +570,17 @@ impl DeployView<'_> {
             }
             Some(_) if self.is_retry() => GateState::Failed(GateFailure::UncheckedRetry),
             Some(alloc) => GateState::Unknown(checks_of(alloc)),
-            None => GateState::Passed(GateCaveats {
-                is_untried: shape == JobShape::Parent { is_untried: true },
-                is_unfinished: shape == JobShape::UnfinishedBatch,
-                outdated_allocs,
-                has_unread_checks: !unread.is_empty(),
-                has_unknown_nodes: self.moment.has_unknown_nodes,
-                successor: self.successor(),
-            }),
+            None => {
+                let caveats = GateCaveats {
+                    is_untried: shape == JobShape::Parent { is_untried: true },
+                    is_unfinished: shape == JobShape::UnfinishedBatch,
+                    outdated_allocs,
+                    has_unread_checks: !unread.is_empty(),
+                    has_unknown_nodes: self.moment.has_unknown_nodes,
+                    successor: self.successor(),
+                };
+                self.pass(caveats, memory)
+            }
         }
     }
 }

@@ -50,6 +50,13 @@ impl GateStep {
                 let question = format!("whether the deploy of {job} works with version {version}");
                 (GateOutcome::Unknown, format!("It is unknown {question}: its tasks run, but {reason}."))
             }
+            GateState::Ambiguous => (
+                GateOutcome::Unknown,
+                format!(
+                    "It is unknown whether the deploy of {job} works with version {version}: garbage collection has \
+                     removed part of its past, and a failed deploy would leave the same traces."
+                ),
+            ),
             _ => return None,
         };
         Some(GateVerdict { outcome, version, index: self.deploy.index, text })
@@ -76,6 +83,8 @@ impl GateWait {
             GateWait::Template => "a variable, a secret or a service that a template needs",
             GateWait::Recovery => "a task to run steadily after its crash",
             GateWait::EarlierCrash => "a task to outlast the run that crashed before the deploy",
+            GateWait::CollectedCrash => "an allocation to run steadily after the failure of a collected one",
+            GateWait::Client => "a client that has stopped answering",
             GateWait::Deployment => "the end of its deployment",
             GateWait::Scheduler => "the scheduler, or for the next step of its rolling update",
             GateWait::Replacement => "the replacement of a failed allocation",
@@ -121,6 +130,7 @@ impl GateFailure {
             GateFailure::Batch => "the job has ended, and no allocation shows that it succeeded".to_owned(),
             GateFailure::Runs => "runs of its current version have failed".to_owned(),
             GateFailure::RunsNowhere => "its current version runs nowhere".to_owned(),
+            GateFailure::GroupNotDeployed => "one of its groups runs only older versions".to_owned(),
             GateFailure::Unsteady => "at the time limit, it does not run steadily".to_owned(),
             GateFailure::OutOfTime(wait) => format!("at the time limit, it still waits for {}", wait.words()),
         }

@@ -113,7 +113,7 @@ rules! {
     SystemJobStaysFailed: DoesNotReplace if job.job_type() == JobType::System => [Type],
         "so Nomad does not reschedule a failed allocation, and places a new one only when it evaluates the job again";
     SysbatchJobRunsOnce: DoesNotReplace if job.job_type() == JobType::Sysbatch => [Type],
-        "so Nomad runs each version only once on a node, and does not replace a failed allocation";
+        "so Nomad runs it again on a node only when it evaluates the job after collecting the failed allocation";
     ReschedulesForbidden: DoesNotReplace if forbids_rescheduling(job) => [RescheduleAttempts, Unlimited],
         "so Nomad does not replace a failed allocation";
     ReschedulesSpent: DoesNotReplace if job.flag(Unlimited) == Some(false) => [RescheduleAttempts, RescheduleInterval],

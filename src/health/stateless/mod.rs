@@ -4,7 +4,7 @@
 //! to. A purge or garbage collection removes that link before the snapshot. So this module takes the links from the
 //! requests themselves, and hands its findings to the record when the snapshot is loaded:
 //!
-//! - `runs.rs` says how the runs of periodic and parameterized jobs ended.
+//! - `runs.rs` says how batch jobs ended, including the runs of periodic and parameterized jobs.
 //! - `takedowns.rs` says which jobs were working when somebody stopped or purged them, and what they provided.
 //! - `owners.rs` finds the purged job of an allocation that is older than the log.
 //!

@@ -1,8 +1,9 @@
-//! How the runs of periodic and parameterized jobs ended, as far as the requests without a state show it.
+//! How batch jobs and the runs of parents ended, as far as the requests without a state show it.
 //!
 //! A plan carries the job of the allocations that it places. A run is judged by those allocations when it is collected,
 //! stopped or purged, because a snapshot shows nothing of it after that.
 
+use std::collections::BTreeMap;
 use std::mem::take;
 
 use foldhash::{HashMap, HashSet};
@@ -17,6 +18,7 @@ use crate::health::HealthRecord;
 use crate::health::jobs::is_live;
 use crate::health::parent_runs::ChildRun;
 use crate::health::runs::{AllocEnding, KillReason, RunEnd, RunOutcome, has_timed_out};
+use crate::health::traces::{CollectedAlloc, CollectedRun};
 use crate::model::statuses::HasJobType;
 use crate::types::{Index, JobKey};
 
@@ -24,6 +26,8 @@ use crate::types::{Index, JobKey};
 pub(super) struct StatelessRuns {
     placed: HashMap<JobKey, PlacedRun>,
     removed: Vec<RemovedRun>,
+    /// The failed jobs without a parent that were collected, and have not been registered again.
+    collected_jobs: BTreeMap<JobKey, CollectedRun>,
     /// The allocations that their clients ended at their `max_run_duration`.
     timed_out: HashSet<Id>,
     /// The name of the job that preempted each allocation.
@@ -44,6 +48,7 @@ struct RunAlloc {
     id: Id,
     node: Id,
     group: Box<str>,
+    version: u64,
 }
 
 /// A run whose end the next snapshot does not show.
@@ -65,7 +70,7 @@ impl StatelessRuns {
         }
         for body in plan.updated.iter().chain(&plan.allocs).filter(|body| body.alloc_modify_index == 0) {
             let Some(job) = body.job.as_ref().or(plan.job.as_ref()) else { continue };
-            if job.parent_id.is_empty() || !job.job_type().is_batch() {
+            if !job.job_type().is_batch() {
                 continue;
             }
             let run = self.placed.entry(JobKey::canonical(&job.namespace, &job.id)).or_insert_with(|| PlacedRun {
@@ -77,7 +82,12 @@ impl StatelessRuns {
             });
             run.awaits_retry = false;
             let group = (*body.task_group).into();
-            run.allocs.push(RunAlloc { id: Id::new(&body.id), node: Id::new(&body.node_id), group });
+            run.allocs.push(RunAlloc {
+                id: Id::new(&body.id),
+                node: Id::new(&body.node_id),
+                group,
+                version: job.version,
+            });
         }
     }
 
@@ -97,6 +107,11 @@ impl HealthRecord {
         match message {
             Message::ApplyPlanResults(plan) => self.stateless.runs.note_plan(plan),
             Message::AllocClientUpdate(update) => self.stateless.runs.note_reports(update),
+            Message::JobRegister(register) => {
+                if let Some(job) = &register.job {
+                    self.stateless.runs.collected_jobs.remove(&JobKey::canonical(&job.namespace, &job.id));
+                }
+            }
             Message::JobDeregister(stop) => {
                 self.run_was_stopped(JobKey::canonical(&stop.namespace, &stop.job_id), stop.purge)
             }
@@ -109,10 +124,10 @@ impl HealthRecord {
         }
     }
 
-    /// A run that somebody stops counts only if it had ended before.
+    /// A run that somebody stops counts only if it had ended before. A stopped job without a parent never counts.
     fn run_was_stopped(&mut self, key: JobKey, is_purge: bool) {
         let Some(run) = self.stateless.runs.placed.remove(&key) else { return };
-        if !run.awaits_retry {
+        if !run.awaits_retry && !run.parent_id.is_empty() {
             let removed = self.judge_run(key, &run);
             self.stateless.runs.removed.extend(removed);
         }
@@ -123,8 +138,14 @@ impl HealthRecord {
 
     fn run_was_collected(&mut self, key: JobKey) {
         let Some(run) = self.stateless.runs.placed.remove(&key) else { return };
-        let removed = self.judge_run(key, &run);
-        self.stateless.runs.removed.extend(removed);
+        let removed = self.judge_run(key.clone(), &run);
+        if !run.parent_id.is_empty() {
+            self.stateless.runs.removed.extend(removed);
+        } else if let Some(RemovedRun { run: ChildRun { end, .. }, .. }) = removed
+            && end.outcome != RunOutcome::Succeeded
+        {
+            self.stateless.runs.collected_jobs.insert(key, CollectedRun { end, job_collected: Some(self.now) });
+        }
         self.forget_ended_allocs(&run);
     }
 
@@ -137,16 +158,22 @@ impl HealthRecord {
     }
 
     /// Returns `None` if an allocation that matters has not ended. The last allocation in each place decides, unless an
-    /// earlier one has succeeded there.
+    /// earlier one of the same version has succeeded there.
     fn judge_run(&self, child: JobKey, run: &PlacedRun) -> Option<RemovedRun> {
         let has_succeeded = |end: &RunEnd| end.outcome == RunOutcome::Succeeded;
         let mut places: HashMap<_, (&RunAlloc, Option<RunEnd>)> = HashMap::default();
         for alloc in &run.allocs {
             let place = (&self.alloc(&alloc.id).name, run.is_on_every_node.then_some(&alloc.node));
-            if !places.get(&place).is_some_and(|(_, end)| end.as_ref().is_some_and(has_succeeded)) {
+            let is_done = places
+                .get(&place)
+                .is_some_and(|(last, end)| last.version == alloc.version && end.as_ref().is_some_and(has_succeeded));
+            if !is_done {
                 places.insert(place, (alloc, self.end_of(self.stateless_ending(alloc))));
             }
         }
+        // A new version runs again whatever has failed and is still wanted.
+        let newest = run.allocs.last()?.version;
+        places.retain(|_, (alloc, _)| alloc.version == newest);
         let ends: Vec<_> = places.into_values().map(|(alloc, end)| Some((alloc, end?))).collect::<Option<_>>()?;
         let (alloc, end) = ends.into_iter().max_by_key(|(_, end)| end.rank())?;
         Some(RemovedRun {
@@ -169,6 +196,40 @@ impl HealthRecord {
             preemption: self.stateless.runs.preemptors.get(&alloc.id).cloned().map(KillReason::Preemption),
             last_change: tracked.changed,
         }
+    }
+
+    /// Returns the failed jobs without a parent that have no allocation in the state. It also notes the collected
+    /// allocations of the jobs that remain, so the record must still have those.
+    pub(in crate::health) fn take_removed_jobs(&mut self, state: &State) -> BTreeMap<JobKey, CollectedRun> {
+        let mut jobs = take(&mut self.stateless.runs.collected_jobs);
+        jobs.retain(|key, _| self.covers(key) && state.job(key).is_none());
+        let mut placed = take(&mut self.stateless.runs.placed);
+        for (key, run) in &placed {
+            let Some(job) = state.job(key).filter(|job| self.covers(key) && job.indexes.create == run.launch) else {
+                continue;
+            };
+            for alloc in run.allocs.iter().filter(|alloc| state.alloc(&alloc.id).is_none()) {
+                if let Some(end) = self.end_of(self.stateless_ending(alloc)) {
+                    let placed = self.alloc(&alloc.id).placed.index;
+                    let collected = CollectedAlloc { version: alloc.version, placed, end };
+                    self.note_collected(job, &alloc.group, &alloc.node, collected);
+                }
+            }
+            let is_current = run.allocs.last().is_some_and(|alloc| alloc.version == job.version);
+            let is_emptied = !is_live(job) && !job.stop && state.allocs_of(key).next().is_none();
+            if run.parent_id.is_empty()
+                && is_current
+                && is_emptied
+                && let Some(RemovedRun { run: ChildRun { end, .. }, .. }) = self.judge_run(key.clone(), run)
+                && end.outcome != RunOutcome::Succeeded
+            {
+                self.job_mut(key).ended = Some(Box::new(end.clone()));
+                jobs.insert(key.clone(), CollectedRun { end, job_collected: None });
+            }
+        }
+        placed.retain(|_, run| !run.parent_id.is_empty());
+        self.stateless.runs.placed = placed;
+        jobs
     }
 
     /// Returns the runs whose ends the state does not show, in the order of their launches. The record must have the

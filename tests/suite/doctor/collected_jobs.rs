@@ -1,8 +1,12 @@
 //! Garbage collection removes a failed batch job, but does not repair it.
 
-use super::{problem, says};
+use jiff::ToSpan;
+use serde_json::{Value, json};
+
+use super::{all_problems, assert_prints, list, names, problem, says};
 use crate::follow::recordings::Playback;
 use crate::support::commands::run_to;
+use crate::support::story::{Story, batch};
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::server::{Backend, StandInServer};
 
@@ -29,4 +33,62 @@ fn the_problem_ends_a_day_after_the_job_was_collected() {
         server.append(&[Entry { index, term: 2, kind: LogType::Barrier, data: Vec::new(), appended_at }]);
         run_to(code, &["doctor", "backfill", dir.path().to_str().unwrap()]);
     }
+}
+
+#[test]
+fn the_failure_of_a_sysbatch_job_outlasts_its_allocation() {
+    let log = "reports/collected-sysbatch-failure/raft.tar.xz";
+    assert_eq!(problem(log, "task_failed patch")["open"], true);
+    assert!(!assert_prints("doctor patch", log, &["exit code 1"]).contains("it succeeded"));
+}
+
+#[test]
+fn a_backup_shows_failures_by_the_traces_that_a_collection_has_left() {
+    let backup = "reports/collected-failures/backup.snap";
+    let mut found = names(&all_problems(backup));
+    found.sort();
+    assert_eq!(found, ["deployment_failed shop", "run_unfinished patch"]);
+    assert_prints("doctor upgrade", backup, &["no allocation shows whether it did its work"]);
+}
+
+#[test]
+fn a_sysbatch_job_succeeds_if_it_runs_again_where_it_had_failed() {
+    let mut story = Story::new();
+    let failed = story.submit(&batch("patch").job(json!({"Type": "sysbatch"}))).place("patch", "ash");
+    let slow = story.place("patch", "birch");
+    story.start(failed).start(slow).fail(failed).wait(1.hour()).collect(&[failed]);
+    assert_eq!(names(list(&story.ask(&["doctor", "--json"]).json()["problems"])), ["task_failed patch"]);
+
+    let again = story.evaluate("patch").place("patch", "ash");
+    story.start(again).succeed(again).wait(1.hour()).collect(&[again]).succeed(slow).complete_evals("patch");
+    let answer = story.ask(&["doctor", "patch"]).stdout;
+    assert!(answer.contains("it succeeded"), "{answer}");
+}
+
+/// Returns the open problems of a story whose log begins at `first`, and goes on for some hours after a snapshot.
+fn problems_after_snapshot(story: &Story, first: u64, hours: i64) -> Vec<Value> {
+    let snapshot = story.snapshot(&[]);
+    list(&story.clone().wait(hours.hours()).ask_compacted(first, &snapshot, &["doctor", "--json"]).json()["problems"])
+        .to_vec()
+}
+
+#[test]
+fn a_failed_job_that_was_collected_before_the_oldest_snapshot_is_listed() {
+    let mut story = Story::new();
+    let first = story.next_index();
+    let failed = story.run(&batch("backfill"));
+    let succeeded = story.run(&batch("migrate"));
+    let purged = story.run(&batch("scratch"));
+    story.fail(failed).succeed(succeeded).fail(purged).purge("scratch").wait(4.hours());
+    story.collect(&[failed, succeeded]).collect_job("backfill").collect_job("migrate");
+
+    let problems = problems_after_snapshot(&story, first, 23);
+    assert_eq!(names(&problems), ["task_failed backfill"]);
+    says(&problems[0], "exit code 1, and is not restarted; garbage collection has removed the job");
+    assert_eq!(problems[0]["severity"], "error");
+    assert_eq!(names(&problems_after_snapshot(&story, first, 25)), [""; 0]);
+
+    let again = story.run(&batch("backfill"));
+    story.succeed(again).collect(&[again]).collect_job("backfill");
+    assert_eq!(names(&problems_after_snapshot(&story, first, 1)), [""; 0]);
 }

@@ -115,7 +115,8 @@ fn it_does_not_wait_for_a_token_or_for_a_job() {
             answer.set(200, "[]");
         }
     });
-    assert!(cluster.run(2, "doctor --wait 10m we").stderr.contains("the cluster has no job `we`"));
+    let error = cluster.run(2, "doctor --wait 10m we").stderr;
+    assert!(error.contains("the cluster has no job `we`") && error.contains("garbage collection"), "{error}");
 }
 
 #[test]

@@ -34,6 +34,9 @@ wire_struct! {
         /// Unix nanoseconds.
         time: i64 = "RescheduleTime",
         previous: WireText<'a> = "PrevAllocID",
+        /// The nanoseconds that the scheduler waited after the failure.
+        #[doc(hidden)]
+        delay: i64 = "Delay",
     }
     AllocResources {
         shared: SharedResources<'a> = "Shared",
@@ -213,6 +216,8 @@ wire_struct! {
         min_healthy_time: i64 = "MinHealthyTime",
         /// Nanoseconds.
         healthy_deadline: i64 = "HealthyDeadline",
+        #[doc(hidden)]
+        max_parallel: i64 = "MaxParallel",
     }
     #[doc(hidden)]
     LifecycleDetails {

@@ -61,6 +61,12 @@ impl FailingShare {
 }
 
 impl FailureScope {
+    /// Returns the scope of a failure whose allocation is gone.
+    pub fn unknown() -> Self {
+        let nodes = NameList::of(Vec::<String>::new());
+        FailureScope { share: None, nodes, next_attempt: None, follows_steady_run: false }
+    }
+
     /// Adds another moment of the same failure. The scope keeps the larger share, and the nodes of both moments.
     pub fn include(&mut self, other: &FailureScope) {
         // A scope without a share does not limit the failure to some allocations.

@@ -1,5 +1,6 @@
 //! What several checks share: the form of their answer, and the facts and words of common symptoms.
 
+pub mod collected;
 pub mod commands;
 pub mod diagnosis;
 pub mod effect;

@@ -82,13 +82,11 @@ fn fits_no_node<'e>(job: &'e CheckedJob<'e>, group: &str) -> bool {
     answer == Some(true) && job.cluster.state.has_all(TableName::Nodes)
 }
 
-/// The summary of a job still counts the allocations that garbage collection has removed.
 pub(super) fn has_never_run(job: &CheckedJob<'_>) -> bool {
-    let Some(summary) = job.cluster.state.untraced().summary(&job.row.key) else { return false };
     !job.is_child()
         && job.rows().next().is_none()
         && !job.tracked.worked_before_collection
-        && summary.groups.iter().all(|(_, group)| [group.complete, group.failed, group.lost] == [0; 3])
+        && job.traces().has_had_allocs() == Some(false)
 }
 
 /// An update since which the job has no node, although the version before it had one.

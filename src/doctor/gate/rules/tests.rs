@@ -5,6 +5,10 @@ use super::AllocStage::*;
 use super::GateState::{Failed, Passed, Unknown};
 use super::VersionOrigin::{Rollback, Scaling, Update};
 use super::*;
+use crate::doctor::gate::reading::last_series;
+use crate::health::Mark;
+use crate::health::runs::{RunEnd, RunOutcome};
+use crate::health::traces::Reschedule;
 
 const PASSED: GateState = Passed(GateCaveats {
     is_untried: false,
@@ -509,4 +513,92 @@ fn the_receipt_of_another_job_fails() {
     let receipt = SubmissionReceipt::Indexes { job: Index(105), eval: Index(105) };
     let (_, step) = last_step(Some(receipt), LIMIT, |job, _| job.job_changed = Index(110));
     assert_eq!(step.state, Failed(GateFailure::UnknownSubmission));
+}
+
+fn group(past: GroupPast, earlier_failures: i64) -> Vec<GroupFacts> {
+    vec![GroupFacts { name: "app".to_owned(), past, earlier_failures }]
+}
+
+/// Lets collected allocations fail at these seconds. Each is replaced five seconds later.
+fn collect_crashes(job: &mut DeployMoment, seconds: &[i64]) {
+    let nanos = |second| at(second).as_nanosecond() as i64;
+    let reschedule =
+        |second: &i64| Reschedule { previous: Id::default(), failed: nanos(*second), replaced: nanos(second + 5) };
+    let reschedules: Vec<_> = seconds.iter().map(reschedule).collect();
+    job.now += SignedDuration::from_secs(110);
+    job.allocs[0].tasks[0].collected_crashes = last_series(&reschedules, 1, at(0));
+    job.allocs[0].tasks[0].running_since = Some(at(110));
+}
+
+#[test]
+fn a_crash_still_counts_after_its_allocation_is_collected() {
+    assert_eq!(run(|job, _| collect_crashes(job, &[50, 105])), (150 + 30, PASSED));
+    let in_a_hurry = |seconds| run_within(45, |job, _| collect_crashes(job, seconds));
+    assert_eq!(in_a_hurry(&[50, 105]), (45, Failed(GateFailure::OutOfTime(GateWait::Recovery))));
+    assert_eq!(in_a_hurry(&[105]), (45, GateState::Ambiguous));
+    assert_eq!(in_a_hurry(&[-60, -2]), (30, PASSED), "these are failures of an older version");
+}
+
+#[test]
+fn a_collected_failure_fails_a_batch_job_whose_other_allocations_succeed() {
+    let end = RunEnd::new(RunOutcome::Failed(None), Mark::default(), Id::default());
+    for shape in [JobShape::UnfinishedBatch, JobShape::SucceededBatch] {
+        let ended = run(|job, _| {
+            job.shape = shape;
+            job.groups = group(GroupPast::Failed(Box::new(end.clone())), 1);
+        });
+        assert_eq!(ended, (1, Failed(GateFailure::GivenUp)));
+    }
+    assert_eq!(run(|job, _| job.shape = JobShape::CollectedBatch), (0, GateState::Ambiguous));
+}
+
+#[test]
+fn each_group_must_run_the_new_version() {
+    let ended = run(|job, _| job.groups = group(GroupPast::NotDeployed, 0));
+    assert_eq!(ended, (30, Failed(GateFailure::GroupNotDeployed)));
+}
+
+#[test]
+fn only_a_retry_passes_after_its_failed_deployment_is_collected() {
+    let collect = |job: &mut DeployMoment| {
+        job.deployments.clear();
+        job.groups = group(GroupPast::FailedDeployment, 0);
+    };
+    assert_eq!(run(|job, _| collect(job)), (30, GateState::Ambiguous));
+    assert_eq!(last_step(indexes(100, 120), LIMIT, |job, _| collect(job)).1.state, PASSED);
+    let half_deployed = run(|job, _| {
+        collect(job);
+        job.allocs.push(alloc(0, Running));
+    });
+    assert_eq!(half_deployed, (30, Failed(GateFailure::Deployment { version: 1, stage: DeploymentStage::Failed })));
+}
+
+#[test]
+fn a_failure_in_the_totals_counts_unless_it_is_known_to_be_older_than_the_deploy() {
+    let starting_at = |start, groups: fn(i64) -> Vec<GroupFacts>| {
+        run(|job, second| {
+            job.now = at(start + second);
+            job.requests = vec![RequestFacts { eval: Id::default(), index: Index(100), time: at(0) }];
+            job.groups = groups(second);
+        })
+    };
+    assert_eq!(starting_at(60, |_| group(GroupPast::Ambiguous, 2)), (30, GateState::Ambiguous));
+    assert_eq!(starting_at(1, |_| group(GroupPast::Ambiguous, 2)), (30, PASSED));
+    assert_eq!(starting_at(1, |second| group(GroupPast::Ambiguous, 2 + second / 20)), (30, GateState::Ambiguous));
+    let collected_later = |second| group(if second < 10 { GroupPast::Shown } else { GroupPast::Ambiguous }, 2);
+    assert_eq!(starting_at(60, collected_later), (30, PASSED));
+}
+
+#[test]
+fn a_client_that_stops_answering_is_awaited() {
+    let silent_during = |seconds: std::ops::Range<i64>| {
+        run(|job, second| {
+            if seconds.contains(&second) {
+                job.allocs[0].checks = CheckFacts::Unread;
+                job.allocs[0].is_client_silent = true;
+            }
+        })
+    };
+    assert_eq!(silent_during(20..50), (50, PASSED));
+    assert_eq!(silent_during(20..9999), (LIMIT, Unknown(CheckFacts::Unread)));
 }

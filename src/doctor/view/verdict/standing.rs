@@ -302,9 +302,8 @@ fn of_ended_job(job: &CheckedJob<'_>) -> HealthStanding {
 fn was_never_placed(job: &CheckedJob<'_>) -> bool {
     let state = &job.cluster.state;
     let created = job.row.indexes.create;
-    let mut groups = state.untraced().summary(&job.row.key).into_iter().flat_map(|summary| summary.groups.iter());
     job.rows().next().is_none()
-        && groups.all(|(_, group)| [group.complete, group.failed, group.lost] == [0; 3])
+        && job.traces().has_had_allocs() != Some(true)
         && state.evals_of(&job.row.key).any(|eval| (created..=created.next()).contains(&eval.indexes.create))
 }
 

@@ -4,7 +4,8 @@ use jiff::Span;
 use serde_json::{Value, json};
 
 use super::wire::{Request, go_time, merge};
-use super::{JobSpec, SECOND, Story, nanos};
+use super::{Alloc, JobSpec, LogType, SECOND, Story, nanos};
+use crate::support::synth::requests::collect_jobs;
 
 #[derive(Clone)]
 pub(super) struct SubmittedJob {
@@ -61,6 +62,18 @@ impl Story {
     pub fn purge(&mut self, job: &str) -> &mut Self {
         self.jobs.remove(job).unwrap();
         self.write(Request::JobDeregister, json!({"JobID": job, "Purge": true, "SubmitTime": self.now}))
+    }
+
+    /// Garbage collection removes a dead job.
+    pub fn collect_job(&mut self, job: &str) -> &mut Self {
+        self.jobs.remove(job).unwrap();
+        self.append(LogType::Command, collect_jobs(&[("default".to_owned(), job.to_owned())]))
+    }
+
+    /// Garbage collection removes ended allocations.
+    pub fn collect(&mut self, allocs: &[Alloc]) -> &mut Self {
+        let ids: Vec<_> = allocs.iter().map(|alloc| self.allocs[alloc.0].id.clone()).collect();
+        self.write(Request::EvalDelete, json!({"Allocs": ids}))
     }
 
     /// Creates a pending evaluation, as `nomad job eval` does.

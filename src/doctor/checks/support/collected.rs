@@ -1,0 +1,30 @@
+//! The failure of a batch job whose allocation was collected before a snapshot.
+
+use super::diagnosis::Diagnosis;
+use super::effect::SymptomEffect;
+use crate::doctor::checks::{CheckedObject, Symptom};
+use crate::doctor::cluster::view::ClusterView;
+use crate::health::runs::RunEnd;
+use crate::health::thresholds::COLLECTED_JOB_MEMORY;
+
+/// Returns the end of such a job, unless an open problem already reports it, or it is too old to report.
+pub fn end_of<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<&'e RunEnd> {
+    let key = match object {
+        CheckedObject::Job(job) if !job.open.is_explained => &job.row.key,
+        CheckedObject::RemovedJob(key) => key,
+        _ => return None,
+    };
+    let run = cluster.health.changes.collected_runs.get(key)?;
+    if run.job_collected.is_some_and(|at| cluster.has_passed(COLLECTED_JOB_MEMORY, at)) {
+        return None;
+    }
+    Some(&run.end)
+}
+
+pub fn diagnose<'e>(end: &RunEnd, symptom: impl Into<Symptom>) -> Diagnosis<'e> {
+    let mut diagnosis = Diagnosis::new(end.at, symptom).effect(SymptomEffect::Stuck);
+    if !end.alloc.is_empty() {
+        diagnosis.finding.evidence.allocations.push(end.alloc.to_string());
+    }
+    diagnosis
+}
