@@ -1,5 +1,6 @@
 //! `doctor --live --wait` after good and bad deploys on real servers. The deploys of one test run side by side.
 
+mod collection;
 mod pipelines;
 
 use std::fs::{self, File};
@@ -10,7 +11,7 @@ use std::thread;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::agent::{Agent, eventually, stdout_of, text};
+use crate::agent::{Agent, eventually, poll_with_pause, stdout_of, text};
 use crate::process::program;
 use crate::recorder::cluster::Cluster;
 
@@ -69,7 +70,11 @@ struct Pipeline {
 
 impl Pipeline {
     fn start() -> Self {
-        let mut pipeline = Pipeline { agent: Agent::start(VERSION), token: String::new() };
+        Pipeline::start_with("")
+    }
+
+    fn start_with(settings: &str) -> Self {
+        let mut pipeline = Pipeline { agent: Agent::start_with(VERSION, settings), token: String::new() };
         pipeline.nomad("namespace apply prod");
         pipeline.token = pipeline.token_with("gate", include_str!("../../docs/ci/wait.policy.hcl"));
         pipeline
