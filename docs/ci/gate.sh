@@ -1,5 +1,7 @@
 #!/bin/sh
 # Superseded by `raftscope doctor --live --wait`, which needs no backup. See docs/ci.md.
+# This script can pass a failed deploy after a garbage collection, because it misses the crashes and the deployments
+# that Nomad has removed. It also misses a client that stops answering before Nomad calls its allocations lost.
 #
 # Waits until a job that was just submitted works, or fails with the reason why it does not.
 #
