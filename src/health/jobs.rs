@@ -226,7 +226,10 @@ impl HealthRecord {
             let is_inherited = |parent: &JobKey| {
                 !is_live(job) && state.job(parent).is_some_and(|parent| job.indexes.modify < parent.indexes.create)
             };
-            if !job.parent().is_some_and(|parent| is_counted(&parent) || is_inherited(&parent)) {
+            // The entries say more about a run whose allocations are gone than its summary does.
+            let is_removed = removed_runs.peek().is_some_and(|removed| removed.run.child == job.key)
+                && state.allocs_of(&job.key).next().is_none();
+            if !is_removed && !job.parent().is_some_and(|parent| is_counted(&parent) || is_inherited(&parent)) {
                 self.note_places(job, state, stored);
                 self.note_run_end(job, state);
             }
