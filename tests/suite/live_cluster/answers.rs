@@ -244,8 +244,13 @@ fn the_metrics_show_a_token_that_can_see_no_job() {
     };
     assert_eq!(answered(PlayedCluster::new(Token::Recommended)), Some(1.0));
     let without_policy = PlayedCluster::changed(Token::Recommended, |path, answer| {
-        if ["job", "alloc", "eval", "deployment"].iter().any(|list| path.starts_with(list)) {
+        if path.starts_with("acl/polic") {
             answer.set(403, "Permission denied");
+        } else if ["namespaces", "jobs?", "allocations?", "evaluations?", "deployments?"]
+            .iter()
+            .any(|list| path.starts_with(list))
+        {
+            answer.set(200, "[]");
         }
     });
     assert_eq!(answered(without_policy), Some(0.0));
