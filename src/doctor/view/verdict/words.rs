@@ -165,7 +165,7 @@ impl HealthStanding {
             }
             HealthStanding::Ended(Some(end)) => {
                 format!(
-                    "did not complete, and will not run again: at {}, it {}{}",
+                    "did not complete, and has not run again: at {}, it {}{}",
                     moment(end.at, clock),
                     end.outcome.words(),
                     remarks_on(end, clock)
