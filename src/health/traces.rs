@@ -104,7 +104,7 @@ impl HealthRecord {
         if job.job_type() == JobType::Sysbatch {
             self.job_mut(&job.key).sysbatch_needs = Some(stored.needs(job.origin));
         }
-        // The failures of a job with only one version are not those of an older one, whatever the number of nodes.
+        // Version 0 needs no count of nodes, because all its failures are its own.
         if lacks_only_nodes(job, state.coverage()) && job.version > 0 {
             let newest = state.allocs_of(&job.key).max_by_key(|row| (row.indexes.create, row.id.to_string()));
             self.job_mut(&job.key).available_nodes = newest.and_then(|row| stored.available_nodes(row.origin));
@@ -175,7 +175,9 @@ impl<'a> JobTraces<'a> {
         if is_service && needs.is_some_and(|needs| needs.has_deployments) && self.lacks_successful_deployment() {
             return GroupPast::FailedDeployment;
         }
-        if self.job.job_type().is_long_running() && self.runs_only_older_versions(group) {
+        // The allocation of a system job also keeps its version if its node is ineligible.
+        let may_have_failed = is_service || self.totals(&group.name).failed > 0;
+        if self.job.job_type().is_long_running() && may_have_failed && self.runs_only_older_versions(group) {
             return GroupPast::NotDeployed;
         }
         if is_service {
@@ -291,7 +293,7 @@ impl<'a> JobTraces<'a> {
         counts
     }
 
-    /// The loss of a node leaves the work of a batch job undone, but no other job misses that allocation.
+    /// Lost allocations count as failures only for batch and sysbatch jobs, whose work they leave undone.
     fn failures(self, counts: EndCounts) -> i64 {
         counts.failed.saturating_add(if self.job.job_type().is_batch() { counts.lost } else { 0 })
     }
@@ -304,10 +306,11 @@ impl<'a> JobTraces<'a> {
         if self.failures(collected) <= self.remembered(group).map_or(0, |known| known.failures) {
             return GroupPast::Shown;
         }
-        let vacant = self.vacant_places(group);
+        // A node that has joined since the submission may never have had an allocation of a sysbatch job.
+        let surely_vacant = self.vacant_places(group, self.job.job_modify_index).unwrap_or(0);
         if self.job.job_type().is_batch() && self.job.version == 0 {
             // With only one version, every total belongs to it.
-            let unrepaired = vacant.unwrap_or(0).max(self.has_tried_only_once().into());
+            let unrepaired = surely_vacant.max(self.has_tried_only_once().into());
             if collected.complete < unrepaired {
                 let at = self.health.now.at_the_latest();
                 return GroupPast::Failed(Box::new(RunEnd::new(RunOutcome::Failed(None), at, Id::default())));
@@ -316,15 +319,19 @@ impl<'a> JobTraces<'a> {
                 return GroupPast::Shown;
             }
         }
-        if vacant == Some(0) || self.are_totals_older() || self.has_had_no_collection() {
+        let lacks_run = self.job.job_type() == JobType::Sysbatch && surely_vacant > 0;
+        if self.vacant_places(group, Index(u64::MAX)) == Some(0)
+            || self.are_totals_older()
+            || (self.has_had_no_collection() && !lacks_run)
+        {
             return GroupPast::Shown;
         }
         GroupPast::Ambiguous
     }
 
-    /// Returns how many of the group's names or nodes have no allocation that shows how they fared. The result is
-    /// `None` if the nodes are unknown.
-    fn vacant_places(self, group: &TaskGroup) -> Option<i64> {
+    /// Returns how many of the group's names or nodes have no allocation that shows how they fared. It leaves out the
+    /// nodes that joined after `joined_by`. The result is `None` if the nodes are unknown.
+    fn vacant_places(self, group: &TaskGroup, joined_by: Index) -> Option<i64> {
         if !self.job.job_type().is_on_every_node() {
             let is_last = |row: &&Alloc| !is_withdrawn(row) && !has_replacement(row, |id| self.state.alloc(id));
             return Some(group.count.saturating_sub(self.rows_of(&group.name).filter(is_last).count() as i64).max(0));
@@ -334,7 +341,8 @@ impl<'a> JobTraces<'a> {
         let remembered = self.remembered(group).into_iter().flat_map(|known| &known.nodes);
         taken.extend(remembered.filter(|(_, alloc)| alloc.version == self.job.version).map(|(node, _)| node));
         if let Some(nodes) = self.fitting_nodes(group) {
-            return Some(nodes.iter().filter(|node| !taken.contains(*node)).count() as i64);
+            let is_later = |id: &Id| self.state.node(id).is_some_and(|node| node.indexes.create > joined_by);
+            return Some(nodes.iter().filter(|node| !taken.contains(*node) && !is_later(node)).count() as i64);
         }
         if self.health.job(&self.job.key).available_nodes.is_some_and(|available| taken.len() as i64 >= available) {
             return Some(0);
@@ -378,8 +386,12 @@ impl<'a> JobTraces<'a> {
 
     /// Returns true if no allocation has changed its status since the job was last submitted.
     fn are_totals_older(self) -> bool {
-        let submissions = self.state.evals_of(&self.job.key).filter(|eval| eval.triggered_by == "job-register");
-        let submitted = submissions.map(|eval| eval.indexes.create).fold(self.job.job_modify_index, Index::max);
+        let mut submitted = self.job.job_modify_index;
+        // Submitting a batch job again without a change does not repeat what has failed.
+        if !self.job.job_type().is_batch() {
+            let submissions = self.state.evals_of(&self.job.key).filter(|eval| eval.triggered_by == "job-register");
+            submitted = submissions.map(|eval| eval.indexes.create).fold(submitted, Index::max);
+        }
         self.state.summary(&self.job.key).is_some_and(|summary| summary.indexes.modify <= submitted)
     }
 
@@ -399,7 +411,7 @@ impl JobTraces<'_> {
     }
 
     /// Returns whether an ended batch job has succeeded as far as its completed allocations show, or `None` if they
-    /// may belong to an older version. The past of a group can still contradict a success.
+    /// may belong to an older version or may have been stopped. The past of a group can still contradict a success.
     pub fn has_completed(self) -> Option<bool> {
         if self.rows().next().is_some() {
             let end = self.health.end_of_rows(self.job, self.state);
@@ -409,6 +421,7 @@ impl JobTraces<'_> {
         if self.first_eval().is_some() || self.groups().all(|group| self.totals(&group.name).complete <= 0) {
             return Some(false);
         }
-        (self.job.version == 0).then_some(true)
+        // Nomad replaces a stopped allocation of a batch job, but counts that of a sysbatch job as complete.
+        (self.job.version == 0 && self.job.job_type() == JobType::Batch).then_some(true)
     }
 }

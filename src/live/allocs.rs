@@ -152,7 +152,7 @@ impl<'l> AllocContext<'l> {
 }
 
 /// Returns the newest allocation of the named job, if that runs on every node and has had a failure. Its whole row has
-/// the number of nodes, which can show that no collected allocation is missed.
+/// the number of nodes, which can show that every node still has an allocation.
 fn node_counter<'l>(lists: &'l JobLists, plan: &ReadPlan<'_>) -> Option<&'l str> {
     let job = lists.jobs.iter().find(|job| plan.extent.job == Some(job.key()) && job.kind.is_on_every_node())?;
     if job.job_summary["Summary"].as_object()?.values().all(|counts| counts["Failed"] == 0 && counts["Lost"] == 0) {

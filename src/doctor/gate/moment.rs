@@ -73,7 +73,7 @@ pub(crate) enum JobShape {
     UnfinishedBatch,
     SucceededBatch,
     FailedBatch,
-    /// The batch job has ended, and the allocations that completed may have had an older version.
+    /// The batch job has ended, and the allocations that completed may have had an older version, or been stopped.
     CollectedBatch,
     Parent {
         /// The evidence has no finished run of its current version.
@@ -125,7 +125,7 @@ pub(crate) struct AllocFacts {
     pub failure: Option<LastTaskFailure>,
     /// Its client has called it healthy in a deployment.
     pub was_healthy: bool,
-    /// Its client was asked for the results of its checks, and has not answered.
+    /// Its client does not answer for the results of checks.
     pub is_client_silent: bool,
     pub tasks: Vec<TaskFacts>,
 }

@@ -68,12 +68,17 @@ impl StatelessRuns {
             let winner = plan.job.as_ref().map(|job| job_name(&JobKey::canonical(&job.namespace, &job.id)));
             self.preemptors.insert(Id::new(&body.id), winner);
         }
-        for body in plan.updated.iter().chain(&plan.allocs).filter(|body| body.alloc_modify_index == 0) {
+        for body in plan.updated.iter().chain(&plan.allocs) {
             let Some(job) = body.job.as_ref().or(plan.job.as_ref()) else { continue };
             if !job.job_type().is_batch() {
                 continue;
             }
-            let run = self.placed.entry(JobKey::canonical(&job.namespace, &job.id)).or_insert_with(|| PlacedRun {
+            let key = JobKey::canonical(&job.namespace, &job.id);
+            if body.alloc_modify_index != 0 {
+                self.note_update_in_place(&key, &Id::new(&body.id), job.version);
+                continue;
+            }
+            let run = self.placed.entry(key).or_insert_with(|| PlacedRun {
                 parent_id: (*job.parent_id).into(),
                 launch: Index(job.create_index),
                 is_on_every_node: job.job_type().is_on_every_node(),
@@ -88,6 +93,14 @@ impl StatelessRuns {
                 group,
                 version: job.version,
             });
+        }
+    }
+
+    fn note_update_in_place(&mut self, job: &JobKey, id: &Id, version: u64) {
+        if let Some(run) = self.placed.get_mut(job)
+            && let Some(alloc) = run.allocs.iter_mut().find(|alloc| alloc.id == *id)
+        {
+            alloc.version = version;
         }
     }
 

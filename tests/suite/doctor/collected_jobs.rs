@@ -92,3 +92,14 @@ fn a_failed_job_that_was_collected_before_the_oldest_snapshot_is_listed() {
     story.succeed(again).collect(&[again]).collect_job("backfill");
     assert_eq!(names(&problems_after_snapshot(&story, first, 1)), [""; 0]);
 }
+
+#[test]
+fn an_allocation_that_was_updated_in_place_fails_for_the_new_version() {
+    let mut story = Story::new();
+    let first = story.next_index();
+    let updated = story.run(&batch("backfill"));
+    let added = story.submit(&batch("backfill").count(2)).update_in_place(updated).place_number("backfill", 1, "ash");
+    story.start(added).succeed(added).fail(updated).wait(4.hours());
+    story.collect(&[updated, added]).collect_job("backfill");
+    assert_eq!(names(&problems_after_snapshot(&story, first, 1)), ["task_failed backfill"]);
+}
