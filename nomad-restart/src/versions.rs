@@ -77,8 +77,10 @@ fn is_set(value: &Value) -> bool {
 pub enum Rollout {
     /// No request of this restart can move an allocation that may serve to another version.
     Settled,
-    /// Nomad itself is moving allocations to the latest version.
-    UnderWay,
+    /// Nomad itself is moving allocations to the latest version, and this many are left.
+    UnderWay {
+        outdated: usize,
+    },
     Abandoned(MixedVersions),
 }
 
@@ -103,17 +105,18 @@ impl Rollout {
             return Ok(Rollout::Settled);
         }
         let job = &now.job;
+        let under_way = Rollout::UnderWay { outdated: outdated.len() };
         if source.evaluations(&job.id)?.iter().any(|evaluation| evaluation.is_imminent(&now.allocs))
             || source.deployment(&job.id)?.as_ref().is_some_and(Deployment::is_active)
         {
-            return Ok(Rollout::UnderWay);
+            return Ok(under_way);
         }
         let later = source.allocs(&job.id)?;
         let is_unchanged = |alloc: &&Alloc| {
             later.iter().any(|same| same.id == alloc.id && same.job_version == alloc.job_version && same.stays())
         };
         if !outdated.iter().all(is_unchanged) || source.job(&job.id)?.is_none_or(|later| later.version != job.version) {
-            return Ok(Rollout::UnderWay);
+            return Ok(under_way);
         }
         let mut running = BTreeSet::new();
         for alloc in outdated {

@@ -127,11 +127,11 @@ impl Decider {
                 grace: Duration::ZERO,
             });
         }
-        if matches!(reading.rollout, Rollout::UnderWay) {
+        if let Rollout::UnderWay { outdated } = reading.rollout {
             return Some(Obstacle {
                 why: format!("waiting for Nomad to deploy version {}", reading.now.job.version),
                 remedy: "let it finish, or revert the job",
-                reached: Milestone::Deployment(reading.now.last_index()),
+                reached: Milestone::Outdated(outdated),
                 grace: Duration::ZERO,
             });
         }

@@ -15,8 +15,10 @@ pub struct Obstacle {
 /// How far the thing that is waited for has come.
 #[derive(Clone, Copy)]
 pub enum Milestone {
-    /// The index of the last change that a rollout has made.
+    /// The index of the last change to a deployment.
     Deployment(u64),
+    /// The number of allocations that a rollout has yet to replace.
+    Outdated(usize),
     /// The number of allocations that have begun to migrate.
     Migrations(usize),
     AllocationsUp(usize),
@@ -29,6 +31,7 @@ pub enum Milestone {
 pub struct Stall {
     since: Instant,
     deployment: Option<u64>,
+    outdated: Option<Reverse<usize>>,
     migrations: Option<usize>,
     allocations_up: Option<usize>,
     slots_owed: Option<Reverse<usize>>,
@@ -37,12 +40,21 @@ pub struct Stall {
 
 impl Stall {
     pub fn new(since: Instant) -> Stall {
-        Stall { since, deployment: None, migrations: None, allocations_up: None, slots_owed: None, suspicions: None }
+        Stall {
+            since,
+            deployment: None,
+            outdated: None,
+            migrations: None,
+            allocations_up: None,
+            slots_owed: None,
+            suspicions: None,
+        }
     }
 
     pub fn time_without_progress(&mut self, reached: Milestone, time: Instant) -> Duration {
         let is_progress = match reached {
             Milestone::Deployment(index) => raise(&mut self.deployment, index),
+            Milestone::Outdated(count) => raise(&mut self.outdated, Reverse(count)),
             Milestone::Migrations(count) => raise(&mut self.migrations, count),
             Milestone::AllocationsUp(count) => raise(&mut self.allocations_up, count),
             Milestone::SlotsOwed(count) => raise(&mut self.slots_owed, Reverse(count)),
