@@ -182,7 +182,8 @@ impl Decider {
                 Progress::Settled(settlement) => {
                     self.owed.remove(&slot.alloc);
                     self.record.owed.retain(|other| other.alloc != slot.alloc);
-                    if matches!(settlement, Settlement::Proven { .. }) {
+                    // The user is asked only once about an allocation that keeps crashing.
+                    if matches!(settlement, Settlement::Proven { .. }) && !self.passed_over.contains(&slot.alloc) {
                         self.settled.follow(&slot, reading, &mut self.record);
                     }
                 }
@@ -293,7 +294,7 @@ impl Decider {
         if let Some(slot) = self.record.restarting.iter().find(|slot| slot.alloc == alloc).cloned() {
             self.record.skipped.push(slot.clone());
             self.record.owe(slot);
-        } else if !self.passed_over.iter().any(|id| id == alloc) {
+        } else {
             self.passed_over.push(alloc.to_owned());
         }
         self.owed.retain(|alloc, _| self.record.owed.iter().any(|slot| slot.alloc == *alloc));

@@ -60,7 +60,7 @@ fn the_law_holds_in_a_sample() {
 /// restart of a system job's failed canary. A change to the draws gives their seeds other stories.
 #[test]
 fn the_law_holds_in_rare_stories() {
-    check([644, 2103, 3694, 51_119]);
+    check([644, 2103, 3694, 51_119, 60_877]);
 }
 
 #[test]
