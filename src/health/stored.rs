@@ -23,7 +23,7 @@ use crate::model::dependencies::{FacilityNeed, JobOffer, services_needed};
 use crate::model::memory::TaskMemory;
 use crate::model::needs::JobNeeds;
 use crate::model::resources::ResourceAmounts;
-use crate::model::scheduler::SchedulerRules;
+use crate::model::scheduler::{self, SchedulerRules};
 use crate::model::settings::{GroupSettings, RescheduleLimit, groups_without_reschedule_limit};
 use crate::rows::bodies::{self, Body};
 use crate::rows::{Bodies, Row, RowError, StateRow, canonical};
@@ -185,10 +185,8 @@ impl<'b> StoredValues<'b> {
         })
     }
 
-    /// Returns how many nodes the scheduler could choose from when it placed an allocation, if the row says so.
     pub fn available_nodes(&self, alloc: Origin) -> Option<i64> {
-        let row = bodies::object(self, "Allocation", Some(alloc)).ok()?;
-        row["Metrics"]["NodesAvailable"].fields().filter_map(|(_, count)| count.as_int()).reduce(i64::saturating_add)
+        scheduler::available_nodes(&bodies::object(self, "Allocation", Some(alloc)).ok()?)
     }
 
     pub fn has_unknown_pool_setting(&self, pool: Origin) -> bool {

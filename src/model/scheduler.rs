@@ -1,5 +1,6 @@
-//! The rules of placement that differ between the versions of Nomad.
+//! The rules of placement that differ between the versions of Nomad, and the scheduler's note on a placement.
 
+use crate::rows::Row;
 use crate::types::Version;
 
 #[derive(Clone, Copy, Debug)]
@@ -24,4 +25,9 @@ impl Default for SchedulerRules {
     fn default() -> Self {
         SchedulerRules::of(Version::NEWEST)
     }
+}
+
+/// Returns how many nodes the scheduler could choose from when it placed an allocation, if the row says so.
+pub fn available_nodes(alloc: &Row) -> Option<i64> {
+    alloc["Metrics"]["NodesAvailable"].fields().filter_map(|(_, count)| count.as_int()).reduce(i64::saturating_add)
 }
