@@ -38,7 +38,7 @@ impl Check for RunsFailing {
                 outcome: last.end.outcome.clone(),
                 has_successes: tally.is_mostly_failing,
             };
-            let mut diagnosis =
+            let diagnosis =
                 Diagnosis::new(runs.since, symptom)
                     .with_error(message.map(|text| {
                         SharedError::reported(text, &job.cluster.error(text), &[&key.id, &last.group, task])
@@ -46,10 +46,8 @@ impl Check for RunsFailing {
                     .with_client_error(message.map(|text| job.cluster.error(text)))
                     .extent(runs.count)
                     .effect(effect(job, runs))
-                    .in_child(&last.child);
-            if !last.end.alloc.is_empty() {
-                diagnosis.finding.evidence.allocations.push(last.end.alloc.to_string());
-            }
+                    .in_child(&last.child)
+                    .in_alloc_of(&last.end);
             let inquiry = match last.end.outcome {
                 RunOutcome::Killed(_) if runs.count > 1 => None,
                 RunOutcome::Killed(_) => run_unfinished::kill_of(job.cluster, &last.end),

@@ -22,9 +22,5 @@ pub fn end_of<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Op
 }
 
 pub fn diagnose<'e>(end: &RunEnd, symptom: impl Into<Symptom>) -> Diagnosis<'e> {
-    let mut diagnosis = Diagnosis::new(end.at, symptom).effect(SymptomEffect::Stuck);
-    if !end.alloc.is_empty() {
-        diagnosis.finding.evidence.allocations.push(end.alloc.to_string());
-    }
-    diagnosis
+    Diagnosis::new(end.at, symptom).effect(SymptomEffect::Stuck).in_alloc_of(end)
 }

@@ -18,6 +18,7 @@ use crate::doctor::settings::DecidingSetting;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment};
 use crate::health::Mark;
+use crate::health::runs::RunEnd;
 use crate::types::JobKey;
 
 /// The `object` of the scheduler's problems.
@@ -126,6 +127,14 @@ impl<'e> Diagnosis<'e> {
     /// `command` is a subcommand of `nomad` that changes nothing. Those that do are in `advice/`.
     pub fn next_nomad(self, command: &str, namespace: &str, operand: &str) -> Self {
         self.next(NextCommand::Nomad(NomadCommand::new(command).in_namespace(namespace).with(operand)))
+    }
+
+    /// Cites the allocation that decided a run, unless only the job's summary shows its end.
+    pub fn in_alloc_of(mut self, end: &RunEnd) -> Self {
+        if !end.alloc.is_empty() {
+            self.finding.evidence.allocations.push(end.alloc.to_string());
+        }
+        self
     }
 
     pub fn in_allocs<'a>(mut self, allocs: impl IntoIterator<Item = &'a Alloc>) -> Self {
