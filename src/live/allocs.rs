@@ -158,8 +158,8 @@ fn node_counter<'l>(lists: &'l JobLists, plan: &ReadPlan<'_>) -> Option<&'l str>
     if job.job_summary["Summary"].as_object()?.values().all(|counts| counts["Failed"] == 0 && counts["Lost"] == 0) {
         return None;
     }
-    let own = lists.allocs.iter().filter(|alloc| alloc.job() == job.key());
-    own.max_by_key(|alloc| (alloc.create_index, &alloc.id)).map(|alloc| &*alloc.id)
+    let allocs = lists.allocs.iter().filter(|alloc| alloc.job() == job.key());
+    allocs.max_by_key(|alloc| (alloc.create_index, &alloc.id)).map(|alloc| &*alloc.id)
 }
 
 /// Returns the running allocations whose checks the question needs.

@@ -179,7 +179,7 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
         failure: last_failure(alloc),
         was_healthy: alloc.is_healthy() == Some(true),
         is_client_silent: matches!(unread, Some(UnreadChecks::SilentClient | UnreadChecks::SkippedClient)),
-        tasks: alloc.tracked.tasks.iter().map(|own| task(own, slot(own), collected_crashes)).collect(),
+        tasks: alloc.tracked.tasks.iter().map(|tracked| task(tracked, slot(tracked), collected_crashes)).collect(),
     }
 }
 
@@ -188,7 +188,7 @@ fn collected_crashes<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Optio
     let traces = job.traces();
     let reschedules = job.cluster.stored.reschedules(alloc.row.origin);
     if alloc.row.is_terminal()
-        || !reschedules.iter().any(|own| traces.is_collected(own))
+        || !reschedules.iter().any(|reschedule| traces.is_collected(reschedule))
         || traces.earlier_failures(job.group(&alloc.row.task_group)?) == 0
     {
         return None;

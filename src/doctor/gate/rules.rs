@@ -339,7 +339,8 @@ impl DeployView<'_> {
 
     /// Returns as much of a series of crashes as counts against the deploy.
     fn since_deploy(&self, crashes: Option<TaskCrashes>) -> Option<TaskCrashes> {
-        let crashes = crashes.filter(|own| own.version >= self.deploy.version && own.last >= self.deploy.time)?;
+        let crashes =
+            crashes.filter(|series| series.version >= self.deploy.version && series.last >= self.deploy.time)?;
         Some(TaskCrashes {
             longest_run: crashes.longest_run.min(crashes.last.duration_since(self.deploy.time)),
             ..crashes
