@@ -4,6 +4,8 @@
 //! This law runs the program on real logs, and compares every table. `ledger::growth` cuts long generated logs, and
 //! compares the tables of the audit.
 
+use std::ops::RangeInclusive;
+
 use serde_json::Value;
 
 use super::support::answer::{ask, document, quoted};
@@ -113,10 +115,17 @@ fn check_overlap(trial: &mut Trial<'_>) {
     }
     let mut cuts = trial.some(2, 1..entries.len());
     cuts.sort();
+    check_overlap_of(trial, &entries, cuts[0]..=cuts[1]);
+}
+
+/// Both files have the entries at the positions `shared`.
+fn check_overlap_of(trial: &mut Trial<'_>, entries: &[&str], shared: RangeInclusive<usize>) {
     let [whole, older, newer] = ["whole", "older", "newer"].map(|name| trial.file(&format!("{name}.ndjson")));
-    for (file, part) in [(&whole, &entries[..]), (&older, &entries[..=cuts[1]]), (&newer, &entries[cuts[0]..])] {
-        std::fs::write(file, part.join("\n")).unwrap();
-    }
+    std::fs::write(&whole, entries.join("\n")).unwrap();
+    std::fs::write(&older, entries[..=*shared.end()].join("\n")).unwrap();
+    // The error about an unreadable entry names its line, so each entry keeps its line.
+    let blank_lines = "\n".repeat(*shared.start());
+    std::fs::write(&newer, blank_lines + &entries[*shared.start()..].join("\n")).unwrap();
     let [whole_ledger, joined_ledger] = ["whole.db", "joined.db"].map(|name| trial.file(name));
     let (expected, whole_line) = audit_files(&[&whole], &whole_ledger);
     let (found, joined_line) = audit_files(&[&older, &newer], &joined_ledger);
@@ -131,6 +140,15 @@ fn check_overlap(trial: &mut Trial<'_>) {
 #[test]
 fn two_overlapping_files_equal_the_whole_file() {
     try_law(vec![first_recording()], check_overlap);
+}
+
+#[test]
+fn two_overlapping_files_prove_no_more_across_a_gap_than_the_whole_file() {
+    try_law(vec![fixture("reports/restore-drops-nodes/raft.tar.gz")], |trial| {
+        let exported = trial.ask("logs --format ndjson").stdout;
+        let entries: Vec<&str> = exported.lines().collect();
+        check_overlap_of(trial, &entries, 2..=5);
+    });
 }
 
 #[test]

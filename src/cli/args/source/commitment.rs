@@ -61,7 +61,9 @@ pub fn most_up_to_date(paths: &[PathBuf], reporter: &Reporter) -> Result<ReplayS
         };
         reporter.warn(format!("{}{advice}", difference.detail));
     }
-    let proven = by_snapshots(&evidence).max(proven);
+    // The replay judges what the log's own entries prove, as it does for one path. It takes no proof across a gap.
+    let by_others = if comparison.committed.by.is_some() { proven } else { Index(0) };
+    let proven = by_snapshots(&evidence).max(by_others);
     let mut source = ReplaySource { evidence, proven, altered: Vec::new() };
     if !comparison.differences.iter().any(|difference| is_serious(difference.kind)) {
         source.add_older_evidence(given.into_iter().map(|server| server.evidence).collect(), reporter)?;
