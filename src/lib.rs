@@ -56,62 +56,50 @@
 // Only the command line prints.
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
-#[doc(hidden)]
-pub use model::schedule::launches_after;
-pub use moved::engine::{entry, evidence, fsm};
-pub use moved::root::*;
-pub use raftscope_engine::{error, replay, rows, types};
+// The folders are listed by layer, and none imports from a later layer. The engine is below them all. A hidden folder
+// is public only for the command line.
 
-// The modules are listed by layer, and none imports from a later layer. The engine is below them all.
+#[doc(hidden)]
+pub mod support;
 
-// These tools know nothing about jobs.
 #[doc(hidden)]
-pub mod encoding;
-pub mod follow;
-pub mod jq;
-#[doc(hidden)]
-pub mod quoting;
-pub mod shell;
+pub mod cluster;
 
-// These modules say what rows and entries mean, and which of them a question selects.
-mod acts;
 #[doc(hidden)]
-pub mod coverage;
-pub mod filter;
-mod model;
-#[doc(hidden)]
-pub mod words;
+pub mod query;
 
-// These modules answer questions about the evidence.
 pub mod audit;
-pub mod compare;
-pub mod doctor;
-mod health;
-pub mod history;
-pub mod questions;
-pub mod restarts;
 
-// These modules read a running cluster, track which answers are new, and store answers.
-#[doc(hidden)]
-pub mod feed;
-pub mod ledger;
+pub mod doctor;
+
 #[cfg(feature = "live")]
 #[doc(hidden)]
 pub mod live;
 
-// These modules write answers as tables, JSON, CSV and metrics.
-#[doc(hidden)]
-pub mod metrics;
+pub mod ledger;
+
 pub mod render;
 
-// These modules combine the other layers for a whole task.
+#[doc(hidden)]
+pub mod run;
+
 #[cfg(unix)]
 pub mod api;
-pub mod auditor;
-#[doc(hidden)]
-pub mod diagnosis;
-pub mod record;
+
 pub mod report;
 
-// This module keeps the old paths of public items working.
-mod moved;
+mod compat;
+
+#[doc(hidden)]
+pub use cluster::model::schedule::launches_after;
+pub use compat::engine::{entry, evidence, fsm};
+pub use compat::root::*;
+#[doc(inline)]
+pub use compat::{follow, record};
+#[doc(inline)]
+pub use query::{compare, filter, history, questions, restarts};
+pub use raftscope_engine::{error, replay, rows, types};
+#[doc(inline)]
+pub use run::auditor;
+#[doc(inline)]
+pub use support::{jq, shell};

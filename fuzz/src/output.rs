@@ -1,7 +1,9 @@
 //! The output of a task. Form feeds separate its stderr, its stdout and an argument of its job.
 
-use raftscope::quoting::{BothStreams, LONGEST_LINE, MOST_LINES, OutputHider, RunPeriod, choose_excerpt, decode_log};
 use raftscope::rows::Row;
+use raftscope::support::task_output::{
+    BothStreams, LONGEST_LINE, MOST_LINES, OutputHider, RunPeriod, choose_excerpt, decode_log,
+};
 use raftscope::types::text::is_tricky;
 
 const SECRET: &str = "otter-quartz-meadow";

@@ -16,7 +16,7 @@ use crate::fsm::row::Job;
 use crate::fsm::state::fold;
 use crate::fsm::table::TableName;
 use crate::rows::{Row, StateRow};
-use crate::shell;
+use crate::support::shell;
 use crate::types::JobKey;
 
 const STUB: &str = "ID ParentID Name Namespace Datacenters NodePool Multiregion Type Priority Stop Status \

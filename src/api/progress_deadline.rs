@@ -6,7 +6,7 @@
 use std::ops::ControlFlow;
 
 use super::ApiCall;
-use crate::acts::decode;
+use crate::cluster::acts::decode;
 use crate::entry::message::Message;
 use crate::evidence::Scanned;
 use crate::evidence::time::GoTime;

@@ -7,11 +7,11 @@ use serde::Serialize;
 
 use super::fault::{Fault, FaultEnd, WrongCount};
 use super::mechanism::Mechanism;
+use crate::cluster::words::names::named_enum;
 use crate::replay::clock::EntryRef;
 use crate::replay::committed::Committed;
 use crate::replay::counts::{Bounds, ChildCounts};
 use crate::types::{Index, JobKey};
-use crate::words::names::named_enum;
 
 /// The value of `until_entry` if nothing shows whether the count was right after that entry.
 pub(crate) const UNKNOWN_RESULT: &str = "unknown";

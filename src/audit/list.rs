@@ -11,7 +11,7 @@ use super::fault::kept::{KeptFault, KeptFinding};
 use super::fault::negative::SubtractedChild;
 use super::finding::{Finding, FindingKind, Until};
 use super::restore;
-use crate::acts::senders::Senders;
+use crate::cluster::acts::senders::Senders;
 use crate::fsm::state::State;
 use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};

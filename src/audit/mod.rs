@@ -38,15 +38,15 @@ pub mod words;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::acts::senders::Senders;
+use crate::cluster::acts::senders::Senders;
 use crate::entry::message_type::MessageTypes;
+use crate::query::restarts::Collector;
+use crate::query::restarts::threshold::Amount;
 use crate::replay::Replay;
 use crate::replay::base::Base;
 use crate::replay::clock::{self, EntryRef, EntryTime};
 use crate::replay::committed::Committed;
 use crate::replay::reconstruct::Reconstruction;
-use crate::restarts::Collector;
-use crate::restarts::threshold::Amount;
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
 use changes::PendingChanges;

@@ -16,10 +16,10 @@ use crate::evidence::Log;
 use crate::evidence::snapshot::Snapshot;
 use crate::fsm::Fsm;
 use crate::fsm::state::State;
-use crate::jq::Expression;
 use crate::replay::counts::Balance;
 use crate::replay::whatif::Altered;
 use crate::replay::{Replay, Replayed, Subscriber, UncomparedSnapshots, replay};
+use crate::support::jq::Expression;
 use crate::types::{Index, JobKey, Position};
 
 /// What takes a cause away.

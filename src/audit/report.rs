@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::evidence::DamageKind;
 use crate::evidence::coverage::PartialSource;
 use crate::evidence::window::Window;
-use crate::filter::Filter;
+use crate::query::filter::Filter;
 use crate::replay::Replay;
 use crate::replay::base::{Base, Hole};
 use crate::replay::notes::Notes;

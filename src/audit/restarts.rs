@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::finding::{Finding, FindingKind, Until};
+use crate::cluster::words::counted;
 use crate::entry::message_type::MessageTypes;
+use crate::query::restarts::{Moment, Restart};
 use crate::replay::clock::EntryRef;
-use crate::restarts::{Moment, Restart};
-use crate::words::counted;
 
 /// `None` if enough allocations ran.
 pub(crate) fn finding(restart: &Restart, types: &MessageTypes) -> Option<Finding> {

@@ -10,7 +10,7 @@ use super::fault::negative::NegativeChildren;
 use super::fault::{Fault, FinalJobs, JobsWithoutState, WrongCount};
 use super::finding::{Finding, FindingKind};
 use super::{Audit, fault, finding, restarts};
-use crate::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
+use crate::cluster::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
 use crate::fsm::state::State;
 use crate::types::{Index, JobKey};
 

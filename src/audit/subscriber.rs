@@ -7,6 +7,7 @@ use super::detect::detectors;
 use super::fault::FaultEnd;
 use super::finding::{Finding, FindingKind, Until};
 use super::{Audit, restore};
+use crate::cluster::words::counted;
 use crate::evidence::{Damage, DamageKind, LogType, Record};
 use crate::fsm::outcome::Outcome;
 use crate::fsm::state::State;
@@ -15,7 +16,6 @@ use crate::replay::committed::{self};
 use crate::replay::reconstruct::Reconstruction;
 use crate::replay::{Rebased, Replayed, Subscriber};
 use crate::types::{Index, Term};
-use crate::words::counted;
 
 impl Subscriber for Audit<'_> {
     fn base(&mut self, state: &State, index: Index, term: Term) {

@@ -13,7 +13,7 @@ use std::thread;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use raftscope::error::Error;
-use raftscope::filter::StatusOwner;
+use raftscope::query::filter::StatusOwner;
 
 mod args;
 mod commands;
@@ -143,7 +143,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> Exit {
     }
     let again = args.clone();
     let run = |args, stack| {
-        raftscope::jq::limit_stack(stack);
+        raftscope::support::jq::limit_stack(stack);
         guarded(args)
     };
     match thread::Builder::new().name("raftscope".into()).stack_size(STACK).spawn(move || run(args, STACK)) {

@@ -9,20 +9,20 @@ use super::checks::support::terms::ProblemObject;
 use super::cluster::targets::CheckTarget;
 use super::episodes::CheckGap;
 use super::{DescriptionSource, Doctor, DoctorReport};
-use crate::acts::{Subject, job_name};
 use crate::audit::draft::DraftReport;
 use crate::audit::verdict;
-use crate::coverage::topics::CheckTopic;
-use crate::coverage::{CoverageLimits, KnownState, QuestionScope, topics};
+use crate::cluster::acts::{Subject, job_name};
+use crate::cluster::coverage::topics::CheckTopic;
+use crate::cluster::coverage::{CoverageLimits, KnownState, QuestionScope, topics};
+use crate::cluster::health::live_checks::CheckVerdict;
+use crate::cluster::model::statuses::HasJobType;
+use crate::cluster::words::{capitalized, first_few, health_check};
 use crate::evidence::coverage::PartialSource;
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
-use crate::health::live_checks::CheckVerdict;
-use crate::model::statuses::HasJobType;
 use crate::replay::Replay;
 use crate::types::JobKey;
-use crate::words::{capitalized, first_few, health_check};
 
 /// What somebody has asked the doctor about.
 #[derive(Clone, Copy)]

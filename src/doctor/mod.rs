@@ -41,22 +41,22 @@ mod watch;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::acts::revealed_values::SecretValues;
-use crate::acts::{ActReader, Scope, Subject, decode, is_launch};
-use crate::coverage::topics;
+use crate::cluster::acts::revealed_values::SecretValues;
+use crate::cluster::acts::{ActReader, Scope, Subject, decode, is_launch};
+use crate::cluster::coverage::topics;
+pub use crate::cluster::health::Mark;
+use crate::cluster::health::TrackedRequest;
+#[doc(hidden)]
+pub use crate::cluster::health::live_checks::LiveChecks;
+use crate::cluster::health::outages::ShortfallQueue;
+use crate::cluster::health::stored::StoredValues;
+use crate::cluster::health::thresholds::RECENT_ELECTIONS;
+use crate::cluster::health::timeline::JobAvailability;
+use crate::cluster::model::scheduler::SchedulerRules;
 use crate::entry::message::Message;
 use crate::evidence::snapshot::SnapshotInfo;
 use crate::evidence::{Evidence, Record};
 use crate::fsm::state::State;
-pub use crate::health::Mark;
-use crate::health::TrackedRequest;
-#[doc(hidden)]
-pub use crate::health::live_checks::LiveChecks;
-use crate::health::outages::ShortfallQueue;
-use crate::health::stored::StoredValues;
-use crate::health::thresholds::RECENT_ELECTIONS;
-use crate::health::timeline::JobAvailability;
-use crate::model::scheduler::SchedulerRules;
 use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;

@@ -19,9 +19,9 @@ use super::problems::wrong_count;
 use super::view::report::DoctorReport;
 use super::{Doctor, advice, incidents};
 use crate::audit::fault::Fault;
-use crate::follow::StartCause;
-use crate::health::thresholds::DECISION_MEMORY;
+use crate::cluster::health::thresholds::DECISION_MEMORY;
 use crate::replay::Replay;
+use crate::replay::follow::StartCause;
 use crate::types::Index;
 use quiet::{QuietClock, QuietTime};
 

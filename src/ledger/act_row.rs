@@ -6,16 +6,18 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::sql::{CachedQueries, index, insert, int, non_empty, time_at, time_text};
-use crate::acts::hidden_values::RepeatedValue;
-use crate::acts::node_facts::NodeFacts;
-use crate::acts::object::ClusterObject;
-use crate::acts::released::{self, ReleasedEvent};
-use crate::acts::senders::{Sender, TokenOwner};
-use crate::acts::{Act, Action, Effect, JobPart, JobTarget, NodeTarget, ObjectRef, Scope, Stamp, Target, TargetKind};
+use crate::cluster::acts::hidden_values::RepeatedValue;
+use crate::cluster::acts::node_facts::NodeFacts;
+use crate::cluster::acts::object::ClusterObject;
+use crate::cluster::acts::released::{self, ReleasedEvent};
+use crate::cluster::acts::senders::{Sender, TokenOwner};
+use crate::cluster::acts::{
+    Act, Action, Effect, JobPart, JobTarget, NodeTarget, ObjectRef, Scope, Stamp, Target, TargetKind,
+};
+use crate::cluster::words::{Event, kind};
 use crate::fsm::id::Id;
 use crate::replay::clock::{EntryTime, TimeSource};
 use crate::types::{ChildId, Index, JobKey, Term};
-use crate::words::{Event, kind};
 
 /// The column `facts`: all of an act that no other column has.
 #[derive(Default, Serialize, Deserialize)]

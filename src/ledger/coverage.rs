@@ -8,11 +8,11 @@ use serde::Serialize;
 
 use super::schema;
 use super::sql::{CachedQueries, index, time_at};
-use crate::acts::released::ReleasedEvent;
-use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, Scope, Stamp, Target};
+use crate::cluster::acts::released::ReleasedEvent;
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::acts::{Act, Action, Scope, Stamp, Target};
+use crate::cluster::words::{kind, times};
 use crate::types::Index;
-use crate::words::{kind, times};
 
 /// Entries that no copy of the log has contributed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]

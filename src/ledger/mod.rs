@@ -27,6 +27,8 @@ pub mod parquet;
 pub mod parquet;
 pub(crate) mod ranges;
 mod reader;
+#[doc(hidden)]
+pub mod record;
 mod retention;
 mod revisions;
 mod schema;

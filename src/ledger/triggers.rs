@@ -6,7 +6,7 @@ use rusqlite::{Connection, ErrorCode, Result as Sqlite};
 
 use super::LedgerProblem;
 use super::sql::CachedQueries;
-use crate::words::joined_by;
+use crate::cluster::words::joined_by;
 
 struct Trigger {
     name: String,

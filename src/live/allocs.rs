@@ -16,11 +16,11 @@ use super::failure::{LiveError, unless};
 use super::jobs::{JobSpecs, VersionSpec};
 use super::lists::{JobLists, ListedAlloc, ListedDeployment, OfJob};
 use super::{LivePurpose, ReadPlan};
+use crate::cluster::model::outline::GroupOutline;
+use crate::cluster::model::statuses::DesiredStatus;
 use crate::evidence::answers::{AnsweredState, EncodedFields};
 use crate::evidence::coverage::TableCoverage;
 use crate::fsm::table::TableName;
-use crate::model::outline::GroupOutline;
-use crate::model::statuses::DesiredStatus;
 use crate::types::JobKey;
 
 /// At most this many allocations are read one by one, apart from those that nothing else can stand in for.

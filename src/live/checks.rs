@@ -13,13 +13,13 @@ use super::failure::{LiveError, unless};
 use super::lists::{ListedAlloc, OfJob};
 use super::traffic::together;
 use super::{ReadPlan, consul};
-use crate::fsm::id::Id;
-use crate::health::live_checks::{
+use crate::cluster::health::live_checks::{
     AllocChecks, CheckKind, CheckReport, CheckStatus, LiveChecks, MOST_CHECKED_ALLOCS, UnreadChecks,
 };
-use crate::model::checks::ServiceRegistry;
-use crate::model::checks::declared::DeclaredChecks;
-use crate::model::statuses::{ClientStatus, DesiredStatus};
+use crate::cluster::model::checks::ServiceRegistry;
+use crate::cluster::model::checks::declared::DeclaredChecks;
+use crate::cluster::model::statuses::{ClientStatus, DesiredStatus};
+use crate::fsm::id::Id;
 use crate::types::JobKey;
 use crate::types::text::cut;
 

@@ -14,10 +14,10 @@ use super::extent::is_in_family;
 use super::failure::LiveError;
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, ListedAlloc, ListedJob, OfJob};
-use crate::health::thresholds::RECENT_CHANGE;
-use crate::model::dependencies::{Facility, FacilityNeed};
-use crate::model::resources::Resource;
-use crate::model::statuses::DesiredStatus;
+use crate::cluster::health::thresholds::RECENT_CHANGE;
+use crate::cluster::model::dependencies::{Facility, FacilityNeed};
+use crate::cluster::model::resources::Resource;
+use crate::cluster::model::statuses::DesiredStatus;
 use crate::types::JobKey;
 
 /// Where jobs are ranked, by their size or by their last update, this many of the first are read.

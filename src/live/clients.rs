@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use super::api::NomadApi;
 use super::failure::LiveError;
-use crate::health::live_checks::TIME_FOR_CLIENTS;
+use crate::cluster::health::live_checks::TIME_FOR_CLIENTS;
 
 /// After this many clients have not answered, no further one is asked. That bounds the wait for a frozen rack.
 const MOST_SILENT_CLIENTS: usize = 4;

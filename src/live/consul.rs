@@ -11,8 +11,10 @@ use super::ReadPlan;
 use super::api::ApiEndpoint;
 use super::checks::{RunningAlloc, shortened};
 use super::failure::{ApiOwner, LiveError};
-use crate::health::live_checks::{AllocChecks, CheckKind, CheckReport, CheckStatus, MOST_CHECKED_ALLOCS, UnreadChecks};
-use crate::model::checks::ServiceRegistry;
+use crate::cluster::health::live_checks::{
+    AllocChecks, CheckKind, CheckReport, CheckStatus, MOST_CHECKED_ALLOCS, UnreadChecks,
+};
+use crate::cluster::model::checks::ServiceRegistry;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use crate::health::Mark;
-use crate::health::graph::{DependencyGraph, Provider};
-use crate::model::JobModel;
-use crate::model::dependencies::{Facility, FacilityNeed, services_needed};
+use crate::cluster::health::Mark;
+use crate::cluster::health::graph::{DependencyGraph, Provider};
+use crate::cluster::model::JobModel;
+use crate::cluster::model::dependencies::{Facility, FacilityNeed, services_needed};
 use crate::types::JobKey;
 
 /// Where the providers of a job's services can be.

@@ -13,11 +13,11 @@ use super::jobs::JobSpecs;
 use super::lists::JobLists;
 use super::names::NamedJobs;
 use super::rights::{NamespaceRight, TokenRights};
+use crate::cluster::model::dependencies::FacilityNeed;
+use crate::cluster::words::first_few;
 use crate::error::Error;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
-use crate::model::dependencies::FacilityNeed;
 use crate::types::{ChildId, JobKey, LaunchKind, suggest};
-use crate::words::first_few;
 
 /// In a cluster with at most this many jobs, any trouble of a job is reason enough to read the others.
 const SMALL_CLUSTER: usize = 300;

@@ -12,11 +12,11 @@ use super::failure::LiveError;
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, ListedJob, OfJob};
 use super::{LivePurpose, ReadPlan};
+use crate::cluster::model::JobModel;
+use crate::cluster::model::statuses::{HasStatus, JobStatus};
 use crate::evidence::answers::AnsweredState;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::TableName;
-use crate::model::JobModel;
-use crate::model::statuses::{HasStatus, JobStatus};
 use crate::types::{ChildId, JobKey};
 
 pub(super) fn add(

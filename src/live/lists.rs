@@ -17,13 +17,13 @@ use super::names::unlisted_job;
 use super::services::ReadServices;
 use super::traffic::together;
 use super::{LivePurpose, ReadPlan};
-use crate::fsm::row::is_on_every_node;
-use crate::fsm::table::TableName;
-use crate::health::thresholds::RECENT_CHANGE;
-use crate::model::outline::GroupOutline;
-use crate::model::statuses::{
+use crate::cluster::health::thresholds::RECENT_CHANGE;
+use crate::cluster::model::outline::GroupOutline;
+use crate::cluster::model::statuses::{
     ClientStatus, DeploymentStatus, DesiredStatus, EvalStatus, HasStatus, JobStatus, JobType, TaskStatus,
 };
+use crate::fsm::row::is_on_every_node;
+use crate::fsm::table::TableName;
 use crate::types::JobKey;
 
 /// The rows of up to this many jobs are asked for job by job. For more, the lists of their namespace are cheaper.

@@ -46,7 +46,8 @@ use jiff::SignedDuration;
 use raftscope_client::connect::variable;
 use serde::de::DeserializeOwned;
 
-use crate::coverage::{namespaces_in_words, regions_in_words, stale_read_in_words};
+use crate::cluster::coverage::{namespaces_in_words, regions_in_words, stale_read_in_words};
+use crate::cluster::words::counted;
 use crate::doctor::LiveChecks;
 use crate::error::Error;
 use crate::evidence::Evidence;
@@ -57,7 +58,6 @@ use crate::fsm::state::fold;
 use crate::fsm::table::TableName;
 use crate::replay::notes::Notes;
 use crate::types::JobKey;
-use crate::words::counted;
 use api::{ApiPath, FirstAnswer, NomadApi};
 pub use api::{LiveProgress, ProgressListener};
 use extent::{JobAccess, ReadExtent};

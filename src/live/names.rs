@@ -11,15 +11,15 @@ use super::failure::{LiveError, RequestFailure, unless};
 use super::lists::ListedJob;
 use super::rights::NamespaceRight;
 use super::traffic::together;
-use crate::acts::object::ObjectKind;
-use crate::acts::{Subject, Target, TargetKind};
-use crate::coverage::of_unknown_name;
+use crate::cluster::acts::object::ObjectKind;
+use crate::cluster::acts::{Subject, Target, TargetKind};
+use crate::cluster::coverage::of_unknown_name;
 use crate::error::Error;
 use crate::evidence::answers::AnsweredState;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::TableName;
-use crate::history::search::Search;
-use crate::history::subject::MisspeltName;
+use crate::query::history::search::Search;
+use crate::query::history::subject::MisspeltName;
 use crate::types::{JobKey, suggest};
 
 /// A name as it was typed: `web`, `shop/web`, `web@shop` or `job:web`.

@@ -7,9 +7,9 @@ use std::path::Path;
 use serde::Deserialize;
 
 use crate::doctor::SubmissionReceipt;
-use crate::encoding::decode_text;
 use crate::error::Error;
 use crate::fsm::id::Id;
+use crate::support::encoding::decode_text;
 use crate::types::Index;
 
 const MOST_BYTES: u64 = 1 << 20;

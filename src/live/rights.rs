@@ -10,7 +10,7 @@ use serde::Deserialize;
 use super::api::{ApiPath, NamedRow, NomadApi};
 use super::failure::{LiveError, RequestFailure};
 use super::traffic::together;
-use crate::model::constraints::is_glob_match;
+use crate::cluster::model::constraints::is_glob_match;
 
 /// A right within a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -9,8 +9,8 @@ use serde::Deserialize;
 use super::api::{ApiPath, NomadApi};
 use super::failure::{LiveError, unless};
 use super::traffic::together;
+use crate::cluster::words::first_few;
 use crate::evidence::coverage::FederatedRegions;
-use crate::words::first_few;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]

@@ -10,10 +10,10 @@ use super::dependencies::ReadDependencies;
 use super::failure::{LiveError, unless};
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, OfJob};
+use crate::cluster::model::dependencies::Facility;
 use crate::evidence::answers::AnsweredState;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::{RowKey, TableName};
-use crate::model::dependencies::Facility;
 use crate::types::JobKey;
 
 #[derive(Deserialize)]

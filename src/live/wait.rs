@@ -12,7 +12,7 @@ use jiff::SignedDuration;
 use super::api::{KeptAnswers, NomadApi};
 use super::failure::LiveError;
 use super::{LiveCluster, LivePurpose, LiveRequest, ReadMode, read_in_mode, receipt};
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
 use crate::doctor::{DeployMoment, Doctor, GateClock, GateMemory, GateVerdict, judge_deploy};
 use crate::error::Error;
 use crate::evidence::Evidence;

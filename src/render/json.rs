@@ -5,7 +5,7 @@ use std::io::Write;
 use super::{Format, Style, io};
 use crate::entry::json_text;
 use crate::error::Error;
-use crate::jq::Value;
+use crate::support::jq::Value;
 
 /// Writes rows as one JSON array, or as a document each.
 pub struct JsonRows<'w> {

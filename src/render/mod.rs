@@ -12,18 +12,20 @@ use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
+use crate::cluster::words::times;
 use crate::entry::json_text::members;
 use crate::error::Error;
-use crate::jq::Program;
+use crate::support::jq::Program;
 use crate::types::Term;
-use crate::words::times;
 
 pub mod csv;
 mod json;
+#[doc(hidden)]
+pub mod metrics;
 pub mod table;
 pub mod text;
 
-pub use crate::moved::render::*;
+pub use crate::compat::render::*;
 pub use json::{JsonWriter, document};
 use table::{Clip, Heading};
 

@@ -6,8 +6,8 @@ use textwrap::core::Fragment;
 use textwrap::wrap_algorithms::wrap_first_fit;
 use unicode_width::UnicodeWidthStr;
 
+use crate::cluster::words::times::TimeStyle;
 use crate::types::text::is_tricky;
-use crate::words::times::TimeStyle;
 
 /// Without an early exit, so that the compiler checks many bytes at once.
 pub(super) fn is_printable_ascii(text: &[u8]) -> bool {

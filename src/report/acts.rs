@@ -7,18 +7,18 @@ use std::sync::Arc;
 
 use super::postmortem::{ActRole, LaneKey, PersonAct, mark};
 use super::unexamined::{ReportedFailure, UnexaminedEntries};
-use crate::acts::operations::{Operation, OperationKind};
-use crate::acts::senders::{Namesakes, Sender};
-use crate::acts::{Act, ActStanding, Action, JobAction, Scope};
+use crate::cluster::acts::operations::{Operation, OperationKind};
+use crate::cluster::acts::senders::{Namesakes, Sender};
+use crate::cluster::acts::{Act, ActStanding, Action, JobAction, Scope};
+use crate::cluster::words::Event;
 use crate::doctor::Mark;
 use crate::evidence::Record;
-use crate::filter::{EntryType, Filter};
 use crate::fsm::state::State;
-use crate::history::{ActHistory, Folding, OperationList, Summaries, Wanted};
+use crate::query::filter::{EntryType, Filter};
+use crate::query::history::{ActHistory, Folding, OperationList, Summaries, Wanted};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, Term};
-use crate::words::Event;
 
 /// The history is emptied after so many entries.
 const ENTRIES_PER_DRAIN: u64 = 4096;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use crate::cluster::words::times::{self, TimeStyle};
 use crate::doctor::Mark;
 use crate::types::Index;
-use crate::words::times::{self, TimeStyle};
 
 const MOST_TICKS: i64 = 8;
 /// Milliseconds before the first problem or cause, to show what people did just before.

@@ -1,9 +1,9 @@
 //! What a report can claim from its kind of evidence. Only a running cluster has the results of health checks.
 
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
+use crate::cluster::words::{counted, first_of};
 use crate::doctor::{DoctorReport, LiveChecks};
 use crate::evidence::coverage::PartialSource;
-use crate::words::{counted, first_of};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ReportBasis {

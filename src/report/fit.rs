@@ -7,9 +7,9 @@ use super::track::CountChange;
 use super::{Chart, LogView, ReportPage};
 use crate::audit::finding::Finding;
 use crate::audit::report::AuditReport;
+use crate::cluster::words::counted;
 use crate::evidence::window::TermSpan;
 use crate::types::Index;
-use crate::words::counted;
 
 pub(super) const SIMPLIFIED: &str = "Charts with more changes, elections or marks than fit are simplified; the lowest and \
                                      highest counts are always drawn. `raftscope timeline` prints every change.";

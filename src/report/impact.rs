@@ -8,10 +8,10 @@ use super::fit::Allowance;
 use super::length::{ReportLength, SECOND};
 use super::outline::{NumberedIncident, ReportClock, numbers};
 use super::postmortem::PostMortem;
+use crate::cluster::health::thresholds::FIRST_ATTEMPT;
+use crate::cluster::health::timeline::{Capacity, OutageMeasure, ServiceState};
+use crate::cluster::words::counted;
 use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity, check_words};
-use crate::health::thresholds::FIRST_ATTEMPT;
-use crate::health::timeline::{Capacity, OutageMeasure, ServiceState};
-use crate::words::counted;
 
 const ROWS: usize = 80;
 /// If more jobs are affected, only the `WORST_JOBS` of each incident get their own rows, and its other jobs share one.

@@ -1,7 +1,7 @@
 //! Lengths of time, in words.
 
+use crate::cluster::words::counted;
 use crate::doctor::{Mark, ViewPeriod};
-use crate::words::counted;
 
 pub(super) const SECOND: i64 = 1_000_000_000;
 

@@ -9,9 +9,9 @@ use jiff::Timestamp;
 use crate::audit::finding::Finding;
 use crate::audit::report::AuditReport;
 use crate::audit::words;
+use crate::cluster::words::times::TimeStyle;
 use crate::evidence::window::TermSpan;
 use crate::types::{Index, JobKey};
-use crate::words::times::TimeStyle;
 
 #[doc(hidden)]
 pub mod acts;

@@ -5,10 +5,10 @@ use std::cmp::Reverse;
 use super::impact::JobImpact;
 use super::postmortem::{PostMortem, ReportSubject};
 use super::title;
-use crate::diagnosis::open_and_ended;
+use crate::cluster::health::thresholds::TIME_TO_START;
+use crate::cluster::words::{first_of, times};
 use crate::doctor::{EndingView, Incident, IncidentView, Mark, Problem, ProblemSeverity, ViewPeriod};
-use crate::health::thresholds::TIME_TO_START;
-use crate::words::{first_of, times};
+use crate::run::diagnosis::open_and_ended;
 
 /// If a report has more incidents than this, only the serious ones get a section.
 const FEW_INCIDENTS: usize = 8;

@@ -11,15 +11,15 @@ use super::basis::{ReportBasis, checks_in_words};
 use super::review::PeriodReview;
 use super::stops::{ReportStop, StopEnd};
 use super::unexamined::{ExaminedPeriod, UnexaminedTime};
-use crate::acts::object::ObjectKind;
-use crate::acts::{Act, Subject, Target, TargetKind};
 use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::report::{AuditReport, NothingChecked};
+use crate::cluster::acts::object::ObjectKind;
+use crate::cluster::acts::{Act, Subject, Target, TargetKind};
+use crate::cluster::words::Event;
+use crate::cluster::words::times::{self, TimeStyle};
 use crate::doctor::{DoctorReport, LiveChecks, Mark, Problem, ProblemObject};
-use crate::filter::Filter;
+use crate::query::filter::Filter;
 use crate::types::{Index, JobKey};
-use crate::words::Event;
-use crate::words::times::{self, TimeStyle};
 
 #[derive(Debug)]
 pub struct PostMortem {

@@ -2,11 +2,11 @@
 
 use super::length::ReportLength;
 use super::outline::ReportClock;
-use crate::acts::job_name;
-use crate::acts::operations::StopMethod;
+use crate::cluster::acts::job_name;
+use crate::cluster::acts::operations::StopMethod;
+use crate::cluster::words::first_of;
 use crate::doctor::{JobStop, Mark};
 use crate::types::JobKey;
-use crate::words::first_of;
 
 /// A stop that the doctor saw in a state, or that only an entry shows.
 #[derive(Clone, Debug)]

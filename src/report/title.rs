@@ -3,8 +3,8 @@
 use super::length;
 use super::outline::ReportOutline;
 use super::postmortem::{PostMortem, ReportSubject};
-use crate::acts::job_name;
-use crate::words::counted;
+use crate::cluster::acts::job_name;
+use crate::cluster::words::counted;
 
 /// Returns a sentence without its full stop. It is not escaped.
 pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {

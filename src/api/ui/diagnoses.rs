@@ -13,14 +13,14 @@ use hyper::body::Bytes;
 use tokio::sync::oneshot;
 
 use super::incidents::PageDiagnosis;
-use crate::acts::Subject;
 use crate::api::reply::{ApiError, ApiResult};
-use crate::auditor::AuditRequest;
-use crate::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
+use crate::cluster::acts::Subject;
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
-use crate::filter::Filter;
+use crate::query::filter::Filter;
 use crate::replay::Replay;
+use crate::run::auditor::AuditRequest;
+use crate::run::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
 use crate::types::Index;
 
 /// The number of answers that are kept, so that reloading a page or stepping back needs no replay.

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 
-use crate::diagnosis::ClusterDiagnosis;
 use crate::doctor::{
     CauseAttribution, DoctorReport, Incident, JobCondition, Mark, Problem, ProblemObject, ProblemSeverity, ProblemView,
     ViewClock,
@@ -15,6 +14,7 @@ use crate::fsm::state::State;
 use crate::render::text::visible;
 use crate::replay::Replay;
 use crate::rows::{LogBodies, StateRow};
+use crate::run::diagnosis::ClusterDiagnosis;
 use crate::types::Index;
 
 /// A page gets at most this many incidents, and this many problems, links and repairs of each.

@@ -11,20 +11,20 @@ use serde::Serialize;
 
 use super::moments::MomentRange;
 use super::writers::VariableWriters;
-use crate::acts::senders::{Namesakes, Sender};
-use crate::acts::{Act, ActStanding};
-use crate::auditor::{AuditRequest, audit_all_jobs};
+use crate::cluster::acts::senders::{Namesakes, Sender};
+use crate::cluster::acts::{Act, ActStanding};
+use crate::cluster::words::Event;
+use crate::cluster::words::times::TimeStyle;
 use crate::doctor::{Doctor, DoctorQuestion, DoctorReport, Incident, Mark, ProblemSeverity, ViewClock};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
-use crate::filter::Filter;
-use crate::history::{ActHistory, Wanted};
+use crate::query::filter::Filter;
+use crate::query::history::{ActHistory, Wanted};
 use crate::replay::Replay;
 use crate::rows::LogBodies;
+use crate::run::auditor::{AuditRequest, audit_all_jobs};
 use crate::types::Index;
 use crate::types::text::cut;
-use crate::words::Event;
-use crate::words::times::TimeStyle;
 
 /// The number of marks of each kind that a page gets on either side of its moment. Beyond those, it gets one mark in
 /// each slot of the time bar.

@@ -22,18 +22,18 @@ use super::incidents::node_name;
 use super::marks::PendingMarks;
 use super::moments::{self, MomentRange};
 use super::states::{PastState, SavedStates};
-use crate::acts::Subject;
 use crate::api::access::{AccessToken, header_texts};
 use crate::api::callers::Caller;
 use crate::api::reply::{ApiError, ApiResult};
 use crate::api::request::ApiRequest;
 use crate::api::server::{self, HttpResponse};
 use crate::api::{ApiPort, ReadApi};
+use crate::cluster::acts::Subject;
+use crate::cluster::words::times;
 use crate::error::Error;
 use crate::fsm::id::Id;
 use crate::rows::LogBodies;
 use crate::types::Index;
-use crate::words::times;
 
 /// A page names its moment in this header, as its URL does. Without a value it is the first moment.
 const MOMENT_HEADER: &str = "x-raftscope-at";

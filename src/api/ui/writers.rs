@@ -4,12 +4,12 @@ use std::collections::HashMap;
 
 use serde::Serialize;
 
-use crate::acts::object::ObjectKind;
-use crate::acts::senders::Namesakes;
-use crate::acts::{Act, ActStanding, Action, Mark};
+use crate::cluster::acts::object::ObjectKind;
+use crate::cluster::acts::senders::Namesakes;
+use crate::cluster::acts::{Act, ActStanding, Action, Mark};
+use crate::cluster::words::Event;
 use crate::render::text::visible;
 use crate::types::Index;
-use crate::words::Event;
 
 #[derive(Serialize)]
 pub(super) struct PageWrite {

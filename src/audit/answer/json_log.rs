@@ -5,11 +5,11 @@ use serde::Serialize;
 use crate::audit::finding::Rule;
 use crate::audit::report::AuditReport;
 use crate::audit::verdict::AuditDoubt;
+use crate::cluster::words::{capitalized, json_log};
 use crate::evidence::excerpt::Excerpt;
-use crate::filter::{Filter, JobFact};
+use crate::query::filter::{Filter, JobFact};
 use crate::replay::Replay;
 use crate::types::JobKey;
-use crate::words::{capitalized, json_log};
 
 /// The fields are keys in the JSON of `audit`. The default suits all other evidence.
 #[derive(Clone, Debug, Default, Serialize)]

@@ -4,9 +4,9 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::AuditAnswer;
 use crate::audit::words;
+use crate::cluster::words::times;
 use crate::replay::clock::EntryTime;
 use crate::types::Index;
-use crate::words::times;
 
 /// A leader writes an entry every minute, even in an idle cluster.
 const LONGEST_SILENCE: SignedDuration = SignedDuration::from_hours(1);

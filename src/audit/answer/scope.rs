@@ -11,9 +11,9 @@ use super::tally::AuditedEntries;
 use crate::audit::fault::Fault;
 use crate::audit::report::AuditReport;
 use crate::audit::verdict::AuditDoubt;
-use crate::coverage::CoverageLimits;
-use crate::filter::{Filter, JobFact};
+use crate::cluster::coverage::CoverageLimits;
 use crate::fsm::row::{GroupSummary, Job};
+use crate::query::filter::{Filter, JobFact};
 use crate::replay::Replay;
 use crate::types::{Index, JobKey};
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::scope::has_lost_group;
-use crate::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
+use crate::cluster::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
 use crate::entry::message::Message;
 use crate::fsm::row::{Alloc, Summary};
 use crate::fsm::state::State;

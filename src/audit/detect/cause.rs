@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::acts::senders::TokenOwner;
 use crate::audit::finding::{Cause, Rule};
 use crate::audit::mechanism::Mechanism;
+use crate::cluster::acts::senders::TokenOwner;
 use crate::entry::message_type::short;
 use crate::evidence::coverage::PartialSource;
 use crate::fsm::row::Alloc;

@@ -11,10 +11,11 @@ use foldhash::fast::RandomState;
 
 use super::cause;
 use super::groups::GroupCounter;
-use crate::acts::senders::{Senders, TokenOwner};
-use crate::acts::short;
 use crate::audit::finding::Cause;
 use crate::audit::mechanism::Mechanism;
+use crate::cluster::acts::senders::{Senders, TokenOwner};
+use crate::cluster::acts::short;
+use crate::cluster::words::first_of;
 use crate::entry::message::Message;
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
@@ -22,7 +23,6 @@ use crate::fsm::state::State;
 use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
 use crate::types::Index;
-use crate::words::first_of;
 
 /// A purge that left allocations behind.
 struct Purge {

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::audit::finding::{Counter, Finding, FindingKind};
+use crate::cluster::words::{counted, entry_in_term, joined};
 use crate::fsm::id::Word;
 use crate::replay::counts::{CountEvent, KnownStatus};
 use crate::types::{Index, JobKey};
-use crate::words::{counted, entry_in_term, joined};
 
 /// A sentence names at most this many children.
 const NAMED_CHILDREN: usize = 10;

@@ -11,7 +11,7 @@ use crate::audit::detect::children::account::{ParentAccount, SentEntry};
 use crate::audit::detect::jobs::PATIENCE;
 use crate::audit::fault::{self, Fault, FinalJobs, WrongCount};
 use crate::audit::finding::{Finding, FindingKind, Severity, Until};
-use crate::questions::timeline::{JobView, StoredJob, StoredJobChange};
+use crate::query::questions::timeline::{JobView, StoredJob, StoredJobChange};
 use crate::replay::counts::{ChildCounts, ChildMove, CountEvent, KnownStatus};
 use crate::types::{Index, JobKey};
 

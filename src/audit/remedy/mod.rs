@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::Audit;
 use super::fault::Fault;
 use super::finding::{Finding, Rule};
-use crate::coverage::topics::CHILD_COUNTS;
+use crate::cluster::coverage::topics::CHILD_COUNTS;
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::{LogType, Record};
 use crate::fsm::Fsm;

@@ -26,12 +26,12 @@ use super::mechanism::Mechanism;
 use super::remedy::{self, Remedy, RemedyCheck};
 use super::report::{AuditReport, LEDGER};
 use super::restore;
+use crate::cluster::words::times::TimeStyle;
+use crate::cluster::words::{capitalized, times};
 use crate::entry::message_type::short;
 use crate::replay::clock::{EntryRef, TimeSource};
 use crate::replay::committed::Committed;
 use crate::types::{JobKey, Term, Version};
-use crate::words::times::TimeStyle;
-use crate::words::{capitalized, times};
 
 pub(crate) const RECONCILE_SIDE_EFFECT: &str =
     "The command also lowers Dead of every parent job to the dead children that still exist.";
@@ -152,7 +152,7 @@ pub(crate) fn is_restored(fault: &Fault) -> bool {
 
 /// The job's name, with its namespace unless that is `default`.
 pub fn job_name(job: &JobKey) -> String {
-    crate::words::short_job_name(job)
+    crate::cluster::words::short_job_name(job)
 }
 
 /// Returns a clause such as `the error of Running changed from 1 too low to 3 too low`.

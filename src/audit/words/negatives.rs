@@ -8,7 +8,7 @@ use crate::audit::fault::first_negatives::{self, NegativeCounters};
 use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::fault::{Fault, negative};
 use crate::audit::finding::{Finding, FindingKind, Rule};
-use crate::words::capitalized;
+use crate::cluster::words::capitalized;
 
 /// Returns a sentence for the first entry that took each counter below zero, with the children and their statuses.
 pub(crate) fn first_negatives(fault: &Fault) -> Vec<String> {

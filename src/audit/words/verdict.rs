@@ -5,8 +5,8 @@ use crate::audit::answer::scope::AuditScope;
 use crate::audit::fault::Fault;
 use crate::audit::report::{AuditReport, MissingEntries, NothingChecked};
 use crate::audit::verdict::AuditDoubt;
+use crate::cluster::words::{counted, first_of};
 use crate::evidence::coverage::PartialSource;
-use crate::words::{counted, first_of};
 
 /// A sentence names at most this many groups.
 const NAMED_GROUPS: usize = 3;

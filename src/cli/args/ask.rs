@@ -6,18 +6,18 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftscope::audit::words::job_name;
+use raftscope::cluster::words::first_of;
 use raftscope::doctor::IdPrefix;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::evidence::{self, EvidenceError};
-use raftscope::filter::Filter;
-use raftscope::filter::attribution::roster::JobRoster;
-use raftscope::history::subject::{self, Haystack, JobLookup, Subject, unambiguous_name};
 use raftscope::ledger::LedgerFile;
+use raftscope::query::filter::Filter;
+use raftscope::query::filter::attribution::roster::JobRoster;
+use raftscope::query::history::subject::{self, Haystack, JobLookup, Subject, unambiguous_name};
 use raftscope::replay::range::LogMoment;
 use raftscope::replay::{self, Replay};
 use raftscope::types::{JobKey, suggest};
-use raftscope::words::first_of;
 
 use super::mistake::OperandMistake;
 use super::operands::Operands;

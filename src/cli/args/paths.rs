@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, CommandFactory};
 use raftscope::error::Error;
 use raftscope::replay::range::LogMoment;
-use raftscope::shell::quote;
+use raftscope::support::shell::quote;
 
 use super::mistake::{OperandFlaw, OperandMistake};
 

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use clap::error::{ContextKind, ErrorKind};
 use raftscope::entry::message_type::MessageTypes;
-use raftscope::filter::Filter;
+use raftscope::query::filter::Filter;
 use raftscope::replay;
 use raftscope::replay::range::LogMoment;
-use raftscope::shell::quote;
+use raftscope::support::shell::quote;
 use raftscope::types::suggest;
 
 use super::guess::{files, words};

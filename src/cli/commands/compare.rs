@@ -3,15 +3,15 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftscope::compare::{
+use raftscope::cluster::words::counted;
+use raftscope::error::Error;
+use raftscope::query::compare::{
     self, CommitProof, Comparison, ComparisonVerdict, Configuration, Difference, DifferenceKind, Holders,
     ServerSummary, Shared, Standing, Why,
 };
-use raftscope::error::Error;
 use raftscope::render::Format;
 use raftscope::replay::rules::RulesName;
 use raftscope::types::Index;
-use raftscope::words::counted;
 
 use crate::cli::args::paths::all_different;
 use crate::cli::args::source::EvidenceSource;
@@ -238,7 +238,8 @@ fn server(server: &ServerSummary) -> String {
         let range = if first == last { first.to_string() } else { format!("{first} to {last}") };
         ranges.push(format!("; {why}: {range}"));
     }
-    text + &raftscope::words::abridged(ranges, |count| format!("; {count} more ranges, which --json lists")).concat()
+    text + &raftscope::cluster::words::abridged(ranges, |count| format!("; {count} more ranges, which --json lists"))
+        .concat()
 }
 
 fn committed(comparison: &Comparison) -> String {

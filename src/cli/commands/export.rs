@@ -3,15 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftscope::auditor::{AuditRequest, Auditor};
 use raftscope::error::Error;
-use raftscope::filter::Filter;
 use raftscope::ledger::owner::{self, LogOwner, OwnerName};
+use raftscope::ledger::record::{self, FindingDelivery};
 use raftscope::ledger::{Ledger, LedgerError, parquet};
-use raftscope::record::{self, FindingDelivery};
+use raftscope::query::filter::Filter;
 use raftscope::replay::Purpose;
 use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
+use raftscope::run::auditor::{AuditRequest, Auditor};
 use raftscope::types::Index;
 
 use crate::cli::args::flags::TypeNames;

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clap::builder::{PathBufValueParser, Resettable, TypedValueParser};
 use raftscope::error::Error;
+use raftscope::ledger::record::LedgerOptions;
 use raftscope::ledger::{LedgerFile, Retention};
-use raftscope::record::LedgerOptions;
+use raftscope::query::restarts::threshold::Amount;
 use raftscope::replay::range::Range;
 use raftscope::replay::rules::RulesName;
-use raftscope::restarts::threshold::Amount;
 
 use super::audit::AuditCommand;
 use super::follow::metrics::MetricsFlags;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use clap::Args;
 use raftscope::audit::baseline::AcceptedFindings;
 use raftscope::audit::report::FailOn;
-use raftscope::auditor::AuditAnswer;
 use raftscope::error::Error;
+use raftscope::run::auditor::AuditAnswer;
 
 use super::baseline::{self, Baseline};
 use crate::cli::args::paths::PathArg;

@@ -11,12 +11,12 @@ use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::{Finding, FindingKind, Until};
 use raftscope::audit::report::{AuditReport, FailOn};
 use raftscope::audit::words::job_name;
-use raftscope::encoding::decode_text;
+use raftscope::cluster::words::first_of;
 use raftscope::error::Error;
-use raftscope::filter::JobFact;
+use raftscope::query::filter::JobFact;
 use raftscope::render::text::visible;
+use raftscope::support::encoding::decode_text;
 use raftscope::types::JobKey;
-use raftscope::words::first_of;
 use serde::{Deserialize, Serialize};
 
 use crate::cli::args::selection::Selection;

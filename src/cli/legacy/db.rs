@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftscope::auditor::{AuditRequest, AuditSource, audit};
 use raftscope::error::Error;
 use raftscope::replay::{Purpose, Replay};
+use raftscope::run::auditor::{AuditRequest, AuditSource, audit};
 
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;

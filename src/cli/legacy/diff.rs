@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
-use raftscope::filter::JobFact;
 use raftscope::fsm::state::State;
-use raftscope::questions::timeline::{JobView, changed_jobs, differing_jobs};
+use raftscope::query::filter::JobFact;
+use raftscope::query::questions::timeline::{JobView, changed_jobs, differing_jobs};
 use raftscope::replay::clock::EntryRef;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};

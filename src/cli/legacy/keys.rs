@@ -6,11 +6,11 @@ use jiff::Timestamp;
 use raftscope::audit::answer::broken::BrokenCount;
 use raftscope::audit::answer::json::{AnswerJson, FindingJson};
 use raftscope::audit::finding::Finding;
-use raftscope::auditor::AuditAnswer;
 use raftscope::error::Error;
 use raftscope::evidence::Log;
 use raftscope::evidence::excerpt::Excerpt;
-use raftscope::history::why::Explanation;
+use raftscope::query::history::why::Explanation;
+use raftscope::run::auditor::AuditAnswer;
 use raftscope::types::Index;
 use serde::Serialize;
 

@@ -4,14 +4,14 @@ use clap::Args;
 use jiff::SignedDuration;
 use raftscope::error::Error;
 use raftscope::fsm::state::State;
-use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
-use raftscope::replay::Purpose;
-use raftscope::restarts::Collector;
-use raftscope::restarts::json::SCHEMA_VERSION;
-use raftscope::restarts::plan::{
+use raftscope::query::restarts::Collector;
+use raftscope::query::restarts::json::SCHEMA_VERSION;
+use raftscope::query::restarts::plan::{
     EmitPosition, PlanError, PlannedEnd, RestartPlan, RestartRequest, SkippedAlloc, entries, plan,
 };
-use raftscope::restarts::threshold::Amount;
+use raftscope::query::restarts::threshold::Amount;
+use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
+use raftscope::replay::Purpose;
 use raftscope::types::JobKey;
 use serde::Serialize;
 use serde_json::json;

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use raftscope::audit::remedy;
 use raftscope::audit::words::job_name;
-use raftscope::auditor::AuditAnswer;
 use raftscope::error::Error;
 use raftscope::fsm::row::{GroupSummary, Summary};
-use raftscope::questions::timeline::JobView;
+use raftscope::query::questions::timeline::JobView;
 use raftscope::replay::{OlderState, Replay, Replayed, Subscriber};
+use raftscope::run::auditor::AuditAnswer;
 use raftscope::types::JobKey;
 use serde::Serialize;
 

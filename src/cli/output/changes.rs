@@ -1,6 +1,6 @@
 //! The columns in which `why` and `diff` print changed rows.
 
-use raftscope::questions::changes::ChangeLine;
+use raftscope::query::questions::changes::ChangeLine;
 use raftscope::render::{Cell, Field, Tone};
 
 pub static FIELDS: &[Field<ChangeLine>] = &[

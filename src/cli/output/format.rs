@@ -4,14 +4,14 @@ use std::io::{BufWriter, IsTerminal, Write};
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{ArgMatches, Args, ValueEnum};
+use raftscope::cluster::words::times;
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
-use raftscope::history::SecretValues;
-use raftscope::jq::Program;
+use raftscope::query::history::SecretValues;
 use raftscope::render::text::{brief, hanging, visible};
 use raftscope::render::{self, Field, Format, JsonRow, RowWriter, Style};
 use raftscope::replay::Replay;
-use raftscope::words::times;
+use raftscope::support::jq::Program;
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 

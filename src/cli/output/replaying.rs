@@ -1,10 +1,10 @@
 //! Runs replays with their progress shown, and warns of what they come across.
 
-use raftscope::auditor::ReplayDriver;
+use raftscope::cluster::words::entry_and_term;
 use raftscope::error::Error;
 use raftscope::replay::{Replay, Subscriber, TrialOutcome, preceded_by};
+use raftscope::run::auditor::ReplayDriver;
 use raftscope::types::Index;
-use raftscope::words::entry_and_term;
 
 use super::terminal::Reporter;
 use crate::cli::args::source::{json_log, salvage};

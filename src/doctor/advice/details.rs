@@ -2,8 +2,11 @@
 
 use super::AdviceInputs;
 use super::steps::CommandScope;
-use crate::acts::short;
-use crate::acts::tasks::RestartReason;
+use crate::cluster::acts::short;
+use crate::cluster::acts::tasks::RestartReason;
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::tasks::TrackedTask;
+use crate::cluster::model::statuses::HasAllocStatus;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::commands::LiveDetail;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
@@ -12,9 +15,6 @@ use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::problems::output::{OutputSource, QuotedRun};
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
-use crate::health::counts::AllocPhase;
-use crate::health::tasks::TrackedTask;
-use crate::model::statuses::HasAllocStatus;
 use crate::types::{Index, JobKey};
 
 impl Problem {

@@ -2,7 +2,10 @@
 
 use super::AdviceInputs;
 use super::symptoms::JobSymptoms;
-use crate::acts::{message, short};
+use crate::cluster::acts::{message, short};
+use crate::cluster::health::nodes::NodeTurnKind::{DrainFinished, DrainStarted, MadeIneligible};
+use crate::cluster::health::thresholds::ROLLOUT_PAUSE;
+use crate::cluster::model::statuses::{HasStatus, NodeStatus};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject, KnownAct};
@@ -11,9 +14,6 @@ use crate::doctor::cluster::nodes::ineligibility;
 use crate::doctor::cluster::view::CheckedNode;
 use crate::entry::wire::{Pairs, WireText};
 use crate::fsm::id::Id;
-use crate::health::nodes::NodeTurnKind::{DrainFinished, DrainStarted, MadeIneligible};
-use crate::health::thresholds::ROLLOUT_PAUSE;
-use crate::model::statuses::{HasStatus, NodeStatus};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct IneligibleNode {

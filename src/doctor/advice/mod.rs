@@ -32,6 +32,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::health::Mark;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
@@ -39,7 +40,6 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::RepairProposal;
 use crate::fsm::table::TableName;
-use crate::health::Mark;
 use crate::types::JobKey;
 use decision::Advice;
 pub(crate) use objections::final_pass;

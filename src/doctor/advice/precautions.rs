@@ -7,7 +7,7 @@ use super::revert::RevertCandidate;
 use super::situation::JobSituation;
 use super::steps::{Objection, RepairStep};
 use super::symptoms::JobSymptoms;
-use crate::coverage::{TableSet, Traced};
+use crate::cluster::coverage::{TableSet, Traced};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::fsm::table::TableName;
 

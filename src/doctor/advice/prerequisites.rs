@@ -8,8 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::steps::RepairStep;
 use super::symptoms::JobSymptoms;
-use crate::acts::job_changes::{JobChange, JobField};
-use crate::acts::trouble::Trouble;
+use crate::cluster::acts::job_changes::{JobChange, JobField};
+use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
+use crate::cluster::model::dependencies::{FacilityNeed, services_needed};
+use crate::cluster::model::templates::{InputKind, TemplateModel};
+use crate::cluster::model::{JobModel, TaskModel};
 use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::acts::ActChange;
@@ -20,11 +25,6 @@ use crate::doctor::problems::ending::EndingKind;
 use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::RepairProposal;
-use crate::health::Mark;
-use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
-use crate::model::dependencies::{FacilityNeed, services_needed};
-use crate::model::templates::{InputKind, TemplateModel};
-use crate::model::{JobModel, TaskModel};
 
 #[derive(Default, PartialEq)]
 pub struct RepairNeeds {

@@ -1,7 +1,7 @@
 //! The advice on stale and missing registrations, and on a provider that is down but is not a suspect.
 
 use super::steps::CommandScope;
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;

@@ -8,15 +8,15 @@ use super::stalled::StalledTasks;
 use super::symptoms::JobSymptoms;
 use super::versions::{VersionHealth, VersionRecord};
 use super::{AdviceInputs, stopped};
-use crate::acts::short;
+use crate::cluster::acts::short;
+use crate::cluster::health::Mark;
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::thresholds::UNRELATED_FAILURES;
+use crate::cluster::model::statuses::{ClientStatus, DeploymentStatus, HasAllocStatus, HasStatus};
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::problems::hint::ProblemHint;
 use crate::fsm::row::{Deployment, TaskGroup};
-use crate::health::Mark;
-use crate::health::counts::AllocPhase;
-use crate::health::thresholds::UNRELATED_FAILURES;
-use crate::model::statuses::{ClientStatus, DeploymentStatus, HasAllocStatus, HasStatus};
 use crate::types::Index;
 
 #[derive(Clone, Debug, Default, PartialEq)]

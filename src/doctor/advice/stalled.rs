@@ -5,7 +5,10 @@ use std::collections::BTreeSet;
 use super::AdviceInputs;
 use super::symptoms::JobSymptoms;
 use super::versions::VersionRecord;
-use crate::acts::{job_name, short};
+use crate::cluster::acts::{job_name, short};
+use crate::cluster::health::Mark;
+use crate::cluster::health::graph::Provider;
+use crate::cluster::model::statuses::{HasJobType, JobType};
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::ChangedObject;
@@ -18,9 +21,6 @@ use crate::doctor::problems::dependencies::Dependency;
 use crate::doctor::problems::facts::StageFacts;
 use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{RowKey, TableName};
-use crate::health::Mark;
-use crate::health::graph::Provider;
-use crate::model::statuses::{HasJobType, JobType};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StalledTasks {

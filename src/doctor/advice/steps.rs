@@ -4,15 +4,15 @@ use super::eligibility::IneligibleNode;
 use super::precautions;
 use super::revert::Revert;
 use super::situation::NewVersion;
-use crate::acts::job_name;
-use crate::coverage::TableSet;
+use crate::cluster::acts::job_name;
+use crate::cluster::coverage::TableSet;
+use crate::cluster::words::{counted, first_few, job_changes};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::retries::NoRetry;
 use crate::doctor::problems::hint::{ProblemHint, RetryHint};
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
 use crate::types::JobKey;
-use crate::words::{counted, first_few, job_changes};
 
 /// `replaced` is the number of running allocations that a deployment has yet to update.
 #[derive(Debug, PartialEq)]

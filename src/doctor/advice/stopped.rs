@@ -3,9 +3,9 @@
 use super::AdviceInputs;
 use super::steps::CommandScope;
 use super::symptoms::JobSymptoms;
-use crate::acts::job_changes::JobChange;
-use crate::acts::job_name;
-use crate::acts::senders::sender_words;
+use crate::cluster::acts::job_changes::JobChange;
+use crate::cluster::acts::job_name;
+use crate::cluster::acts::senders::sender_words;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::CheckedJob;

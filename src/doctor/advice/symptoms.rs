@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use crate::cluster::health::runs::FailedTaskFacts;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::{CheckFamily, CheckId, Symptom};
 use crate::doctor::problems::dependencies::Dependency;
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
-use crate::health::runs::FailedTaskFacts;
 
 pub struct JobSymptoms<'p> {
     pub problems: Vec<&'p Problem>,

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::acts::job_changes::{self, JobChange};
+use crate::cluster::acts::job_changes::{self, JobChange};
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::tasks::TrackedTask;
+use crate::cluster::health::thresholds::{STEADY_RUN, TRIAL_RUN};
+use crate::cluster::model::statuses::{DeploymentStatus, HasJobType, HasStatus, JobType};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::versions::VersionHistory;
 use crate::fsm::row::Job;
-use crate::health::counts::AllocPhase;
-use crate::health::tasks::TrackedTask;
-use crate::health::thresholds::{STEADY_RUN, TRIAL_RUN};
-use crate::model::statuses::{DeploymentStatus, HasJobType, HasStatus, JobType};
 use crate::rows::Row;
 use crate::types::Index;
 

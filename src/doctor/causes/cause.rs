@@ -7,11 +7,11 @@ use std::sync::Arc;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::acts::job_changes::JobChange;
-use crate::acts::operations::Operation;
+use crate::cluster::acts::job_changes::JobChange;
+use crate::cluster::acts::operations::Operation;
+use crate::cluster::health::Mark;
+use crate::cluster::model::resources::Resource;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, CauseIdentity};
-use crate::health::Mark;
-use crate::model::resources::Resource;
 use crate::types::Index;
 
 /// The act or event that led to a problem, or that may have.

@@ -11,12 +11,12 @@ use super::decision::decide;
 use super::evidence::CauseEvidence;
 use super::room::FreeRoom;
 use super::{finders, hindsight};
-use crate::acts::operations::Operation;
-use crate::coverage::{TableSet, Traced};
+use crate::cluster::acts::operations::Operation;
+use crate::cluster::coverage::{TableSet, Traced};
+use crate::cluster::health::Mark;
 use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::view::ClusterView;
-use crate::health::Mark;
 use crate::types::Index;
 
 const MAX_CANDIDATES: usize = 6;

@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use super::candidate::Candidate;
 use super::evidence::CauseEvidence;
-use crate::acts::job_changes::JobChange;
-use crate::acts::job_settings::{SettingChange, SettingEdit};
+use crate::cluster::acts::job_changes::JobChange;
+use crate::cluster::acts::job_settings::{SettingChange, SettingEdit};
+use crate::cluster::model::fields::suspects::SuspectFields;
+use crate::cluster::model::fields::values_at;
+use crate::cluster::model::texts::texts_in;
+use crate::cluster::model::{JobModel, TaskModel};
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::versions::JobVersion;
-use crate::model::fields::suspects::SuspectFields;
-use crate::model::fields::values_at;
-use crate::model::texts::texts_in;
-use crate::model::{JobModel, TaskModel};
 use crate::rows::Row;
 
 /// The part of a job at which a symptom points.
@@ -112,8 +112,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::acts::job_changes::changes;
-    use crate::words::job_changes;
+    use crate::cluster::acts::job_changes::changes;
+    use crate::cluster::words::job_changes;
 
     fn first_change(fields: SuspectFields, subjects: &[String]) -> String {
         let [old, new] = [1, 2].map(|n| {

@@ -6,8 +6,8 @@
 use super::cause::ProblemCause;
 use super::evidence::CauseEvidence;
 use super::explanation::CauseExplanation;
+use crate::cluster::health::Mark;
 use crate::doctor::cluster::acts::ActChange;
-use crate::health::Mark;
 use crate::types::Index;
 
 pub struct CauseHandover<'h> {

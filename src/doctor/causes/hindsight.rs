@@ -9,19 +9,19 @@ use super::candidate::Candidate;
 use super::cause::ProblemCause;
 use super::evidence::CauseEvidence;
 use super::room::has_no_room;
+use crate::cluster::health::Mark;
+use crate::cluster::health::nodes::TrackedNode;
+use crate::cluster::health::tasks::{TaskRun, TrackedTask};
+use crate::cluster::health::thresholds::TIME_TO_PLACE;
+use crate::cluster::health::track_record::Probation;
+use crate::cluster::model::fields::{FieldClass, changed_fields};
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::nodes::absence;
 use crate::doctor::cluster::refusal::RefusedGroup;
 use crate::fsm::id::Id;
-use crate::health::Mark;
-use crate::health::nodes::TrackedNode;
-use crate::health::tasks::{TaskRun, TrackedTask};
-use crate::health::thresholds::TIME_TO_PLACE;
-use crate::health::track_record::Probation;
-use crate::model::fields::{FieldClass, changed_fields};
-use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::types::Index;
 
 /// A version that fails on this many nodes does not fail because of its nodes.

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::evidence::CauseEvidence;
+use crate::cluster::model::JobModel;
+use crate::cluster::model::fields::{DriverSetting, FieldClass, JobLevel, changed_fields};
+use crate::cluster::model::inputs::ArtifactModel;
+use crate::cluster::model::texts::texts_in;
 use crate::doctor::cluster::errors::{ClientError, ErrorKind, FailedStep, FailureReason};
-use crate::model::JobModel;
-use crate::model::fields::{DriverSetting, FieldClass, JobLevel, changed_fields};
-use crate::model::inputs::ArtifactModel;
-use crate::model::texts::texts_in;
 use crate::rows::Row;
 
 /// One group in two versions of its job.

@@ -6,15 +6,15 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
+use crate::cluster::health::Mark;
+use crate::cluster::model::resources::Resource;
+use crate::cluster::placement::need::Need;
+use crate::cluster::placement::usage::NodeUsage;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::refusal::RefusedGroup;
 use crate::doctor::cluster::view::{CheckedNode, ClusterView};
 use crate::fsm::table::TableName;
-use crate::health::Mark;
-use crate::health::fit::need::Need;
-use crate::health::fit::usage::NodeUsage;
-use crate::model::resources::Resource;
 use crate::types::JobKey;
 
 const MAX_HOLDERS: usize = 3;

@@ -2,15 +2,15 @@
 
 use super::candidate::Candidate;
 use super::cause::{CauseLink, ProblemCause};
-use crate::acts::job_changes::JobChange;
-use crate::acts::node_changes::{NodeChange, NodeSignificance};
-use crate::acts::{job_name, short};
-use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
-use crate::fsm::id::Id;
-use crate::health::acts::Intervention;
-use crate::words::{
+use crate::cluster::acts::job_changes::JobChange;
+use crate::cluster::acts::node_changes::{NodeChange, NodeSignificance};
+use crate::cluster::acts::{job_name, short};
+use crate::cluster::health::acts::Intervention;
+use crate::cluster::words::{
     counted, first_few, first_job_changes, first_of, job_changes, node_changes, time_bound, time_span, times,
 };
+use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
+use crate::fsm::id::Id;
 
 /// A cause names this many changes, and counts the rest.
 const NAMED_CHANGES: usize = 3;

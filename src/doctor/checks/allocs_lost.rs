@@ -1,7 +1,7 @@
 //! Allocations went with their node, and no replacement runs yet.
 
 use super::*;
-use crate::model::statuses::{ClientStatus, HasAllocStatus};
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AllocsLost {

@@ -1,8 +1,8 @@
 //! The canaries are healthy, and only a person can promote them.
 
 use super::*;
+use crate::cluster::model::statuses::{DeploymentStatus, HasStatus};
 use crate::fsm::row::Deployment;
-use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AwaitingPromotion {

@@ -2,8 +2,8 @@
 
 use super::support::unsound_check::UnsoundCheck;
 use super::*;
-use crate::health::counts::AllocPhase;
-use crate::health::live_checks::CheckVerdict;
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::live_checks::CheckVerdict;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CheckWarning {

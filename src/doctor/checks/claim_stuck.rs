@@ -2,12 +2,12 @@
 
 use super::support::inquiry::Inquiry;
 use super::*;
-use crate::acts::job_name;
-use crate::acts::storage::ClaimState;
+use crate::cluster::acts::job_name;
+use crate::cluster::acts::storage::ClaimState;
+use crate::cluster::model::dependencies::Facility;
 use crate::doctor::cluster::tracker::storage::{TrackedClaim, VolumeHolder};
 use crate::fsm::csi::Volume;
 use crate::fsm::table::global;
-use crate::model::dependencies::Facility;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ClaimStuck {

@@ -1,8 +1,8 @@
 //! A task fails again and again, whether its client restarts it or the scheduler replaces it.
 
 use super::*;
+use crate::cluster::health::tasks::TrackedTask;
 use crate::doctor::cluster::failures::FailingTask;
-use crate::health::tasks::TrackedTask;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CrashLoop {

@@ -4,14 +4,14 @@ use std::cmp::Reverse;
 use std::fmt;
 
 use super::*;
-use crate::acts::tasks::TaskFailure;
+use crate::cluster::acts::tasks::TaskFailure;
+use crate::cluster::health::rollouts::rollback_target;
+use crate::cluster::health::timeline::ServiceState;
+use crate::cluster::health::traces::GroupPast;
+use crate::cluster::model::statuses::{DeploymentStatus, HasStatus};
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::settings::{DecidingSetting, FailedRollout};
 use crate::fsm::row::Deployment;
-use crate::health::rollouts::rollback_target;
-use crate::health::timeline::ServiceState;
-use crate::health::traces::GroupPast;
-use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentFailed {

@@ -1,7 +1,7 @@
 //! Somebody paused a deployment.
 
 use super::*;
-use crate::model::statuses::{DeploymentStatus, HasStatus};
+use crate::cluster::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentPaused {

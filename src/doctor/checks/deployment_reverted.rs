@@ -2,9 +2,9 @@
 
 use super::deployment_failed::FailedDeployment;
 use super::*;
+use crate::cluster::health::rollouts::rollback_target;
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::fsm::row::Deployment;
-use crate::health::rollouts::rollback_target;
-use crate::model::statuses::{ClientStatus, HasAllocStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentReverted {

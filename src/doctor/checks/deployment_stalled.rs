@@ -4,10 +4,10 @@ use jiff::SignedDuration;
 
 use super::support::waits::AllocWait;
 use super::*;
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::model::statuses::{DeploymentStatus, HasStatus};
 use crate::entry::body::details::DeploymentGroupDetails;
 use crate::fsm::row::{Deployment, DeploymentGroup};
-use crate::health::counts::AllocPhase;
-use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentStalled {

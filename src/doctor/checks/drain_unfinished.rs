@@ -3,11 +3,11 @@
 use std::fmt;
 
 use super::*;
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
+use crate::cluster::model::statuses::{HasJobType, JobType};
 use crate::doctor::settings::DecidingSetting;
 use crate::entry::body::details::DrainDetails;
 use crate::fsm::row::Alloc;
-use crate::model::statuses::{HasJobType, JobType};
 use crate::rows::bodies;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use super::*;
-use crate::health::nodes::NodeDriver;
-use crate::model::statuses::{HasStatus, NodeStatus};
+use crate::cluster::health::nodes::NodeDriver;
+use crate::cluster::model::statuses::{HasStatus, NodeStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DriverUnhealthy {

@@ -3,7 +3,7 @@
 use foldhash::HashSet;
 
 use super::*;
-use crate::model::statuses::{ClientStatus, HasAllocStatus};
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DuplicateName {

@@ -1,7 +1,7 @@
 //! The scheduler gave up the job's last evaluations, mostly because the leader rejected their plans.
 
 use super::*;
-use crate::acts::message;
+use crate::cluster::acts::message;
 use crate::entry::body::details::EvalDetails;
 
 /// Schedulers that run side by side can get in each other's way once or twice.

@@ -1,8 +1,8 @@
 //! Tasks are restarted again and again although nobody asks for it, even if the job is up at this moment.
 
 use super::*;
-use crate::acts::tasks::RestartReason;
-use crate::health::restart_history::{RestartTally, RestartTrigger};
+use crate::cluster::acts::tasks::RestartReason;
+use crate::cluster::health::restart_history::{RestartTally, RestartTrigger};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FrequentRestarts {

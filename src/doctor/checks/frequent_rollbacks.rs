@@ -1,7 +1,7 @@
 //! One new version after another fails, and the servers roll each back.
 
 use super::*;
-use crate::model::statuses::{DeploymentStatus, HasStatus};
+use crate::cluster::model::statuses::{DeploymentStatus, HasStatus};
 
 /// A second attempt after a failed deploy is usual.
 const FREQUENT: usize = 3;

@@ -2,8 +2,8 @@
 
 use jiff::SignedDuration;
 
+use crate::cluster::words::Tense;
 use crate::doctor::cluster::acts::ActChange;
-use crate::words::Tense;
 
 pub struct CheckInfo {
     /// The `check` of its problems, on which scripts rely.

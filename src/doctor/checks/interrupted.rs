@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 use super::support::waits::AllocWait;
 use super::*;
+use crate::cluster::health::losses::{Loss, LossKind};
+use crate::cluster::health::timeline::GroupOutage;
 use crate::doctor::settings::DecidingSetting;
 use crate::fsm::table::TableName;
-use crate::health::losses::{Loss, LossKind};
-use crate::health::timeline::GroupOutage;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Interrupted {

@@ -6,9 +6,9 @@ use jiff::SignedDuration;
 
 use super::support::schedule::WrittenSchedule;
 use super::*;
+use crate::cluster::health::evals::StatusHold;
+use crate::cluster::model::schedule::PeriodicModel;
 use crate::fsm::row::Job;
-use crate::health::evals::StatusHold;
-use crate::model::schedule::PeriodicModel;
 use crate::types::ChildId;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

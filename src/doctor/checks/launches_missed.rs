@@ -1,8 +1,8 @@
 //! A periodic job was due, and was not launched although no earlier run was in its way.
 
 use super::*;
+use crate::cluster::model::schedule::PeriodicModel;
 use crate::fsm::table::TableName;
-use crate::model::schedule::PeriodicModel;
 
 pub const MOST_COUNTED: usize = 100;
 

@@ -2,8 +2,8 @@
 
 use super::support::obstacles::UnfitNode;
 use super::*;
+use crate::cluster::placement::need::{Hurdle, Need};
 use crate::fsm::table::TableName;
-use crate::health::fit::need::{Hurdle, Need};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Misplaced {

@@ -1,9 +1,9 @@
 //! A variable is encrypted with a root key that is no longer in the keyring.
 
 use super::*;
+use crate::cluster::health::acts::ActTarget;
 use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{TableName, global};
-use crate::health::acts::ActTarget;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MissingKey {

@@ -1,8 +1,8 @@
 //! A task group still claims a sticky host volume that was deleted.
 
 use super::*;
+use crate::cluster::health::acts::ActTarget;
 use crate::fsm::table::TableName;
-use crate::health::acts::ActTarget;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MissingVolume {

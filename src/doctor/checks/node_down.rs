@@ -1,10 +1,10 @@
 //! A node sends no heartbeats.
 
 use super::*;
+use crate::cluster::health::nodes::NodeTurnKind::{DrainFinished, MadeEligible};
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, NodeEligibility};
 use crate::doctor::cluster::acts::KnownAct;
 use crate::fsm::table::TableName;
-use crate::health::nodes::NodeTurnKind::{DrainFinished, MadeEligible};
-use crate::model::statuses::{ClientStatus, HasAllocStatus, NodeEligibility};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeDown {

@@ -1,9 +1,9 @@
 //! Two clients register with one node ID, as after a machine was cloned with its data directory.
 
 use super::*;
-use crate::acts::node_changes::{NodeChange, NodeField, NodeValue};
-use crate::health::acts::{ActTarget, RecentAct};
-use crate::health::series::EventSeries;
+use crate::cluster::acts::node_changes::{NodeChange, NodeField, NodeValue};
+use crate::cluster::health::acts::{ActTarget, RecentAct};
+use crate::cluster::health::series::EventSeries;
 
 /// A client that is renamed, and then gets its old name again, makes two changes.
 const FEWEST_CHANGES: usize = 3;

@@ -1,8 +1,8 @@
 //! A node is up, but the scheduler may not use it.
 
 use super::*;
-use crate::health::nodes::NodeTurnKind::{DrainChanged, DrainFinished, MadeIneligible};
-use crate::model::statuses::NodeEligibility;
+use crate::cluster::health::nodes::NodeTurnKind::{DrainChanged, DrainFinished, MadeIneligible};
+use crate::cluster::model::statuses::NodeEligibility;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeIneligible {

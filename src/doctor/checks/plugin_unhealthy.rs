@@ -2,11 +2,11 @@
 
 use super::support::inquiry::Inquiry;
 use super::*;
-use crate::acts::{job_name, message};
+use crate::cluster::acts::{job_name, message};
+use crate::cluster::model::dependencies::Facility;
 use crate::doctor::cluster::storage::{missing_part, parts_of};
 use crate::entry::body::csi_details::InstanceReport;
 use crate::fsm::table::TableName;
-use crate::model::dependencies::Facility;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PluginUnhealthy {

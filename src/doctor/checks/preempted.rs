@@ -1,7 +1,7 @@
 //! Allocations made room for a job of higher priority, and no replacement runs yet.
 
 use super::*;
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Preempted {

@@ -1,7 +1,7 @@
 //! An allocation failed, and its group's reschedule policy allows no further replacement.
 
 use super::*;
-use crate::model::statuses::{DeploymentStatus, HasStatus};
+use crate::cluster::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReschedulesExhausted {

@@ -3,7 +3,7 @@
 
 use super::support::collected;
 use super::*;
-use crate::health::runs::{RunEnd, RunOutcome};
+use crate::cluster::health::runs::{RunEnd, RunOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunUnfinished {

@@ -1,8 +1,8 @@
 //! The newest children of a periodic or parameterized job all failed, were killed or timed out.
 
 use super::*;
-use crate::health::parent_runs::{FailedRuns, RunCountCertainty};
-use crate::health::runs::RunOutcome;
+use crate::cluster::health::parent_runs::{FailedRuns, RunCountCertainty};
+use crate::cluster::health::runs::RunOutcome;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunsFailing {

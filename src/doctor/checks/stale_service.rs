@@ -1,9 +1,9 @@
 //! A service is still registered for an allocation that has ended or no longer exists.
 
 use super::*;
+use crate::cluster::health::acts::ActTarget;
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::row::Alloc;
-use crate::health::acts::ActTarget;
 use crate::types::JobKey;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

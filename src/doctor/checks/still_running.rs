@@ -1,9 +1,9 @@
 //! Something runs that should not: it was told to stop, its version was rolled back, or its parent was stopped.
 
 use super::*;
-use crate::health::acts::{ActReason, ActTarget};
-use crate::health::rollouts::rollback_target;
-use crate::model::statuses::{ClientStatus, HasAllocStatus};
+use crate::cluster::health::acts::{ActReason, ActTarget};
+use crate::cluster::health::rollouts::rollback_target;
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -1,7 +1,7 @@
 //! Somebody stopped several working services at once. The log cannot show whether that was meant.
 
 use super::*;
-use crate::acts::operations::StopMethod;
+use crate::cluster::acts::operations::StopMethod;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StoppedInBulk {

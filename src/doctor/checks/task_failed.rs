@@ -2,9 +2,9 @@
 
 use super::support::collected;
 use super::*;
+use crate::cluster::health::runs::RunOutcome;
+use crate::cluster::model::statuses::{DeploymentStatus, HasStatus};
 use crate::doctor::cluster::failures::FailingTask;
-use crate::health::runs::RunOutcome;
-use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TaskFailed {

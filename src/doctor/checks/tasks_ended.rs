@@ -1,10 +1,10 @@
 //! Most tasks of a node ended together although nobody asked for it, as when its Docker daemon restarts.
 
 use super::*;
-use crate::acts::job_name;
-use crate::acts::trouble::Trouble;
-use crate::health::graph::Provider;
-use crate::health::joint_exits::JointExit;
+use crate::cluster::acts::job_name;
+use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::health::graph::Provider;
+use crate::cluster::health::joint_exits::JointExit;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TasksEnded {

@@ -4,8 +4,8 @@ use std::fmt;
 
 use super::support::places::Place;
 use super::*;
+use crate::cluster::model::templates::variable_key;
 use crate::fsm::table::TableName;
-use crate::model::templates::variable_key;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TemplateWaiting {

@@ -3,12 +3,12 @@
 use super::support::obstacles::UnfitNode;
 use super::support::waits::AllocWait;
 use super::*;
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::recount::is_finished_run;
+use crate::cluster::model::statuses::{DeploymentStatus, EvalStatus, HasJobType, HasStatus, JobType};
+use crate::cluster::placement::NodeNeed;
+use crate::cluster::placement::need::Hurdle;
 use crate::fsm::id::Id;
-use crate::health::counts::AllocPhase;
-use crate::health::fit::NodeNeed;
-use crate::health::fit::need::Hurdle;
-use crate::health::recount::is_finished_run;
-use crate::model::statuses::{DeploymentStatus, EvalStatus, HasJobType, HasStatus, JobType};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

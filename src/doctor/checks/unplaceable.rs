@@ -4,11 +4,11 @@ mod nowhere;
 
 use super::support::obstacles::Obstacles;
 use super::*;
-use crate::acts::placement::UnplacedGroup;
+use crate::cluster::acts::placement::UnplacedGroup;
+use crate::cluster::model::resources::Resource;
+use crate::cluster::model::statuses::{DeploymentStatus, HasJobType, HasStatus, JobStatus, JobType};
+use crate::cluster::placement::NodeNeed;
 use crate::doctor::cluster::refusal::RefusedGroup;
-use crate::health::fit::NodeNeed;
-use crate::model::resources::Resource;
-use crate::model::statuses::{DeploymentStatus, HasJobType, HasStatus, JobStatus, JobType};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Unplaceable {

@@ -1,7 +1,7 @@
 //! A dynamic host volume is on a node that is down or gone.
 
 use super::*;
-use crate::model::statuses::{HasStatus, NodeStatus};
+use crate::cluster::model::statuses::{HasStatus, NodeStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct VolumeUnreachable {

@@ -8,14 +8,14 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::view::ClusterView;
-use crate::acts::job_changes::JobChange;
-use crate::acts::node_changes::NodeChange;
-use crate::acts::operations::Operation;
-use crate::acts::senders::Sender;
+use crate::cluster::acts::job_changes::JobChange;
+use crate::cluster::acts::node_changes::NodeChange;
+use crate::cluster::acts::operations::Operation;
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::health::Mark;
+use crate::cluster::health::acts::{ActReason, ActTarget, Intervention, RecentAct};
+use crate::cluster::health::evals::StatusHold;
 use crate::fsm::table::RowKey;
-use crate::health::Mark;
-use crate::health::acts::{ActReason, ActTarget, Intervention, RecentAct};
-use crate::health::evals::StatusHold;
 use crate::types::{Index, JobKey};
 
 /// A request or an event that the evidence shows.

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use serde::{Deserialize, Serialize};
 
 use super::view::ClusterView;
-use crate::acts::cache::Cache;
+use crate::cluster::acts::cache::Cache;
 use phrases::{NAMES, REASONS, STEPS};
 
 /// This character stands for a name, in the phrases and in [`ClientError::words`].

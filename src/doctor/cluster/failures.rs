@@ -7,14 +7,14 @@ use foldhash::HashMap;
 use super::errors::ClientError;
 use super::job::{CheckedAlloc, CheckedJob};
 use super::view::{CheckedNode, ClusterView};
-use crate::acts::tasks::TaskFailure;
+use crate::cluster::acts::tasks::TaskFailure;
+use crate::cluster::health::Mark;
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::runs::FailedTaskFacts;
+use crate::cluster::health::tasks::{FailureRun, TrackedTask};
+use crate::cluster::health::thresholds::{FAIL_AFTER, TIME_TO_START, USUAL_RETRIES};
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::fsm::id::Id;
-use crate::health::Mark;
-use crate::health::counts::AllocPhase;
-use crate::health::runs::FailedTaskFacts;
-use crate::health::tasks::{FailureRun, TrackedTask};
-use crate::health::thresholds::{FAIL_AFTER, TIME_TO_START, USUAL_RETRIES};
-use crate::model::statuses::{ClientStatus, HasAllocStatus};
 
 /// A task whose last attempts failed.
 #[derive(Clone, Copy)]

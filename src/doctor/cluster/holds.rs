@@ -2,10 +2,10 @@
 
 use super::acts::{ActChange, ChangedObject, KnownAct};
 use super::job::CheckedJob;
+use crate::cluster::health::Mark;
+use crate::cluster::health::evals::StatusHold;
+use crate::cluster::model::statuses::{EvalStatus, HasStatus, JobStatus};
 use crate::fsm::row::Eval;
-use crate::health::Mark;
-use crate::health::evals::StatusHold;
-use crate::model::statuses::{EvalStatus, HasStatus, JobStatus};
 
 impl CheckedJob<'_> {
     /// Returns the evaluation that waits longest, if the job has nothing left to run and is still pending.

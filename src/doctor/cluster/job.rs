@@ -7,32 +7,32 @@ use serde::{Deserialize, Serialize};
 
 use super::failures::FailingTask;
 use super::view::ClusterView;
-use crate::acts::job_secrets::JobSecrets;
-use crate::acts::tasks::{ClientMessage, TaskWait};
-use crate::coverage::topics;
+use crate::cluster::acts::job_secrets::JobSecrets;
+use crate::cluster::acts::tasks::{ClientMessage, TaskWait};
+use crate::cluster::coverage::topics;
+use crate::cluster::health::Mark;
+use crate::cluster::health::allocs::TrackedAlloc;
+use crate::cluster::health::counts::{AllocPhase, PhaseCounts, Slot};
+use crate::cluster::health::jobs::TrackedJob;
+use crate::cluster::health::live_checks::AllocChecks;
+use crate::cluster::health::recount::belongs_to;
+use crate::cluster::health::restores::RevivedRun;
+use crate::cluster::health::timeline::{GroupAllocs, Recovery, ServiceState};
+use crate::cluster::health::traces::JobTraces;
+use crate::cluster::model::JobModel;
+use crate::cluster::model::needs::JobNeeds;
+use crate::cluster::model::replacements::is_withdrawn;
+use crate::cluster::model::settings::JobSetting::Canary;
+use crate::cluster::model::statuses::{
+    ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus, JobType,
+};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
 use crate::fsm::table::{RowKey, TableName};
-use crate::health::Mark;
-use crate::health::allocs::TrackedAlloc;
-use crate::health::counts::{AllocPhase, PhaseCounts, Slot};
-use crate::health::jobs::TrackedJob;
-use crate::health::live_checks::AllocChecks;
-use crate::health::recount::belongs_to;
-use crate::health::restores::RevivedRun;
-use crate::health::timeline::{GroupAllocs, Recovery, ServiceState};
-use crate::health::traces::JobTraces;
-use crate::model::JobModel;
-use crate::model::needs::JobNeeds;
-use crate::model::replacements::is_withdrawn;
-use crate::model::settings::JobSetting::Canary;
-use crate::model::statuses::{
-    ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus, JobType,
-};
 
+use crate::cluster::words::Tense;
 use crate::rows::Row;
 use crate::types::Index;
-use crate::words::Tense;
 
 pub(crate) struct CheckedJob<'e> {
     pub cluster: &'e ClusterView<'e>,

@@ -3,16 +3,16 @@
 use super::acts::{ActChange, ChangedObject, KnownAct};
 use super::job::CheckedJob;
 use super::view::{CheckedNode, ClusterView};
-use crate::acts::node_changes::{DriverState, NodeChange, NodeValue};
+use crate::cluster::acts::node_changes::{DriverState, NodeChange, NodeValue};
+use crate::cluster::health::Mark;
+use crate::cluster::health::acts::{ActReason, ActTarget, RecentAct};
+use crate::cluster::health::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible, Returned};
+use crate::cluster::health::nodes::TrackedNode;
+use crate::cluster::model::needs::GroupNeeds;
+use crate::cluster::placement::{NodeNeed, property_name};
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
 use crate::fsm::table::TableName;
-use crate::health::Mark;
-use crate::health::acts::{ActReason, ActTarget, RecentAct};
-use crate::health::fit::{NodeNeed, property_name};
-use crate::health::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible, Returned};
-use crate::health::nodes::TrackedNode;
-use crate::model::needs::GroupNeeds;
 use crate::types::Index;
 
 /// A node that the cluster has, or had a short time ago.

@@ -8,16 +8,16 @@ use foldhash::{HashMap, HashSet};
 use super::job::CheckedJob;
 use super::view::CheckedNode;
 use super::volumes;
+use crate::cluster::model::JobModel;
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
+use crate::cluster::placement::classes::ComparisonKey;
+use crate::cluster::placement::differences::NodeDifferences;
+use crate::cluster::placement::nearest::{ComparedNodes, NearestNodes};
+use crate::cluster::placement::request::{NodeFit, PlacedPeer, PlacementContext, PlacementRequest};
+use crate::cluster::placement::usage::{NodeUsage, Occupant};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Origin};
 use crate::fsm::table::TableName;
-use crate::health::fit::classes::ComparisonKey;
-use crate::health::fit::differences::NodeDifferences;
-use crate::health::fit::nearest::{ComparedNodes, NearestNodes};
-use crate::health::fit::request::{NodeFit, PlacedPeer, PlacementContext, PlacementRequest};
-use crate::health::fit::usage::{NodeUsage, Occupant};
-use crate::model::JobModel;
-use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
 
 /// The next allocation of a group, in one version of its job.
 pub struct NextAlloc<'p, 'e> {

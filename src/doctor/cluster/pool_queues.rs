@@ -4,9 +4,9 @@
 //! field, so any unknown setting may be such a queue. A pool that the evidence lacks is taken to have none.
 
 use super::view::ClusterView;
+use crate::cluster::model::statuses::{EvalStatus, HasJobType, HasStatus, JobType};
 use crate::fsm::row::{Eval, Job};
 use crate::fsm::table::{TableName, TableRow, global};
-use crate::model::statuses::{EvalStatus, HasJobType, HasStatus, JobType};
 
 /// A queue holds only the evaluations that register a job.
 fn can_wait_in_queue(eval: &Eval) -> bool {

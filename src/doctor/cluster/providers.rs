@@ -2,12 +2,12 @@
 
 use super::job::{CheckedAlloc, CheckedJob};
 use super::view::ClusterView;
-use crate::health::Mark;
-use crate::health::counts::AllocPhase;
-use crate::health::graph::{Provider, ProviderOutage};
-use crate::health::nodes::TrackedNode;
-use crate::model::constraints::is_glob_match;
-use crate::model::dependencies::FacilityNeed;
+use crate::cluster::health::Mark;
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::graph::{Provider, ProviderOutage};
+use crate::cluster::health::nodes::TrackedNode;
+use crate::cluster::model::constraints::is_glob_match;
+use crate::cluster::model::dependencies::FacilityNeed;
 use crate::types::JobKey;
 
 fn is_in_datacenter(node: &TrackedNode, datacenter: &str) -> bool {

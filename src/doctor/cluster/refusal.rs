@@ -1,11 +1,11 @@
 //! What is in the way of a group that found no node, as the search for a cause needs it.
 
 use super::job::CheckedJob;
-use crate::acts::placement::{Obstacle, UnplacedGroup, of_stored};
+use crate::cluster::acts::placement::{Obstacle, UnplacedGroup, of_stored};
+use crate::cluster::model::resources::Resource;
+use crate::cluster::placement::need::{Hurdle, Lack, Need};
+use crate::cluster::placement::reason::NeedReason;
 use crate::fsm::row::Eval;
-use crate::health::fit::need::{Hurdle, Lack, Need};
-use crate::health::fit::reason::NeedReason;
-use crate::model::resources::Resource;
 
 pub struct RefusedGroup {
     pub name: String,

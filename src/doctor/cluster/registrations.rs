@@ -4,11 +4,11 @@ use super::acts::{ActChange, ChangedObject, KnownAct};
 use super::job::{CheckedAlloc, CheckedJob};
 use super::nodes;
 use super::tracker::registrations::AbsentService;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::{REPORT_DELAY, TIME_TO_DEREGISTER, TIME_TO_REGISTER};
+use crate::cluster::model::TaskStage;
+use crate::cluster::model::settings::JobSetting;
 use crate::fsm::table::TableName;
-use crate::health::Mark;
-use crate::health::thresholds::{REPORT_DELAY, TIME_TO_DEREGISTER, TIME_TO_REGISTER};
-use crate::model::TaskStage;
-use crate::model::settings::JobSetting;
 
 /// A service under which other jobs should find a running allocation, and do not.
 pub struct MissingRegistration<'e> {

@@ -7,10 +7,10 @@ use jiff::Timestamp;
 
 use super::failures::FailingTask;
 use super::job::{CheckedAlloc, CheckedJob};
-use crate::acts::tasks::TaskWait;
-use crate::health::Mark;
-use crate::health::thresholds::LONG_RETRY_DELAY;
-use crate::model::statuses::{DeploymentStatus, EvalStatus, HasJobType, HasStatus, JobType};
+use crate::cluster::acts::tasks::TaskWait;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::LONG_RETRY_DELAY;
+use crate::cluster::model::statuses::{DeploymentStatus, EvalStatus, HasJobType, HasStatus, JobType};
 
 /// The next attempt to run a failed task. Its time is by the servers' clock.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::rc::Rc;
 
 use super::view::{CheckedNode, ClusterView};
+use crate::cluster::placement::usage::{NodeUsage, Occupant};
 use crate::fsm::row::Alloc;
 use crate::fsm::table::TableName;
-use crate::health::fit::usage::{NodeUsage, Occupant};
 
 impl ClusterView<'_> {
     pub(super) fn occupant(&self, alloc: &Alloc) -> Rc<Occupant> {

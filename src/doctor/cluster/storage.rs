@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use super::job::{CheckedJob, csi_volumes};
 use super::tracker::storage::TrackedClaim;
 use super::view::ClusterView;
-use crate::acts::storage::ClaimState;
-use crate::acts::tasks::TaskFailure;
+use crate::cluster::acts::storage::ClaimState;
+use crate::cluster::acts::tasks::TaskFailure;
+use crate::cluster::health::thresholds::{PLUGIN_START, WARN_AFTER};
+use crate::cluster::model::dependencies::Facility;
 use crate::entry::body::csi_details::VolumeReleases;
 use crate::fsm::csi::{Plugin, Volume};
 use crate::fsm::id::Id;
 use crate::fsm::table::{RowKey, TableName, global};
-use crate::health::thresholds::{PLUGIN_START, WARN_AFTER};
-use crate::model::dependencies::Facility;
 use crate::types::JobKey;
 
 /// A release that succeeds takes up to four entries.

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::tracker::Tracker;
+use crate::cluster::health::parent_runs::parent_while_live;
+use crate::cluster::model::statuses::{EvalStatus, HasStatus, JobStatus};
 use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
-use crate::health::parent_runs::parent_while_live;
-use crate::model::statuses::{EvalStatus, HasStatus, JobStatus};
 use crate::replay::Replayed;
 use crate::types::JobKey;
 

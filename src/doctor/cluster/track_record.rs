@@ -3,13 +3,13 @@
 use super::job::{CheckedAlloc, CheckedJob};
 use super::versions::JobVersion;
 use super::view::ClusterView;
+use crate::cluster::health::Mark;
+use crate::cluster::health::acts::{ActTarget, RecentAct};
+use crate::cluster::health::tasks::TrackedTask;
+use crate::cluster::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
+use crate::cluster::health::track_record::TrackRecord;
+use crate::cluster::model::statuses::{ClientStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus};
 use crate::fsm::row::Eval;
-use crate::health::Mark;
-use crate::health::acts::{ActTarget, RecentAct};
-use crate::health::tasks::TrackedTask;
-use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
-use crate::health::track_record::TrackRecord;
-use crate::model::statuses::{ClientStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus};
 use crate::types::JobKey;
 
 impl<'e> CheckedAlloc<'e> {

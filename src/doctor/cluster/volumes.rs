@@ -5,13 +5,13 @@ use foldhash::HashSet;
 use super::job::CheckedJob;
 use super::tracker::storage::VolumeHolder;
 use super::view::ClusterView;
-use crate::acts::{job_name, short};
+use crate::cluster::acts::{job_name, short};
+use crate::cluster::model::needs::GroupNeeds;
+use crate::cluster::placement::equipment::Topology;
+use crate::cluster::placement::volumes::{CsiVolumeFacts, DynamicVolumeFacts, KnownVolumes, VolumeModes, VolumeUser};
 use crate::entry::body::equipment::VolumeTerms;
 use crate::fsm::row::Alloc;
 use crate::fsm::table::{RowKey, TableName, TableRow, global};
-use crate::health::fit::equipment::Topology;
-use crate::health::fit::volumes::{CsiVolumeFacts, DynamicVolumeFacts, KnownVolumes, VolumeModes, VolumeUser};
-use crate::model::needs::GroupNeeds;
 
 /// `staying` are the allocations of the group that are not about to be replaced.
 pub(super) fn known_to<'e>(job: &CheckedJob<'e>, needs: &GroupNeeds, staying: &[&Alloc]) -> KnownVolumes<'e> {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use jiff::SignedDuration;
 
+use crate::cluster::health::thresholds::{REPORT_DELAY, STEADY_RUN};
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::problems::ending::{EndingAct, EndingKind, ProblemEnding};
-use crate::health::thresholds::{REPORT_DELAY, STEADY_RUN};
 
 /// What speaks for an act as the end of a problem. The strongest evidence sorts last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use super::decision::{EndingCandidate, EndingEvidence, EndingSituation};
 use super::recovery::JobRecovery;
 use super::{EndedProblem, objects, versions};
+use crate::cluster::health::Mark;
+use crate::cluster::health::acts::{ActReason, ActTarget, Intervention};
+use crate::cluster::health::thresholds::{FAIL_AFTER, REPORT_DELAY, TIME_TO_PLACE};
+use crate::cluster::model::JobModel;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::fsm::id::Id;
-use crate::health::Mark;
-use crate::health::acts::{ActReason, ActTarget, Intervention};
-use crate::health::thresholds::{FAIL_AFTER, REPORT_DELAY, TIME_TO_PLACE};
-use crate::model::JobModel;
 
 /// The search for new room looks at this many of the allocations that had to wait, beginning with the last.
 const LAST_PLACEMENTS: usize = 4;

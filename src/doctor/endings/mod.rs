@@ -10,6 +10,8 @@ mod objects;
 mod recovery;
 mod versions;
 
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::TIME_TO_PLACE;
 use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::CheckedJob;
@@ -17,8 +19,6 @@ use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
 use crate::doctor::problems::ending::ProblemEnding;
 use crate::doctor::problems::problem::Problem;
-use crate::health::Mark;
-use crate::health::thresholds::TIME_TO_PLACE;
 use decision::{EndingCandidate, EndingEvidence, EndingSituation, decide};
 
 /// A problem that the doctor is closing.

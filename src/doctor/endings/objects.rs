@@ -2,14 +2,14 @@
 
 use super::EndedProblem;
 use super::decision::{EndingCandidate, EndingEvidence};
+use crate::cluster::health::acts::{ActReason, ActTarget};
+use crate::cluster::health::nodes::NodeTurnKind;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::versions::VersionHistory;
 use crate::fsm::id::Id;
 use crate::fsm::table::{RowKey, TableName};
-use crate::health::acts::{ActReason, ActTarget};
-use crate::health::nodes::NodeTurnKind;
 
 /// Proposes the act whose own entry ended the problem of a node, a variable or the scheduler.
 pub fn of_target(ended: EndedProblem<'_>, target: &CheckTarget) -> Option<EndingCandidate> {

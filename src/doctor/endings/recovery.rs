@@ -4,14 +4,14 @@
 //! recovered only if what had failed works now. The allocations that show it decide which act can get the credit.
 
 use super::EndedProblem;
+use crate::cluster::health::Mark;
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::thresholds::{REPORT_DELAY, TIME_TO_PLACE};
+use crate::cluster::model::statuses::HasJobType;
 use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::versions::JobVersion;
 use crate::fsm::id::Id;
-use crate::health::Mark;
-use crate::health::counts::AllocPhase;
-use crate::health::thresholds::{REPORT_DELAY, TIME_TO_PLACE};
-use crate::model::statuses::HasJobType;
 use crate::types::Index;
 
 pub struct JobRecovery<'e> {

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use super::EndedProblem;
 use super::decision::{EndingCandidate, EndingEvidence};
 use super::recovery::JobRecovery;
-use crate::acts::job_changes::JobChange;
+use crate::cluster::acts::job_changes::JobChange;
+use crate::cluster::health::acts::ActTarget;
+use crate::cluster::health::thresholds::TIME_TO_PLACE;
+use crate::cluster::model::fields::{FieldClass, JobLevel, differences, is_same};
 use crate::doctor::checks::{CheckFamily, CheckId, CheckRole};
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::versions::JobVersion;
-use crate::health::acts::ActTarget;
-use crate::health::thresholds::TIME_TO_PLACE;
-use crate::model::fields::{FieldClass, JobLevel, differences, is_same};
 use crate::rows::Row;
 
 pub fn candidates(

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use super::episode::Episode;
 use super::{EpisodeKey, Episodes};
+use crate::cluster::health::acts::ActTarget;
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
@@ -15,7 +16,6 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
-use crate::health::acts::ActTarget;
 use crate::types::{Index, JobKey};
 
 /// The problems that an earlier replay knew to be open.

@@ -5,18 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::health::Mark;
 use crate::doctor::advice::AdviceInputs;
 use crate::doctor::cluster::targets::CheckTarget;
-use crate::health::Mark;
 
 /// Indexes the targets that have advice by what it depends on, because there can be thousands of them.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct AdviceWatch {
     /// What the advice for a target depends on, if that is more than the target itself.
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     inputs: BTreeMap<CheckTarget, AdviceInputs>,
     by_expiry: BTreeSet<(Timestamp, CheckTarget)>,
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     by_dependency: BTreeMap<CheckTarget, BTreeSet<CheckTarget>>,
     reading_nodes: BTreeSet<CheckTarget>,
 }

@@ -5,12 +5,12 @@ use serde::{Deserialize, Serialize};
 use super::description::Description;
 use super::episode::Episode;
 use super::{EpisodeKey, Episodes};
+use crate::cluster::health::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
+use crate::cluster::health::{HealthRecord, Mark};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::ending::{EndingKind, ProblemEnding};
 use crate::fsm::id::Id;
-use crate::health::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
-use crate::health::{HealthRecord, Mark};
 use crate::types::Index;
 
 /// A late report corrects at most this many outages of a job before its last.

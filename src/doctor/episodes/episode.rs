@@ -11,6 +11,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::description::Description;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::FIRST_ATTEMPT;
+use crate::cluster::health::timeline::{Outage, Supply};
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
@@ -18,9 +21,6 @@ use crate::doctor::problems::facts::{DatedError, OtherTargets, ProblemFacts, Sta
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::running_counts::RunningCounts;
 use crate::doctor::severity::{self, ProblemCourse};
-use crate::health::Mark;
-use crate::health::thresholds::FIRST_ATTEMPT;
-use crate::health::timeline::{Outage, Supply};
 use crate::types::Index;
 use outage::OutageReading;
 use recorded::ProblemAlias;

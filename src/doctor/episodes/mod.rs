@@ -23,6 +23,10 @@ use std::sync::Arc;
 use foldhash::{HashMap, HashSet};
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::health::Mark;
+use crate::cluster::health::runs::RunOutcome;
+use crate::cluster::health::thresholds::COLLECTED_JOB_MEMORY;
+use crate::cluster::health::timeline::Outage;
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::effect::SymptomEffect;
 use crate::doctor::checks::support::terms::ProblemSeverity;
@@ -38,10 +42,6 @@ use crate::doctor::problems::problem::Problem;
 use crate::doctor::severity::{MeasuredHarm, severity};
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
-use crate::health::Mark;
-use crate::health::runs::RunOutcome;
-use crate::health::thresholds::COLLECTED_JOB_MEMORY;
-use crate::health::timeline::Outage;
 use crate::types::Index;
 pub(crate) use adoption::RecordedProblems;
 pub(crate) use answers::DescriptionSource;
@@ -54,16 +54,16 @@ use revisions::Revisions;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Episodes {
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     open: BTreeMap<EpisodeKey, Episode>,
     /// The open episodes of each target that has any.
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     of_target: HashMap<CheckTarget, Vec<EpisodeKey>>,
     /// The outages that ended a short time ago. Another crash can show that one of them had not ended after all.
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     recent: HashMap<RowKey, EndedEpisode>,
     /// The outages before those, for as long as a client that returns can correct them.
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     correctable: HashMap<RowKey, Vec<EndedEpisode>>,
     /// Dead nodes that garbage collection removed.
     collected_nodes: BTreeSet<CheckTarget>,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::revisions::Revisions;
 use super::{EpisodeKey, Episodes};
+use crate::cluster::model::statuses::{HasJobType, HasStatus, JobStatus};
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::job::CheckedJob;
@@ -13,7 +14,6 @@ use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::fsm::row::Alloc;
-use crate::model::statuses::{HasJobType, HasStatus, JobStatus};
 use crate::replay::Replayed;
 
 impl Episodes {

@@ -1,7 +1,9 @@
 //! Gives the tracker back what a recorded problem shows of the time before the replay.
 
-use crate::acts::operations::StopMethod;
-use crate::acts::released;
+use crate::cluster::acts::operations::StopMethod;
+use crate::cluster::acts::released;
+use crate::cluster::health::parent_runs::{ChildRun, FailedRuns, RunCountCertainty};
+use crate::cluster::health::runs::{RunEnd, RunOutcome};
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::tracker::Tracker;
@@ -10,8 +12,6 @@ use crate::doctor::problems::facts::{ProblemFacts, StageFacts};
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
-use crate::health::parent_runs::{ChildRun, FailedRuns, RunCountCertainty};
-use crate::health::runs::{RunEnd, RunOutcome};
 use crate::types::{Index, JobKey};
 
 impl Tracker {

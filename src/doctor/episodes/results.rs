@@ -3,8 +3,8 @@
 use std::sync::{Arc, LazyLock};
 
 use super::description::Description;
-use crate::acts::{job_name, short};
-use crate::coverage::{TableSet, Traced, topics};
+use crate::cluster::acts::{job_name, short};
+use crate::cluster::coverage::{TableSet, Traced, topics};
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
 use crate::doctor::checks::support::finding::CheckFinding;

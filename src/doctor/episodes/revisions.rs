@@ -54,7 +54,7 @@ pub(crate) struct Revisions {
     #[serde(skip)]
     pub list: Vec<ProblemRevision>,
     /// The last revision of each open episode.
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     latest: BTreeMap<EpisodeKey, ProblemRevision>,
     /// The episodes that were examined since the last revision.
     pub examined: BTreeSet<EpisodeKey>,
@@ -74,7 +74,7 @@ pub(crate) struct Revisions {
     #[serde(skip)]
     pub moved_allocs: Vec<Arc<Alloc>>,
     /// For each object, the episodes of other objects whose facts depend on it.
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     dependents: BTreeMap<CheckTarget, BTreeSet<EpisodeKey>>,
 }
 

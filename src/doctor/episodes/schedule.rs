@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::health::{HealthRecord, Mark};
 use crate::doctor::cluster::targets::CheckTarget;
-use crate::health::{HealthRecord, Mark};
 use crate::types::JobKey;
 
 /// A job that takes more steps than this to examine waits for a number of changes in proportion, or for some time.
@@ -21,7 +21,7 @@ const LONGEST_WAIT: SignedDuration = SignedDuration::from_secs(5);
 pub(crate) struct Schedule {
     /// What to examine again when the log's time has passed this time.
     rechecks: BTreeSet<(Timestamp, CheckTarget)>,
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     postponed: BTreeMap<JobKey, Postponement>,
 }
 

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use super::description::Description;
 use super::episode::Episode;
 use super::outage_of;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::{FLOOD_WINDOW, UNRELATED_FAILURES};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::explanation::CauseExplanation;
@@ -14,8 +16,6 @@ use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
-use crate::health::Mark;
-use crate::health::thresholds::{FLOOD_WINDOW, UNRELATED_FAILURES};
 
 /// Opens an episode for symptoms that no open one has.
 pub fn begin(

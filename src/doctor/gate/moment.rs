@@ -2,8 +2,8 @@
 
 use jiff::{SignedDuration, Timestamp};
 
+use crate::cluster::health::traces::GroupPast;
 use crate::fsm::id::Id;
-use crate::health::traces::GroupPast;
 use crate::types::Index;
 
 #[derive(Clone, Debug, Default)]

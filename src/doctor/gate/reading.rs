@@ -3,10 +3,22 @@
 use jiff::Timestamp;
 
 use super::moment::*;
-use crate::acts::job_changes::changes;
-use crate::acts::short;
-use crate::acts::tasks::TaskWait;
-use crate::coverage::topics;
+use crate::cluster::acts::job_changes::changes;
+use crate::cluster::acts::short;
+use crate::cluster::acts::tasks::TaskWait;
+use crate::cluster::coverage::topics;
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::live_checks::{CheckStatus, CheckVerdict, UnreadChecks};
+use crate::cluster::health::rollouts::rollback_target;
+use crate::cluster::health::runs::RunOutcome;
+use crate::cluster::health::tasks::TrackedTask;
+use crate::cluster::health::thresholds::{TIME_TO_PASS_CHECKS, UNRELATED_FAILURES};
+use crate::cluster::health::traces::Reschedule;
+use crate::cluster::model::TaskStage;
+use crate::cluster::model::statuses::{
+    ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus,
+};
+use crate::cluster::words::{Tense, health_check};
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::awaiting_promotion::awaits_promotion;
 use crate::doctor::checks::support::terms::ProblemObject;
@@ -16,16 +28,6 @@ use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::view::verdict::{HealthStanding, standing};
 use crate::fsm::row::Deployment;
-use crate::health::counts::AllocPhase;
-use crate::health::live_checks::{CheckStatus, CheckVerdict, UnreadChecks};
-use crate::health::rollouts::rollback_target;
-use crate::health::runs::RunOutcome;
-use crate::health::tasks::TrackedTask;
-use crate::health::thresholds::{TIME_TO_PASS_CHECKS, UNRELATED_FAILURES};
-use crate::health::traces::Reschedule;
-use crate::model::TaskStage;
-use crate::model::statuses::{ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus};
-use crate::words::{Tense, health_check};
 
 impl DeployMoment {
     /// `problems` can include those of other objects.

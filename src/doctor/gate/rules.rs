@@ -11,9 +11,9 @@ use jiff::{SignedDuration, Timestamp};
 use super::moment::*;
 use super::submission::{JobSubmission, SubmissionReceipt};
 use super::symptoms::SeenSymptoms;
+use crate::cluster::health::thresholds::{CLOCK_TOLERANCE, FRESH_DEPLOY, GATE_WATCH, RARE_CRASH, TIME_TO_PASS_CHECKS};
+use crate::cluster::health::traces::GroupPast;
 use crate::fsm::id::Id;
-use crate::health::thresholds::{CLOCK_TOLERANCE, FRESH_DEPLOY, GATE_WATCH, RARE_CRASH, TIME_TO_PASS_CHECKS};
-use crate::health::traces::GroupPast;
 use crate::types::Index;
 
 /// Both times count from the start of the gate.

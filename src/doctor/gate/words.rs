@@ -2,9 +2,9 @@
 
 use super::moment::{CheckFacts, DeploymentStage};
 use super::rules::{GateCaveats, GateFailure, GateState, GateStep, GateWait, LaterVersion};
+use crate::cluster::health::thresholds::GATE_WATCH;
+use crate::cluster::words::{counted, joined};
 use crate::doctor::view::gate_verdict::{GateOutcome, GateVerdict};
-use crate::health::thresholds::GATE_WATCH;
-use crate::words::{counted, joined};
 
 impl GateStep {
     /// Returns the line of progress for a job of this name, unless the state is final or not worth one.

@@ -5,10 +5,10 @@ use foldhash::HashMap;
 
 use super::members::{CauseKey, IncidentMember};
 use super::prominence;
+use crate::cluster::health::thresholds::{JOINT_EXIT, REPORT_DELAY};
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, CheckRank, CheckRole, Symptom};
-use crate::health::thresholds::{JOINT_EXIT, REPORT_DELAY};
 use crate::types::JobKey;
 
 /// The search considers only this many of an object's latest problems.

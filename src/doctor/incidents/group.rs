@@ -6,10 +6,10 @@ use std::sync::Arc;
 use super::can_be_continued;
 use super::members::{CauseKey, IncidentMember};
 use super::nodes::SharedPlace;
-use crate::acts::operations::Operation;
+use crate::cluster::acts::operations::Operation;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::{DECISION_MEMORY, JOINT_ONSET};
 use crate::doctor::problems::problem::Problem;
-use crate::health::Mark;
-use crate::health::thresholds::{DECISION_MEMORY, JOINT_ONSET};
 
 /// What the leading problems of a group have in common.
 #[derive(Clone, Debug)]

@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 use super::group::{Commonality, Group, Timing, join, majority_cause};
 use super::members::IncidentMember;
 use super::{count_objects, followers, nodes, operations};
-use crate::acts::operations::OperationKind::{self, Drains, NodeReplacement, NodeUpgrade};
-use crate::acts::trouble::Trouble;
+use crate::cluster::acts::operations::OperationKind::{self, Drains, NodeReplacement, NodeUpgrade};
+use crate::cluster::acts::trouble::Trouble;
 use crate::doctor::checks::{CheckId, Symptom};
 
 type Rule = for<'m> fn(Vec<Group<'m>>) -> Vec<Group<'m>>;

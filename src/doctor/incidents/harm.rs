@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::members::IncidentMember;
 use super::{count_objects, object_of};
+use crate::cluster::words::{Tense, counted, joined};
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::excerpt::{common_words, excerpt};
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::harm::JobHarm;
-use crate::words::{Tense, counted, joined};
 
 /// A headline names this many jobs, and counts them if there are more.
 pub(super) const MAX_NAMED: usize = 3;

@@ -75,8 +75,8 @@ fn missing_allocations(problem: &Problem) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::health::Mark;
     use crate::fsm::table::RowKey;
-    use crate::health::Mark;
 
     #[test]
     fn a_wrong_count_ranks_below_a_job_that_has_never_worked() {

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use foldhash::{HashMap, HashSet};
 
 use super::operations::KnownOperations;
-use crate::acts::operations::Operation;
+use crate::cluster::acts::operations::Operation;
+use crate::cluster::health::thresholds::REPORT_DELAY;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::places::Place;
 use crate::doctor::checks::support::shared_error::{ErrorSignature, SharedError};
@@ -15,7 +16,6 @@ use crate::doctor::checks::{CheckFamily, CheckId, CheckRank};
 use crate::doctor::cluster::acts::{ActChange, CauseIdentity, ChangedObject};
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
-use crate::health::thresholds::REPORT_DELAY;
 use crate::types::Index;
 
 /// A problem without a cause is compared with at most this many of the latest proven causes of its error.

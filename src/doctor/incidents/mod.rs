@@ -20,12 +20,12 @@ use std::collections::BTreeSet;
 
 use foldhash::HashMap;
 
+use crate::cluster::health::Mark;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::checks::{CheckId, CheckRank};
 use crate::doctor::problems::identity::short_hash;
 use crate::doctor::problems::problem::Problem;
-use crate::health::Mark;
 use loss::LossLevel;
 use members::IncidentMember;
 pub(crate) use pages::page_id;
@@ -97,7 +97,7 @@ fn count_objects(members: &[&IncidentMember<'_>]) -> usize {
 }
 
 /// Whether a problem that begins after this one has ended can still join its incident. That takes a proven cause or an
-/// operation, and must happen within [`DECISION_MEMORY`](crate::health::thresholds::DECISION_MEMORY).
+/// operation, and must happen within [`DECISION_MEMORY`](crate::cluster::health::thresholds::DECISION_MEMORY).
 pub(super) fn can_be_continued(problem: &Problem) -> bool {
     problem.cause.as_ref().is_some_and(|cause| cause.is_proven() || cause.operation.is_some())
 }

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::count_objects;
 use super::members::IncidentMember;
-use crate::acts::trouble::Trouble;
+use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::health::thresholds::JOINT_ONSET;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::places::Place;
-use crate::health::thresholds::JOINT_ONSET;
 
 /// Failures on this many nodes can show a trait although most nodes with it run none of the jobs.
 const FEWEST_NODES: usize = 3;

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use foldhash::{HashMap, HashSet};
 
 use super::group::Group;
-use crate::acts::operations::{Operation, OperationKind};
+use crate::cluster::acts::operations::{Operation, OperationKind};
+use crate::cluster::health::thresholds::ROLLOUT_PAUSE;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::cluster::acts::{ActChange, CauseIdentity};
 use crate::doctor::problems::problem::Problem;
-use crate::health::thresholds::ROLLOUT_PAUSE;
 use crate::types::Index;
 
 /// An act is compared with at most this many operations that began before it.

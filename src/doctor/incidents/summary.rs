@@ -8,11 +8,11 @@ use super::members::IncidentMember;
 use super::pages::PageName;
 use super::words::{ClusterProblems, IncidentWords, Story};
 use super::{Incident, count_objects, incident_id, operations, prominence};
+use crate::cluster::health::Mark;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::problems::problem::Problem;
-use crate::health::Mark;
 
 /// An incident without its problems.
 #[derive(Clone, Debug, Serialize)]

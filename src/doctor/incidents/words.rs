@@ -12,8 +12,11 @@ use super::harm::{self, AffectedJobs, counted_objects, noun, shared_error};
 use super::members::IncidentMember;
 use super::nodes::{self, SharedPlace, TraitSpread};
 use super::{count_objects, object_of};
-use crate::acts::job_name;
-use crate::acts::operations::OperationKind;
+use crate::cluster::acts::job_name;
+use crate::cluster::acts::operations::OperationKind;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::SUDDEN_LOSS;
+use crate::cluster::words::{Tense, counted, first_of, time_bound};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::name_list::NameList;
@@ -23,9 +26,6 @@ use crate::doctor::cluster::acts::CauseIdentity;
 use crate::doctor::cluster::acts::ChangedObject;
 use crate::doctor::problems::headline::fits_headline;
 use crate::doctor::problems::problem::Problem;
-use crate::health::Mark;
-use crate::health::thresholds::SUDDEN_LOSS;
-use crate::words::{Tense, counted, first_of, time_bound};
 
 /// All that the headline of one incident is made from.
 pub(super) struct Story<'a> {

@@ -2,12 +2,12 @@
 //! count that has held for less says so.
 
 use super::problem::{Problem, SECOND, seconds_in_words};
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::FIRST_ATTEMPT;
+use crate::cluster::health::timeline::{OutageMeasure, Supply};
+use crate::cluster::words::time_span;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::wording::Wording;
-use crate::health::Mark;
-use crate::health::thresholds::FIRST_ATTEMPT;
-use crate::health::timeline::{OutageMeasure, Supply};
-use crate::words::time_span;
 
 /// A start that fails at once becomes a problem some seconds after the job began to lack the allocation.
 fn is_clearly_shorter(nanos: i64, than: i64) -> bool {

@@ -7,7 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use super::problem::{Problem, ProblemStage};
 use super::reasoning::Exposure;
-use crate::acts::trouble::Trouble;
+use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::health::Mark;
+use crate::cluster::health::runs::FailedTaskFacts;
+use crate::cluster::health::thresholds::FIRST_ATTEMPT;
+use crate::cluster::health::timeline::Supply;
+use crate::cluster::words::{Tense, counted};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::finding::FindingDetails;
@@ -16,12 +21,7 @@ use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::errors::ClientError;
 use crate::doctor::settings::DecidingSetting;
-use crate::health::Mark;
-use crate::health::runs::FailedTaskFacts;
-use crate::health::thresholds::FIRST_ATTEMPT;
-use crate::health::timeline::Supply;
 use crate::types::Index;
-use crate::words::{Tense, counted};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ProblemFacts {

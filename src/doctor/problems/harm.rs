@@ -1,8 +1,8 @@
 //! How badly a problem has hit its job. Every headline and every count of jobs follows from this value.
 
 use super::problem::Problem;
+use crate::cluster::health::timeline::{ServiceState, Supply};
 use crate::doctor::checks::Symptom;
-use crate::health::timeline::{ServiceState, Supply};
 
 /// The harm is that of now for an open problem, and that of its worst moment for one that has ended. The worst is first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -7,12 +7,12 @@ use std::fmt;
 use super::facts::ProblemFacts;
 use super::harm::JobHarm;
 use super::problem::Problem;
+use crate::cluster::health::timeline::{ServiceState, Supply};
+use crate::cluster::words::Tense;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::excerpt::excerpt;
 use crate::doctor::checks::support::failures::FailureScope;
 use crate::doctor::checks::support::wording::{Audience, Wording};
-use crate::health::timeline::{ServiceState, Supply};
-use crate::words::Tense;
 
 /// In characters, without the sign of its severity.
 pub(crate) const LONGEST_HEADLINE: usize = 118;

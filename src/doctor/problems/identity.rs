@@ -9,12 +9,12 @@ use sha2::{Digest, Sha256};
 
 use super::facts::ProblemFacts;
 use super::problem::Problem;
+use crate::cluster::health::timeline::JobMeasure;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::causes::handover::CauseHandover;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::acts::ActChange;
-use crate::health::timeline::JobMeasure;
 use crate::types::{Index, JobKey};
 
 /// The topic of a problem that is about a job's own allocations, whichever check describes it at the moment.

@@ -6,12 +6,12 @@
 use std::sync::Arc;
 
 use super::problem::Problem;
+use crate::cluster::health::Mark;
+use crate::cluster::health::parent_runs::RunCountCertainty;
+use crate::cluster::health::run_tally::SUCCESSES_TO_RECOVER;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::severity::{self, ProblemCourse};
-use crate::health::Mark;
-use crate::health::parent_runs::RunCountCertainty;
-use crate::health::run_tally::SUCCESSES_TO_RECOVER;
 use crate::types::Index;
 
 /// Evidence that a problem has ended.

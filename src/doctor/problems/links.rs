@@ -11,9 +11,9 @@ use super::hint::ProblemHint;
 use super::node_table::NodeTable;
 use super::output::OutputSource;
 use super::repair::{RepairBasis, RepairProposal};
+use crate::cluster::health::timeline::JobMeasure;
 use crate::doctor::checks::support::commands::LiveDetail;
 use crate::doctor::checks::support::finding::FindingClues;
-use crate::health::timeline::JobMeasure;
 use crate::types::Index;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -3,14 +3,14 @@
 use serde::Serialize;
 
 use super::problem::Problem;
+use crate::cluster::placement::nearest::{EqualNodes, equal_nodes};
+use crate::cluster::placement::need::Need;
+use crate::cluster::placement::reason::{NeedReason, ReasonScope};
+use crate::cluster::words::first_of;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
-use crate::health::fit::nearest::{EqualNodes, equal_nodes};
-use crate::health::fit::need::Need;
-use crate::health::fit::reason::{NeedReason, ReasonScope};
 use crate::types::JobKey;
-use crate::words::first_of;
 
 const SHOWN_NAMES: usize = 3;
 

@@ -6,7 +6,7 @@ use regex_lite::Regex;
 
 use super::facts::{ProblemFacts, StageFacts};
 use super::problem::Problem;
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::finding::FindingDetails;
 use crate::doctor::checks::support::terms::ProblemObject;

@@ -7,8 +7,8 @@ use foldhash::HashMap;
 
 use super::facts::StageFacts;
 use super::problem::Problem;
-use crate::acts::job_changes::JobChange;
-use crate::acts::operations::Operation;
+use crate::cluster::acts::job_changes::JobChange;
+use crate::cluster::acts::operations::Operation;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::types::Index;
 

@@ -4,9 +4,9 @@ use foldhash::HashMap;
 use serde::Serialize;
 
 use super::problem::Problem;
+use crate::cluster::words::health_check;
 use crate::fsm::id::Id;
-use crate::quoting::shape_of;
-use crate::words::health_check;
+use crate::support::task_output::shape_of;
 
 /// The allocation whose output says more about a problem.
 #[derive(Clone, Debug, PartialEq)]

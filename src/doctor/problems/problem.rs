@@ -10,7 +10,9 @@ use super::node_table::NodeTable;
 use super::output::QuotedOutput;
 use super::reasoning::{Exposure, JudgedCandidate};
 use super::repair::ProblemRepair;
-use crate::acts::is_zero;
+use crate::cluster::acts::is_zero;
+use crate::cluster::health::Mark;
+use crate::cluster::words::time_span;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
 use crate::doctor::checks::support::commands::NextCommand;
@@ -18,8 +20,6 @@ use crate::doctor::checks::support::obstacles::GroupPlacement;
 use crate::doctor::checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::fsm::table::RowKey;
-use crate::health::Mark;
-use crate::words::time_span;
 
 /// In nanoseconds.
 pub(crate) const SECOND: i64 = 1_000_000_000;

@@ -3,11 +3,11 @@
 use serde::Serialize;
 
 use super::problem::Problem;
+use crate::cluster::health::Mark;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::Weight;
 use crate::doctor::cluster::acts::KnownAct;
-use crate::health::Mark;
 
 /// An act that made a job start again, and so brought to light a fault for which it is not to blame.
 #[derive(Clone, Debug, PartialEq, Serialize)]

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::dependencies::DependencyId;
 use super::hint::ProblemHint;
+use crate::cluster::words::names::named_enum;
 use crate::types::Index;
-use crate::words::names::named_enum;
 
 /// A Nomad command that repairs a problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -17,12 +17,12 @@ use jiff::SignedDuration;
 use super::facts::StageFacts;
 use super::operations::has_common_change;
 use super::problem::Problem;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::{REPORT_DELAY, TRIAL_RUN, UNRELATED_FAILURES};
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::terms::ProblemObject;
-use crate::health::Mark;
-use crate::health::thresholds::{REPORT_DELAY, TRIAL_RUN, UNRELATED_FAILURES};
 use drivers::add_late_reports;
 use systems::weigh_failing_systems;
 

@@ -6,7 +6,8 @@ use serde_json::json;
 
 use super::facts::StageFacts;
 use super::problem::Problem;
-use crate::acts::trouble::Trouble;
+use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::health::Mark;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::decision::tests::candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -19,7 +20,6 @@ use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::doctor::cluster::errors::ClientError;
 use crate::fsm::table::RowKey;
-use crate::health::Mark;
 use crate::types::Index;
 
 pub const EXIT: &str = "a task ended with exit code 1";

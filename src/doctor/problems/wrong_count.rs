@@ -7,14 +7,14 @@ use crate::audit::fault::{DatedEntry, Fault, FaultEnd};
 use crate::audit::mechanism::Mechanism;
 use crate::audit::remedy::{Remedy, RemedyCheck};
 use crate::audit::words::{self, entry_clause};
+use crate::cluster::health::Mark;
+use crate::cluster::words::capitalized;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::finding::FindingClues;
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::fsm::table::RowKey;
-use crate::health::Mark;
-use crate::words::capitalized;
 
 pub fn problem(fault: &Fault) -> Problem {
     let known = fault.causes.first().and_then(|cause| Some((cause, entry_clause(&cause.first, fault)?)));

@@ -8,8 +8,8 @@ mod rules;
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
-use crate::model::settings::TaskSettings;
-use crate::words::joined;
+use crate::cluster::model::settings::TaskSettings;
+use crate::cluster::words::joined;
 use rules::SettingRule;
 
 /// Something that Nomad was seen to do, or not to do.

@@ -4,10 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use super::FailedRollout;
 use super::NomadReaction::{self, *};
-use crate::health::thresholds::{LONG_RETRY_DELAY, SHORTEST_OUTAGE};
-use crate::model::settings::JobSetting::{self, *};
-use crate::model::settings::TaskSettings;
-use crate::model::statuses::{HasJobType, JobType};
+use crate::cluster::health::thresholds::{LONG_RETRY_DELAY, SHORTEST_OUTAGE};
+use crate::cluster::model::settings::JobSetting::{self, *};
+use crate::cluster::model::settings::TaskSettings;
+use crate::cluster::model::statuses::{HasJobType, JobType};
 
 /// Declares [`SettingRule`], so that no rule can lack its condition or its words. `$job` names the settings.
 macro_rules! rules {

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::NomadReaction::*;
 use super::rules::SettingRule::{self, *};
 use super::*;
-use crate::model::JobModel;
-use crate::model::settings::GroupSettings;
+use crate::cluster::model::JobModel;
+use crate::cluster::model::settings::GroupSettings;
 use crate::rows::Row;
 
 const SECOND: i64 = 1_000_000_000;

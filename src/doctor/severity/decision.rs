@@ -6,13 +6,13 @@ mod tests;
 use jiff::{SignedDuration, Timestamp};
 
 use super::harm::{MeasuredHarm, ProblemCourse, RunProgress, Yielding};
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::{
+    FAIL_AFTER, QUICK_CRASH, TIME_TO_PROVIDE, TOLERATED_LAUNCH_WAIT, TOLERATED_OUTAGE, TOLERATED_PREEMPTION, WARN_AFTER,
+};
 use crate::doctor::checks::support::effect::SymptomEffect;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
-use crate::health::Mark;
-use crate::health::thresholds::{
-    FAIL_AFTER, QUICK_CRASH, TIME_TO_PROVIDE, TOLERATED_LAUNCH_WAIT, TOLERATED_OUTAGE, TOLERATED_PREEMPTION, WARN_AFTER,
-};
 
 /// Something that goes wrong more often than this keeps going wrong.
 const TOLERATED_REPEATS: usize = 2;

@@ -3,11 +3,11 @@
 use foldhash::HashSet;
 use jiff::SignedDuration;
 
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::FAIL_AFTER;
+use crate::cluster::health::timeline::GroupOutage;
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::health::Mark;
-use crate::health::thresholds::FAIL_AFTER;
-use crate::health::timeline::GroupOutage;
-use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus};
 
 /// How much of its work a job has lost, and since when. Other objects use the default, which is empty.
 #[derive(Clone, Copy, Debug, Default)]

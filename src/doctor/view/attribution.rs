@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
+use crate::cluster::health::Mark;
+use crate::cluster::words::{capitalized, counted, times};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
 use crate::doctor::checks::CheckId;
@@ -12,8 +14,6 @@ use crate::doctor::incidents::Incident;
 use crate::doctor::problems::facts::{ProblemFacts, WordedSetting};
 use crate::doctor::problems::problem::{Problem, ProblemStage};
 use crate::doctor::problems::reasoning::Exposure;
-use crate::health::Mark;
-use crate::words::{capitalized, counted, times};
 
 /// What is known of why a symptom, a problem or an incident came about.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -8,7 +8,7 @@ use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::problem::Problem;
 use crate::replay::Replay;
 use crate::replay::base::Base;
-use crate::shell;
+use crate::support::shell;
 use crate::types::Index;
 
 #[derive(Clone, Copy)]

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use jiff::SignedDuration;
 
 use super::verdict::{HealthStanding, IdleReason};
+use crate::cluster::health::Mark;
+use crate::cluster::health::runs::RunOutcome;
+use crate::cluster::health::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
 use crate::doctor::checks::{CheckId, CheckRole, HidingTime, Symptom};
 use crate::doctor::problems::problem::Problem;
-use crate::health::Mark;
-use crate::health::runs::RunOutcome;
-use crate::health::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
 use crate::types::Index;
 
 /// The stretch between a known state and the snapshot that has the next one.

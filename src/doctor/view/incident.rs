@@ -10,6 +10,9 @@ use super::ending::EndingView;
 use super::repeats::RepeatSummary;
 use super::report::DoctorReport;
 use super::screen::IncidentClaim;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::FIRST_ATTEMPT;
+use crate::cluster::words::{counted, times};
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::support::wording::Audience;
 use crate::doctor::checks::{CheckFamily, CheckId};
@@ -18,9 +21,6 @@ use crate::doctor::problems::headline::{Account, ViewHeadline};
 use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::{Problem, SECOND, seconds_in_words, seconds_of_period};
 use crate::doctor::problems::repair::ProblemRepair;
-use crate::health::Mark;
-use crate::health::thresholds::FIRST_ATTEMPT;
-use crate::words::{counted, times};
 
 /// If a filter leaves at most this many problems of an incident, the view is about them and not about the incident.
 const FEW_PROBLEMS: usize = 4;

@@ -4,11 +4,11 @@ use std::collections::{BTreeSet, HashSet};
 use std::ops::RangeInclusive;
 
 use super::report::DoctorReport;
+use crate::cluster::words::first_few;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::incidents::incident_id;
 use crate::doctor::problems::problem::Problem;
 use crate::error::Error;
-use crate::words::first_few;
 
 /// The ID of a page, an incident or a problem, or the beginning of one.
 #[derive(Clone, Debug)]

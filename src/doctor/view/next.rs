@@ -3,9 +3,9 @@
 use std::ops::RangeInclusive;
 
 use super::command_source::{CommandEvidence, CommandSource, status_command};
-use crate::acts::job_changes::JobChange;
-use crate::acts::operations::{Operation, OperationKind};
-use crate::acts::short;
+use crate::cluster::acts::job_changes::JobChange;
+use crate::cluster::acts::operations::{Operation, OperationKind};
+use crate::cluster::acts::short;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::commands::{LiveDetail, NextCommand};
@@ -14,7 +14,7 @@ use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
-use crate::shell::quote;
+use crate::support::shell::quote;
 use crate::types::Index;
 
 impl NextCommand {

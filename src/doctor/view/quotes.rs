@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::report::DoctorReport;
-use crate::acts::short;
+use crate::cluster::acts::short;
 use crate::doctor::checks::support::commands::{LiveDetail, NomadCommand};
 use crate::doctor::problems::output::{OutputOrigin, QuotedOutput, keep_best_lines};
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
-use crate::quoting::{MOST_LINES, SHORT_LINES, StreamExcerpt};
+use crate::support::task_output::{MOST_LINES, SHORT_LINES, StreamExcerpt};
 
 impl DoctorReport {
     /// The problems of one job share its lines. The `earlier` quotations have lines of their own.

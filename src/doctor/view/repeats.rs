@@ -10,6 +10,10 @@ use jiff::SignedDuration;
 
 use super::incident::{IncidentView, ViewClock, ViewPeriod};
 use super::report::DoctorReport;
+use crate::cluster::health::Mark;
+use crate::cluster::health::series::EventSeries;
+use crate::cluster::health::thresholds::SeriesLimits;
+use crate::cluster::words::{Tense, first_few, length_class};
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::checks::support::wording::{Audience, Wording};
@@ -17,11 +21,7 @@ use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::problems::ending::EndingKind;
 use crate::doctor::problems::identity::ProblemKey;
 use crate::doctor::problems::problem::Problem;
-use crate::health::Mark;
-use crate::health::series::EventSeries;
-use crate::health::thresholds::SeriesLimits;
 use crate::types::JobKey;
-use crate::words::{Tense, first_few, length_class};
 
 /// Fewer repeats than this are easy to read one by one.
 const FEWEST_FOLDED: usize = 4;

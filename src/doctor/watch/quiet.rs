@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::health::Mark;
+use crate::cluster::health::Mark;
 
 /// A leader writes an entry every minute. After a longer silence the server may be down or cut off, and its log no
 /// longer shows that nothing has happened.

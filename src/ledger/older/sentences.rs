@@ -4,8 +4,8 @@
 use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::{Connection, Result};
 
-use crate::acts::released::{self, ReleasedEvent};
-use crate::acts::{Scope, Target};
+use crate::cluster::acts::released::{self, ReleasedEvent};
+use crate::cluster::acts::{Scope, Target};
 use crate::ledger::act_row;
 
 pub(super) fn register(conn: &Connection) -> Result<()> {

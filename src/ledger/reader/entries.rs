@@ -3,16 +3,16 @@
 use serde::Serialize;
 
 use super::LedgerFile;
-use crate::acts::{Act, ActStanding, Action};
+use crate::cluster::acts::{Act, ActStanding, Action};
+use crate::cluster::words::Event;
 use crate::error::Error;
-use crate::history::Wanted;
-use crate::history::why::UNKNOWN_OUTCOME;
 use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, int, time_at};
+use crate::query::history::Wanted;
+use crate::query::history::why::UNKNOWN_OUTCOME;
 use crate::replay::Reached;
 use crate::replay::range::{LogMoment, Range};
 use crate::types::{Index, Term};
-use crate::words::Event;
 
 /// An entry without its payload. It has those keys of `why --json` that a ledger can fill.
 #[derive(Debug, Serialize)]

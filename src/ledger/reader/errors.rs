@@ -4,17 +4,17 @@ use rusqlite::{Row, params};
 
 use super::LedgerFile;
 use super::events::entry_time;
-use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, RefusedRequest, Stamp};
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::acts::{Act, Action, RefusedRequest, Stamp};
+use crate::cluster::words::kind;
 use crate::entry::message_type::MessageTypes;
 use crate::entry::split;
 use crate::evidence::{LogType, Record};
-use crate::history::panic::{PanicCandidate, PanicClue};
-use crate::history::{ErrorText, best_fitting};
 use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
+use crate::query::history::panic::{PanicCandidate, PanicClue};
+use crate::query::history::{ErrorText, best_fitting};
 use crate::types::{Index, Term};
-use crate::words::kind;
 
 impl LedgerFile {
     /// The requests that were refused with the error `text`, as far as the ledger has them.

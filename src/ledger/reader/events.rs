@@ -7,19 +7,19 @@ use rusqlite::{Connection, Params, Result as Sqlite, Row, params};
 
 use super::problems::problem_at;
 use super::{LedgerFile, LedgerSpan};
-use crate::acts::object::ObjectKind;
-use crate::acts::released::ReleasedEvent;
-use crate::acts::{Act, ActStanding, Action, Scope, Stamp, Subject, Target, TargetKind, senders::Sender};
+use crate::cluster::acts::object::ObjectKind;
+use crate::cluster::acts::released::ReleasedEvent;
+use crate::cluster::acts::{Act, ActStanding, Action, Scope, Stamp, Subject, Target, TargetKind, senders::Sender};
+use crate::cluster::words::{Event, kind};
 use crate::error::Error;
 use crate::fsm::id::Id;
-use crate::history::{Folding, Wanted};
 use crate::ledger::LedgerError;
 use crate::ledger::act_row::{self, ActRow};
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
 use crate::ledger::unrecorded::Unrecorded;
+use crate::query::history::{Folding, Wanted};
 use crate::replay::clock::EntryTime;
 use crate::types::Index;
-use crate::words::{Event, kind};
 
 /// A page has the acts of so many entries.
 const PAGE: usize = 4096;

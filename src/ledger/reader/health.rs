@@ -7,7 +7,7 @@ use rusqlite::{Connection, Result as Sqlite, Row, params};
 use serde::de::DeserializeOwned;
 
 use super::LedgerFile;
-use crate::acts::Subject;
+use crate::cluster::acts::Subject;
 use crate::doctor::{HealthStanding, IdleReason};
 use crate::error::Error;
 use crate::ledger::sql::{CachedQueries, index, int};

@@ -5,24 +5,24 @@ use std::collections::BTreeSet;
 use rusqlite::{Connection, Result as Sqlite, Row, params};
 
 use super::{LedgerFile, LedgerSpan};
-use crate::acts::senders::{Namesakes, Sender, TokenOwner};
-use crate::acts::{Act, Action, ClusterAction, JobFact, Stamp, Subject, Target, TargetKind};
+use crate::cluster::acts::senders::{Namesakes, Sender, TokenOwner};
+use crate::cluster::acts::{Act, Action, ClusterAction, JobFact, Stamp, Subject, Target, TargetKind};
+use crate::cluster::words::Event;
 use crate::error::Error;
-use crate::filter::Filter;
 use crate::fsm::id::Id;
-use crate::history::search::Search;
-use crate::history::subject::JobLookup;
 use crate::ledger::LedgerError;
 use crate::ledger::act_row::kind_of;
 use crate::ledger::sql::CachedQueries;
+use crate::query::filter::Filter;
+use crate::query::history::search::Search;
+use crate::query::history::subject::JobLookup;
 use crate::types::{ChildId, JobKey, LaunchKind};
-use crate::words::Event;
 
 /// So many IDs with one beginning show that it is ambiguous.
 const MOST_IDS: i64 = 1000;
 
 impl LedgerFile {
-    /// Enough events to look `text` up with [`Haystack::Ledger`](crate::history::subject::Haystack::Ledger).
+    /// Enough events to look `text` up with [`Haystack::Ledger`](crate::query::history::subject::Haystack::Ledger).
     pub fn haystack(&self, text: &str, namespace: Option<&str>) -> Result<Vec<Event>, LedgerError> {
         let mut search = Search::new(text, namespace);
         let mut events: Vec<_> = self.acts_where(&mut |act| search.learns_from(act))?.iter().map(Event::from).collect();
@@ -35,7 +35,7 @@ impl LedgerFile {
         Ok(events)
     }
 
-    /// As [`subject::find`](crate::history::subject::find).
+    /// As [`subject::find`](crate::query::history::subject::find).
     #[doc(hidden)]
     pub fn find(&self, text: &str, namespace: Option<&str>) -> Result<Subject, Error> {
         let mut search = self.search(text, namespace)?;
@@ -45,13 +45,13 @@ impl LedgerFile {
         search.best(|_| true)
     }
 
-    /// As [`subject::find_token`](crate::history::subject::find_token).
+    /// As [`subject::find_token`](crate::query::history::subject::find_token).
     #[doc(hidden)]
     pub fn find_token(&self, text: &str) -> Result<String, Error> {
         self.search(text, None)?.sender()
     }
 
-    /// As [`subject::find_job`](crate::history::subject::find_job).
+    /// As [`subject::find_job`](crate::query::history::subject::find_job).
     #[doc(hidden)]
     pub fn find_job(&self, text: &str, namespace: Option<&str>) -> Result<JobKey, Error> {
         self.look_up_job(text, namespace)?.job

@@ -5,12 +5,12 @@
 use std::collections::HashMap;
 
 use super::LedgerFile;
-use crate::acts::job_changes::JobChange;
-use crate::acts::senders::Sender;
-use crate::acts::{Act, ActStanding, Action, Effect, JobAction, JobEdit, NodeAction, Subject, VersionSource};
+use crate::cluster::acts::job_changes::JobChange;
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::acts::{Act, ActStanding, Action, Effect, JobAction, JobEdit, NodeAction, Subject, VersionSource};
 use crate::doctor::{HealthStanding, IdleAct, IdleReason, Mark};
 use crate::error::Error;
-use crate::history::Wanted;
+use crate::query::history::Wanted;
 use crate::replay::range::{LogMoment, Range};
 use crate::types::{Index, JobKey};
 

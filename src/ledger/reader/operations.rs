@@ -3,11 +3,11 @@
 use rusqlite::Connection;
 
 use super::{LedgerFile, LedgerSpan};
-use crate::acts::Subject;
-use crate::acts::operations::LONGEST_OPERATION;
-use crate::history::OperationList;
+use crate::cluster::acts::Subject;
+use crate::cluster::acts::operations::LONGEST_OPERATION;
 use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
+use crate::query::history::OperationList;
 use crate::types::Index;
 
 /// The acts of so many entries are read at a time.

@@ -4,12 +4,12 @@ use rusqlite::{OptionalExtension, Row, params};
 
 use super::events::entry_time;
 use super::{LedgerFile, LedgerSpan};
+use crate::cluster::words::{Event, kind};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{LedgerError, LedgerGap, LedgerProblem};
-use crate::questions::spec::{JobFile, JobSpec};
+use crate::query::questions::spec::{JobFile, JobSpec};
 use crate::types::{Index, JobKey};
-use crate::words::{Event, kind};
 
 /// The kinds of events that give a job another specification.
 const CHANGES: [&str; 6] = ["registered", "updated", "scaled", "started", "reverted", kind::OLDER];

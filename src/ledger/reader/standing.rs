@@ -6,7 +6,7 @@ use rusqlite::{Connection, Result as Sqlite};
 
 use super::events::PlacedAct;
 use super::{LedgerFile, LedgerSpan};
-use crate::acts::ActStanding;
+use crate::cluster::acts::ActStanding;
 use crate::ledger::LedgerError;
 use crate::ledger::ranges::EntryRanges;
 use crate::ledger::sql::{CachedQueries, index, indexes, int};

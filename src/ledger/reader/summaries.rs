@@ -5,10 +5,12 @@ use std::ops::Range;
 use rusqlite::{Result as Sqlite, params};
 
 use super::LedgerFile;
-use crate::acts::{Act, ActSummary, Action, AllocAction, Horizon, Scope, ShortfallCourse, ShortfallSummary, Subject};
-use crate::history::{Folding, Summaries};
+use crate::cluster::acts::{
+    Act, ActSummary, Action, AllocAction, Horizon, Scope, ShortfallCourse, ShortfallSummary, Subject,
+};
 use crate::ledger::act_row::ActRow;
 use crate::ledger::sql::int;
+use crate::query::history::{Folding, Summaries};
 use crate::types::Index;
 
 /// The kinds that schema 9 gave to a job restart and to its steps.

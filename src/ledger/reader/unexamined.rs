@@ -6,7 +6,7 @@ use rusqlite::{Connection, Result as Sqlite};
 
 use super::LedgerFile;
 use super::gaps::state_before;
-use crate::acts::Act;
+use crate::cluster::acts::Act;
 use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, index, indexes, int};
 use crate::ledger::summary::first_examined;

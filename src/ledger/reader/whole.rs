@@ -4,9 +4,9 @@ use std::path::Path;
 
 use super::LedgerFile;
 use crate::error::Error;
-use crate::history::Event;
 use crate::ledger::LedgerError;
-use crate::questions::spec::JobSpec;
+use crate::query::history::Event;
+use crate::query::questions::spec::JobSpec;
 use crate::replay::notes::Notes;
 use crate::replay::range::Range;
 use crate::types::{Index, IndexSpan, JobKey};

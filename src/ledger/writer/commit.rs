@@ -11,6 +11,7 @@ use super::run::Run;
 use super::{LedgerWriter, Written};
 use crate::audit::Audited;
 use crate::audit::fault::negative::NegativeChildren;
+use crate::cluster::words::abridged;
 use crate::fsm::state::State;
 use crate::ledger::ranges::EntryRanges;
 use crate::ledger::retention::Pruner;
@@ -18,7 +19,6 @@ use crate::ledger::sql::CachedQueries;
 use crate::ledger::{CountGap, Durability, FindingBatch, Ledger, LedgerError, LedgerGap, RangeCoverage, coverage};
 use crate::replay::notes::Notes;
 use crate::types::{Index, IndexSpan};
-use crate::words::abridged;
 
 /// The work of a commit that concerns the whole file.
 pub(super) struct Upkeep {

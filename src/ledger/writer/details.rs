@@ -8,11 +8,11 @@ use std::ops::RangeInclusive;
 use rusqlite::{Connection, Result as Sqlite, params};
 
 use super::entries::{EntryRow, KeptEntry};
-use crate::acts::senders::Sender;
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::words::Event;
 use crate::ledger::act_row::{self, ActRow, VerbFacts};
 use crate::ledger::sql::{CachedQueries, indexes, non_empty, stored, time_text};
 use crate::types::Index;
-use crate::words::Event;
 
 #[derive(Default)]
 pub(super) struct EntryDetails {

@@ -10,13 +10,13 @@ use super::effect::EffectDifference;
 use super::entries::KeptEntry;
 use super::rules::RulesFit;
 use super::run::{NEVER, Run};
+use crate::cluster::words::{short_job_name, times};
 use crate::ledger::disputed;
 use crate::ledger::sql::{CachedQueries, indexes};
 use crate::replay::Replayed;
 use crate::replay::clock::EntryTime;
 use crate::replay::notes::Notes;
 use crate::types::Index;
-use crate::words::{short_job_name, times};
 
 #[derive(Default)]
 pub(super) struct Disagreement {

@@ -10,12 +10,12 @@ use crate::entry::message::Message;
 use crate::entry::split;
 use crate::evidence::msgpack::Result as Decoded;
 use crate::evidence::{LogType, Record};
-use crate::history::why::UNKNOWN_OUTCOME;
 use crate::ledger::LedgerProblem;
 use crate::ledger::sql::{CachedQueries, indexes, insert, int, stored, time_at, time_text};
+use crate::query::history::why::UNKNOWN_OUTCOME;
+use crate::query::restarts::WriteLabel;
 use crate::replay::clock::EntryTime;
 use crate::replay::{Replay, committed};
-use crate::restarts::WriteLabel;
 use crate::types::{Index, Term};
 
 /// An entry without its payload.

@@ -6,12 +6,12 @@ use super::run::Run;
 use super::sources::{self, SourceWriter};
 use super::tokens::TokenWriter;
 use super::undone::RebuildWriter;
-use crate::acts::senders::Sender;
-use crate::acts::{Act, ActStanding, Action, ClusterAction};
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::acts::{Act, ActStanding, Action, ClusterAction};
+use crate::cluster::words::{Event, kind};
 use crate::ledger::act_row::{self, ActTable, VerbFacts};
 use crate::ledger::sql::{CachedQueries, indexes, stored};
 use crate::types::Index;
-use crate::words::{Event, kind};
 
 pub(super) struct ActWriter<'r> {
     pub run: &'r Run<'r>,

@@ -3,8 +3,8 @@
 use rusqlite::Result as Sqlite;
 
 use super::run::Run;
-use crate::acts::TargetKind;
-use crate::acts::object::{ClusterObject, ObjectKind};
+use crate::cluster::acts::TargetKind;
+use crate::cluster::acts::object::{ClusterObject, ObjectKind};
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::ledger::act_row::save_name;

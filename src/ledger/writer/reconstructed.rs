@@ -19,7 +19,7 @@ use crate::fsm::outcome::CountMove;
 use crate::fsm::row::Children;
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::sql::{CachedQueries, index, indexes, insert, int};
-use crate::questions::timeline::JobView;
+use crate::query::questions::timeline::JobView;
 use crate::replay::Replay;
 use crate::replay::reconstruct::{AnchoredJob, CountAnchor, CountedEntry, CountedStretch};
 use crate::types::{Index, JobKey};

@@ -4,13 +4,13 @@
 use rusqlite::{Connection, Result as Sqlite};
 
 use super::run::Run;
-use crate::acts::senders::Sender;
-use crate::acts::{RestartSummary, RunVerb, released};
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::acts::{RestartSummary, RunVerb, released};
 use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, index, indexes, insert, stored};
-use crate::restarts::labels::{deciding_write, is_still_valid};
-use crate::restarts::runs::RunCourse;
-use crate::restarts::{RestartStatus, WriteLabel};
+use crate::query::restarts::labels::{deciding_write, is_still_valid};
+use crate::query::restarts::runs::RunCourse;
+use crate::query::restarts::{RestartStatus, WriteLabel};
 use crate::types::Index;
 
 /// Finds all writes of the restart that wrote the entry `?1`. If an entry was not replayed, its write has won unless an

@@ -12,7 +12,7 @@ use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::ledger::sql::{CachedQueries, indexes, int, stored};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::questions::spec::{JobPasts, JobSpec, SpecCaveat, SpecKeeper};
+use crate::query::questions::spec::{JobPasts, JobSpec, SpecCaveat, SpecKeeper};
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 

@@ -26,8 +26,8 @@ use rusqlite::Result as Sqlite;
 
 use super::restart_writes;
 use super::run::Run;
-use crate::history::SummedUp;
-use crate::history::revisions::{SummaryRevision, SummaryRevisions};
+use crate::query::history::SummedUp;
+use crate::query::history::revisions::{SummaryRevision, SummaryRevisions};
 use crate::types::{Index, JobKey};
 use job::JobStretches;
 use rows::DueRow;

@@ -4,9 +4,10 @@ use rusqlite::{Connection, Result as Sqlite, params};
 use sha2::{Digest, Sha256};
 
 use super::run::{Run, RunRanges};
-use crate::acts::secrets::BOOTSTRAP_TOKEN;
-use crate::acts::senders::{self, Sender, TokenOwner};
-use crate::acts::{Act, Action, TargetKind};
+use crate::cluster::acts::secrets::BOOTSTRAP_TOKEN;
+use crate::cluster::acts::senders::{self, Sender, TokenOwner};
+use crate::cluster::acts::{Act, Action, TargetKind};
+use crate::cluster::words::Event;
 use crate::entry::body::acl::TokenNames;
 use crate::entry::message::Message;
 use crate::entry::wire::Wire;
@@ -21,7 +22,6 @@ use crate::ledger::sql::{CachedQueries, index, insert, stored};
 use crate::replay::Replayed;
 use crate::rows::{self, Bodies, StateRow};
 use crate::types::Index;
-use crate::words::Event;
 
 /// Finds the token that the accessor or hash `?1` meant at the entry `?2`. `?3` is the name of bootstrap tokens.
 ///

@@ -12,7 +12,7 @@ use super::entries::EntryRow;
 use super::removal::{self, UndoneReason, insert_undone};
 use super::run::{NEVER, Run};
 use super::sources;
-use crate::acts::Act;
+use crate::cluster::acts::Act;
 use crate::evidence::Log;
 use crate::fsm::state::State;
 use crate::ledger::act_row::{self, ActTable};

@@ -1,13 +1,13 @@
 //! Finds the failed allocation that somebody has asked about, although no open problem quotes it.
 
 use super::runs::source_in;
+use crate::cluster::health::stored::StoredValues;
+use crate::cluster::model::replacements::has_replacement;
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
 use crate::doctor::{OutputSource, QuotedRun};
 use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
-use crate::health::stored::StoredValues;
 use crate::live::extent::is_in_family;
-use crate::model::replacements::has_replacement;
-use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
 use crate::types::JobKey;
 
 /// Chooses the allocation with the ID, or else the last one that failed in a batch job or in its runs. `quoted` has

@@ -15,20 +15,20 @@ use super::LiveCluster;
 use super::api::{ApiEndpoint, ApiPath, LiveProgress, NomadApi};
 use super::clients::{ClientAnswer, ClientFailure};
 use super::failure::{ApiOwner, LiveError};
-use crate::acts::job_name;
-use crate::acts::revealed_values::SecretValues;
+use crate::cluster::acts::job_name;
+use crate::cluster::acts::revealed_values::SecretValues;
+use crate::cluster::health::live_checks::silence_in_words;
+use crate::cluster::health::stored::StoredValues;
+use crate::cluster::model::JobModel;
+use crate::cluster::words::{counted, first_few};
 use crate::doctor::{CommandSource, DoctorReport, OutputSource, QuotedOutput, RolledBackOutput};
 use crate::entry::body::details::AllocDetails;
 use crate::error::Error;
 use crate::fsm::row::Alloc;
-use crate::health::live_checks::silence_in_words;
-use crate::health::stored::StoredValues;
-use crate::model::JobModel;
-use crate::quoting::{BothStreams, LONGEST_READ, OutputHider, decode_log, needs_longer_read};
 use crate::replay::Replay;
 use crate::replay::notes::Notes;
 use crate::rows::LogBodies;
-use crate::words::{counted, first_few};
+use crate::support::task_output::{BothStreams, LONGEST_READ, OutputHider, decode_log, needs_longer_read};
 use quoter::AllocQuoter;
 
 /// The output is read for at most this many problems.

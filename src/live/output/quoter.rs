@@ -1,10 +1,10 @@
 //! Makes the quotations of one allocation.
 
-use crate::acts::short;
+use crate::cluster::acts::short;
 use crate::doctor::{OutputOrigin, QuotedOutput};
 use crate::fsm::id::Id;
 use crate::live::api::ApiEndpoint;
-use crate::quoting::{
+use crate::support::task_output::{
     BothStreams, LONGEST_READ, OutputHider, RunPeriod, StreamExcerpt, choose_excerpt, decode_log, first_lines,
 };
 

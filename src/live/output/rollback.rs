@@ -1,14 +1,14 @@
 //! Finds the allocation whose output says why a job's previous version was rolled back.
 
 use super::runs::source_in;
-use crate::acts::job_changes::changes;
+use crate::cluster::acts::job_changes::changes;
+use crate::cluster::health::rollouts::rollback_target;
+use crate::cluster::health::stored::StoredValues;
+use crate::cluster::model::JobModel;
+use crate::cluster::model::statuses::HasAllocStatus;
 use crate::doctor::{OutputSource, QuotedRun};
 use crate::fsm::row::Job;
 use crate::fsm::state::{State, fold};
-use crate::health::rollouts::rollback_target;
-use crate::health::stored::StoredValues;
-use crate::model::JobModel;
-use crate::model::statuses::HasAllocStatus;
 use crate::types::JobKey;
 
 pub(super) fn output_source(key: &JobKey, state: &State, stored: &StoredValues<'_>) -> Option<OutputSource> {

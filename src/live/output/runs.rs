@@ -1,10 +1,10 @@
 //! Finds the runs of a task in its events. Their times are by the client's clock, as are those that the task prints.
 
+use crate::cluster::health::stored::StoredValues;
 use crate::doctor::{OutputSource, QuotedRun};
 use crate::entry::body::task_events::{AllocTasks, TaskEvent};
 use crate::fsm::row::Alloc;
-use crate::health::stored::StoredValues;
-use crate::quoting::RunPeriod;
+use crate::support::task_output::RunPeriod;
 
 /// Chooses the tasks that have crashed, or else those that have run.
 pub(super) fn source_in(alloc: &Alloc, stored: &StoredValues<'_>) -> Option<OutputSource> {
@@ -55,7 +55,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::health::stored::read_at;
+    use crate::cluster::health::stored::read_at;
 
     #[test]
     fn the_last_failed_run_is_not_the_one_that_was_stopped() {

@@ -11,8 +11,8 @@ use unicode_width::UnicodeWidthStr;
 
 use super::text::{brief, is_printable_ascii, visible};
 use super::{Cell, Style, Tone, io};
+use crate::cluster::words::times::TimeStyle;
 use crate::error::Error;
-use crate::words::times::TimeStyle;
 
 mod one_line;
 mod piped;

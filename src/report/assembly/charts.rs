@@ -8,15 +8,15 @@ use crate::audit::answer::AuditAnswer;
 use crate::audit::report::AuditReport;
 use crate::audit::words;
 use crate::audit::words::verdict::ScopedVerdict;
+use crate::cluster::words::capitalized;
 use crate::entry::redact::Redactor;
 use crate::error::Error;
-use crate::filter::{EntryType, Facts, Filter, JobFact};
+use crate::query::filter::{EntryType, Facts, Filter, JobFact};
 use crate::replay::Replay;
 use crate::report::postmortem::PostMortem;
 use crate::report::track::Tracks;
 use crate::report::{Chart, LogView, ReportPage};
 use crate::types::{Index, JobKey, Term};
-use crate::words::capitalized;
 
 /// The parents without faults that get a chart, even if the filter leaves them out.
 #[derive(Clone, Copy)]

@@ -2,12 +2,12 @@
 
 use crate::audit::report::AuditReport;
 use crate::audit::words;
+use crate::cluster::words::abridged;
 use crate::doctor::DoctorReport;
 use crate::error::Error;
 use crate::ledger::{LedgerFile, LedgerSpan};
 use crate::replay::Replay;
 use crate::types::Index;
-use crate::words::abridged;
 
 pub(super) fn of_replay(replay: &Replay, audit: &AuditReport, diagnosis: &DoctorReport) -> Vec<String> {
     let mut doubts = Vec::new();

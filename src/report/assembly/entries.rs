@@ -7,7 +7,7 @@ use crate::audit::report::AuditReport;
 use crate::entry::message_type::MessageTypes;
 use crate::entry::redact::{CredentialVariables, Redactor};
 use crate::error::Error;
-use crate::history::why::{EntryProbe, Explanation};
+use crate::query::history::why::{EntryProbe, Explanation};
 use crate::replay::Replay;
 use crate::report::ExplainedEntry;
 use crate::report::postmortem::PostMortem;

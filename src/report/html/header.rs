@@ -8,11 +8,11 @@ use crate::audit::answer::scope::AuditScope;
 use crate::audit::finding::Finding;
 use crate::audit::words;
 use crate::audit::words::verdict::ScopedVerdict;
+use crate::cluster::words::times;
 use crate::report::ReportPage;
 use crate::report::outline::ReportOutline;
 use crate::report::postmortem::{PostMortem, ReportSubject};
 use crate::types::Index;
-use crate::words::times;
 
 enum Outlook {
     Good,

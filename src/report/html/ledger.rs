@@ -4,11 +4,11 @@ use maud::html;
 
 use super::{frame, header, story, text, unexamined};
 use crate::audit::report::{AuditReport, EvidenceSummary, FailOn, MissingEntries, NothingChecked};
+use crate::cluster::words::abridged;
 use crate::ledger::LedgerGap;
 use crate::report::outline::ReportOutline;
 use crate::report::postmortem::PostMortem;
 use crate::report::{LogView, ReportPage};
-use crate::words::abridged;
 
 /// What the page says about the ledger itself.
 pub struct LedgerEvidence<'e> {

@@ -5,12 +5,12 @@ use maud::{Markup, html};
 use super::grid::{SHORTEST, TimeGrid, percent};
 use super::problems::{ENDED, ERROR, INCIDENTS, WARNING, look_of};
 use super::text::visible;
+use crate::cluster::words::counted;
 use crate::doctor::Mark;
 use crate::report::ReportPage;
 use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
 use crate::report::postmortem::PostMortem;
 use crate::report::stops::ReportStop;
-use crate::words::counted;
 
 const MAX_STOPS: usize = 10;
 

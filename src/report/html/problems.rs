@@ -3,12 +3,12 @@
 use maud::{Markup, html};
 
 use super::text::{Moments, more, visible};
+use crate::cluster::words::counted;
 use crate::doctor::{IncidentView, Problem, ProblemSeverity, ProblemView, ViewHeadline, ViewPeriod};
 use crate::report::fit::Allowance;
 use crate::report::length;
 use crate::report::outline::{ReportOutline, worst_first};
 use crate::report::postmortem::PostMortem;
-use crate::words::counted;
 
 /// Further incidents, and further problems of one incident, are folded.
 pub const INCIDENTS: usize = 40;

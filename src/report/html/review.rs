@@ -3,10 +3,10 @@
 use maud::{Markup, html};
 
 use super::text::{more, visible, with_code};
+use crate::cluster::words::counted;
 use crate::report::fit::Allowance;
 use crate::report::postmortem::PostMortem;
 use crate::report::review::tables::{ReviewTable, TITLE};
-use crate::words::counted;
 
 /// Each table has room for this many jobs, including the folded ones.
 const ROWS: usize = 2000;

@@ -6,11 +6,11 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 
 use crate::audit::words::prose::{Prose, ProsePart};
+use crate::cluster::words::times;
 use crate::doctor::Mark;
 use crate::render;
 use crate::types::Index;
 use crate::types::text::cut;
-use crate::words::times;
 
 /// The entries that the page explains.
 pub type EntrySet = HashSet<Index>;

@@ -10,6 +10,7 @@ use maud::{Markup, html};
 use super::grid::{SHORTEST, TimeGrid, percent};
 use super::problems::{ENDED, ERROR, WARNING, look};
 use super::text::{Moments, more, visible, with_code};
+use crate::cluster::words::counted;
 use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject, check_words};
 use crate::report::ReportPage;
 use crate::report::axis::TimeAxis;
@@ -19,7 +20,6 @@ use crate::report::outline::{ReportClock, ReportOutline};
 use crate::report::postmortem::{PostMortem, ReportSubject};
 use crate::report::timeline::problems::turns;
 use crate::report::timeline::{RowKind, TimelineTable};
-use crate::words::counted;
 
 /// Further incidents, and further lanes of one incident, are folded.
 const INCIDENTS: usize = 40;

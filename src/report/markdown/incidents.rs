@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::text::{command, plain};
+use crate::cluster::words::{counted, first_of};
 use crate::doctor::{
     CauseAttribution, Incident, IncidentView, Problem, ProblemCause, ProblemHint, ProblemObject, ProblemRepair,
     ProblemSeverity, ProblemView, ViewPeriod,
@@ -10,7 +11,6 @@ use crate::doctor::{
 use crate::report::fit::Allowance;
 use crate::report::length;
 use crate::report::outline::{IncidentRank, NumberedIncident, ReportClock, ReportOutline};
-use crate::words::{counted, first_of};
 
 /// At most this many incidents get a section, and as many get a line.
 const INCIDENTS: usize = 40;

@@ -2,12 +2,12 @@
 
 use super::text::plain;
 use super::unexamined;
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
+use crate::cluster::words::counted;
+use crate::cluster::words::times::TimeStyle;
 use crate::report::basis::ReportBasis;
 use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
 use crate::report::postmortem::{PostMortem, ReportSubject};
-use crate::words::counted;
-use crate::words::times::TimeStyle;
 
 /// The summary lists at most this many incidents.
 const INCIDENTS: usize = 10;

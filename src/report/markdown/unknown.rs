@@ -2,11 +2,11 @@
 
 use super::ReportSource;
 use super::text::plain;
+use crate::cluster::words::capitalized;
+use crate::cluster::words::first_of;
 use crate::doctor::Incident;
 use crate::report::outline::NumberedIncident;
 use crate::report::postmortem::{PostMortem, ReportSubject};
-use crate::words::capitalized;
-use crate::words::first_of;
 
 const DOUBTS: usize = 20;
 

@@ -1,7 +1,7 @@
 //! Counts the deploys of a job, and those that failed or were reverted.
 
-use crate::acts::job_changes::JobChange;
-use crate::acts::{Act, Action, DeploymentAction, Effect, JobAction, JobEdit};
+use crate::cluster::acts::job_changes::JobChange;
+use crate::cluster::acts::{Act, Action, DeploymentAction, Effect, JobAction, JobEdit};
 use crate::types::JobKey;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,8 +2,8 @@
 
 use jiff::SignedDuration;
 
+use crate::cluster::health::timeline::ServiceState;
 use crate::doctor::Mark;
-use crate::health::timeline::ServiceState;
 use crate::ledger::JobPhase;
 use crate::types::Index;
 

@@ -17,11 +17,11 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use crate::acts::Subject;
-use crate::acts::object::ObjectKind;
+use crate::cluster::acts::Subject;
+use crate::cluster::acts::object::ObjectKind;
 use crate::doctor::{ProblemObject, ProblemSeverity};
-use crate::filter::{EntryType, Facts, Filter, JobFact};
 use crate::ledger::{CourseStep, LedgerError, LedgerFile, LedgerSpan, RecordedPeriod};
+use crate::query::filter::{EntryType, Facts, Filter, JobFact};
 use crate::types::{Index, JobKey, Term};
 use coverage::CoveredClock;
 use deploys::DeployStep;

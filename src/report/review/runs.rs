@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use foldhash::HashMap;
 
-use crate::acts::parent_by_name;
+use crate::cluster::acts::parent_by_name;
 use crate::doctor::Mark;
 use crate::ledger::JobPhase;
 use crate::types::{ChildId, Index, JobKey};

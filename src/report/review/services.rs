@@ -7,7 +7,7 @@ use jiff::SignedDuration;
 
 use super::deploys::DeployCounts;
 use super::first_start::FirstStart;
-use crate::health::timeline::{ServiceState, StateTimes};
+use crate::cluster::health::timeline::{ServiceState, StateTimes};
 use crate::ledger::JobPhase;
 
 #[derive(Debug, Default)]

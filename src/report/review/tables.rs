@@ -5,12 +5,12 @@ use jiff::SignedDuration;
 use super::PeriodReview;
 use super::runs::ParentReview;
 use super::services::{ReviewTimes, ServiceReview};
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
+use crate::cluster::words::counted;
+use crate::cluster::words::times::{self, TimeStyle};
 use crate::report::fit::Allowance;
 use crate::report::length::two_units;
 use crate::types::JobKey;
-use crate::words::counted;
-use crate::words::times::{self, TimeStyle};
 
 pub(crate) const TITLE: &str = "Review of the period";
 const UNKNOWN: &str = "unknown";

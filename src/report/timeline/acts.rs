@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use jiff::SignedDuration;
 
 use super::{FEW_PROBLEMS, PostMortemRow, RowKind};
+use crate::cluster::words::counted;
 use crate::doctor::{Incident, Mark, Problem, ProblemCause};
 use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
 use crate::report::postmortem::{ActRole, LaneKey, PersonAct, PostMortem, ReportSubject};
 use crate::types::Index;
-use crate::words::counted;
 
 /// One row stands for a series of acts that has more than these.
 const RELATED_ACTS: usize = 8;

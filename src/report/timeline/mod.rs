@@ -8,9 +8,9 @@ use std::cmp::Reverse;
 use super::fit::Allowance;
 use super::outline::{ReportClock, ReportOutline, numbers};
 use super::postmortem::PostMortem;
+use crate::cluster::words::counted;
+use crate::cluster::words::times::TimeStyle;
 use crate::doctor::Mark;
-use crate::words::counted;
-use crate::words::times::TimeStyle;
 
 const ROWS: usize = 200;
 /// An incident with more problems gets one row for its start, and one for its end.

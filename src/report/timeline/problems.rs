@@ -4,9 +4,9 @@
 //! the stage that began then.
 
 use super::{FEW_PROBLEMS, PostMortemRow, RowKind};
+use crate::cluster::words::counted;
 use crate::doctor::{Mark, Problem, ProblemStage, check_words};
 use crate::report::outline::{IncidentRank, NumberedIncident};
-use crate::words::counted;
 
 /// A moment in the course of one problem.
 pub(in crate::report) struct ProblemTurn {

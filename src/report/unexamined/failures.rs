@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::acts::trouble::Trouble;
-use crate::acts::{
+use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::{
     Act, ActStanding, Action, AllocAction, DeploymentAction, EvalAction, JobAction, NodeAction, NodeLoss, RunEnding,
     TaskRestart, job_name, parent_by_name,
 };
+use crate::cluster::model::statuses::{DeploymentStatus, EvalStatus, NodeStatus};
+use crate::cluster::words::colon;
 use crate::doctor::Mark;
-use crate::model::statuses::{DeploymentStatus, EvalStatus, NodeStatus};
 use crate::report::postmortem::mark;
 use crate::types::JobKey;
-use crate::words::colon;
 
 /// A failure of a job or a node that one act shows.
 pub(in crate::report) struct ReportedFailure {

@@ -16,7 +16,7 @@ use jiff::Timestamp;
 
 use super::postmortem::mark;
 use super::stops::ReportStop;
-use crate::acts::Act;
+use crate::cluster::acts::Act;
 use crate::doctor::Mark;
 use crate::error::Error;
 use crate::ledger::ranges::lies_in;

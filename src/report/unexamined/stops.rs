@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use crate::acts::job_changes::JobChange;
-use crate::acts::operations::StopMethod;
-use crate::acts::{Act, ActStanding, Action, ClusterAction, Effect, GroupCount, JobAction, JobEdit, JobTarget};
+use crate::cluster::acts::job_changes::JobChange;
+use crate::cluster::acts::operations::StopMethod;
+use crate::cluster::acts::{
+    Act, ActStanding, Action, ClusterAction, Effect, GroupCount, JobAction, JobEdit, JobTarget,
+};
 use crate::doctor::Mark;
 use crate::report::postmortem::mark;
 use crate::report::stops::{ReportStop, StopEnd};

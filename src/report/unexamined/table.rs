@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
+use crate::cluster::words::counted;
 use crate::doctor::Mark;
 use crate::report::fit::Allowance;
 use crate::report::outline::ReportClock;
 use crate::report::postmortem::{ActRole, PersonAct, PostMortem};
 use crate::report::stops::ReportStop;
-use crate::words::counted;
 
 pub(in crate::report) const TITLE: &str = "In the time that was not examined";
 const ROWS: usize = 60;

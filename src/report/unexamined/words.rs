@@ -4,10 +4,10 @@ use std::collections::{BTreeSet, HashSet};
 
 use super::failures::FailureSeries;
 use super::{UnexaminedStretch, UnexaminedTime};
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
+use crate::cluster::words::first_of;
 use crate::report::outline::ReportClock;
 use crate::report::stops::participle_of;
-use crate::words::first_of;
 
 /// The summary gives the times of at most this many stretches.
 const STRETCHES: usize = 5;

@@ -75,19 +75,19 @@ fn checks_take_their_lengths_of_time_from_the_thresholds() {
     for CheckFile { name, code } in check_files() {
         let has_own =
             identifiers(&code).any(|word| ["from_millis", "from_secs", "from_mins", "from_hours"].contains(&word));
-        assert!(!has_own, "{name}: put the length of time into src/health/thresholds.rs");
+        assert!(!has_own, "{name}: put the length of time into src/cluster/health/thresholds.rs");
     }
 }
 
 #[test]
 fn every_table_that_a_check_names_has_a_topic() {
-    let topics = code_in(&in_repository("src/coverage/topics.rs"));
+    let topics = code_in(&in_repository("src/cluster/coverage/topics.rs"));
     let lists = topics.split("CheckTopic::new(").skip(1).map(|rest| rest.split_once(']').unwrap().0);
     // Not even a whole snapshot has the claims on sticky volumes, so partial evidence lacks nothing more.
     let known = BTreeSet::from_iter(lists.flat_map(identifiers).chain(["TaskGroupHostVolumeClaims"]));
     for CheckFile { name, code } in check_files() {
         for table in code.split("TableName::").skip(1).filter_map(|rest| identifiers(rest).next()) {
-            assert!(known.contains(table), "{name} reads {table}, which needs a topic in src/coverage/topics.rs");
+            assert!(known.contains(table), "{name} reads {table}, which needs a topic in src/cluster/coverage/topics.rs");
         }
     }
 }

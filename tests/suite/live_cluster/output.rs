@@ -1,7 +1,7 @@
-//! How `--task-logs` presents its excerpt. The tests in `src/quoting/` cover the choice of lines and of secrets.
+//! How `--task-logs` presents its excerpt. The tests in `src/support/task_output/` cover the choice of lines and of secrets.
 
-use raftscope::quoting::OutputHider;
 use raftscope::rows::Row;
+use raftscope::support::task_output::OutputHider;
 use raftscope_client::hiding::CREDENTIAL_FORMS;
 use serde_json::{Value, json};
 

@@ -139,7 +139,7 @@ fn a_problem_that_time_ends_is_printed_as_ended_once() {
     let open: Problem =
         serde_json::from_value(run(&["doctor", "--json", &fixture(NIGHT)]).json()["problems"][0].clone()).unwrap();
     let at = |index| Mark { index: Index(index), ..Mark::default() };
-    let mut feed = raftscope::feed::ProblemFeed::after(Index(u64::MAX));
+    let mut feed = raftscope::run::feed::ProblemFeed::after(Index(u64::MAX));
     assert_eq!(feed.news(vec![open.clone()], at(10)).len(), 1);
     let mut ends_at = |index| {
         let mut ended = open.clone();

@@ -52,7 +52,7 @@ const MODULES: &[&str] = &[
 /// A file's path, its top-level module, and its lines without comments.
 type SourceFile = (PathBuf, String, Vec<String>);
 
-/// Returns every source file, apart from the aliases in `src/moved/`.
+/// Returns every source file, apart from the aliases in `src/compat/`.
 fn files() -> &'static [SourceFile] {
     static FILES: LazyLock<Vec<SourceFile>> = LazyLock::new(read_files);
     &FILES
@@ -65,7 +65,7 @@ fn read_files() -> Vec<SourceFile> {
         for entry in fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
-                folders.extend(Some(path).filter(|folder| !folder.ends_with("src/moved")));
+                folders.extend(Some(path).filter(|folder| !folder.ends_with("src/compat")));
             } else if path.extension().is_some_and(|extension| extension == "rs") && !path.ends_with("tests.rs") {
                 let inside = path.strip_prefix(root).unwrap().to_path_buf();
                 let module = inside.iter().skip_while(|part| *part != "src").nth(1).unwrap().to_str().unwrap();
@@ -145,14 +145,14 @@ const USERS_OF_THE_MODEL: &[&str] = &["acts", "health", "doctor", "live"];
 
 /// These files read other rows than jobs by key, such as nodes, tokens and summaries.
 const READERS_OF_OTHER_ROWS: &[&str] = &[
-    "src/acts/node_changes.rs",
-    "src/acts/read/before_log.rs",
-    "src/acts/read/jobs.rs",
-    "src/acts/read/links.rs",
-    "src/acts/read/lives.rs",
-    "src/acts/read/object_acts.rs",
-    "src/acts/senders.rs",
-    "src/acts/storage.rs",
+    "src/cluster/acts/node_changes.rs",
+    "src/cluster/acts/read/before_log.rs",
+    "src/cluster/acts/read/jobs.rs",
+    "src/cluster/acts/read/links.rs",
+    "src/cluster/acts/read/lives.rs",
+    "src/cluster/acts/read/object_acts.rs",
+    "src/cluster/acts/senders.rs",
+    "src/cluster/acts/storage.rs",
     "src/doctor/checks/drain_unfinished.rs",
     "src/doctor/cluster/tracker/policies.rs",
     "src/live/allocs.rs",
@@ -199,7 +199,7 @@ fn only_the_model_reads_the_fields_of_a_job() {
     assert!(own.contains(&"TaskGroups"));
     wrong.extend(lines_matching(USERS_OF_THE_MODEL, &read_by_key(&own.join("|")), &[]));
     wrong.extend(lines_matching(USERS_OF_THE_MODEL, r"\b(Job|Group|Task)Details\b", &[]));
-    assert!(wrong.is_empty(), "add a method to src/model/ instead:\n{}", wrong.join("\n"));
+    assert!(wrong.is_empty(), "add a method to src/cluster/model/ instead:\n{}", wrong.join("\n"));
 }
 
 #[test]
@@ -225,7 +225,7 @@ fn no_status_is_compared_with_text() {
     let comparison =
         format!(r"[=!]= (Some\()?{text}|{text}[\w, ()]* (=>|\| |if )|matches!\(.*{text}|{text}.*\]\.contains");
     let wrong = lines_matching(USERS_OF_THE_MODEL, &comparison, &[]);
-    assert!(wrong.is_empty(), "use the types in src/model/statuses.rs:\n{}", wrong.join("\n"));
+    assert!(wrong.is_empty(), "use the types in src/cluster/model/statuses.rs:\n{}", wrong.join("\n"));
 }
 
 #[test]

@@ -10,8 +10,8 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use crate::acts::senders::TokenOwner;
 use crate::audit::finding::{Counter, Severity};
+use crate::cluster::acts::senders::TokenOwner;
 use crate::replay::clock::EntryRef;
 use crate::replay::counts::{Balance, Bounds, ChildCounts, CountEvent, Miscount};
 use crate::types::{Index, JobKey};

@@ -3,7 +3,7 @@
 //! A snapshot can prove that something happened to a parent, but not that its counts were right apart from that. A clue
 //! is therefore only a likely reason, and is given only if it moves the counts in the direction of their error.
 
-use crate::acts::parent_by_name;
+use crate::cluster::acts::parent_by_name;
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::replay::counts::ChildCounts;

@@ -2,19 +2,19 @@
 
 use super::account::{CountCause, ParentRemoval, SentEntry};
 use super::clues::{self, CountClue};
-use crate::acts::senders::{Senders, TokenOwner};
 use crate::audit::detect::cause::{
     self, BaseReason, OLDER_EVIDENCE, is_collection, never_counted, registered_with_status,
 };
 use crate::audit::fault::negative::child_name;
 use crate::audit::finding::{Cause, Counter, Rule};
 use crate::audit::remedy::REPAIRED;
+use crate::cluster::acts::senders::{Senders, TokenOwner};
+use crate::cluster::words::{first_of, joined};
 use crate::fsm::id::Word;
 use crate::fsm::state::State;
 use crate::replay::clock::EntryRef;
 use crate::replay::counts::{ChildCounts, Miscount};
 use crate::types::{Index, JobKey, Version};
-use crate::words::{first_of, joined};
 
 /// Where the events of a parent come from. That decides what can be said of a cause that they do not show.
 #[derive(Clone, Copy)]

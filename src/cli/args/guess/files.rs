@@ -7,7 +7,7 @@ use clap::Command;
 use raftscope::error::Error;
 use raftscope::evidence::EvidenceError;
 use raftscope::replay::range::LogMoment;
-use raftscope::shell::quote;
+use raftscope::support::shell::quote;
 
 use super::line::{TypedLine, TypedOption, declared, is_accepted, is_short_id};
 use super::{can_be_name, words};

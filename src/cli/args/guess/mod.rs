@@ -18,7 +18,7 @@ use std::path::Path;
 use clap::Command;
 use raftscope::error::Error;
 use raftscope::evidence::EvidenceError;
-use raftscope::history::subject::MisspeltName;
+use raftscope::query::history::subject::MisspeltName;
 use raftscope::types::suggest;
 
 use super::ask;

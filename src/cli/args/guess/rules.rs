@@ -4,7 +4,7 @@ use std::mem::take;
 use std::path::Path;
 
 use clap::{Arg, Command};
-use raftscope::shell::quote;
+use raftscope::support::shell::quote;
 
 use super::line::{TypedLine, TypedOption, declared, is_accepted, misspelt};
 use super::words::{self, counterpart};

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::path::PathBuf;
 
-use raftscope::compare::{self, CommitProof, ComparisonVerdict, DifferenceKind, ServerLog};
 use raftscope::error::Error;
+use raftscope::query::compare::{self, CommitProof, ComparisonVerdict, DifferenceKind, ServerLog};
 use raftscope::replay::committed::by_snapshots;
 use raftscope::replay::{self, ReplaySource};
 use raftscope::types::Index;

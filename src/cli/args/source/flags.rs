@@ -1,14 +1,14 @@
 //! The options that say how to replay the evidence, and the exit code for evidence that is incomplete.
 
 use clap::Args;
-use raftscope::coverage::{self, QuestionScope};
+use raftscope::cluster::coverage::{self, QuestionScope};
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
-use raftscope::jq::Expression;
 use raftscope::replay::range::LogMoment;
 use raftscope::replay::rules::RulesName;
 use raftscope::replay::whatif::Alterations;
 use raftscope::replay::{Purpose, Replay, ReplayPlan};
+use raftscope::support::jq::Expression;
 
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::backup::BackupFlag;

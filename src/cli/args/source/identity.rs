@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use raftscope::evidence::Evidence;
-use raftscope::questions::identity::{ClusterChange, UnlistedServer};
+use raftscope::query::questions::identity::{ClusterChange, UnlistedServer};
 use raftscope::replay;
 
 use super::options::CommandLine;

@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use clap::Args;
+use raftscope::cluster::words::json_log;
 use raftscope::evidence::Evidence;
 use raftscope::evidence::excerpt::Excerpt;
 use raftscope::replay::Replay;
-use raftscope::shell::quote;
-use raftscope::words::json_log;
+use raftscope::support::shell::quote;
 
 use super::abilities::Ability;
 use super::options::CommandLine;

@@ -12,9 +12,9 @@ use raftscope::doctor::{DoctorReport, GateVerdict, LiveChecks, QuotedOutput};
 use raftscope::error::Error;
 use raftscope::evidence::Evidence;
 use raftscope::fsm::table::TableName;
-use raftscope::history::SecretValues;
+use raftscope::query::history::SecretValues;
 use raftscope::replay::Replay;
-use raftscope::shell::quote;
+use raftscope::support::shell::quote;
 
 use crate::cli::args::ask;
 use crate::cli::args::selection::Selection;
@@ -147,7 +147,7 @@ fn lack_of_feature() -> Error {
 #[cfg(feature = "live")]
 fn is_unknown_name(error: &Error) -> bool {
     match error {
-        Error::Room(cause) => cause.is::<raftscope::history::subject::MisspeltName>(),
+        Error::Room(cause) => cause.is::<raftscope::query::history::subject::MisspeltName>(),
         _ => matches!(error, Error::Usage(_) | Error::OutOfEvidence(_)),
     }
 }

@@ -1,8 +1,8 @@
 //! `--live` for `history`, `why` and `spec`, which read what a running cluster still keeps of the past.
 
-use raftscope::coverage::{self, QuestionScope};
+use raftscope::cluster::coverage::{self, QuestionScope};
 use raftscope::fsm::table::TableName;
-use raftscope::history::subject::Subject;
+use raftscope::query::history::subject::Subject;
 use raftscope::replay::Replay;
 
 use super::live::LiveNeed;

@@ -25,13 +25,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use raftscope::audit::report::AuditVerdict;
-use raftscope::compare::ServerLog;
 use raftscope::doctor::{GateVerdict, LiveChecks};
 use raftscope::entry::message_type::{MessageTypes, number_of};
 use raftscope::error::Error;
 use raftscope::evidence::salvage::Carver;
 use raftscope::evidence::{self, Evidence};
 use raftscope::ledger::LedgerFile;
+use raftscope::query::compare::ServerLog;
 use raftscope::replay::{self, Purpose, Replay, ReplayPlan, ReplaySource, StartOptions};
 use raftscope::types::Index;
 

@@ -1,12 +1,12 @@
 //! What commands say of a printed state or a debug bundle, apart from the line that `audit` and `doctor` print.
 
-use raftscope::coverage::{self, QuestionScope};
+use raftscope::cluster::coverage::{self, QuestionScope};
 use raftscope::error::Error;
 use raftscope::evidence::Evidence;
 use raftscope::evidence::coverage::PartialSource;
 use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
-use raftscope::shell::quote;
+use raftscope::support::shell::quote;
 
 use crate::cli::output::terminal::Reporter;
 

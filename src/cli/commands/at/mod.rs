@@ -10,13 +10,13 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args;
+use raftscope::cluster::words::times;
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::range::Range;
 use raftscope::replay::{Purpose, Replay};
 use raftscope::types::Index;
-use raftscope::words::times;
 
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::operands;

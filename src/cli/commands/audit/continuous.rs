@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use raftscope::audit::finding::Finding;
-use raftscope::auditor::AuditAnswer;
-use raftscope::auditor::continuous::{ContinuousAudit, FindingListener};
 use raftscope::error::Error;
-use raftscope::follow::StartCause;
+use raftscope::replay::follow::StartCause;
+use raftscope::run::auditor::AuditAnswer;
+use raftscope::run::auditor::continuous::{ContinuousAudit, FindingListener};
 use raftscope::types::Index;
 
 use super::AuditCommand;

@@ -13,12 +13,12 @@ use raftscope::audit::finding::Finding;
 use raftscope::audit::report::FailOn;
 use raftscope::audit::words;
 use raftscope::audit::words::verdict::ScopedVerdict;
-use raftscope::auditor::AuditAnswer;
 use raftscope::error::Error;
 use raftscope::evidence::{self, LogEnd};
-use raftscope::feed::{FindingFeed, HarmlessRefusals};
-use raftscope::follow::StartCause;
 use raftscope::render::Format;
+use raftscope::replay::follow::StartCause;
+use raftscope::run::auditor::AuditAnswer;
+use raftscope::run::feed::{FindingFeed, HarmlessRefusals};
 
 use super::print::COLUMNS;
 use super::{AuditCommand, text};

@@ -6,11 +6,11 @@
 use std::path::PathBuf;
 
 use jiff::Timestamp;
-use raftscope::auditor::{AuditAnswer, AuditRequest, AuditSource, OtherCopies, audit};
 use raftscope::error::Error;
 use raftscope::render::Format;
 use raftscope::replay::{self, Purpose};
-use raftscope::shell::quote;
+use raftscope::run::auditor::{AuditAnswer, AuditRequest, AuditSource, OtherCopies, audit};
+use raftscope::support::shell::quote;
 
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::source::live::LiveNeed;

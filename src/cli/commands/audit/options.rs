@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 use raftscope::audit::report::{AuditPlan, FailOn};
-use raftscope::auditor::AuditRequest;
 use raftscope::ledger::Retention;
-use raftscope::record::{AuditOptions, FindingDelivery, LedgerOptions};
-use raftscope::restarts::threshold::Amount;
+use raftscope::ledger::record::{AuditOptions, FindingDelivery, LedgerOptions};
+use raftscope::query::restarts::threshold::Amount;
+use raftscope::run::auditor::AuditRequest;
 
 use crate::cli::args::ask::NamespaceFlag;
 use crate::cli::args::selection::Selection;

@@ -8,12 +8,12 @@ use raftscope::audit::answer::json::AnswerJson;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::report::AuditVerdict;
 use raftscope::audit::words::verdict::ScopedVerdict;
-use raftscope::auditor::AuditAnswer;
+use raftscope::cluster::words::counted;
 use raftscope::error::Error;
 use raftscope::ledger::ReportedFindings;
 use raftscope::render::Format;
 use raftscope::report::{junit, sarif};
-use raftscope::words::counted;
+use raftscope::run::auditor::AuditAnswer;
 
 use super::{AuditCommand, text};
 use crate::cli::legacy::baseline::{self, Fingerprint};

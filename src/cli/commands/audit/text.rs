@@ -7,9 +7,9 @@ use raftscope::audit::finding::Finding;
 use raftscope::audit::report::{AuditReport, FailOn};
 use raftscope::audit::words;
 use raftscope::audit::words::verdict::ScopedVerdict;
-use raftscope::auditor::AuditAnswer;
 use raftscope::render::text::{hanging, visible, wrapped};
 use raftscope::render::{Style, Tone, table};
+use raftscope::run::auditor::AuditAnswer;
 
 use crate::cli::output::terminal;
 

@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use raftscope::coverage::tables_in_words;
+use raftscope::cluster::coverage::tables_in_words;
 use raftscope::error::Error;
 use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
-use raftscope::questions::diff::{self, DiffSide};
+use raftscope::query::questions::diff::{self, DiffSide};
 use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::replay::{Purpose, Replay};

@@ -11,19 +11,19 @@ mod sides;
 use std::path::PathBuf;
 
 use clap::Args;
+use raftscope::cluster::words::{counted, times};
 use raftscope::entry::message_type::short;
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
-use raftscope::questions::changes::ChangeLine;
-use raftscope::questions::diff::{self, PatchOperation, StateChange};
-use raftscope::questions::parting::{FieldApart, Parting};
+use raftscope::query::questions::changes::ChangeLine;
+use raftscope::query::questions::diff::{self, PatchOperation, StateChange};
+use raftscope::query::questions::parting::{FieldApart, Parting};
 use raftscope::render::{Field, Format};
 use raftscope::replay::clock::EntryRef;
 use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
-use raftscope::words::{counted, times};
 use serde::Serialize;
 
 use super::at::entry_words;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
-use raftscope::questions::changes::ChangeLine;
-use raftscope::questions::diff::StateChange;
+use raftscope::query::questions::changes::ChangeLine;
+use raftscope::query::questions::diff::StateChange;
 use raftscope::render::text::{brief, visible};
 use raftscope::replay::Replay;
 use raftscope::rows::{self, LogBodies, RowId};

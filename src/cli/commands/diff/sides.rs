@@ -5,7 +5,7 @@
 
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
-use raftscope::questions::diff::{StateChange, TableRows};
+use raftscope::query::questions::diff::{StateChange, TableRows};
 use raftscope::render::Format;
 use raftscope::replay::Replay;
 use raftscope::rows::{self, KeyedRow, RowId};

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use raftscope::auditor::continuous::{GrowingLog, Turn};
-use raftscope::auditor::{AuditRequest, Auditor};
-use raftscope::diagnosis::ProblemSource;
 use raftscope::doctor::{Doctor, DoctorReport, IncidentWatch};
 use raftscope::error::Error;
-use raftscope::feed::ProblemFeed;
-use raftscope::metrics::Observation;
 use raftscope::render::Format;
+use raftscope::render::metrics::Observation;
+use raftscope::run::auditor::continuous::{GrowingLog, Turn};
+use raftscope::run::auditor::{AuditRequest, Auditor};
+use raftscope::run::diagnosis::ProblemSource;
+use raftscope::run::feed::ProblemFeed;
 use raftscope::types::Index;
 
 use super::text::ProblemText;

@@ -14,16 +14,16 @@ use std::time::Duration;
 
 use clap::Args;
 use raftscope::audit::report::AuditVerdict;
-use raftscope::auditor::AuditRequest;
-use raftscope::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
+use raftscope::cluster::words::counted;
 use raftscope::doctor::{DoctorReport, GateOutcome, GateVerdict, Mark, Problem};
 use raftscope::error::Error;
-use raftscope::filter::Filter;
-use raftscope::metrics::{self, Observation};
+use raftscope::query::filter::Filter;
 use raftscope::render::Format;
+use raftscope::render::metrics::{self, Observation};
 use raftscope::replay::Purpose;
+use raftscope::run::auditor::AuditRequest;
+use raftscope::run::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
 use raftscope::types::Index;
-use raftscope::words::counted;
 use serde::Serialize;
 
 use super::follow::metrics::MetricsFlags;

@@ -1,7 +1,7 @@
 //! Counts the problems of a diagnosis before `--limit` shortens their list.
 
-use raftscope::diagnosis::open_and_ended;
 use raftscope::doctor::DoctorReport;
+use raftscope::run::diagnosis::open_and_ended;
 
 /// The phrases of the last line of a diagnosis.
 pub struct ProblemTally {

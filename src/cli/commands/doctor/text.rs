@@ -1,14 +1,14 @@
 //! Lays out the views of incidents for a terminal or a pipe.
 
+use raftscope::cluster::words::{self, counted};
 use raftscope::doctor::{
     CauseAttribution, DoctorReport, EndingView, Incident, IncidentDetail, IncidentView, Mark, OutputOrigin, Problem,
     ProblemHint, ProblemObject, ProblemSeverity, ProblemView, QuotedOutput, RepeatSummary, ViewClock, ViewPeriod,
     share_lines,
 };
-use raftscope::quoting::{MOST_LINES, SHORT_LINES};
 use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
-use raftscope::words::{self, counted};
+use raftscope::support::task_output::{MOST_LINES, SHORT_LINES};
 
 use super::retries::{self, RetryCommand};
 use super::tally::ProblemTally;

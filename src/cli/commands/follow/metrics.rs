@@ -2,7 +2,7 @@
 
 use clap::Args;
 use raftscope::error::Error;
-use raftscope::metrics::{DEFAULT_LIMIT, MetricsServer};
+use raftscope::render::metrics::{DEFAULT_LIMIT, MetricsServer};
 
 use crate::cli::output::terminal::Reporter;
 

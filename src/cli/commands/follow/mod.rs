@@ -13,13 +13,13 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use raftscope::auditor::continuous::{GrowingLog, Turn};
 use raftscope::error::Error;
-use raftscope::feed::overwritten;
-use raftscope::follow::{FollowPlan, FollowStep, FollowedBodies, Follower, NewEntries, StartCause};
 use raftscope::render::Format;
+use raftscope::replay::follow::{FollowPlan, FollowStep, FollowedBodies, Follower, NewEntries, StartCause};
 use raftscope::replay::range::Range;
 use raftscope::replay::{Purpose, Reached, Replay, Subscriber};
+use raftscope::run::auditor::continuous::{GrowingLog, Turn};
+use raftscope::run::feed::overwritten;
 use raftscope::types::Index;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;

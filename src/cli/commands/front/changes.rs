@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 
 use raftscope::error::Error;
-use raftscope::filter::{EntryType, carried};
-use raftscope::history::{Act, ActHistory, Wanted};
 use raftscope::ledger::{LedgerFile, LedgerSpan};
+use raftscope::query::filter::{EntryType, carried};
+use raftscope::query::history::{Act, ActHistory, Wanted};
 use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::types::Index;

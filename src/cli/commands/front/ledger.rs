@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use raftscope::audit::report::AuditVerdict;
-use raftscope::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
+use raftscope::cluster::words::times::TimeStyle;
 use raftscope::doctor::{DoctorReport, Problem};
 use raftscope::error::Error;
 use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
-use raftscope::shell;
-use raftscope::words::times::TimeStyle;
+use raftscope::run::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
+use raftscope::support::shell;
 
 use super::FrontPage;
 use crate::cli::args::source::ledger;

@@ -3,15 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use raftscope::cluster::words::times::TimeStyle;
 use raftscope::error::Error;
 use raftscope::evidence;
-use raftscope::feed::{ActFeed, FeedLine, LineId};
-use raftscope::follow::FollowPlan;
-use raftscope::history::ActHistory;
+use raftscope::query::history::ActHistory;
 use raftscope::render::Format;
 use raftscope::render::text::visible;
+use raftscope::replay::follow::FollowPlan;
 use raftscope::replay::range::LogMoment;
-use raftscope::words::times::TimeStyle;
+use raftscope::run::feed::{ActFeed, FeedLine, LineId};
 
 use super::HistoryCommand;
 use crate::cli::args::operands::OperandForm;

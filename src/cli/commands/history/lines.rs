@@ -7,23 +7,23 @@ use jiff::Timestamp;
 use raftscope::error::Error;
 use raftscope::evidence::Record;
 use raftscope::fsm::state::State;
-use raftscope::history::senders::Namesakes;
-use raftscope::history::subject::Subject;
-use raftscope::history::{Act, ActHistory, ActStanding, Event, Folded, OperationList, Scope, Wanted, fold};
+use raftscope::query::history::senders::Namesakes;
+use raftscope::query::history::subject::Subject;
+use raftscope::query::history::{Act, ActHistory, ActStanding, Event, Folded, OperationList, Scope, Wanted, fold};
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
 use raftscope::types::{Index, Term};
 
 use crate::cli::output::terminal::Reporter;
+use raftscope::cluster::words::times::{self, TimeStyle};
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::evidence::LogType;
-use raftscope::filter::{EntryType, Filter, carried};
 use raftscope::fsm::table::TableName;
 use raftscope::ledger::LedgerFile;
+use raftscope::query::filter::{EntryType, Filter, carried};
 use raftscope::replay::base::Base;
 use raftscope::replay::range::Range;
-use raftscope::words::times::{self, TimeStyle};
 
 use crate::cli::output::format::Output;
 

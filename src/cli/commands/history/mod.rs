@@ -8,9 +8,9 @@ mod lines;
 
 use clap::Args;
 use raftscope::error::Error;
-use raftscope::history::subject::{self, Haystack, Subject};
-use raftscope::history::{ActHistory, ActStanding, OperationList, Wanted};
 use raftscope::ledger::LedgerFile;
+use raftscope::query::history::subject::{self, Haystack, Subject};
+use raftscope::query::history::{ActHistory, ActStanding, OperationList, Wanted};
 use raftscope::replay::Replay;
 use raftscope::replay::range::LogMoment;
 use raftscope::rows::LogBodies;

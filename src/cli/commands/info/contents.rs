@@ -1,7 +1,7 @@
 //! The tables of `info --types` about a snapshot.
 
 use raftscope::error::Error;
-use raftscope::questions::contents::{JobSize, SnapshotContents, TableSize};
+use raftscope::query::questions::contents::{JobSize, SnapshotContents, TableSize};
 use raftscope::render::Field;
 
 use crate::cli::output::format::Output;

@@ -42,7 +42,7 @@ fn summary(info: &LedgerInfo) -> String {
         line("", &format!("{} of them with less detail, for lack of a state", info.entries_without_state));
     }
     if let Some((first, last)) = info.first_time.zip(info.last_time) {
-        line("Time", &raftscope::words::times::span(first, last));
+        line("Time", &raftscope::cluster::words::times::span(first, last));
     }
     if let Some(last) = info.expired_through {
         line("Expired", &format!("entries up to {last}"));

@@ -7,18 +7,18 @@ use std::fmt::Write as _;
 use std::ops::ControlFlow;
 
 use clap::Args;
+use raftscope::cluster::words::times::{self, TimeStyle};
 use raftscope::error::Error;
 use raftscope::evidence::configuration::Server;
 use raftscope::evidence::salvage::Carver;
 use raftscope::evidence::{self, Evidence, Log, Scanned};
-use raftscope::questions::busiest::{BusyName, BusyTally};
-use raftscope::questions::contents::SnapshotContents;
-use raftscope::questions::info::{
+use raftscope::query::questions::busiest::{BusyName, BusyTally};
+use raftscope::query::questions::contents::SnapshotContents;
+use raftscope::query::questions::info::{
     DatedTerm, EvidenceInfo, IndexRun, LargeEntry, LogTally, ReplayReach, SalvageCount, SnapshotCheck, TypeCount,
 };
 use raftscope::render::{Field, Format};
 use raftscope::types::Index;
-use raftscope::words::times::{self, TimeStyle};
 
 use super::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
 use crate::cli::args::flags::TypeNames;
@@ -293,7 +293,7 @@ fn carved_words(found: &SalvageCount) -> String {
 
 /// Leaves out the middle of a long list.
 fn shortened(lines: impl Iterator<Item = String>) -> Vec<String> {
-    raftscope::words::abridged(lines.collect(), omission)
+    raftscope::cluster::words::abridged(lines.collect(), omission)
 }
 
 fn omission(count: usize) -> String {

@@ -1,11 +1,11 @@
 //! What `info` says of a printed state or a debug bundle.
 
-use raftscope::coverage::tables_in_words;
+use raftscope::cluster::coverage::tables_in_words;
 use raftscope::error::Error;
 use raftscope::evidence::Evidence;
 use raftscope::evidence::coverage::{CoverageRow, PartialSource};
 use raftscope::fsm::table::TableName;
-use raftscope::questions::info::EvidenceInfo;
+use raftscope::query::questions::info::EvidenceInfo;
 use raftscope::render::text::visible;
 use raftscope::replay;
 use serde::Serialize;

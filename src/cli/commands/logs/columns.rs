@@ -3,7 +3,7 @@
 use raftscope::audit::words::job_name;
 use raftscope::entry::message_type::short;
 use raftscope::fsm::row::Children;
-use raftscope::questions::info::type_label;
+use raftscope::query::questions::info::type_label;
 use raftscope::render::table::Clip;
 use raftscope::render::{Cell, Field, Tone};
 

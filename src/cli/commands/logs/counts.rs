@@ -9,18 +9,18 @@ use std::sync::Arc;
 
 use raftscope::audit::answer::reconstructed::ReconstructedRanges;
 use raftscope::audit::words::job_name;
+use raftscope::cluster::words::{counted, entry_in_term};
 use raftscope::evidence::Record;
-use raftscope::filter::attribution::roster::{selected_parent, selects_parent};
-use raftscope::filter::{Filter, JobFact};
 use raftscope::fsm::row::Children;
 use raftscope::fsm::state::State;
+use raftscope::query::filter::attribution::roster::{selected_parent, selects_parent};
+use raftscope::query::filter::{Filter, JobFact};
 use raftscope::replay::base::Base;
 use raftscope::replay::counts::CountEvent;
 use raftscope::replay::notes::{Level, Notes};
 use raftscope::replay::reconstruct::{CountedStretch, ParentStep, Reconstruction};
 use raftscope::replay::{Replay, Replayed};
 use raftscope::types::{Index, JobKey, Term};
-use raftscope::words::{counted, entry_in_term};
 
 use crate::cli::output::terminal::Reporter;
 

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use raftscope::error::Error;
 use raftscope::evidence::Evidence;
-use raftscope::feed;
-use raftscope::follow::{FollowPlan, NewEntries, StartCause};
 use raftscope::render::Format;
+use raftscope::replay::follow::{FollowPlan, NewEntries, StartCause};
+use raftscope::run::feed;
 use raftscope::types::Index;
 
 use super::replayed::Listing;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use raftscope::error::Error;
 use raftscope::evidence::{Evidence, Record};
-use raftscope::filter::attribution::Attribution;
-use raftscope::filter::attribution::roster::JobRoster;
+use raftscope::query::filter::attribution::Attribution;
+use raftscope::query::filter::attribution::roster::JobRoster;
 use raftscope::replay::range::Range;
 use raftscope::replay::reconstruct::Reconstruction;
 use raftscope::replay::{

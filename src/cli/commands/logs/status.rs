@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use raftscope::filter::JobFact;
 use raftscope::fsm::id::Word;
 use raftscope::fsm::outcome::{CountMove, Outcome};
+use raftscope::query::filter::JobFact;
 use raftscope::replay::Replayed;
 use raftscope::replay::reconstruct::CountedEntry;
 use raftscope::types::JobKey;

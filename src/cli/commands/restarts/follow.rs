@@ -1,12 +1,12 @@
 //! `restarts --follow`: the steps of restarts as they happen.
 
 use raftscope::error::Error;
-use raftscope::feed::StepFeed;
-use raftscope::follow::StartCause;
+use raftscope::query::restarts::listing::{ListedRestart, RestartLister};
+use raftscope::query::restarts::story::RestartStep;
 use raftscope::render::Format;
 use raftscope::render::text::visible;
-use raftscope::restarts::listing::{ListedRestart, RestartLister};
-use raftscope::restarts::story::RestartStep;
+use raftscope::replay::follow::StartCause;
+use raftscope::run::feed::StepFeed;
 use raftscope::types::Index;
 use serde::Serialize;
 

@@ -5,18 +5,18 @@
 use clap::Args;
 use jiff::Timestamp;
 use raftscope::audit::words::job_name;
+use raftscope::cluster::words::times;
 use raftscope::error::Error;
-use raftscope::filter::{EntryType, Facts, JobFact};
+use raftscope::query::filter::{EntryType, Facts, JobFact};
+use raftscope::query::restarts::json::SCHEMA_VERSION;
+use raftscope::query::restarts::listing::{ListedRestart, RestartList, RestartLister};
+use raftscope::query::restarts::story::RestartStep;
+use raftscope::query::restarts::threshold::Amount;
+use raftscope::query::restarts::{Batch, Below, Restart, RestartKind, RestartStatus};
 use raftscope::render::{Cell, Field, Format, Tone};
 use raftscope::replay::{Purpose, Replay};
-use raftscope::restarts::json::SCHEMA_VERSION;
-use raftscope::restarts::listing::{ListedRestart, RestartList, RestartLister};
-use raftscope::restarts::story::RestartStep;
-use raftscope::restarts::threshold::Amount;
-use raftscope::restarts::{Batch, Below, Restart, RestartKind, RestartStatus};
 use raftscope::rows::LogBodies;
 use raftscope::types::{ChildId, Term};
-use raftscope::words::times;
 use serde_json::json;
 
 use crate::cli::args::ask::AskFlags;

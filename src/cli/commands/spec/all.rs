@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use raftscope::error::Error;
 use raftscope::fsm::table::{TableName, global};
-use raftscope::questions::spec::{RunnableJob, runnable_jobs, write_jobs};
+use raftscope::query::questions::spec::{RunnableJob, runnable_jobs, write_jobs};
 use raftscope::replay::Purpose;
 use raftscope::rows::LogBodies;
-use raftscope::shell::quote;
+use raftscope::support::shell::quote;
 use serde_json::json;
 
 use super::{SpecCommand, SpecFormat};

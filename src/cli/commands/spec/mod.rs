@@ -9,21 +9,23 @@ mod tags;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use raftscope::cluster::words::times::TimeStyle;
 use raftscope::entry::json_text;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::entry::redact::holds_marker;
 use raftscope::error::Error;
-use raftscope::filter::Filter;
 use raftscope::fsm::state::fold;
 use raftscope::fsm::table::TableName;
-use raftscope::history::subject::{self, Haystack};
 use raftscope::ledger::LedgerFile;
-use raftscope::questions::spec::{FileFlaw, JobSpec, SpecCaveat, SpecKeeper, UnprovenEntries, in_older_snapshot};
+use raftscope::query::filter::Filter;
+use raftscope::query::history::subject::{self, Haystack};
+use raftscope::query::questions::spec::{
+    FileFlaw, JobSpec, SpecCaveat, SpecKeeper, UnprovenEntries, in_older_snapshot,
+};
 use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
 use raftscope::types::JobKey;
-use raftscope::words::times::TimeStyle;
 
 use crate::cli::args::ask::NamespaceFlag;
 use crate::cli::args::operands::OperandForm;

@@ -2,10 +2,10 @@
 
 use raftscope::error::Error;
 use raftscope::evidence::{LogType, Record};
-use raftscope::filter::rows::{field, job_fact};
-use raftscope::filter::{EntryType, Facts};
 use raftscope::fsm::table::TableName;
-use raftscope::questions::diff::TableRows;
+use raftscope::query::filter::rows::{field, job_fact};
+use raftscope::query::filter::{EntryType, Facts};
+use raftscope::query::questions::diff::TableRows;
 use raftscope::replay::Replay;
 use raftscope::rows::{self, KeyedRow, Row};
 use raftscope::types::{Index, Term};

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
-use raftscope::questions::claims::{HeldVolume, held_volumes};
-use raftscope::questions::diff::TableRows;
+use raftscope::query::questions::claims::{HeldVolume, held_volumes};
+use raftscope::query::questions::diff::TableRows;
 use raftscope::render::Field;
 use raftscope::replay::Replay;
 

@@ -1,15 +1,15 @@
 //! A state as tables for people, or one of its tables as CSV.
 
+use raftscope::cluster::words::times;
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
-use raftscope::questions::diff::TableRows;
+use raftscope::query::questions::diff::TableRows;
 use raftscope::render::csv::CsvRows;
 use raftscope::render::table::{Heading, Table};
 use raftscope::render::{Cell, Tone};
 use raftscope::replay::Replay;
 use raftscope::replay::clock::EntryTime;
 use raftscope::rows::TablePrinter;
-use raftscope::words::times;
 use serde_json::Value;
 
 use crate::cli::output::format::Output;

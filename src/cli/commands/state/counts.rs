@@ -1,13 +1,13 @@
 //! Prints the reconstructed counts of children, for an entry whose state is not in the evidence.
 
+use raftscope::cluster::words::counted;
 use raftscope::error::Error;
-use raftscope::filter::{Filter, JobFact};
 use raftscope::fsm::row::Children;
 use raftscope::fsm::table::TableName;
+use raftscope::query::filter::{Filter, JobFact};
 use raftscope::render::{Field, Format};
 use raftscope::replay::Replay;
 use raftscope::types::JobKey;
-use raftscope::words::counted;
 use serde::Serialize;
 use serde_json::json;
 

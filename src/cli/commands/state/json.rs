@@ -7,10 +7,10 @@ use raftscope::error::Error;
 use raftscope::evidence::coverage::CoverageRow;
 use raftscope::evidence::excerpt::Excerpt;
 use raftscope::fsm::table::{Printed, TableName};
-use raftscope::jq::Reach;
-use raftscope::questions::diff::TableRows;
+use raftscope::query::questions::diff::TableRows;
 use raftscope::render::{self, JsonWriter, Style};
 use raftscope::rows::TablePrinter;
+use raftscope::support::jq::Reach;
 
 use crate::cli::output::format::Output;
 

@@ -10,16 +10,16 @@ mod counts;
 mod json;
 
 use clap::Args;
+use raftscope::cluster::words::counted;
 use raftscope::error::Error;
 use raftscope::evidence::coverage::CoverageRow;
 use raftscope::fsm::state::State;
 use raftscope::fsm::table::{Printed, TableName};
-use raftscope::jq::{Program, Reach};
-use raftscope::questions::diff::TableRows;
+use raftscope::query::questions::diff::TableRows;
 use raftscope::render::Format;
 use raftscope::replay::{Purpose, Replay, ReplayExtent, ReplayPlan, StartOptions};
 use raftscope::rows::TablePrinter;
-use raftscope::words::counted;
+use raftscope::support::jq::{Program, Reach};
 
 pub use choice::RowChoice;
 use counts::KnownCounts;

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use raftscope::auditor::AuditRequest;
-use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
 use raftscope::doctor::IdPrefix;
 use raftscope::error::Error;
-use raftscope::filter::Filter;
 use raftscope::ledger::{LedgerFile, LedgerSpan};
+use raftscope::query::filter::Filter;
 use raftscope::replay::Replay;
 use raftscope::replay::range::LogMoment;
+use raftscope::run::auditor::AuditRequest;
+use raftscope::run::diagnosis::{DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
 
 use super::{SHORT_ID, WhyCommand};
 use crate::cli::commands::doctor::ProblemListing;

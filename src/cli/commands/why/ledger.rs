@@ -2,17 +2,17 @@
 
 use raftscope::audit::answer::broken::BrokenCount;
 use raftscope::audit::words::job_name;
+use raftscope::cluster::words::entry_and_term;
+use raftscope::cluster::words::times::TimeStyle;
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;
 use raftscope::fsm::outcome::Outcome;
-use raftscope::history::senders::Namesakes;
-use raftscope::history::{Act, ActStanding, Wanted};
 use raftscope::ledger::{LedgerFile, LedgerSpan, StoredEntry};
+use raftscope::query::history::senders::Namesakes;
+use raftscope::query::history::{Act, ActStanding, Wanted};
 use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::types::JobKey;
-use raftscope::words::entry_and_term;
-use raftscope::words::times::TimeStyle;
 use serde::Serialize;
 
 use super::{

@@ -2,8 +2,8 @@
 
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;
-use raftscope::history::panic::{PanicCandidate, PanicClue};
 use raftscope::ledger::LedgerFile;
+use raftscope::query::history::panic::{PanicCandidate, PanicClue};
 use raftscope::render::{Cell, Field, Format};
 use raftscope::replay::Replay;
 use raftscope::replay::base::{Holdings, Hole};

@@ -2,12 +2,12 @@
 
 use super::providers::RootSearch;
 use super::{placement, tasks};
+use crate::cluster::health::Mark;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::fsm::row::Deployment;
-use crate::health::Mark;
 use crate::types::Index;
 
 /// Proposes acts for a deployment that failed at `at`, although none of its tasks did.

@@ -3,18 +3,18 @@
 use foldhash::HashSet;
 
 use super::tasks::{TaskSymptom, TroubleKind};
-use crate::acts::node_changes::{NodeChange, NodeField, NodeValue, is_version};
+use crate::cluster::acts::node_changes::{NodeChange, NodeField, NodeValue, is_version};
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::nodes::NodeTurnKind;
+use crate::cluster::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY};
+use crate::cluster::model::JobModel;
+use crate::cluster::placement::property_name;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::nodes::{self, KnownNode};
-use crate::health::counts::AllocPhase;
-use crate::health::fit::property_name;
-use crate::health::nodes::NodeTurnKind;
-use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY};
-use crate::model::JobModel;
 use crate::rows::Row;
 use crate::types::Index;
 

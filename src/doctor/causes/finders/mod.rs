@@ -19,11 +19,11 @@ mod variables;
 
 use super::candidate::Candidate;
 use super::evidence::CauseEvidence;
+use crate::cluster::health::Mark;
 use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
-use crate::health::Mark;
 use providers::RootSearch;
 
 pub fn candidates<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {

@@ -4,7 +4,11 @@
 //! obstacle on the nodes that came closest.
 
 use super::{capacity, ports, requirements, storage};
-use crate::acts::placement::UnplacedGroup;
+use crate::cluster::acts::placement::UnplacedGroup;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::{RECENT_CHANGE, TIME_TO_PLACE};
+use crate::cluster::model::needs::GroupNeeds;
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -13,10 +17,6 @@ use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::doctor::cluster::refusal::{Blocker, RefusedGroup};
 use crate::doctor::cluster::view::{CheckedNode, ClusterView};
-use crate::health::Mark;
-use crate::health::thresholds::{RECENT_CHANGE, TIME_TO_PLACE};
-use crate::model::needs::GroupNeeds;
-use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::types::Index;
 
 /// Proposes the acts up to the first evaluation that could not place the job.

@@ -1,5 +1,10 @@
 //! The act by which another job came to hold a port that a group needs.
 
+use crate::cluster::health::Mark;
+use crate::cluster::health::acts::ActTarget;
+use crate::cluster::health::thresholds::RECENT_CHANGE;
+use crate::cluster::model::fields::FieldClass;
+use crate::cluster::model::fields::suspects::SuspectFields;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -7,11 +12,6 @@ use crate::doctor::causes::focus::ChangeFocus;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::versions::VersionHistory;
-use crate::health::Mark;
-use crate::health::acts::ActTarget;
-use crate::health::thresholds::RECENT_CHANGE;
-use crate::model::fields::FieldClass;
-use crate::model::fields::suspects::SuspectFields;
 
 /// Proposes the act by which another job last took the port on a suitable node. A holder is not proposed if it took the
 /// port before this job existed, or if the group asks for more nodes than fit it.

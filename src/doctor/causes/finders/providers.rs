@@ -7,7 +7,13 @@ use std::cell::RefCell;
 use foldhash::HashMap;
 
 use super::{placement, tasks};
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
+use crate::cluster::health::Mark;
+use crate::cluster::health::graph::{Provider, ProviderOutage};
+use crate::cluster::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_PROVIDER_UPDATE, TIME_TO_PLACE};
+use crate::cluster::model::dependencies::Facility;
+use crate::cluster::model::fields::FieldClass;
+use crate::cluster::model::fields::suspects::SuspectFields;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::decision::decide;
@@ -17,12 +23,6 @@ use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::nodes;
 use crate::doctor::cluster::view::ClusterView;
-use crate::health::Mark;
-use crate::health::graph::{Provider, ProviderOutage};
-use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_PROVIDER_UPDATE, TIME_TO_PLACE};
-use crate::model::dependencies::Facility;
-use crate::model::fields::FieldClass;
-use crate::model::fields::suspects::SuspectFields;
 use crate::types::JobKey;
 
 /// This bounds the depth of the recursion.

@@ -5,6 +5,14 @@
 
 use std::mem::discriminant;
 
+use crate::cluster::health::Mark;
+use crate::cluster::health::nodes::TrackedNode;
+use crate::cluster::health::thresholds::TIME_TO_PLACE;
+use crate::cluster::model::fields::FieldClass;
+use crate::cluster::model::fields::suspects::SuspectFields;
+use crate::cluster::model::needs::{GroupNeeds, JobNeeds};
+use crate::cluster::model::{GroupModel, JobModel};
+use crate::cluster::placement::need::Need;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::focus::ChangeFocus;
@@ -16,14 +24,6 @@ use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::cluster::view::CheckedNode;
 use crate::fsm::row::Alloc;
 use crate::fsm::table::TableName;
-use crate::health::Mark;
-use crate::health::fit::need::Need;
-use crate::health::nodes::TrackedNode;
-use crate::health::thresholds::TIME_TO_PLACE;
-use crate::model::fields::FieldClass;
-use crate::model::fields::suspects::SuspectFields;
-use crate::model::needs::{GroupNeeds, JobNeeds};
-use crate::model::{GroupModel, JobModel};
 use crate::rows::Row;
 
 /// Proposes the versions that were never placed in full. `is_count_at_fault` says that the group has too few nodes for

@@ -4,7 +4,15 @@ use std::cmp::Reverse;
 
 use super::providers::{ProviderRollout, RootSearch, recent_update, unnoticed_death};
 use super::tasks::{TaskSymptom, TroubleKind};
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
+use crate::cluster::health::Mark;
+use crate::cluster::health::graph::{Provider, ProviderOutage};
+use crate::cluster::health::tasks::TaskRun;
+use crate::cluster::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SURVIVAL_WITHOUT_SERVICE};
+use crate::cluster::model::dependencies::{Facility, FacilityNeed, services_needed};
+use crate::cluster::model::statuses::HasJobType;
+use crate::cluster::model::templates::{InputKind, TemplateModel};
+use crate::cluster::model::{JobModel, TaskModel};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -15,14 +23,6 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::row::Job;
 use crate::fsm::table::TableName;
-use crate::health::Mark;
-use crate::health::graph::{Provider, ProviderOutage};
-use crate::health::tasks::TaskRun;
-use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SURVIVAL_WITHOUT_SERVICE};
-use crate::model::dependencies::{Facility, FacilityNeed, services_needed};
-use crate::model::statuses::HasJobType;
-use crate::model::templates::{InputKind, TemplateModel};
-use crate::model::{JobModel, TaskModel};
 use crate::rows::Row;
 
 /// Proposes an act for each service that bears on the symptom. `spec` is the version of the job that has it.

@@ -4,8 +4,12 @@ use std::collections::BTreeMap;
 
 use super::placement;
 use super::providers::{RootSearch, recent_update};
-use crate::acts::job_name;
-use crate::acts::storage::ClaimState;
+use crate::cluster::acts::job_name;
+use crate::cluster::acts::storage::ClaimState;
+use crate::cluster::health::Mark;
+use crate::cluster::health::acts::ActTarget;
+use crate::cluster::model::dependencies::Facility;
+use crate::cluster::model::needs::GroupNeeds;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -18,10 +22,6 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::fsm::csi::Plugin;
 use crate::fsm::id::Id;
 use crate::fsm::table::{RowKey, TableName, global};
-use crate::health::Mark;
-use crate::health::acts::ActTarget;
-use crate::model::dependencies::Facility;
-use crate::model::needs::GroupNeeds;
 use crate::types::JobKey;
 
 /// Proposes what took down the jobs of a part of a plugin, if all of them are down now.

@@ -5,8 +5,16 @@ use std::rc::Rc;
 
 use super::providers::RootSearch;
 use super::{hosts, placement, services, storage, updates, variables};
-use crate::acts::tasks::TaskFailure;
-use crate::acts::trouble::Trouble;
+use crate::cluster::acts::tasks::TaskFailure;
+use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::health::Mark;
+use crate::cluster::health::parent_runs::FailedRuns;
+use crate::cluster::health::runs::RunOutcome;
+use crate::cluster::health::tasks::TaskRun;
+use crate::cluster::health::thresholds::{
+    FIRST_ATTEMPT, RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY, UNRELATED_FAILURES,
+};
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::hindsight;
@@ -14,12 +22,6 @@ use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::errors::{ClientError, FailureReason};
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::health::Mark;
-use crate::health::parent_runs::FailedRuns;
-use crate::health::runs::RunOutcome;
-use crate::health::tasks::TaskRun;
-use crate::health::thresholds::{FIRST_ATTEMPT, RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY, UNRELATED_FAILURES};
-use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
 use crate::types::Index;
 
 /// The trouble of one task, as far as it decides which acts bear on it.

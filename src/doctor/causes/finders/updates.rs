@@ -4,6 +4,13 @@
 //! in which the task may have worked.
 
 use super::tasks::{TaskSymptom, TroubleKind};
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::{RECENT_CHANGE, SOON_AFTER_DEPLOY, STEADY_RUN};
+use crate::cluster::health::track_record::TrackRecord;
+use crate::cluster::model::JobModel;
+use crate::cluster::model::fields::FieldClass;
+use crate::cluster::model::fields::suspects::SuspectFields;
+use crate::cluster::model::statuses::HasJobType;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -15,13 +22,6 @@ use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
 use crate::doctor::cluster::view::ClusterView;
 use crate::entry::body::details::AllocDetails;
 use crate::fsm::id::Id;
-use crate::health::Mark;
-use crate::health::thresholds::{RECENT_CHANGE, SOON_AFTER_DEPLOY, STEADY_RUN};
-use crate::health::track_record::TrackRecord;
-use crate::model::JobModel;
-use crate::model::fields::FieldClass;
-use crate::model::fields::suspects::SuspectFields;
-use crate::model::statuses::HasJobType;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
 

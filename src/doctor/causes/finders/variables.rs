@@ -1,7 +1,12 @@
 //! Proposes the writes of the variables that a task's templates read, and of the ACL policies that let it read them.
 
 use super::tasks::TaskSymptom;
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
+use crate::cluster::health::Mark;
+use crate::cluster::health::acts::{ActTarget, RecentAct};
+use crate::cluster::health::thresholds::REPORT_DELAY;
+use crate::cluster::model::JobModel;
+use crate::cluster::model::templates::variable_key;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -11,11 +16,6 @@ use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::view::ClusterView;
 use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{RowKey, TableName};
-use crate::health::Mark;
-use crate::health::acts::{ActTarget, RecentAct};
-use crate::health::thresholds::REPORT_DELAY;
-use crate::model::JobModel;
-use crate::model::templates::variable_key;
 use crate::rows::Row;
 
 /// Returns the suspect writes and deletions of these variables, the newest last.

@@ -2,10 +2,10 @@
 
 use super::diagnosis::Diagnosis;
 use super::effect::SymptomEffect;
+use crate::cluster::health::runs::RunEnd;
+use crate::cluster::health::thresholds::COLLECTED_JOB_MEMORY;
 use crate::doctor::checks::{CheckedObject, Symptom};
 use crate::doctor::cluster::view::ClusterView;
-use crate::health::runs::RunEnd;
-use crate::health::thresholds::COLLECTED_JOB_MEMORY;
 
 /// Returns the end of such a job, unless an open problem already reports it, or it is too old to report.
 pub fn end_of<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<&'e RunEnd> {

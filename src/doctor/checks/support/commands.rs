@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::shell::quote;
+use crate::support::shell::quote;
 use crate::types::{Index, JobKey};
 
 /// The command that shows more about a problem.

@@ -9,7 +9,9 @@ use super::inquiry::{Inquiry, JobInquiry};
 use super::places::Place;
 use super::shared_error::SharedError;
 use super::terms::{NeededObject, ProblemObject};
-use crate::acts::short;
+use crate::cluster::acts::short;
+use crate::cluster::health::Mark;
+use crate::cluster::health::runs::RunEnd;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::errors::ClientError;
@@ -17,8 +19,6 @@ use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::settings::DecidingSetting;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment};
-use crate::health::Mark;
-use crate::health::runs::RunEnd;
 use crate::types::JobKey;
 
 /// The `object` of the scheduler's problems.

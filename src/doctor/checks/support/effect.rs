@@ -2,8 +2,8 @@
 
 use jiff::SignedDuration;
 
-use crate::health::Mark;
-use crate::health::series::EventSeries;
+use crate::cluster::health::Mark;
+use crate::cluster::health::series::EventSeries;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum SymptomEffect {

@@ -13,13 +13,13 @@ use super::name_list::NameList;
 use super::shared_error::SharedError;
 use super::terms::ProblemObject;
 use super::wording::Wording;
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::tasks::TrackedTask;
+use crate::cluster::words::{Tense, counted};
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::fsm::id::Id;
-use crate::health::counts::AllocPhase;
-use crate::health::tasks::TrackedTask;
-use crate::words::{Tense, counted};
 
 /// Which allocations have a failure, and when they are tried again.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

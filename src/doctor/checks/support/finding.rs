@@ -6,10 +6,10 @@ use super::commands::NextCommand;
 use super::places::Place;
 use super::shared_error::SharedError;
 use super::terms::{NeededObject, ProblemEvidence};
+use crate::cluster::health::Mark;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::errors::{ErrorKind, ExternalSystem};
 use crate::doctor::settings::DecidingSetting;
-use crate::health::Mark;
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct CheckFinding {

@@ -1,5 +1,7 @@
 //! What a check hands on, so that the cause of its symptom can be looked for. The check itself blames nobody.
 
+use crate::cluster::health::Mark;
+use crate::cluster::health::parent_runs::FailedRuns;
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
@@ -9,8 +11,6 @@ use crate::fsm::csi::Plugin;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment, Job};
 use crate::fsm::table::RowKey;
-use crate::health::Mark;
-use crate::health::parent_runs::FailedRuns;
 use crate::types::Index;
 
 pub enum Inquiry<'e> {

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::nodes::TrackedNode;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
 use crate::fsm::id::Id;
 use crate::fsm::table::TableName;
-use crate::health::counts::AllocPhase;
-use crate::health::nodes::TrackedNode;
 
 /// The nodes that have the problem.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -3,14 +3,14 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use crate::acts::tasks::{TaskFailure, TaskWait};
+use crate::cluster::acts::tasks::{TaskFailure, TaskWait};
+use crate::cluster::health::thresholds::TIME_TO_REPORT;
+use crate::cluster::model::settings::{GroupSettings, TaskSettings};
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::retries::{NoRetry, Retry};
 use crate::doctor::settings::{DecidingSetting, NomadReaction};
 use crate::fsm::row::Job;
-use crate::health::thresholds::TIME_TO_REPORT;
-use crate::model::settings::{GroupSettings, TaskSettings};
 
 impl<'e> CheckedJob<'e> {
     fn settings_of(&self, alloc: CheckedAlloc<'_>) -> Option<Rc<GroupSettings>> {

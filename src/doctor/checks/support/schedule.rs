@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::name_list::NameList;
-use crate::model::schedule::PeriodicModel;
+use crate::cluster::model::schedule::PeriodicModel;
 
 /// A specification with this many fields begins with the second, and a shorter one with the minute.
 const FIELDS_WITH_SECONDS: usize = 7;

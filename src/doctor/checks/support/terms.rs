@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::words::names::named_enum;
+use crate::cluster::words::names::named_enum;
 
 named_enum! {
     pub(crate) ProblemSeverity {

@@ -5,11 +5,11 @@ use serde::{Deserialize, Serialize};
 use super::diagnosis::Diagnosis;
 use super::inquiry::JobInquiry;
 use super::name_list::NameList;
-use crate::acts::short;
+use crate::cluster::acts::short;
+use crate::cluster::health::live_checks::{CheckKind, CheckStatus};
+use crate::cluster::words::{Tense, counted, health_check};
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::health::live_checks::{CheckKind, CheckStatus};
-use crate::words::{Tense, counted, health_check};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct UnsoundCheck {

@@ -5,12 +5,12 @@ use serde::{Deserialize, Serialize};
 
 use super::shared_error::SharedError;
 use super::wording::Wording;
-use crate::acts::short;
-use crate::acts::tasks::TaskWait;
+use crate::cluster::acts::short;
+use crate::cluster::acts::tasks::TaskWait;
+use crate::cluster::health::Mark;
+use crate::cluster::model::TaskStage;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::settings::{DecidingSetting, NomadReaction};
-use crate::health::Mark;
-use crate::model::TaskStage;
 use crate::types::Index;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use jiff::Timestamp;
 
 use super::excerpt::excerpt;
-use crate::health::runs::FailedTaskFacts;
-use crate::words::{Tense, times};
+use crate::cluster::health::runs::FailedTaskFacts;
+use crate::cluster::words::{Tense, times};
 
 #[derive(Clone, Copy)]
 pub(crate) struct Wording {

@@ -2,10 +2,10 @@
 //! and it collects the evaluation that reported any other.
 
 use super::*;
+use crate::cluster::model::statuses::EvalStatus;
 use crate::doctor::cluster::versions::JobVersion;
 use crate::fsm::row::{Job, TaskGroup};
 use crate::fsm::table::TableName;
-use crate::model::statuses::EvalStatus;
 
 pub(super) fn check<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     if !job.is_on_every_node() || job.row.is_parent() || !is_idle(job) {

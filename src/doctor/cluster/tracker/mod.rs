@@ -15,10 +15,15 @@ use serde::{Deserialize, Serialize};
 
 use super::errors::ParsedErrors;
 use super::targets::CheckTarget;
-use crate::acts::object::ObjectKind;
-use crate::acts::operations::OperationFinder;
-use crate::acts::senders::{Sender, Senders};
-use crate::acts::{Act, Action, ClusterAction, Effect, ObjectAction};
+use crate::cluster::acts::object::ObjectKind;
+use crate::cluster::acts::operations::OperationFinder;
+use crate::cluster::acts::senders::{Sender, Senders};
+use crate::cluster::acts::{Act, Action, ClusterAction, Effect, ObjectAction};
+use crate::cluster::health::series::EventSeries;
+use crate::cluster::health::stored::{StoredValues, read_at};
+use crate::cluster::health::thresholds::{ELECTIONS, RECENT_ELECTIONS};
+use crate::cluster::health::{HealthRecord, Mark, TrackedRequest};
+use crate::cluster::model::statuses::{HasStatus, NodeStatus};
 use crate::entry::body::details::UpsertedTokens;
 use crate::entry::message::Message;
 use crate::evidence::Record;
@@ -26,11 +31,6 @@ use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
-use crate::health::series::EventSeries;
-use crate::health::stored::{StoredValues, read_at};
-use crate::health::thresholds::{ELECTIONS, RECENT_ELECTIONS};
-use crate::health::{HealthRecord, Mark, TrackedRequest};
-use crate::model::statuses::{HasStatus, NodeStatus};
 use crate::replay::Replayed;
 use crate::types::Index;
 use policies::TrackedPolicies;
@@ -46,10 +46,10 @@ pub(crate) struct Tracker {
     pub health: HealthRecord,
     pub operations: OperationFinder,
     pub policies: TrackedPolicies,
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     pub registrations: TrackedRegistrations,
     /// When each registration was made whose allocation had already ended. The rows have no times.
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     pub late_registrations: HashMap<RowKey, Mark>,
     pub stops: TrackedStops,
     pub storage: TrackedStorage,

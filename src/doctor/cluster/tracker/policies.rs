@@ -6,12 +6,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::Tracker;
-use crate::acts::senders::Sender;
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::health::Mark;
+use crate::cluster::health::stored::StoredValues;
+use crate::cluster::model::constraints::is_glob_match;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName, TableRow};
-use crate::health::Mark;
-use crate::health::stored::StoredValues;
-use crate::model::constraints::is_glob_match;
 use crate::rows::{Row, StateRow};
 use crate::types::JobKey;
 

@@ -6,17 +6,17 @@ use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
 use super::Tracker;
-use crate::acts::senders::Sender;
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::health::Mark;
+use crate::cluster::health::stored::StoredValues;
+use crate::cluster::model::dependencies::Facility;
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
-use crate::health::Mark;
-use crate::health::stored::StoredValues;
-use crate::model::dependencies::Facility;
-use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::types::JobKey;
 
 pub type TrackedRegistrations = HashMap<JobKey, BTreeMap<Id, Vec<AbsentService>>>;

@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::acts::senders::Sender;
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::health::Mark;
+use crate::cluster::health::acts::RecentAct;
+use crate::cluster::health::stored::StoredValues;
+use crate::cluster::model::statuses::{EvalStatus, HasStatus};
 use crate::entry::body::details::{EvalDetails, SchedulerDetails};
 use crate::fsm::row::Eval;
 use crate::fsm::state::State;
 use crate::fsm::table::{TableName, global};
-use crate::health::Mark;
-use crate::health::acts::RecentAct;
-use crate::health::stored::StoredValues;
-use crate::model::statuses::{EvalStatus, HasStatus};
 use crate::replay::net::Net;
 
 /// This many pending evaluations are a backlog, whichever jobs they are for.

@@ -7,15 +7,15 @@ use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
 use super::Tracker;
-use crate::acts::job_changes::JobChange;
-use crate::acts::operations::{Operation, StopMethod};
-use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, Effect, JobAction};
+use crate::cluster::acts::job_changes::JobChange;
+use crate::cluster::acts::operations::{Operation, StopMethod};
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::acts::{Act, Action, Effect, JobAction};
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::BULK_STOP_MEMORY;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
-use crate::health::Mark;
-use crate::health::thresholds::BULK_STOP_MEMORY;
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 
@@ -24,7 +24,7 @@ const FEWEST_IN_BURST: usize = 3;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedStops {
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     jobs: HashMap<JobKey, ServiceStop>,
     /// The stops in entries without a state, by their entries. The next snapshot can show that their jobs were working.
     #[serde(skip)]

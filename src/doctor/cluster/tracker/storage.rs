@@ -7,8 +7,9 @@ use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
 use super::Tracker;
-use crate::acts::storage::ClaimState;
-use crate::acts::{job_name, short};
+use crate::cluster::acts::storage::ClaimState;
+use crate::cluster::acts::{job_name, short};
+use crate::cluster::health::Mark;
 use crate::doctor::cluster::storage::missing_part;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
@@ -17,15 +18,14 @@ use crate::fsm::csi::Plugin;
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
-use crate::health::Mark;
 use crate::types::{Index, JobKey};
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedStorage {
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     claims: HashMap<RowKey, BTreeMap<Id, TrackedClaim>>,
     volumes_of: HashMap<Id, BTreeSet<RowKey>>,
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     pub unhealthy_plugins: HashMap<RowKey, Mark>,
 }
 

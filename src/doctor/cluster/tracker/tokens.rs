@@ -6,14 +6,14 @@ use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
 use super::Tracker;
+use crate::cluster::health::Mark;
+use crate::cluster::health::acts::ActTarget;
+use crate::cluster::health::stored::StoredValues;
+use crate::cluster::health::thresholds::EXPIRED_TOKEN_MEMORY;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::entry::body::details::TokenDetails;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
-use crate::health::Mark;
-use crate::health::acts::ActTarget;
-use crate::health::stored::StoredValues;
-use crate::health::thresholds::EXPIRED_TOKEN_MEMORY;
 use crate::types::Index;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub struct TrackedTokens {
     tokens: HashMap<Arc<str>, TrackedToken>,
     /// The accessors of those that were used, by name and by what they changed last.
     by_name: HashMap<String, Arc<str>>,
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     by_target: HashMap<ActTarget, Arc<str>>,
 }
 

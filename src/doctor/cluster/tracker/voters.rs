@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::health::Mark;
 use crate::evidence::configuration::{self, Server};
 use crate::evidence::snapshot::SnapshotInfo;
 use crate::evidence::{LogType, Record};
-use crate::health::Mark;
 use crate::types::Index;
 
 /// With this many voters or fewer, the loss of one more stops the cluster.

@@ -4,11 +4,11 @@ use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use super::Episode;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::{SHORTEST_OUTAGE, TIME_TO_START};
+use crate::cluster::health::timeline::{JobMeasure, OutageDepth, ServiceState, Supply, TimelinePosition};
 use crate::doctor::checks::{CheckRole, Symptom};
 use crate::doctor::cluster::view::ClusterView;
-use crate::health::Mark;
-use crate::health::thresholds::{SHORTEST_OUTAGE, TIME_TO_START};
-use crate::health::timeline::{JobMeasure, OutageDepth, ServiceState, Supply, TimelinePosition};
 use crate::types::{Index, JobKey};
 
 /// A problem covers several outages of the timeline if a crash loop has long runs.

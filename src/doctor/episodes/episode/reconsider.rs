@@ -5,7 +5,8 @@
 use std::sync::Arc;
 
 use super::{Episode, Stage};
-use crate::acts::operations::Operation;
+use crate::cluster::acts::operations::Operation;
+use crate::cluster::health::thresholds::{REPORT_DELAY, TIME_TO_PLACE};
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::inquiry::Inquiry;
@@ -13,7 +14,6 @@ use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::episodes::description::Description;
-use crate::health::thresholds::{REPORT_DELAY, TIME_TO_PLACE};
 use crate::types::Index;
 
 impl Episode {

@@ -5,10 +5,10 @@ use super::AllocStage::*;
 use super::GateState::{Failed, Passed, Unknown};
 use super::VersionOrigin::{Rollback, Scaling, Update};
 use super::*;
+use crate::cluster::health::Mark;
+use crate::cluster::health::runs::{RunEnd, RunOutcome};
+use crate::cluster::health::traces::Reschedule;
 use crate::doctor::gate::reading::last_series;
-use crate::health::Mark;
-use crate::health::runs::{RunEnd, RunOutcome};
-use crate::health::traces::Reschedule;
 
 const PASSED: GateState = Passed(GateCaveats {
     is_untried: false,

@@ -3,13 +3,13 @@
 use foldhash::HashMap;
 
 use super::are_within;
+use crate::cluster::health::thresholds::REPORT_DELAY;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::errors::FailureReason;
 use crate::doctor::problems::problem::Problem;
-use crate::health::thresholds::REPORT_DELAY;
 
 /// A client checks its drivers only twice a minute, so its tasks can fail before it reports why.
 pub fn add_late_reports(problems: &mut [Problem]) {

@@ -1,12 +1,12 @@
 //! Doubts an error about a new key, secret or image if its system fails other requests too.
 
 use super::against_updates;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::UNRELATED_FAILURES;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::errors::{ErrorKind, ExternalSystem, FailureReason};
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
-use crate::health::Mark;
-use crate::health::thresholds::UNRELATED_FAILURES;
 use crate::types::JobKey;
 
 /// A failed request to an outside system, for which no act is to blame.

@@ -6,17 +6,17 @@ mod stops;
 mod tasks;
 
 use super::incident::ViewClock;
-use crate::acts::short;
+use crate::cluster::acts::short;
+use crate::cluster::health::Mark;
+use crate::cluster::health::recount::belongs_to;
+use crate::cluster::health::thresholds::RECENT_CHANGE;
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus};
+use crate::cluster::words::times;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::row::Alloc;
-use crate::health::Mark;
-use crate::health::recount::belongs_to;
-use crate::health::thresholds::RECENT_CHANGE;
-use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus};
 use crate::types::{Index, JobKey};
-use crate::words::times;
 
 /// A fact about one allocation of a job or of its runs.
 pub(super) struct PlainFact {

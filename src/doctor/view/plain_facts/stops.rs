@@ -1,10 +1,10 @@
 //! Why Nomad has stopped or replaced an allocation.
 
 use super::{PlainFact, PlainFactKind};
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
+use crate::cluster::words::Tense;
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::model::statuses::{ClientStatus, HasAllocStatus};
-use crate::words::Tense;
 
 /// `subject` names the allocation and the time of its stop.
 pub fn explain<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, subject: &str) -> Option<PlainFact> {

@@ -1,18 +1,18 @@
 //! Which tasks of an allocation run, and which have ended or wait.
 
 use super::{PlainFact, PlainFactKind, alloc_words, timed};
-use crate::acts::job_secrets::JobSecrets;
-use crate::acts::tasks::{ClientMessage, TaskFailure};
-use crate::acts::trouble::Trouble;
+use crate::cluster::acts::job_secrets::JobSecrets;
+use crate::cluster::acts::tasks::{ClientMessage, TaskFailure};
+use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::health::Mark;
+use crate::cluster::model::memory::TaskMemory;
+use crate::cluster::model::statuses::{HasJobType, HasStatus, TaskStatus};
+use crate::cluster::model::{JobModel, TaskModel, TaskStage};
+use crate::cluster::words::counted;
 use crate::doctor::checks::support::excerpt::excerpt;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::entry::body::task_events::{AllocTasks, TaskState};
-use crate::health::Mark;
-use crate::model::memory::TaskMemory;
-use crate::model::statuses::{HasJobType, HasStatus, TaskStatus};
-use crate::model::{JobModel, TaskModel, TaskStage};
 use crate::types::Index;
-use crate::words::counted;
 
 const MOST_TASKS: usize = 4;
 

@@ -3,10 +3,10 @@
 use serde::Serialize;
 
 use super::{HealthStanding, IdleReason, VersionTrial, WorkingChecks};
+use crate::cluster::health::runs::RunOutcome;
 use crate::doctor::checks::CheckId;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::view::report::DoctorReport;
-use crate::health::runs::RunOutcome;
 
 /// The state of one job in a word, for programs such as the gate of a deploy pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

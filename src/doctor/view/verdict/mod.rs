@@ -18,7 +18,15 @@ use serde::{Deserialize, Serialize};
 use super::incident::ViewClock;
 use super::plain_facts::{PlainFact, PlainFactKind};
 use super::report::DoctorReport;
-use crate::acts::Subject;
+use crate::cluster::acts::Subject;
+use crate::cluster::health::evals::StatusHold;
+use crate::cluster::health::restart_history::RestartTrigger;
+use crate::cluster::health::restores::{RevivedChildren, RevivedRun};
+use crate::cluster::health::runs::{RunEnd, RunOutcome};
+use crate::cluster::health::thresholds::UNRELATED_FAILURES;
+use crate::cluster::health::timeline::{JobAvailability, StateSince, Supply};
+use crate::cluster::health::{HealthRecord, Mark};
+use crate::cluster::words::capitalized;
 use crate::doctor::checks::deployment_reverted::DeploymentReverted;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::checks::support::name_list::NameList;
@@ -30,15 +38,7 @@ use crate::doctor::cluster::view::{ClusterView, Occasion};
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::settings::DecidingSetting;
 use crate::fsm::state::State;
-use crate::health::evals::StatusHold;
-use crate::health::restart_history::RestartTrigger;
-use crate::health::restores::{RevivedChildren, RevivedRun};
-use crate::health::runs::{RunEnd, RunOutcome};
-use crate::health::thresholds::UNRELATED_FAILURES;
-use crate::health::timeline::{JobAvailability, StateSince, Supply};
-use crate::health::{HealthRecord, Mark};
 use crate::types::Index;
-use crate::words::capitalized;
 pub use condition::JobCondition;
 
 /// How an object stands. Ledgers store this type, so a new field needs a default.
@@ -266,7 +266,7 @@ pub(crate) struct StandingChange {
 pub(crate) struct StandingLog {
     /// The one object to follow; `None` for all.
     only: Option<CheckTarget>,
-    #[serde(with = "crate::acts::pairs")]
+    #[serde(with = "crate::cluster::acts::pairs")]
     latest: HashMap<CheckTarget, (HealthStanding, Option<JobAvailability>)>,
     #[serde(skip)]
     pub changes: Vec<StandingChange>,

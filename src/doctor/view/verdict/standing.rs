@@ -6,8 +6,13 @@ use super::{
     DisconnectedCopies, FailedChild, HealthStanding, HeldRun, Idle, IdleAct, IdleReason, LastRestart, NoLaunch,
     ParentStanding, VersionTrial, Working, WorkingChecks,
 };
-use crate::acts::object::{ClusterObject, ObjectKind};
-use crate::acts::short;
+use crate::cluster::acts::object::{ClusterObject, ObjectKind};
+use crate::cluster::acts::short;
+use crate::cluster::health::acts::{ActReason, ActTarget, RecentAct};
+use crate::cluster::health::live_checks::CheckVerdict;
+use crate::cluster::health::timeline::Capacity;
+use crate::cluster::model::schedule::PeriodicModel;
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, NodeStatus};
 use crate::doctor::checks::deployment_reverted::{self, DeploymentReverted};
 use crate::doctor::checks::launches_missed::due_launches;
 use crate::doctor::checks::support::commands::NomadCommand;
@@ -21,11 +26,6 @@ use crate::doctor::settings::NomadReaction;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::table::TableName;
-use crate::health::acts::{ActReason, ActTarget, RecentAct};
-use crate::health::live_checks::CheckVerdict;
-use crate::health::timeline::Capacity;
-use crate::model::schedule::PeriodicModel;
-use crate::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, NodeStatus};
 use crate::types::{Index, JobKey};
 
 pub(crate) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {

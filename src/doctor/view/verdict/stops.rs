@@ -5,11 +5,11 @@
 use foldhash::HashMap;
 
 use super::{HealthStanding, IdleAct, IdleReason, standing};
-use crate::acts::operations::StopMethod;
-use crate::acts::parent_by_name;
+use crate::cluster::acts::operations::StopMethod;
+use crate::cluster::acts::parent_by_name;
+use crate::cluster::health::Mark;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
-use crate::health::Mark;
 use crate::types::JobKey;
 
 #[derive(Clone, Debug)]

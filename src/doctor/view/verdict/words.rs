@@ -6,17 +6,17 @@ use super::{
     DisconnectedCopies, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, NoLaunch, ParentStanding, Verdict,
     Working, WorkingChecks,
 };
-use crate::acts::senders::sender_words;
-use crate::acts::{Subject, job_name, short};
+use crate::cluster::acts::senders::sender_words;
+use crate::cluster::acts::{Subject, job_name, short};
+use crate::cluster::health::Mark;
+use crate::cluster::health::evals::StatusHold;
+use crate::cluster::health::restores::RevivedRun;
+use crate::cluster::health::runs::{RunEnd, RunOutcome};
+use crate::cluster::health::timeline::Supply;
+use crate::cluster::words::{Tense, counted, first_few, time_span, times};
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::doctor::view::incident::ViewClock;
-use crate::health::Mark;
-use crate::health::evals::StatusHold;
-use crate::health::restores::RevivedRun;
-use crate::health::runs::{RunEnd, RunOutcome};
-use crate::health::timeline::Supply;
-use crate::words::{Tense, counted, first_few, time_span, times};
 
 impl Verdict {
     /// Says how a job stands without calling it healthy, because a warning could hide in a table that was not read.

@@ -23,16 +23,16 @@ use crate::audit::fault::{Fault, job_of, negative};
 use crate::audit::finding::{Finding, FindingKind, Until};
 use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn, LEDGER, MissingEntries, ReplayBase};
 use crate::audit::verdict::AuditDoubt;
+use crate::cluster::words::counted;
 use crate::error::Error;
-use crate::filter::{Filter, JobFact};
 use crate::ledger::reader::gaps::StateGaps;
 use crate::ledger::sql::{CachedQueries, index, indexes, int};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{LedgerError, LedgerFile, LedgerGap, disputed};
+use crate::query::filter::{Filter, JobFact};
 use crate::replay::clock::EntryRef;
 use crate::replay::notes::Notes;
 use crate::types::{Index, JobKey};
-use crate::words::counted;
 
 impl LedgerFile {
     /// Returns the answer for a range without entries.

@@ -9,12 +9,12 @@ use rusqlite::{Connection, Result as Sqlite, Row, params};
 use super::findings::time_in;
 use super::{StoredCounts, term, term_at};
 use crate::entry::message_type::MessageTypes;
-use crate::filter::{EntryType, Facts, Filter, JobFact};
 use crate::fsm::id::Word;
 use crate::fsm::row::{Children, GroupSummary};
 use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, index, int, json_in};
-use crate::questions::timeline::{JobView, StoredJob, StoredJobChange, TimelineRow};
+use crate::query::filter::{EntryType, Facts, Filter, JobFact};
+use crate::query::questions::timeline::{JobView, StoredJob, StoredJobChange, TimelineRow};
 use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 

@@ -10,8 +10,8 @@ use rusqlite::{Result as Sqlite, params};
 
 use super::chain::{MergeBoundary, ProblemChain};
 use super::signs;
+use crate::cluster::health::thresholds::COLLECTED_JOB_MEMORY;
 use crate::doctor::{EndingSign, Mark, Problem};
-use crate::health::thresholds::COLLECTED_JOB_MEMORY;
 use crate::ledger::reader::problems::{last_dated, mark};
 use crate::ledger::sql::{CachedQueries, stored};
 use crate::ledger::writer::problem_rows::ProblemRow;

@@ -5,10 +5,10 @@ use rusqlite::Result as Sqlite;
 use super::lowest;
 use super::rows::{self, DueRow, StretchRow};
 use super::stretch::KnownStretch;
-use crate::history::SummedUp;
-use crate::history::revisions::SummaryRevision;
 use crate::ledger::writer::restart_writes;
 use crate::ledger::writer::run::{Run, RunRanges};
+use crate::query::history::SummedUp;
+use crate::query::history::revisions::SummaryRevision;
 use crate::types::Index;
 
 #[derive(Default)]

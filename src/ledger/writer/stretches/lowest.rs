@@ -7,12 +7,12 @@ use jiff::SignedDuration;
 use rusqlite::{Connection, Result as Sqlite, params};
 
 use super::stretch::KnownStretch;
-use crate::acts::RunningCount;
-use crate::health::timeline::Supply;
+use crate::cluster::acts::RunningCount;
+use crate::cluster::health::timeline::Supply;
 use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, index, json_in, stored, time_text};
 use crate::ledger::writer::run::NEVER;
-use crate::restarts::PATIENCE;
+use crate::query::restarts::PATIENCE;
 use crate::types::{Index, JobKey};
 
 const SUPPLIES: &str = "

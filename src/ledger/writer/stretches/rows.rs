@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use rusqlite::{Result as Sqlite, params};
 
 use super::stretch::KnownStretch;
-use crate::history::SummedUp;
-use crate::history::revisions::SummaryRevision;
 use crate::ledger::act_row::{self, ActRow, ActTable};
 use crate::ledger::sql::{CachedQueries, stored};
 use crate::ledger::writer::events::insert_act;
 use crate::ledger::writer::run::Run;
+use crate::query::history::SummedUp;
+use crate::query::history::revisions::SummaryRevision;
 use crate::types::Index;
 
 pub(super) struct StretchRow {

@@ -1,9 +1,9 @@
 //! One job restart or shortfall, and how it relates to the range of a run.
 
-use crate::acts::{Act, RestartSummary};
-use crate::history::SummedUp;
+use crate::cluster::acts::{Act, RestartSummary};
 use crate::ledger::writer::run::RunRanges;
-use crate::restarts::RestartStatus;
+use crate::query::history::SummedUp;
+use crate::query::restarts::RestartStatus;
 use crate::types::{Index, JobKey};
 
 #[derive(Clone, PartialEq)]

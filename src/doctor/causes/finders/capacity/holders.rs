@@ -6,6 +6,9 @@ use std::collections::BTreeMap;
 use foldhash::HashSet;
 
 use super::{CapacityChange, CapacitySearch, ShortageEvidence, sum};
+use crate::cluster::health::thresholds::{OVERDUE_RUN, TIME_TO_PLACE};
+use crate::cluster::model::fields::suspects::SuspectFields;
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -14,9 +17,6 @@ use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::job::CheckedAlloc;
 use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
 use crate::fsm::row::Job;
-use crate::health::thresholds::{OVERDUE_RUN, TIME_TO_PLACE};
-use crate::model::fields::suspects::SuspectFields;
-use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::types::{ChildId, Index};
 
 /// Reading a job's versions takes time, so only so many jobs that hold the most are looked at.

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use super::{CapacityChange, CapacitySearch, ShortageEvidence, sum};
-use crate::acts::node_changes::NodeChange;
+use crate::cluster::acts::node_changes::NodeChange;
+use crate::cluster::health::Mark;
+use crate::cluster::health::nodes::NodeTurnKind;
+use crate::cluster::health::thresholds::JOINT_LOSS;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::acts::{ActChange, CauseIdentity, KnownAct};
 use crate::doctor::cluster::nodes::{self, KnownNode};
-use crate::health::Mark;
-use crate::health::nodes::NodeTurnKind;
-use crate::health::thresholds::JOINT_LOSS;
 use crate::types::Index;
 
 /// Nodes that left for one reason. The act is that of the first.

@@ -7,7 +7,13 @@
 mod holders;
 mod losses;
 
-use crate::acts::job_name;
+use crate::cluster::acts::job_name;
+use crate::cluster::health::Mark;
+use crate::cluster::health::thresholds::RECENT_CHANGE;
+use crate::cluster::model::JobModel;
+use crate::cluster::model::fields::suspects::SuspectFields;
+use crate::cluster::model::needs::GroupNeeds;
+use crate::cluster::model::resources::Resource;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -16,12 +22,6 @@ use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::doctor::cluster::track_record::is_unplaced;
 use crate::doctor::cluster::versions::JobVersion;
-use crate::health::Mark;
-use crate::health::thresholds::RECENT_CHANGE;
-use crate::model::JobModel;
-use crate::model::fields::suspects::SuspectFields;
-use crate::model::needs::GroupNeeds;
-use crate::model::resources::Resource;
 use crate::rows::Row;
 use crate::types::Index;
 

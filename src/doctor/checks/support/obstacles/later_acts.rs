@@ -3,16 +3,16 @@
 use serde::{Deserialize, Serialize};
 
 use super::one_node::Unfitness;
-use crate::acts::placement::UnplacedGroup;
+use crate::cluster::acts::placement::UnplacedGroup;
+use crate::cluster::health::acts::{ActTarget, RecentAct};
+use crate::cluster::health::nodes::NodeTurnKind;
+use crate::cluster::model::needs::GroupNeeds;
 use crate::doctor::checks::support::wording::Wording;
 use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
 use crate::doctor::cluster::placement::NextAlloc;
 use crate::doctor::cluster::refusal::Blocker;
 use crate::doctor::cluster::view::CheckedNode;
 use crate::fsm::table::TableName;
-use crate::health::acts::{ActTarget, RecentAct};
-use crate::health::nodes::NodeTurnKind;
-use crate::model::needs::GroupNeeds;
 use crate::types::Index;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

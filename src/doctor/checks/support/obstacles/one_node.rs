@@ -2,11 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::placement::reason::{NeedReason, ReasonScope};
+use crate::cluster::placement::request::UnmetNeed;
+use crate::cluster::words::Tense;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::CheckedNode;
-use crate::health::fit::reason::{NeedReason, ReasonScope};
-use crate::health::fit::request::UnmetNeed;
-use crate::words::Tense;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::acts::placement::Obstacle;
+use crate::cluster::acts::placement::Obstacle;
+use crate::cluster::model::needs::GroupNeeds;
+use crate::cluster::model::resources::{Resource, ResourceAmounts};
+use crate::cluster::words::Tense;
 use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::cluster::refusal::Blocker;
-use crate::model::needs::GroupNeeds;
-use crate::model::resources::{Resource, ResourceAmounts};
-use crate::words::Tense;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct QuotedReason {

@@ -1,0 +1,101 @@
+//! What can happen to an allocation and its tasks.
+
+use serde::{Deserialize, Serialize};
+
+use super::{RunEnding, StatusRollback, StopCause};
+use crate::cluster::acts::tasks::RestartReason;
+use crate::cluster::acts::trouble::{FailedTask, TaskEventFacts, Trouble};
+use crate::fsm::id::{Id, Word};
+
+/// A client's decision to start a task again.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TaskRestart {
+    pub task: String,
+    /// `None` if the event with the reason has dropped out of the client's list.
+    pub reason: Option<RestartReason>,
+    /// The failure behind a crash or a failed check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trouble: Option<Trouble>,
+    /// A write, shortly before a template's restart, of a variable that the template reads.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after: Option<VariableWrite>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct VariableWrite {
+    pub path: String,
+    /// The name of the sender, if the entry has one.
+    pub by: Option<String>,
+    pub index: u64,
+    pub is_deletion: bool,
+}
+
+/// What a client says about a task. The message is `None` if the job, and so its secrets, are unknown.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TaskMessage {
+    pub task: String,
+    pub message: Option<String>,
+}
+
+/// A task failed, or waits for a template.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TaskTrouble {
+    pub task: String,
+    pub what: Trouble,
+    /// The failure repeats an earlier one, and the client has no restart left for it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_last_repeat: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum AllocAction {
+    Placed {
+        name: String,
+        node: String,
+        trigger: Option<Word>,
+        replaces: Id,
+    },
+    Stopped,
+    Rescheduled,
+    Restarted,
+    ToldToStop {
+        reason: String,
+    },
+    Replaced {
+        by: Id,
+    },
+    Status {
+        status: Word,
+        failure: Option<FailedTask>,
+    },
+    /// The allocation has this status, and its earlier status is unknown.
+    Reported {
+        status: Word,
+        failure: Option<FailedTask>,
+    },
+    Health {
+        is_healthy: bool,
+    },
+    TaskTrouble(TaskTrouble),
+    /// It exceeded `max_run_duration`.
+    TimedOut,
+    /// An allocation of a batch job without a parent ended. `nanos` is how long it ran.
+    Ended {
+        ending: RunEnding,
+        nanos: Option<i64>,
+        cause: Option<StopCause>,
+    },
+    TaskRestart(TaskRestart),
+    /// The client began to stop a task that had not ended.
+    TaskKill(TaskMessage),
+    /// The client's reason for calling the allocation unhealthy.
+    Unhealthy(TaskMessage),
+    TaskEvent {
+        task: String,
+        event: TaskEventFacts,
+    },
+    Collected,
+    Purged,
+    Restored(StatusRollback),
+}

@@ -1,0 +1,154 @@
+//! What became of allocations and evaluations, from what a request without a state carries.
+
+use super::requests::Request;
+use super::{ActReader, lives, task_steps};
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::acts::{Action, AllocAction, Effect, EvalAction, JobPart};
+use crate::cluster::acts::{Scope, placement};
+use crate::cluster::model::statuses::{ClientStatus, DesiredStatus, EvalStatus, HasAllocStatus, HasStatus};
+use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
+use crate::entry::body::eval::{CarriedEvals, EvalBody};
+use crate::entry::message::Message;
+use crate::entry::wire::Wire;
+use crate::evidence::Record;
+use crate::evidence::msgpack::Reader;
+use crate::fsm::id::{Id, Word};
+use crate::fsm::row::{Origin, Source};
+use crate::types::JobKey;
+
+impl ActReader<'_> {
+    pub(super) fn carried_lives(&mut self, request: &Request<'_>) {
+        if self.effect == Effect::Nothing {
+            self.effect = Effect::Applied;
+        }
+        if let Message::ApplyPlanResults(plan) = request.message
+            && let Some(job) = &plan.job
+        {
+            // A plan stops allocations and ends deployments of its own job only.
+            let ids = plan
+                .stopped
+                .iter()
+                .map(|alloc| &alloc.id)
+                .chain(plan.deployment_updates.iter().map(|u| &u.deployment_id));
+            self.recall.owners.extend(ids.map(|id| (Id::new(id), JobKey::canonical(&job.namespace, &job.id))));
+        }
+        self.carried_deployments(request);
+        if self.scope == Scope::Object {
+            carried_evals(request.record).iter().for_each(|eval| self.carried_eval(eval, request));
+        }
+        match request.message {
+            Message::ApplyPlanResults(plan) => self.carried_plan(plan, request),
+            Message::AllocClientUpdate(update) => {
+                let has_signal = task_steps::has_restart_signal(request.record.data);
+                update.allocs.iter().for_each(|alloc| self.reported(alloc, has_signal, request));
+            }
+            Message::EvalUpdate(update) if self.scope == Scope::Job => self.unsuccessful_evals(&update.evals, request),
+            Message::EvalDelete(delete) => {
+                for id in &delete.allocs {
+                    self.add(Sender::Server, Action::Alloc(self.alloc(id, request), AllocAction::Collected));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn carried_eval(&mut self, eval: &EvalBody<'_>, request: &Request<'_>) {
+        let (id, status, trigger) = (Id::new(&eval.id), Word::new(&eval.status), Word::new(&eval.triggered_by));
+        let job = JobKey::canonical(&eval.namespace, &eval.job_id);
+        self.recall.owners.insert(id.clone(), job.clone());
+        self.recall.triggers.insert(id.clone(), trigger.clone());
+        let before = self.recall.statuses.insert(id.clone(), status.clone());
+        if before.as_ref() == Some(&status) {
+            return;
+        }
+        let is_new = before.is_none() && matches!(eval.status(), EvalStatus::Pending | EvalStatus::Blocked);
+        let unplaced = placement::of_eval(request.record.data, eval.at);
+        let action = EvalAction {
+            trigger: is_new.then_some(trigger),
+            status,
+            unplaced,
+            error: lives::eval_error(eval, request),
+            waits_until: lives::waits_until(eval.status(), request.record.data, eval.at),
+            ..EvalAction::default()
+        };
+        self.add(Sender::Server, Action::Eval(JobPart::of(&id, &job), action));
+    }
+
+    fn carried_plan(&mut self, plan: &ApplyPlanResults<'_>, request: &Request<'_>) {
+        for body in plan.stopped.iter().chain(&plan.preempted) {
+            let reason = if body.preempted_by.is_empty() { &*body.desired_description } else { "preempted" };
+            let action = AllocAction::ToldToStop { reason: reason.to_owned() };
+            self.add(Sender::Server, Action::Alloc(self.alloc(&body.id, request), action));
+            if body.client_status() == ClientStatus::Lost {
+                self.run_lost(&self.alloc(&body.id, request));
+            }
+        }
+        for body in plan.updated.iter().chain(&plan.allocs) {
+            let (id, job) = (Id::new(&body.id), JobKey::canonical(&body.namespace, &body.job_id));
+            self.recall.owners.insert(id.clone(), job.clone());
+            let spec = body.job.as_ref().or(plan.job.as_ref());
+            self.recall.reports.entry(id.clone()).or_default().job =
+                spec.map(|job| Origin { source: Source::Entry(self.at.index), offset: job.at });
+            if !is_placement(body) {
+                if let Some(context) = self.recall.contexts.get_mut(&id) {
+                    context.deployment = Id::new(&body.deployment_id);
+                }
+                continue;
+            }
+            self.recall.statuses.insert(id.clone(), Word::new(&body.client_status));
+            let replaces = Id::new(&body.previous_allocation);
+            let action = AllocAction::Placed {
+                name: request.text_at(body.at, "Name"),
+                node: self.node(&Id::new(&body.node_id)).name,
+                trigger: self.recall.triggers.get(&Id::new(&body.eval_id)).cloned(),
+                replaces: replaces.clone(),
+            };
+            self.add(Sender::Server, Action::Alloc(JobPart::of(&id, &job), action));
+            if !replaces.is_empty() {
+                self.add(Sender::Server, Action::Alloc(JobPart::of(&replaces, &job), AllocAction::Replaced { by: id }));
+            }
+        }
+    }
+
+    fn reported(&mut self, body: &AllocBody<'_>, has_signal: bool, request: &Request<'_>) {
+        let alloc = self.alloc(&body.id, request);
+        if has_signal && self.is_new_restart(&alloc.id, body, request) {
+            self.add(Sender::Unnamed, Action::Alloc(alloc.clone(), AllocAction::Restarted));
+        }
+        self.outcomes(body, request);
+        self.recall.losses.remove(&alloc.id);
+        let (status, failure) = (Word::new(&body.client_status), lives::failure(&alloc.id, request));
+        let before = self.recall.statuses.insert(alloc.id.clone(), status.clone());
+        let action = match &before {
+            None => Some(AllocAction::Reported { status, failure }),
+            Some(before) => (*before != status).then_some(AllocAction::Status { status, failure }),
+        };
+        action.into_iter().for_each(|action| self.add(Sender::Client, Action::Alloc(alloc.clone(), action)));
+        if let Some(is_healthy) = body.deployment_status.and_then(|health| health.healthy)
+            && self.recall.health.insert(alloc.id.clone(), is_healthy) != Some(is_healthy)
+            && before.is_some()
+        {
+            self.add(Sender::Client, Action::Alloc(alloc, AllocAction::Health { is_healthy }));
+        }
+    }
+
+    /// Clients repeat the last events of each task, so only a later time shows a new restart.
+    fn is_new_restart(&mut self, id: &Id, body: &AllocBody<'_>, request: &Request<'_>) -> bool {
+        let Some(time) = task_steps::requested_restarts(request.record.data, body.at).into_iter().max() else {
+            return false;
+        };
+        let is_in_log = self.recall.began.is_none_or(|began| i128::from(time) >= began);
+        self.recall.restarts.insert(id.clone(), time).map_or(is_in_log, |known| time > known)
+    }
+}
+
+/// An allocation that a plan updates in place was stored before, and has indexes.
+pub(crate) fn is_placement(alloc: &AllocBody<'_>) -> bool {
+    alloc.alloc_modify_index == 0 && alloc.desired_status() == DesiredStatus::Run
+}
+
+/// The evaluations that any command carries.
+pub(crate) fn carried_evals<'a>(record: &Record<'a>) -> Vec<EvalBody<'a>> {
+    let carried = CarriedEvals::read(&mut Reader::at(record.data, 1)).unwrap_or_default();
+    carried.eval.into_iter().chain(carried.evals).chain(carried.preemptions).collect()
+}

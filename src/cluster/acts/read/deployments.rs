@@ -1,0 +1,122 @@
+//! The acts of requests about deployments, and how deployments begin and end.
+
+use super::ActReader;
+use super::recall::{Prior, RecalledJob};
+use super::requests::Request;
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::acts::{Action, DeploymentAction, JobPart};
+use crate::cluster::model::statuses::DeploymentStatus;
+use crate::entry::body::deployment::{DeploymentAllocHealth, DeploymentPromote, DeploymentStatusUpdate};
+use crate::entry::body::eval::EvalBody;
+use crate::entry::body::job::JobBody;
+use crate::entry::message::Message;
+use crate::fsm::id::{Id, Word};
+use crate::fsm::row::{Origin, Source};
+use crate::replay::Replayed;
+use crate::types::JobKey;
+
+/// How the description of a deployment begins if somebody ended it.
+const MARKED: &str = "Deployment marked";
+
+impl ActReader<'_> {
+    /// `eval` is the evaluation that the same request carries.
+    fn deployment(&self, id: &str, eval: Option<&EvalBody<'_>>, request: &Request<'_>) -> JobPart {
+        let id = Id::new(id);
+        if let Some(stored) = request.state().and_then(|state| state.deployment(&id)) {
+            return JobPart::of(&stored.id, &stored.job);
+        }
+        let job = self.recall.owners.get(&id).cloned();
+        JobPart { job: job.or_else(|| eval.map(|eval| JobKey::canonical(&eval.namespace, &eval.job_id))), id }
+    }
+
+    pub(super) fn deployment_status(&mut self, status: &DeploymentStatusUpdate<'_>, request: &Request<'_>) {
+        let update = &status.update;
+        let deployment = self.deployment(&update.deployment_id, status.eval.as_ref(), request);
+        let action = match DeploymentStatus::named(&update.status) {
+            DeploymentStatus::Running => Some(DeploymentAction::Resumed),
+            DeploymentStatus::Paused => Some(DeploymentAction::Paused),
+            DeploymentStatus::Failed if update.status_description.starts_with(MARKED) => {
+                Some(DeploymentAction::MarkedFailed)
+            }
+            _ => None,
+        };
+        if let Some(action) = action {
+            self.sent(request, Action::Deployment(deployment.clone(), action));
+        }
+        self.auto_revert(status.job.as_ref(), deployment, request);
+    }
+
+    pub(super) fn promote(&mut self, promote: &DeploymentPromote<'_>, request: &Request<'_>) {
+        self.depends_on_state(request);
+        let deployment = self.deployment(&promote.deployment_id, promote.eval.as_ref(), request);
+        match request.is_internal() {
+            true => self.add(Sender::Server, Action::Deployment(deployment, DeploymentAction::AutoPromoted)),
+            false => self.sent(request, Action::Deployment(deployment, DeploymentAction::Promoted)),
+        }
+    }
+
+    pub(super) fn deployment_health(&mut self, health: &DeploymentAllocHealth<'_>, request: &Request<'_>) {
+        let deployment = self.deployment(&health.deployment_id, health.eval.as_ref(), request);
+        let action = DeploymentAction::Health { healthy: health.healthy.len(), unhealthy: health.unhealthy.len() };
+        self.sent(request, Action::Deployment(deployment.clone(), action));
+        self.auto_revert(health.job.as_ref(), deployment, request);
+    }
+
+    /// `job` is the version that a failed deployment puts back.
+    fn auto_revert(&mut self, job: Option<&JobBody<'_>>, deployment: JobPart, request: &Request<'_>) {
+        let Some(job) = job else { return };
+        if request.replayed.is_none() {
+            let spec = Some(Origin { source: Source::Entry(self.at.index), offset: job.at });
+            let recalled = Prior::Present(Some(RecalledJob { at: self.at.index, spec, is_stopped: job.stop }));
+            self.recall.jobs.insert(JobKey::canonical(&job.namespace, &job.id), recalled);
+        }
+        self.add(Sender::Server, Action::Deployment(deployment, DeploymentAction::Reverted { to: job.version }));
+    }
+
+    pub(super) fn deployment_lives(&mut self, entry: &Replayed<'_>) {
+        for row in &entry.net.deployments {
+            let Some(after) = row.after else { continue };
+            let action = match row.before {
+                None => Some(DeploymentAction::Started { version: after.job_version }),
+                Some(before) if before.status != after.status => ended(after.status.as_str(), &after.description),
+                Some(_) => None,
+            };
+            if let Some(action) = action {
+                self.add(Sender::Server, Action::Deployment(JobPart::of(&after.id, &after.job), action));
+            }
+        }
+    }
+
+    /// Adds the acts for deployments that start or end in a request that has no state.
+    pub(super) fn carried_deployments(&mut self, request: &Request<'_>) {
+        let (new, updates) = match request.message {
+            Message::ApplyPlanResults(plan) => (plan.deployment.as_ref(), plan.deployment_updates.as_slice()),
+            Message::JobRegister(register) => (register.deployment.as_ref(), &[][..]),
+            Message::DeploymentStatusUpdate(status) => (None, std::slice::from_ref(&status.update)),
+            Message::DeploymentAllocHealth(health) => (None, health.update.as_slice()),
+            _ => return,
+        };
+        if let Some(new) = new {
+            let (id, job) = (Id::new(&new.id), JobKey::canonical(&new.namespace, &new.job_id));
+            if self.recall.statuses.insert(id.clone(), Word::new(&new.status)).is_none() {
+                let action = DeploymentAction::Started { version: new.job_version };
+                self.add(Sender::Server, Action::Deployment(JobPart::of(&id, &job), action));
+            }
+            self.recall.owners.insert(id, job);
+        }
+        for update in updates {
+            let deployment = self.deployment(&update.deployment_id, None, request);
+            let before = self.recall.statuses.insert(deployment.id.clone(), Word::new(&update.status));
+            let is_news = before.is_none_or(|status| status.as_str() != update.status);
+            if let Some(action) = ended(&update.status, &update.status_description).filter(|_| is_news) {
+                self.add(Sender::Server, Action::Deployment(deployment, action));
+            }
+        }
+    }
+}
+
+/// `None` while a deployment runs, and if somebody ended it, which is an act of its own.
+pub(super) fn ended(status: &str, description: &str) -> Option<DeploymentAction> {
+    let is_end = DeploymentStatus::named(status).has_ended() && !description.starts_with(MARKED);
+    is_end.then(|| DeploymentAction::Ended { status: Word::new(status), description: description.to_owned() })
+}

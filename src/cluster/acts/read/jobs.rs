@@ -1,0 +1,269 @@
+//! The acts of requests about jobs.
+
+use std::sync::Arc;
+
+use super::ActReader;
+use super::recall::{Prior, RecalledJob, VersionPair};
+use super::requests::Request;
+use crate::cluster::acts::hidden_values::HiddenValue;
+use crate::cluster::acts::job_changes::{self, JobChange};
+use crate::cluster::acts::message::message;
+pub(super) use crate::cluster::acts::parent_by_name;
+use crate::cluster::acts::senders::{Sender, is_internal};
+use crate::cluster::acts::{
+    Act, Action, AllocAction, Changes, Effect, GroupCount, JobAction, JobEdit, JobTarget, ScalingReport,
+    SchedulerRequest,
+};
+use crate::cluster::model::JobModel;
+use crate::cluster::model::statuses::{EvalStatus, HasStatus};
+use crate::entry::body::alloc::DesiredTransitions;
+use crate::entry::body::eval::EvalBody;
+use crate::entry::body::job::{JobBody, JobRegister, ScalingEventRegister};
+use crate::fsm::row::{Job, Origin};
+use crate::rows::{Row, StateRow};
+use crate::types::{ChildId, JobKey, LaunchKind};
+
+/// Whether a job is a launch of a periodic job.
+pub(crate) fn is_launch(job: &JobBody<'_>) -> bool {
+    !job.parent_id.is_empty() && ChildId::parse(&job.id).is_some_and(|child| child.kind == LaunchKind::Periodic)
+}
+
+impl ActReader<'_> {
+    pub(super) fn job_act(&mut self, key: JobKey, action: JobAction, request: &Request<'_>) {
+        self.push(self.act_on_job(key, action, request));
+    }
+
+    fn act_on_job(&self, key: JobKey, action: JobAction, request: &Request<'_>) -> Act {
+        let row = request.replayed.and_then(|entry| entry.net.jobs.iter().find(|row| *row.key == key));
+        let parent = match row {
+            // A child that is submitted through the HTTP API loses its ParentID with this entry.
+            Some(row) => row.after.into_iter().chain(row.before).find_map(|job| job.parent()),
+            None => parent_by_name(&key),
+        };
+        // The leader launches children, also when somebody forces it.
+        let is_launched = matches!(
+            action,
+            JobAction::Launched | JobAction::LaunchForced | JobAction::LaunchedLate { .. } | JobAction::LaunchedAgain
+        );
+        let sender = if is_launched { Sender::Server } else { self.sender(request) };
+        Act { effect: self.effect, ..Act::new(self.at, sender, Action::Job(JobTarget { key, parent }, action)) }
+    }
+
+    pub(super) fn deregister(&mut self, key: JobKey, action: JobAction, request: &Request<'_>) {
+        if request.replayed.is_none() {
+            let before = self.recall.job_before(&key, self.at.index);
+            let after = match (&before, &action) {
+                (Prior::Absent, _) => {
+                    self.effect = Effect::Nothing;
+                    Prior::Absent
+                }
+                (_, JobAction::Stopped) => {
+                    let spec = before.value().and_then(|job| job.spec);
+                    Prior::Present(Some(RecalledJob { at: self.at.index, spec, is_stopped: true }))
+                }
+                _ => Prior::Absent,
+            };
+            self.recall.jobs.insert(key.clone(), after);
+        }
+        self.job_act(key, action, request);
+    }
+
+    pub(super) fn register(&mut self, register: &JobRegister<'_>, request: &Request<'_>) {
+        let Some(body) = &register.job else { return };
+        let key = JobKey::canonical(&body.namespace, &body.id);
+        let stored = match request.replayed {
+            Some(entry) => {
+                let row = entry.net.jobs.iter().find(|row| *row.key == key);
+                let Some((row, after)) = row.and_then(|row| Some((row, row.after?))) else { return };
+                Some(VersionPair { before: row.before.cloned(), after: after.clone() })
+            }
+            None => self.recall.version_made(&key, self.at.index).cloned(),
+        };
+        let is_parent = body.periodic.is_some() || (body.parameterized.0.is_some() && !body.dispatched);
+        if register.eval.is_none() && !is_scaling(register) && !is_parent {
+            self.without_eval.insert(key.clone());
+        }
+        if stored.is_none() && register.enforce_index && self.checks_job_index {
+            self.effect = Effect::Unknown;
+        }
+        let mut values = Vec::new();
+        let is_new_run = !is_scaling(register) && !self.resubmits_child(&key, body, stored.as_ref(), request);
+        let action = match stored {
+            // A periodic job that was dispatched hands `dispatched` down to its launches.
+            _ if is_launch(body) && is_new_run => self.launch(&key, body, request),
+            _ if body.dispatched && is_new_run => JobAction::Dispatched,
+            Some(VersionPair { before: Some(before), after }) => {
+                let edit = match is_stale_scaling(register, &before) {
+                    true => JobEdit::RevertedByScaling { to: body.version },
+                    false => edit(register, body, before.stop),
+                };
+                JobAction::Changed(edit, self.job_changes(edit, &before, &after, &mut values))
+            }
+            Some(VersionPair { after, .. }) if after.indexes.create == self.at.index => {
+                let groups = after.groups.iter().map(|g| GroupCount { name: g.name.to_string(), count: g.count });
+                JobAction::Registered(groups.collect())
+            }
+            _ => self.recalled_register(&key, register, body, &mut values),
+        };
+        if request.replayed.is_none() {
+            let spec = self.carried_spec(register, body).filter(|_| self.effect == Effect::Applied);
+            self.recall.jobs.insert(
+                key.clone(),
+                Prior::Present(Some(RecalledJob { at: self.at.index, spec, is_stopped: body.stop })),
+            );
+        }
+        if let (Some(eval), JobAction::Changed(JobEdit::Updated, Some(changes))) = (&register.eval, &action)
+            && matches!(changes[..], [] | [JobChange::Submitter])
+        {
+            self.open_requests.open(eval, SchedulerRequest::SameJob);
+        }
+        let repeated_values = self.recent_values.note(values, self.at.index);
+        self.push(Act { repeated_values, ..self.act_on_job(key, action, request) });
+    }
+
+    /// True if somebody submitted a child again, for example with `nomad job revert`. Such a request carries the same
+    /// job as the launch did. The leader can repeat a launch too, but it uses neither an RPC nor a token.
+    fn resubmits_child(
+        &self,
+        key: &JobKey,
+        body: &JobBody<'_>,
+        stored: Option<&VersionPair>,
+        request: &Request<'_>,
+    ) -> bool {
+        if body.parent_id.is_empty() {
+            return false;
+        }
+        let existed = match stored {
+            Some(versions) => versions.after.indexes.create < self.at.index,
+            None => matches!(self.recall.job_before(key, self.at.index), Prior::Present(_)),
+        };
+        if existed { !is_internal(request.record.data) } else { is_launch(body) && self.sender(request).is_user() }
+    }
+
+    /// Where the request has the job as it was stored; `None` if the server kept parts of the earlier version.
+    fn carried_spec(&self, register: &JobRegister<'_>, body: &JobBody<'_>) -> Option<Origin> {
+        let is_whole = !register.preserve_counts && !register.preserve_resources;
+        is_whole.then_some(self.here(body.at))
+    }
+
+    fn recalled_register(
+        &self,
+        key: &JobKey,
+        register: &JobRegister<'_>,
+        body: &JobBody<'_>,
+        values: &mut Vec<HiddenValue>,
+    ) -> JobAction {
+        let before = self.recall.job_before(key, self.at.index);
+        let groups = body.groups.iter().map(|g| GroupCount { name: g.name.to_string(), count: g.count }).collect();
+        let edit = edit(register, body, before.value().is_some_and(|job| job.is_stopped));
+        let mut changes = || {
+            Some(self.compare(
+                edit,
+                &self.job_row(before.value()?.spec)?,
+                &self.job_row(self.carried_spec(register, body))?,
+                values,
+            ))
+        };
+        match (&before, edit, changes()) {
+            (Prior::Absent, ..) => JobAction::Registered(groups),
+            (_, JobEdit::Scaled, None) => JobAction::ScaledTo(groups),
+            (Prior::Unknown, JobEdit::Updated, _) => {
+                JobAction::RegisteredOrUpdated(if register.preserve_counts { Vec::new() } else { groups })
+            }
+            (_, edit, changes) => JobAction::Changed(edit, changes),
+        }
+    }
+
+    fn job_changes(
+        &self,
+        edit: JobEdit,
+        before: &Arc<Job>,
+        after: &Arc<Job>,
+        values: &mut Vec<HiddenValue>,
+    ) -> Changes<JobChange> {
+        let row = |job: &Arc<Job>| self.build(&StateRow::Job(job.clone()));
+        Some(self.compare(edit, &row(before)?, &row(after)?, values))
+    }
+
+    /// Returns the changes between two rows of a job, and adds the new values that they leave out to `values`.
+    fn compare(&self, edit: JobEdit, before: &Row, after: &Row, values: &mut Vec<HiddenValue>) -> Vec<JobChange> {
+        let (changes, hidden) = job_changes::changes_and_values(before, after, self.secret_values);
+        values.extend(hidden);
+        if changes.is_empty()
+            && edit == JobEdit::Updated
+            && JobModel::of(before).token_accessor() != JobModel::of(after).token_accessor()
+        {
+            return vec![JobChange::Submitter];
+        }
+        changes
+    }
+
+    pub(super) fn scaling_event(&mut self, register: &ScalingEventRegister<'_>, request: &Request<'_>) {
+        const OF_CLI: &str = "submitted using the Nomad CLI";
+        let Some(row) = register.event.0.and_then(|at| self.struct_row("ScalingReport", self.here(at))) else { return };
+        let event = ScalingReport {
+            group: register.task_group.to_string(),
+            count: row["Count"].as_int(),
+            message: message(row.text("Message")).filter(|message| message != OF_CLI),
+            is_error: row["Error"] == Row::Bool(true),
+        };
+        self.job_act(JobKey::canonical(&register.namespace, &register.job_id), JobAction::ScalingEvent(event), request);
+    }
+
+    /// A job that is submitted without a change gets an evaluation and no register. Old servers write both for every
+    /// submission and dispatch, the register first.
+    pub(super) fn resubmitted(&mut self, eval: &EvalBody<'_>, request: &Request<'_>) {
+        if eval.triggered_by != "job-register" || eval.status() != EvalStatus::Pending {
+            return;
+        }
+        let key = JobKey::canonical(&eval.namespace, &eval.job_id);
+        if !self.without_eval.remove(&key) && parent_by_name(&key).is_none() {
+            self.job_act(key, JobAction::Resubmitted, request);
+            self.open_requests.open(eval, SchedulerRequest::SameJob);
+        }
+    }
+
+    /// People stop allocations and ask for evaluations; drains and deployments give other reasons.
+    pub(super) fn transitions(&mut self, transitions: &DesiredTransitions<'_>, request: &Request<'_>) {
+        let triggered = |trigger: &str| transitions.evals.iter().find(|eval| eval.triggered_by == trigger);
+        let (eval, asked) = match (triggered("alloc-stop"), triggered("job-register")) {
+            (Some(eval), _) => (eval, SchedulerRequest::AllocStop),
+            (_, Some(eval)) if transitions.allocs.0.is_empty() => (eval, SchedulerRequest::Evaluation),
+            (_, Some(eval)) => (eval, SchedulerRequest::Reschedule),
+            _ => return,
+        };
+        self.open_requests.open(eval, asked);
+        let action = if asked == SchedulerRequest::AllocStop { AllocAction::Stopped } else { AllocAction::Rescheduled };
+        let job = JobKey::canonical(&eval.namespace, &eval.job_id);
+        for (id, _) in &transitions.allocs.0 {
+            let mut alloc = self.alloc(id, request);
+            alloc.job.get_or_insert_with(|| job.clone());
+            self.sent(request, Action::Alloc(alloc, action.clone()));
+        }
+        if asked == SchedulerRequest::Evaluation {
+            self.job_act(job, JobAction::Evaluated, request);
+        }
+    }
+}
+
+fn edit(register: &JobRegister<'_>, body: &JobBody<'_>, was_stopped: bool) -> JobEdit {
+    match (was_stopped, body.stop) {
+        _ if is_scaling(register) => JobEdit::Scaled,
+        _ if body.modify_index > 0 => JobEdit::Reverted { to: body.version },
+        (false, true) => JobEdit::Stopped,
+        (true, false) => JobEdit::Started,
+        _ => JobEdit::Updated,
+    }
+}
+
+/// Scalings and reverts copy the job from the state, with its indexes. A scaling enforces an index of that copy. A
+/// revert enforces none, or the index of the later version that it replaces.
+fn is_scaling(register: &JobRegister<'_>) -> bool {
+    let is_own = |job: &JobBody<'_>| [job.modify_index, job.job_modify_index].contains(&register.job_modify_index);
+    register.enforce_index && register.job.as_ref().is_some_and(|job| job.modify_index > 0 && is_own(job))
+}
+
+/// Whether a scaling carries the job as it was before the stored one.
+pub(super) fn is_stale_scaling(register: &JobRegister<'_>, stored: &Job) -> bool {
+    is_scaling(register) && register.job.as_ref().is_some_and(|body| body.modify_index < stored.job_modify_index.0)
+}

@@ -1,0 +1,125 @@
+//! The acts of requests about nodes.
+
+use super::ActReader;
+use super::requests::Request;
+use crate::cluster::acts::message::message;
+use crate::cluster::acts::object::ClusterObject;
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::acts::{Act, Action, Effect, NodeAction, ObjectAction, ObjectRef, node_changes};
+use crate::cluster::model::statuses::{HasStatus, NodeStatus};
+use crate::entry::body::node::{NodeBody, NodeUpdateDrain, NodeUpdateStatus};
+use crate::fsm::id::{Id, Word};
+use crate::fsm::outcome::RowChange;
+use crate::fsm::row::Origin;
+use crate::fsm::state::State;
+use crate::fsm::table::TableName;
+use crate::rows::Row;
+
+impl ActReader<'_> {
+    pub(super) fn learn_lost_nodes(&mut self, state: &State) {
+        let lost = state.nodes().filter(|node| node.status().is_lost());
+        self.lost_nodes = lost.map(|node| node.id.clone()).collect();
+    }
+
+    pub(super) fn node_register(&mut self, node: &NodeBody<'_>, request: &Request<'_>) {
+        let id = Id::new(&node.id);
+        let name = request.text_at(node.at, "Name");
+        self.has_renamed_node |= self.nodes.insert(id.clone(), name.clone()).is_some_and(|earlier| earlier != name);
+        let earlier = self.earlier_registration(&id, node, request);
+        let [before, after] = [earlier, Some(self.here(node.at))].map(|origin| self.struct_row("Node", origin?));
+        let is_back = self.is_back(&id, &node.status);
+        let is_uncompared = earlier.is_none() && !is_back;
+        let action = match request.state().and_then(|state| state.node(&id)) {
+            Some(stored) if stored.indexes.create == self.at.index => NodeAction::Joined,
+            None if is_uncompared && self.had_joined(&id) => NodeAction::RejoinedUncompared,
+            None if is_uncompared => NodeAction::Registered,
+            _ => {
+                let changes = before.as_ref().zip(after.as_ref()).map(|(old, new)| node_changes::changes(old, new));
+                NodeAction::Rejoined { changes: changes.unwrap_or_default(), is_back }
+            }
+        };
+        let related = pools_concerned(&action, before.as_ref(), after.as_ref());
+        let facts =
+            after.as_ref().map(|row| self.enter_pool(&id, row, self.here(node.at), action == NodeAction::Joined));
+        let act = Act::new(self.at, self.sender(request), Action::Node(self.node(&id), action));
+        self.push(Act { effect: self.effect, related, node: facts, ..act });
+        for change in request.replayed.iter().flat_map(|entry| &entry.step.changes) {
+            if let RowChange::Row { table: TableName::NodePools, key, before: None } = change {
+                let created = ObjectAction::CreatedForNode(self.node(&id));
+                self.sent(request, Action::Object(ClusterObject::pool(&key.id), created));
+            }
+        }
+        after.iter().for_each(|after| self.plugin_health(&id, before.as_ref(), after));
+    }
+
+    fn earlier_registration(&mut self, id: &Id, node: &NodeBody<'_>, request: &Request<'_>) -> Option<Origin> {
+        let Some(entry) = request.replayed else {
+            let origin = self.here(node.at);
+            return self.recall.nodes.insert(id.clone(), origin);
+        };
+        let before = entry.step.changes.iter().find_map(|change| match change {
+            RowChange::Node { id: written, before } if written == id => Some(before),
+            _ => None,
+        });
+        Some(before?.as_ref()?.origin)
+    }
+
+    pub(super) fn node_status(&mut self, update: &NodeUpdateStatus<'_>, request: &Request<'_>) {
+        let action = match self.is_back(&Id::new(&update.node_id), &update.status) {
+            true => NodeAction::Back,
+            false => NodeAction::Status(Word::new(&update.status)),
+        };
+        self.node_act(&update.node_id, action, request);
+    }
+
+    /// Notes a new status. A lost node is `initializing` before it is ready again.
+    fn is_back(&mut self, id: &Id, status: &str) -> bool {
+        let status = NodeStatus::named(status);
+        if status.is_lost() {
+            self.lost_nodes.insert(id.clone());
+        }
+        status == NodeStatus::Ready && self.lost_nodes.remove(id)
+    }
+
+    pub(super) fn node_drain(&mut self, update: &NodeUpdateDrain<'_>, request: &Request<'_>) {
+        let meta = |key| message(&request.text_at(update.meta.0?, key));
+        let action = match update.drain {
+            Some(_) => NodeAction::DrainStarted { message: meta("message") },
+            None => NodeAction::DrainDisabled { is_eligible: update.mark_eligible, message: meta("cancel_message") },
+        };
+        self.node_act(&update.node_id, action, request);
+    }
+
+    pub(super) fn node_removed(&mut self, id: &str, action: NodeAction, request: &Request<'_>) {
+        if self.effect == Effect::Nothing {
+            return self.node_act(id, action, request);
+        }
+        self.recall.nodes.remove(&Id::new(id));
+        self.lost_nodes.remove(&Id::new(id));
+        self.node_act(id, action, request);
+        self.pool_members.remove(&Id::new(id));
+    }
+
+    pub(super) fn plans_rejected(&mut self, id: &str) {
+        self.add(Sender::Server, Action::Node(self.node(&Id::new(id)), NodeAction::PlansRejected));
+    }
+
+    pub(super) fn node_act(&mut self, id: &str, action: NodeAction, request: &Request<'_>) {
+        let id = Id::new(id);
+        let is_withdrawal =
+            matches!(action, NodeAction::DrainStarted { .. } | NodeAction::Eligibility(_) | NodeAction::Purged);
+        let node = is_withdrawal.then(|| self.pool_facts(&id)).flatten();
+        let act = Act::new(self.at, self.sender(request), Action::Node(self.node(&id), action));
+        self.push(Act { effect: self.effect, node, ..act });
+    }
+}
+
+/// The pools that a registration enters or leaves.
+fn pools_concerned(action: &NodeAction, before: Option<&Row>, after: Option<&Row>) -> Vec<ObjectRef> {
+    let pools = [before, after].map(|node| node.map(node_changes::pool));
+    let moves = match pools {
+        [Some(old), Some(new)] => old != new,
+        _ => matches!(action, NodeAction::Joined | NodeAction::Registered | NodeAction::RejoinedUncompared),
+    };
+    pools.into_iter().flatten().filter(|_| moves).map(|pool| ObjectRef::of(&ClusterObject::pool(pool))).collect()
+}

@@ -1,0 +1,238 @@
+//! Stands in for the state where entries have none. It knows what earlier requests wrote, and what the next snapshot
+//! holds. Everything else is unknown.
+
+use std::collections::HashMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::context::AllocContext;
+use super::decode;
+use super::outcomes::EarlierReport;
+use crate::cluster::acts::object::{self, ObjectId, ObjectKind, ObjectWrite};
+use crate::cluster::acts::{Effect, NodeLoss};
+use crate::entry::message::Message;
+use crate::entry::message_type::numbers::{CLIENT_UPDATE, PLAN};
+use crate::entry::split;
+use crate::evidence::Log;
+use crate::fsm::id::{Id, Word};
+use crate::fsm::row::{Indexes, Job, Origin, Source};
+use crate::fsm::state::State;
+use crate::types::{Index, JobKey};
+
+/// A job or object right before a request.
+#[derive(Clone, Debug)]
+pub(super) enum Prior<T> {
+    Absent,
+    /// With its value, if that is known.
+    Present(Option<T>),
+    Unknown,
+}
+
+impl<T> Prior<T> {
+    pub fn value(&self) -> Option<&T> {
+        if let Prior::Present(value) = self { value.as_ref() } else { None }
+    }
+
+    pub fn and_then<U>(self, convert: impl FnOnce(T) -> Option<U>) -> Prior<U> {
+        match self {
+            Prior::Absent => Prior::Absent,
+            Prior::Present(value) => Prior::Present(value.and_then(convert)),
+            Prior::Unknown => Prior::Unknown,
+        }
+    }
+
+    /// What the creation index of a later row shows about the moment before the entry `at`.
+    fn by_creation(created: Option<Index>, at: Index) -> Self {
+        match created {
+            Some(created) if created == at => Prior::Absent,
+            Some(created) if created < at => Prior::Present(None),
+            _ => Prior::Unknown,
+        }
+    }
+}
+
+/// A job as the last request left it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RecalledJob {
+    pub at: Index,
+    pub spec: Option<Origin>,
+    pub is_stopped: bool,
+}
+
+/// A job version in the snapshot, and the one before it.
+#[derive(Clone, Debug)]
+pub(super) struct VersionPair {
+    pub before: Option<Arc<Job>>,
+    pub after: Arc<Job>,
+}
+
+#[derive(Default)]
+pub(super) struct Recall {
+    /// The job of each allocation, evaluation and deployment.
+    pub owners: HashMap<Id, JobKey>,
+    pub contexts: HashMap<Id, AllocContext>,
+    /// How each allocation was lost with its node, until its client reports again.
+    pub losses: HashMap<Id, NodeLoss>,
+    /// The status of each allocation and evaluation.
+    pub statuses: HashMap<Id, Word>,
+    pub reports: HashMap<Id, EarlierReport>,
+    pub health: HashMap<Id, bool>,
+    /// What caused each evaluation.
+    pub triggers: HashMap<Id, Word>,
+    /// The client's time of the last requested restart of each allocation.
+    pub restarts: HashMap<Id, i64>,
+    /// The time of the first entry since the last gap, in unix nanoseconds.
+    pub began: Option<i128>,
+    pub jobs: HashMap<JobKey, Prior<RecalledJob>>,
+    /// The second of each periodic job's last launch.
+    pub launches: HashMap<JobKey, i64>,
+    /// The last registration of each node.
+    pub nodes: HashMap<Id, Origin>,
+    objects: HashMap<ObjectId, Prior<ObjectWrite>>,
+    later: LaterState,
+}
+
+/// The parts of the next snapshot that explain earlier entries.
+#[derive(Default)]
+struct LaterState {
+    /// The entries that lead to it without a gap.
+    entries: Range<Index>,
+    /// When each job was created.
+    jobs: HashMap<JobKey, Index>,
+    /// By the entry that made the version.
+    versions: HashMap<Index, VersionPair>,
+    objects: HashMap<ObjectId, Indexes>,
+    /// The last request to delete each object.
+    deletions: HashMap<ObjectId, Index>,
+}
+
+impl Recall {
+    /// For a log in which `entries` lead to `state`.
+    pub fn before(state: &State, log: &dyn Log, entries: Range<Index>) -> Self {
+        let mut deletions = HashMap::new();
+        // The replay reads the same entries, and reports any error.
+        let _ = log.entries(entries.start..=entries.end.prev(), &mut |record| {
+            // Plans and client updates are most of a log, and they delete none of these objects.
+            if split(record.data).is_some_and(|command| [PLAN, CLIENT_UPDATE].contains(&command.kind)) {
+                return;
+            }
+            let writes = decode(&record).map(|message| object::writes(&message, record.index)).unwrap_or_default();
+            deletions.extend(writes.into_iter().filter(|w| w.value.is_none()).map(|w| (w.id, record.index)));
+        });
+        let allocs = state.allocs().map(|alloc| (alloc.id.clone(), alloc.job_key.clone()));
+        let deployments = state.deployments().map(|deployment| (deployment.id.clone(), deployment.job.clone()));
+        let versions = state.all_versions().filter(|(_, job)| entries.contains(&job.job_modify_index));
+        let versions = versions.map(|(key, job)| {
+            let before = job.version.checked_sub(1).and_then(|version| state.version(key, version)).cloned();
+            (job.job_modify_index, VersionPair { before, after: job.clone() })
+        });
+        let objects = ObjectKind::ALL.iter().flat_map(|&kind| {
+            state.rows(kind.table()).map(move |(key, row)| (ObjectId { kind, key: key.clone() }, row.indexes))
+        });
+        let later = LaterState {
+            jobs: state.jobs().map(|job| (job.key.clone(), job.indexes.create)).collect(),
+            versions: versions.collect(),
+            objects: objects.collect(),
+            deletions,
+            entries,
+        };
+        // An update in place can have moved an allocation to a later deployment.
+        let context = |alloc| AllocContext { deployment: Id::default(), ..AllocContext::of(alloc, state) };
+        let contexts = state.allocs().map(|alloc| (alloc.id.clone(), context(alloc))).collect();
+        Recall { owners: allocs.chain(deployments).collect(), contexts, later, ..Recall::default() }
+    }
+
+    /// Entries that were not read here may have changed anything.
+    pub fn forget_changes(&mut self) {
+        let Recall { owners, contexts, later, .. } = std::mem::take(self);
+        *self = Recall { owners, contexts, later, ..Recall::default() };
+    }
+
+    fn later(&self, at: Index) -> Option<&LaterState> {
+        Some(&self.later).filter(|later| later.entries.contains(&at))
+    }
+
+    pub fn version_made(&self, key: &JobKey, at: Index) -> Option<&VersionPair> {
+        self.later(at)?.versions.get(&at).filter(|pair| pair.after.key == *key)
+    }
+
+    pub fn job_before(&self, key: &JobKey, at: Index) -> Prior<RecalledJob> {
+        let created = || self.later(at)?.jobs.get(key).copied();
+        self.jobs.get(key).cloned().unwrap_or_else(|| Prior::by_creation(created(), at))
+    }
+
+    pub fn object_before(&self, id: &ObjectId, at: Index) -> Prior<ObjectWrite> {
+        let created = || Some(self.later(at)?.objects.get(id)?.create);
+        self.objects.get(id).cloned().unwrap_or_else(|| Prior::by_creation(created(), at))
+    }
+
+    /// The leader checks most requests before it logs them. The state machine decides the others.
+    pub fn object_effect(&self, write: &ObjectWrite, message: &Message<'_>, at: Index) -> Effect {
+        match self.later(at).and_then(|later| later.objects.get(&write.id)) {
+            Some(row) if row.create == at || row.modify == at => return Effect::Applied,
+            Some(row) if row.modify < at || (write.value.is_none() && row.create < at) => return Effect::Nothing,
+            None if self.should_exist_later(write, at) => return Effect::Nothing,
+            _ => {}
+        }
+        let before = self.object_before(&write.id, at);
+        let check_and_set = |expected: u64| {
+            let written = before.value().and_then(|write| write.value).map(|origin| origin.source);
+            let holds = match (&before, written) {
+                (Prior::Absent, _) => expected == 0,
+                (_, Some(source)) => source == Source::Entry(Index(expected)),
+                (Prior::Present(_), _) if expected == 0 => false,
+                _ => return Effect::Unknown,
+            };
+            if holds { Effect::Applied } else { Effect::Nothing }
+        };
+        let is_last_deletion = self.later(at).is_some_and(|later| later.deletions.get(&write.id) == Some(&at));
+        match message {
+            _ if write.value.is_none() && matches!(before, Prior::Absent) => Effect::Nothing,
+            // These reach the log, and fail, if the object does not exist.
+            Message::AclRoleDelete(_)
+            | Message::AclAuthMethodDelete(_)
+            | Message::AclBindingRuleDelete(_)
+            | Message::NamespaceDelete(_)
+            | Message::NodePoolDelete(_)
+            | Message::CsiVolumeDeregister(_)
+                if matches!(before, Prior::Unknown) =>
+            {
+                Effect::Unknown
+            }
+            // The object is gone in the snapshot, and no later request can have deleted it.
+            _ if is_last_deletion => Effect::Applied,
+            Message::VarApplyState(apply) => match &*apply.op {
+                "set" | "delete" => Effect::Applied,
+                "cas" | "delete-cas" => check_and_set(apply.var.as_ref().map_or(0, |var| var.modify_index)),
+                _ => Effect::Unknown,
+            },
+            Message::SchedulerConfig(set) | Message::Autopilot(set) if set.cas => {
+                check_and_set(set.config.modify_index)
+            }
+            // These fail while the object is in use.
+            Message::NamespaceDelete(_) | Message::CsiVolumeDeregister(_) | Message::HostVolumeDelete(_) => {
+                Effect::Unknown
+            }
+            _ => Effect::Applied,
+        }
+    }
+
+    /// Returns true if the next snapshot would have to hold the written object, because nothing has deleted it since.
+    /// Only a request deletes these kinds, and the state machine can refuse to write them.
+    fn should_exist_later(&self, write: &ObjectWrite, at: Index) -> bool {
+        let Some(later) = self.later(at) else { return false };
+        write.value.is_some()
+            && matches!(write.id.kind, ObjectKind::Namespace | ObjectKind::Policy | ObjectKind::AuthMethod)
+            && later.deletions.get(&write.id).is_none_or(|deleted| *deleted < at)
+    }
+
+    pub fn wrote_object(&mut self, write: &ObjectWrite, effect: Effect) {
+        let id = write.id.clone();
+        match (effect, write.value) {
+            (Effect::Applied, Some(_)) => self.objects.insert(id, Prior::Present(Some(write.clone()))),
+            (Effect::Applied, None) => self.objects.insert(id, Prior::Absent),
+            (Effect::Nothing, _) => None,
+            _ => self.objects.remove(&id),
+        };
+    }
+}

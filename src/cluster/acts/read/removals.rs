@@ -1,0 +1,42 @@
+//! The acts for evaluations and deployments that leave the state.
+
+use super::ActReader;
+use super::requests::Request;
+use crate::cluster::acts::senders::Sender;
+use crate::cluster::acts::{Action, DeploymentAction, EvalAction, JobPart, PartRemoval};
+use crate::entry::message::Message;
+use crate::entry::wire::WireText;
+use crate::fsm::id::Id;
+
+impl ActReader<'_> {
+    pub(super) fn removals(&mut self, request: &Request<'_>) {
+        let (mut evals, mut deployments) = (Vec::new(), Vec::new());
+        match (request.replayed, request.message) {
+            (Some(entry), _) => {
+                let gone = entry.net.evals.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before);
+                evals.extend(gone.map(|eval| JobPart::of(&eval.id, &eval.job)));
+                let gone = entry.net.deployments.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before);
+                deployments.extend(gone.map(|deployment| JobPart::of(&deployment.id, &deployment.job)));
+            }
+            (None, Message::EvalDelete(delete)) => evals = self.forget_parts(&delete.evals),
+            (None, Message::DeploymentDelete(delete)) => deployments = self.forget_parts(&delete.deployments),
+            (None, _) => {}
+        }
+        let how = match request.message {
+            Message::JobDeregister(_) => PartRemoval::Purged,
+            Message::EvalDelete(delete) if delete.user_initiated || !delete.filter.is_empty() => PartRemoval::Deleted,
+            _ => PartRemoval::Collected,
+        };
+        let deployments = deployments.into_iter().map(|part| Action::Deployment(part, DeploymentAction::Removed(how)));
+        let removed = EvalAction { removed: Some(how), ..EvalAction::default() };
+        for action in deployments.chain(evals.into_iter().map(|part| Action::Eval(part, removed.clone()))) {
+            let sender = if how == PartRemoval::Collected { Sender::Server } else { self.sender(request) };
+            self.add(sender, action);
+        }
+    }
+
+    /// Returns the evaluations or deployments with their jobs, as far as earlier entries have named those.
+    fn forget_parts(&mut self, ids: &[WireText<'_>]) -> Vec<JobPart> {
+        ids.iter().map(|id| Id::new(id)).map(|id| JobPart { job: self.recall.owners.remove(&id), id }).collect()
+    }
+}

@@ -1,0 +1,197 @@
+//! Turns a request into acts. An act comes from the entry alone; the state, where there is one, adds detail.
+
+use super::{ActReader, jobs, storage};
+use crate::cluster::acts::carried;
+use crate::cluster::acts::object::{self, ClusterObject};
+use crate::cluster::acts::senders::{self, Sender};
+use crate::cluster::acts::{Action, ClusterAction, Effect, JobAction, NodeAction, RefusedRequest, Scope};
+use crate::entry::message::Message;
+use crate::evidence::Record;
+use crate::fsm::id::Word;
+use crate::fsm::outcome::{Outcome, Refusal};
+use crate::fsm::state::State;
+use crate::replay::Replayed;
+use crate::types::JobKey;
+
+/// A command in the log.
+#[derive(Clone, Copy)]
+pub(super) struct Request<'a> {
+    pub record: &'a Record<'a>,
+    pub message: &'a Message<'a>,
+    /// `None` if there was no state to apply it to.
+    pub replayed: Option<&'a Replayed<'a>>,
+}
+
+impl<'a> Request<'a> {
+    /// The state after the request.
+    pub fn state(&self) -> Option<&'a State> {
+        self.replayed.map(|entry| entry.state)
+    }
+
+    pub fn is_internal(&self) -> bool {
+        senders::is_internal(self.record.data)
+    }
+
+    /// A text field of the value at `offset` that the decoded message lacks.
+    pub fn text_at(&self, offset: u64, name: &str) -> String {
+        senders::text_at(self.record.data, offset, name.as_bytes()).unwrap_or_default().into_owned()
+    }
+}
+
+impl ActReader<'_> {
+    pub(super) fn sender(&self, request: &Request<'_>) -> Sender {
+        self.senders.of_entry(Some(request.message), request.record.data)
+    }
+
+    /// Adds an act of the request's sender.
+    pub(super) fn sent(&mut self, request: &Request<'_>, action: Action) {
+        self.add(self.sender(request), action);
+    }
+
+    pub(super) fn request(&mut self, request: &Request<'_>) {
+        let Some(entry) = request.replayed else {
+            self.asked(request);
+            self.carried_lives(request);
+            return self.close_entry(request);
+        };
+        match &entry.step.outcome {
+            Outcome::Applied | Outcome::AppliedWithout(_) | Outcome::PartiallyApplied(_) => {
+                // A deployment that marks a pruned version as stable succeeds in any case.
+                let is_own_request = matches!(
+                    request.message,
+                    Message::JobVersionTag(_) | Message::JobStability(_) | Message::VolumeClaimDelete(_)
+                );
+                if is_own_request && entry.doubt().is_some_and(|doubt| doubt.concerns_outcome()) {
+                    self.effect = Effect::Unknown;
+                }
+                self.asked(request);
+                self.dropped_volumes(request, entry);
+                self.lives(request, entry);
+                self.plugin_lives(request, entry);
+                self.close_entry(request);
+            }
+            // Old servers log this error, but do not return it.
+            Outcome::NoEffect(error) if matches!(request.message, Message::NamespaceDelete(_)) => {
+                self.refused(request, entry, &Refusal(error.clone()));
+            }
+            Outcome::NoEffect(_) => {
+                self.effect = Effect::Nothing;
+                self.asked(request);
+            }
+            _ => {}
+        }
+        if let Outcome::Refused(error) | Outcome::PartiallyApplied(error) = &entry.step.outcome {
+            self.refused(request, entry, error);
+        }
+    }
+
+    /// Adds the acts that come last in an entry.
+    fn close_entry(&mut self, request: &Request<'_>) {
+        self.note_answers(request);
+        if self.scope < Scope::Job {
+            return;
+        }
+        self.node_losses(request);
+        self.note_stops(request);
+        for act in std::mem::take(&mut self.closing_acts) {
+            self.push(act);
+        }
+        if self.scope == Scope::Object {
+            self.removals(request);
+        }
+    }
+
+    fn refused(&mut self, request: &Request<'_>, entry: &Replayed<'_>, error: &Refusal) {
+        let facts = carried::facts(request.record).0;
+        let job =
+            facts.jobs.first().and_then(|job| Some(JobKey::canonical(job.namespace.as_deref()?, job.job.as_deref()?)));
+        let is_stale_scaling = match (request.message, job.as_ref().and_then(|key| entry.state.job(key))) {
+            (Message::JobRegister(register), Some(stored)) => jobs::is_stale_scaling(register, stored),
+            _ => false,
+        };
+        let object = match (request.message, &*object::writes(request.message, self.at.index)) {
+            (Message::CsiVolumeClaim(claim), _) => Some(storage::claimed_volume(claim)),
+            (_, [only]) => Some(ClusterObject::new(only.id.kind, &only.id.key, None)),
+            _ => None,
+        };
+        let sender = self.sender(request);
+        // The part of a request that was applied already has a line.
+        let is_by_user = !matches!(entry.step.outcome, Outcome::PartiallyApplied(_))
+            && (sender.is_user()
+                || matches!(
+                    request.message,
+                    Message::JobRegister(_)
+                        | Message::JobDeregister(_)
+                        | Message::HostVolumeDelete(_)
+                        | Message::NamespaceUpsert(_)
+                ));
+        let error = error.to_string();
+        self.add(sender, Action::Refused(RefusedRequest { error, job, object, is_by_user, is_stale_scaling }));
+    }
+
+    /// What the sender asked for.
+    fn asked(&mut self, request: &Request<'_>) {
+        match request.message {
+            Message::JobRegister(register) => self.register(register, request),
+            Message::JobDeregister(stop) => {
+                let action = if stop.purge { JobAction::Purged } else { JobAction::Stopped };
+                self.deregister(JobKey::canonical(&stop.namespace, &stop.job_id), action, request);
+            }
+            Message::JobBatchDeregister(batch) => {
+                for (job, _) in &batch.jobs.0 {
+                    self.deregister(JobKey::canonical(&job.namespace, &job.id), JobAction::Collected, request);
+                }
+            }
+            Message::JobStability(mark) => {
+                let action = JobAction::Stability { version: mark.job_version, is_stable: mark.stable };
+                self.job_act(JobKey::canonical(&mark.namespace, &mark.job_id), action, request);
+            }
+            Message::JobVersionTag(apply) => {
+                self.depends_on_state(request);
+                let version = (!apply.latest).then_some(apply.version);
+                let action = match &apply.tag {
+                    Some(tag) => JobAction::Tagged { version, name: tag.name.to_string() },
+                    None => JobAction::Untagged(apply.name.to_string()),
+                };
+                self.job_act(JobKey::canonical(&apply.namespace, &apply.job_id), action, request);
+            }
+            Message::ScalingEventRegister(register) => self.scaling_event(register, request),
+            Message::EvalUpdate(update) => update.evals.iter().for_each(|eval| self.resubmitted(eval, request)),
+            Message::AllocUpdateDesiredTransition(transitions) => self.transitions(transitions, request),
+            Message::DeploymentStatusUpdate(update) => self.deployment_status(update, request),
+            Message::DeploymentPromote(promote) => self.promote(promote, request),
+            Message::DeploymentAllocHealth(health) => self.deployment_health(health, request),
+            Message::ReconcileJobSummaries(_) => self.sent(request, Action::Cluster(ClusterAction::Reconciled)),
+            Message::EvalDelete(delete) if delete.user_initiated || !delete.filter.is_empty() => {
+                self.sent(request, Action::Cluster(ClusterAction::EvalsDeleted));
+            }
+            Message::NodeRegister(register) => register.node.iter().for_each(|node| self.node_register(node, request)),
+            Message::NodeUpdateStatus(update) => self.node_status(update, request),
+            Message::NodeUpdateDrain(update) => self.node_drain(update, request),
+            Message::ApplyPlanResults(plan) => plan.ineligible_nodes.iter().for_each(|node| self.plans_rejected(node)),
+            Message::BatchNodeUpdateDrain(batch) => {
+                batch.updates.0.iter().for_each(|(node, _)| self.node_act(node, NodeAction::DrainFinished, request));
+            }
+            Message::NodeUpdateEligibility(update) => {
+                self.node_act(&update.node_id, NodeAction::Eligibility(Word::new(&update.eligibility)), request);
+            }
+            Message::NodeDeregister(purge) => self.node_removed(&purge.node_id, NodeAction::Purged, request),
+            Message::NodeBatchDeregister(batch) => {
+                batch.node_ids.iter().for_each(|node| self.node_removed(node, NodeAction::Collected, request));
+            }
+            Message::CsiVolumeClaim(claim) => {
+                self.depends_on_state(request);
+                self.claim(claim, request);
+            }
+            Message::CsiVolumeClaimBatch(batch) => batch.claims.iter().for_each(|claim| self.claim(claim, request)),
+            _ => self.objects(request),
+        }
+    }
+
+    /// Marks a request that the state machine often refuses.
+    pub(super) fn depends_on_state(&mut self, request: &Request<'_>) {
+        if request.replayed.is_none() {
+            self.effect = Effect::Unknown;
+        }
+    }
+}

@@ -1,0 +1,502 @@
+//! When each allocation was placed, started and stopped, and how its tasks have fared.
+
+use std::sync::Arc;
+
+use foldhash::{HashMap, HashSet};
+use serde::{Deserialize, Serialize};
+
+use super::Mark;
+use super::counts::AllocPhase;
+use super::live_checks::{AllocChecks, CheckVerdict};
+use super::nodes::NodeTurnKind;
+use super::recount::is_finished_run;
+use super::stored::{StoredValues, read_at};
+use super::tasks::{EventContext, TrackedTask};
+use super::thresholds::UNRELATED_FAILURES;
+use super::{HealthRecord, TrackedRequest};
+use crate::cluster::acts::tasks::{ClientMessage, TaskWait};
+use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::model::TaskStage;
+use crate::cluster::model::needs::{GroupNeeds, JobNeeds};
+use crate::cluster::model::replacements::{is_withdrawn, kept_original};
+use crate::cluster::model::settings::DEFAULT_HEALTHY_DEADLINE;
+use crate::cluster::model::statuses::{ClientStatus, DeploymentStatus, HasAllocStatus, HasStatus};
+use crate::entry::body::alloc::{AllocBody, ApplyPlanResults, DesiredTransitions};
+use crate::entry::body::details::{AllocDetails, RescheduleTracker};
+use crate::entry::body::task_events::AllocTasks;
+use crate::fsm::id::{Id, Word};
+use crate::fsm::row::{Alloc, Origin, Source};
+use crate::fsm::state::State;
+use crate::types::{Index, JobKey};
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct TrackedAlloc {
+    pub name: Arc<str>,
+    /// At index 0 until a plan or a snapshot shows it.
+    pub placed: Mark,
+    /// The last change of its client status.
+    pub changed: Mark,
+    /// When the scheduler told it to stop.
+    pub stopped: Option<Mark>,
+    /// When it became part of its deployment, if that was after it was placed.
+    pub updated: Option<Mark>,
+    /// When its client first called it healthy.
+    pub healthy: Option<Mark>,
+    /// When its client called it unhealthy because of its checks, unless it has called it healthy since.
+    pub failed_checks: Option<Box<Mark>>,
+    /// The version in which an allocation that it replaces failed its checks, unless one has been healthy since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    unhealthy_version: Option<u64>,
+    #[serde(skip)]
+    pub check_verdict: CheckVerdict,
+    pub ports: Box<[HeldPort]>,
+    /// The IDs of the devices that its tasks were given.
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    pub devices: Box<[String]>,
+    pub has_run: bool,
+    pub tasks: Vec<TrackedTask>,
+    /// How its job counts it; `None` if its job does not.
+    pub phase: Option<AllocPhase>,
+    /// The entry at which it last began to work, or 0 if it never has.
+    pub began_working: Index,
+    /// When it last stopped working; `None` if it works, or never has.
+    pub interrupted: Option<Mark>,
+    /// A drain has marked it for migration.
+    pub is_drained: bool,
+    /// Its client has called it unhealthy in its current deployment.
+    has_verdict: bool,
+    status: Word,
+    version: u64,
+    /// For reports without a state.
+    #[serde(skip)]
+    pub(super) job: Option<Origin>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct HeldPort {
+    pub number: i64,
+    pub address: Box<str>,
+}
+
+impl TrackedAlloc {
+    /// Since when it has not worked, if it does not.
+    pub fn idle_since(&self) -> Mark {
+        self.interrupted.unwrap_or(self.placed)
+    }
+
+    /// Since when it has run in its current version.
+    pub fn running_since(&self) -> Option<Mark> {
+        self.tasks.iter().filter_map(|task| task.running_since).chain(self.updated).max_by_key(|at| at.time)
+    }
+
+    /// Since when its checks have failed, if they fail now. A result has no start, unless they have never passed.
+    pub fn failing_checks_since(&self, now: Mark) -> Mark {
+        self.failed_checks.as_ref().and(self.running_since()).unwrap_or(now.at_the_latest())
+    }
+
+    /// Returns true if it has never been healthy, and still has time to pass its checks. An update in place erases
+    /// Nomad's verdict, but gives time only to the checks that Consul has registered again and has yet to run.
+    fn is_in_grace(&self, row: &Alloc, checks: &AllocChecks, now: Mark, state: &State, needs: &JobNeeds) -> bool {
+        let deadline = needs.group(&row.task_group).map_or(DEFAULT_HEALTHY_DEADLINE, |group| group.healthy_deadline);
+        let is_recent = |start: Mark| now.elapsed(start).is_some_and(|age| age < deadline);
+        let updated =
+            Mark::at(row.alloc_modify_index, if row.deployment_id.is_empty() { 0 } else { needs.submit_time });
+        let was_healthy = state.deployments_of(&row.job_key).any(|earlier| {
+            earlier.status() == DeploymentStatus::Successful
+                && earlier.job_version < self.version
+                && earlier.indexes.modify > row.indexes.create
+        });
+        row.health.and_then(|health| health.healthy).is_none()
+            && self.tasks.iter().all(|task| task.check_window().is_none())
+            && ((is_recent(self.placed) && !was_healthy)
+                || (is_recent(updated) && checks.unsound().all(|check| check.response.is_empty())))
+    }
+
+    /// Returns when it will have run long enough to pass the checks that it or a predecessor failed; `None` if none failed.
+    pub(super) fn end_of_trial(&self, now: Mark) -> Option<Mark> {
+        if self.version_with_failed_checks() == Some(self.version) {
+            // Outside a deployment, the deadline of the group's `update` block does not apply.
+            return Some(now.after(DEFAULT_HEALTHY_DEADLINE.unsigned_abs()));
+        }
+        self.steady_from(now, |name| self.tasks.iter().any(|task| *task.name == *name && task.check_window().is_some()))
+    }
+
+    fn version_with_failed_checks(&self) -> Option<u64> {
+        match (&self.failed_checks, self.healthy) {
+            (Some(_), _) => Some(self.version),
+            (None, None) => self.unhealthy_version,
+            (None, Some(_)) => None,
+        }
+    }
+
+    /// When its essential tasks will have run long enough to count as steady; `None` if none of them has failed.
+    /// A client can still call a task running when it has exited again. Such a task counts from `recovered`.
+    pub(super) fn steady_from(&self, recovered: Mark, is_essential: impl Fn(&str) -> bool) -> Option<Mark> {
+        let of_task = |task: &TrackedTask| {
+            let probation = task.probation(self.version).or(task.check_window().filter(|_| self.healthy.is_none()))?;
+            Some(task.running_since.unwrap_or(recovered).after(probation))
+        };
+        let on_probation = self.tasks.iter().filter_map(|task| Some((task, of_task(task)?)));
+        let essential = on_probation.filter(|(task, _)| is_essential(&task.name));
+        essential.map(|(_, steady)| steady).max_by_key(|steady| steady.time)
+    }
+
+    /// Since when the allocation, and those that it replaces, have not worked steadily.
+    pub(super) fn down_since(&self, now: Mark) -> Option<Mark> {
+        // A poststop task waits for its turn while the allocation works.
+        let is_down = |task: &&TrackedTask| {
+            (task.running_since.is_none() || task.has_trouble(now))
+                && !(self.has_run && task.pending == Some(TaskWait::Turn))
+        };
+        let marks = self.tasks.iter().filter(is_down).filter_map(|task| task.down_since);
+        self.stopped.into_iter().chain(marks).reduce(Mark::earliest)
+    }
+
+    /// Whether the client stopped a task that was still at work, or one that had yet to start.
+    pub(super) fn was_killed(&self, was_told_to_stop: bool) -> bool {
+        self.kill_message().is_some() || (was_told_to_stop && !self.has_run && !self.tasks.is_empty())
+    }
+
+    /// Returns when the client began to stop the tasks that were still at work.
+    pub(super) fn killed_at(&self) -> Option<Mark> {
+        let killed = self.tasks.iter().filter(|task| task.killed.is_some());
+        killed.filter_map(|task| task.down_since).reduce(Mark::earliest)
+    }
+
+    /// Returns the status that the last plan, report or snapshot gave the allocation.
+    pub(super) fn client_status(&self) -> ClientStatus {
+        ClientStatus::named(self.status.as_str())
+    }
+
+    /// What the client said when it began to stop a task of this allocation.
+    pub fn kill_message(&self) -> Option<&ClientMessage> {
+        self.tasks.iter().find_map(|task| task.killed.as_ref())
+    }
+
+    /// Why the client called this allocation unhealthy.
+    pub fn unhealthy_message(&self) -> Option<&ClientMessage> {
+        self.tasks.iter().find_map(|task| task.unhealthy.as_ref())
+    }
+
+    /// The 2 of `web.app[2]`.
+    pub fn number(&self) -> Option<i64> {
+        self.name.strip_suffix(']')?.rsplit_once('[')?.1.parse().ok()
+    }
+
+    /// If `at` is inexact, each event keeps its own time.
+    fn read(&mut self, mut tasks: AllocTasks<'_>, at: Mark, was_never_healthy: bool, stored: &StoredValues<'_>) {
+        let TrackedAlloc { placed, version, job, .. } = *self;
+        let context = EventContext { at, placed, was_never_healthy, version, job, alloc_name: &self.name, stored };
+        tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
+        if !tasks.tasks.0.is_empty() {
+            // A new version can lack a task that was handed down.
+            let is_reported = |task: &TrackedTask| tasks.tasks.0.iter().any(|(name, _)| **name == *task.name);
+            self.tasks.retain(is_reported);
+        }
+        for (name, state) in &tasks.tasks.0 {
+            if self.tasks.iter().all(|task| *task.name != **name) {
+                self.tasks.reserve_exact(1);
+                self.tasks.push(TrackedTask::named(name));
+            }
+            if let Some(task) = self.tasks.iter_mut().find(|task| *task.name == **name) {
+                self.has_run |= task.read(state, context);
+            }
+        }
+    }
+
+    fn describe(&mut self, details: &AllocDetails<'_>) {
+        let of_group = details.resources.shared.ports.iter().filter(|port| !port.is_shared);
+        let mut ports =
+            Vec::from_iter(of_group.map(|port| HeldPort { number: port.number, address: (*port.address).into() }));
+        let tasks = details.resources.tasks.0.iter().map(|(_, task)| task);
+        // The scheduler counts the ports of tasks only if the group has none.
+        if details.resources.shared.ports.is_empty() {
+            for network in tasks.clone().flat_map(|task| &task.networks) {
+                let own = network.static_ports.iter().chain(&network.dynamic_ports);
+                ports.extend(own.map(|port| HeldPort { number: port.number, address: (*network.address).into() }));
+            }
+        }
+        self.ports = ports.into();
+        self.devices =
+            tasks.flat_map(|task| &task.devices).flat_map(|model| &model.ids).map(ToString::to_string).collect();
+        self.name = (*details.name).into();
+    }
+
+    /// Completes a record that only reports have filled.
+    fn adopt(&mut self, placed: Mark) {
+        self.placed = placed;
+        for task in &mut self.tasks {
+            if let Some(run) = &mut task.run {
+                run.version = self.version;
+                run.first_attempt.iter_mut().for_each(|attempt| attempt.placed = placed.index);
+            }
+            if let Some(good) = &mut task.good {
+                good.placed = placed.index;
+                good.started = if good.lasted.is_some() { good.started } else { placed };
+            }
+        }
+    }
+
+    /// A failure that was reported before the job was known has no message yet.
+    fn word_failures(&mut self, stored: &StoredValues<'_>) {
+        for task in &mut self.tasks {
+            if let Some(run) = task.run.as_mut().filter(|run| run.message().is_none()) {
+                run.trouble = Trouble::of_failure(&run.failure, || stored.secrets(self.job?));
+                if run.memory.is_none() {
+                    run.note_memory(|| stored.task_memory(self.job?, &self.name, &task.name));
+                }
+                run.judge_check(None, || stored.needs(self.job?).restart_window(&self.name));
+            }
+        }
+    }
+
+    /// Takes its client's verdict for a deployment. The client gives the same reason whether the tasks started too late
+    /// or their checks did not pass, so only tasks that had run for long enough show that it was the checks.
+    fn note_verdict(&mut self, row: &Alloc, at: Mark, stored: &StoredValues<'_>) {
+        match row.health.and_then(|health| health.healthy) {
+            Some(true) => self.failed_checks = None,
+            Some(false) if self.failed_checks.is_none() && !self.has_verdict && self.unhealthy_message().is_some() => {
+                let needs = stored.needs(self.job);
+                let has_run_long_enough = |group: &GroupNeeds, task: &TrackedTask| {
+                    let ran = task.last_start().and_then(|start| at.since(start));
+                    group.stage(&task.name) != Some(TaskStage::Main)
+                        || (!task.has_failed_here && ran > Some(group.min_healthy_time))
+                };
+                let is_due_to_checks = needs.group(&row.task_group).is_some_and(|group| {
+                    group.is_judged_by_checks && self.tasks.iter().all(|task| has_run_long_enough(group, task))
+                });
+                self.failed_checks = is_due_to_checks.then(|| Box::new(at));
+                self.has_verdict = true;
+            }
+            Some(false) => {}
+            None => self.has_verdict = false,
+        }
+    }
+
+    fn set_status(&mut self, status: &str, at: Mark) {
+        if !status.is_empty() && self.status != status {
+            (self.status, self.changed) = (Word::new(status), at);
+        }
+    }
+}
+
+impl HealthRecord {
+    fn place(&mut self, id: Id, previous: &Id, at: Mark) -> &mut TrackedAlloc {
+        let before = self.alloc(previous);
+        let tasks = before.tasks.iter().map(|task| task.handed_down(before.placed.index, before.stopped, at)).collect();
+        let unhealthy_version = before.version_with_failed_checks();
+        self.allocs.entry(id).or_insert(TrackedAlloc {
+            placed: at,
+            tasks,
+            unhealthy_version,
+            ..TrackedAlloc::default()
+        })
+    }
+
+    /// A replacement does not continue the failures of an earlier outage. That matters for a system job, which can
+    /// recover while a node is drained, and replaces the allocation there only when the node returns. The job
+    /// is short of that node then, so a new outage has begun.
+    fn place_replacement(&mut self, id: Id, previous: &Id, job: &JobKey) -> &mut TrackedAlloc {
+        let stopped = self.alloc(previous).stopped;
+        let outage = self.job(job).timeline.outage();
+        let is_later_outage = outage.zip(stopped).is_some_and(|(outage, stopped)| stopped.index < outage.since.index);
+        let tracked = self.place(id, previous, self.now);
+        if is_later_outage {
+            for task in &mut tracked.tasks {
+                task.run = None;
+            }
+        }
+        tracked
+    }
+
+    /// Nomad does not link a failed allocation to a replacement that had to wait for room.
+    fn predecessor(&self, linked: Id, job: &JobKey, name: &str, state: Option<&State>) -> Id {
+        let Some(state) = state.filter(|_| linked.is_empty()) else { return linked };
+        let last = self.job(job).allocs.last_named(name).and_then(|id| state.alloc(id));
+        let last = last.map(|last| kept_original(last, |id| state.alloc(id)).unwrap_or(last));
+        last.filter(|last| last.client_status() == ClientStatus::Failed).map_or(linked, |last| last.id.clone())
+    }
+
+    /// A run of failures may have begun in an allocation that was collected before the evidence begins.
+    fn doubt_first_failures(&mut self, id: &Id, reschedules: &RescheduleTracker<'_>) {
+        let is_unseen = |alloc: &TrackedAlloc| {
+            alloc.placed.index == Index(0)
+                || alloc.tasks.iter().filter_map(|task| task.run.as_ref()).any(|run| run.first.or_earlier)
+        };
+        let unseen = reschedules.events.iter().filter(|event| is_unseen(self.alloc(&Id::new(&event.previous))));
+        let times: Vec<i64> = unseen.map(|event| event.time).collect();
+        let tasks = self.allocs.get_mut(id).into_iter().flat_map(|alloc| &mut alloc.tasks);
+        for run in tasks.filter_map(|task| task.run.as_mut()) {
+            let is_just_before = |time: &i64| {
+                run.first.nanos().is_some_and(|first| {
+                    (0..UNRELATED_FAILURES.as_nanos()).contains(&first.saturating_sub(*time).into())
+                })
+            };
+            run.first.or_earlier |= times.iter().any(is_just_before);
+        }
+    }
+
+    fn continue_failures(&mut self, id: &Id, previous: &Id) {
+        if self.alloc(previous).client_status() != ClientStatus::Failed {
+            return;
+        }
+        let earlier = self.alloc(previous).tasks.clone();
+        for task in self.allocs.get_mut(id).into_iter().flat_map(|alloc| &mut alloc.tasks) {
+            if let Some(predecessor) = earlier.iter().find(|other| other.name == task.name) {
+                task.continue_failures(predecessor);
+            }
+        }
+    }
+
+    /// The plan that stops an allocation does not name the drain, so the drain's mark is remembered.
+    pub(super) fn transitions(&mut self, transitions: &DesiredTransitions<'_>) {
+        let is_drain = transitions.evals.iter().any(|eval| eval.triggered_by == "node-drain");
+        for (id, _) in &transitions.allocs.0 {
+            if let Some(tracked) = self.allocs.get_mut(&Id::new(id)) {
+                tracked.is_drained |= is_drain;
+            }
+        }
+    }
+
+    /// Without a state, nothing shows the job of most allocations, so they are all followed.
+    fn is_followed(&self, id: &str, state: Option<&State>) -> bool {
+        state.is_none_or(|state| state.alloc(&Id::new(id)).is_some_and(|alloc| self.covers(&alloc.job_key)))
+    }
+
+    pub(super) fn plan(&mut self, plan: &ApplyPlanResults<'_>, request: TrackedRequest<'_>) {
+        let now = self.now;
+        for body in plan.stopped.iter().chain(&plan.preempted) {
+            if !self.is_followed(&body.id, request.state) {
+                continue;
+            }
+            let tracked = self.allocs.entry(Id::new(&body.id)).or_default();
+            tracked.stopped.get_or_insert(now);
+            tracked.set_status(&body.client_status, now);
+        }
+        for body in plan.updated.iter().chain(&plan.allocs) {
+            if !self.is_followed(&body.id, request.state) {
+                continue;
+            }
+            let is_new = body.alloc_modify_index == 0;
+            let details: AllocDetails<'_> = read_at(request.data, body.at);
+            let tracked = if is_new {
+                let job = JobKey::canonical(&body.namespace, &body.job_id);
+                let previous = self.predecessor(Id::new(&body.previous_allocation), &job, &details.name, request.state);
+                self.place_replacement(Id::new(&body.id), &previous, &job)
+            } else {
+                self.allocs.entry(Id::new(&body.id)).or_default()
+            };
+            if is_new || body.client_status() == ClientStatus::Disconnected {
+                tracked.set_status(&body.client_status, now);
+            }
+            tracked.describe(&details);
+            if let Some(job) = body.job.as_ref().or(plan.job.as_ref()) {
+                if !is_new && tracked.version != job.version {
+                    (tracked.updated, tracked.has_verdict) = (Some(now), false);
+                }
+                tracked.version = job.version;
+                tracked.job = Some(Origin { source: Source::Entry(now.index), offset: job.at });
+            }
+        }
+    }
+
+    pub(super) fn report(&mut self, body: &AllocBody<'_>, request: TrackedRequest<'_>) {
+        if !self.is_followed(&body.id, request.state) {
+            return;
+        }
+        let id = Id::new(&body.id);
+        let row = request.state.and_then(|state| state.alloc(&id));
+        let tracked = self.allocs.entry(id).or_default();
+        tracked.job = row.and_then(|row| row.job.as_ref()).map(|job| job.origin).or(tracked.job);
+        // The first report about an allocation that is older than the log repeats old events.
+        let at = Mark { or_earlier: tracked.placed.index == Index(0) && tracked.tasks.is_empty(), ..self.now };
+        tracked.set_status(&body.client_status, at);
+        let is_healthy = body.deployment_status.is_some_and(|health| health.healthy == Some(true));
+        tracked.healthy = is_healthy.then(|| tracked.healthy.unwrap_or(at));
+        tracked.read(read_at(request.data, body.at), at, false, request.stored);
+        if let Some(row) = row {
+            tracked.note_verdict(row, at, request.stored);
+        }
+    }
+
+    /// Gives each allocation the verdict of its checks, if their results are known.
+    pub(super) fn judge_live_checks(&mut self, state: &State, stored: &StoredValues<'_>) {
+        let Some(results) = &self.live_checks else { return };
+        let checked = Vec::from_iter(results.all().filter_map(|(id, checks)| Some((state.alloc(id)?, checks))));
+        let mut failing_groups = HashSet::default();
+        for (row, checks) in &checked {
+            let Some(tracked) = self.allocs.get_mut(&row.id) else { continue };
+            let is_in_grace = checks.unsound().next().is_some()
+                && tracked.is_in_grace(row, checks, self.now, state, &stored.needs(tracked.job));
+            tracked.check_verdict = checks.verdict(is_in_grace);
+            match tracked.check_verdict {
+                CheckVerdict::Passing => tracked.failed_checks = None,
+                CheckVerdict::Failing => _ = failing_groups.insert((&row.job_key, &row.task_group)),
+                _ => {}
+            }
+        }
+        for (row, _) in checked.iter().filter(|(row, _)| failing_groups.contains(&(&row.job_key, &row.task_group))) {
+            if let Some(tracked) = self.allocs.get_mut(&row.id)
+                && matches!(tracked.check_verdict, CheckVerdict::Unseen | CheckVerdict::Starting)
+            {
+                tracked.check_verdict = CheckVerdict::Doubtful;
+            }
+        }
+    }
+
+    pub(super) fn load_allocs(&mut self, state: &State, stored: &StoredValues<'_>) {
+        // Runs whose allocations all succeeded are most of a large state, and nothing needs their tasks.
+        let is_eventful = |alloc: &&Arc<Alloc>| {
+            alloc.client_status() != ClientStatus::Complete
+                || alloc.is_server_terminal()
+                || state.job(&alloc.job_key).is_some_and(|job| !is_finished_run(job))
+        };
+        let jobs = state.allocs().filter(is_eventful).map(|alloc| &alloc.job_key);
+        let jobs = HashSet::from_iter(jobs.filter(|job| self.covers(job)));
+        let mut last_failed: HashMap<(&JobKey, Arc<str>), &Id> = HashMap::default();
+        let mut allocs = Vec::from_iter(state.allocs().filter(|alloc| jobs.contains(&alloc.job_key)));
+        allocs.sort_by_key(|alloc| alloc.indexes.create);
+        for alloc in allocs {
+            let value = stored.value(alloc.origin);
+            let details: AllocDetails<'_> = value.read();
+            let placed = Mark::at(alloc.indexes.create, details.create_time);
+            let changed = Mark::at(alloc.indexes.modify, alloc.modify_time).at_the_latest();
+            let slot = (&alloc.job_key, Arc::from(&*details.name));
+            let failed = if is_withdrawn(alloc) { None } else { last_failed.remove(&slot) };
+            let unlinked = if alloc.previous.is_empty() { failed } else { None };
+            if alloc.client_status() == ClientStatus::Failed && alloc.job.as_ref().is_some_and(|job| !job.system) {
+                last_failed.insert(slot, &alloc.id);
+            }
+            let drain = self.nodes.get(&alloc.node_id).and_then(|node| node.last(&[NodeTurnKind::DrainStarted]));
+            let is_drained = alloc.transition.migrate == Some(true)
+                && drain.is_some_and(|drain| (alloc.indexes.create..=alloc.indexes.modify).contains(&drain.at.index));
+            let tracked = self.place(alloc.id.clone(), unlinked.unwrap_or(&alloc.previous), placed);
+            tracked.is_drained |= is_drained;
+            tracked.describe(&details);
+            tracked.job = alloc.job.as_ref().map(|job| job.origin);
+            tracked.version = alloc.job.as_ref().map_or(0, |job| job.version);
+            if tracked.placed.index == Index(0) {
+                tracked.adopt(placed);
+            }
+            tracked.word_failures(stored);
+            tracked.set_status(alloc.client_status.as_str(), changed);
+            let stopped = alloc.is_server_terminal().then_some(Mark { index: alloc.alloc_modify_index, ..changed });
+            tracked.stopped = tracked.stopped.or(stopped);
+            let health = alloc.health.filter(|health| health.healthy == Some(true) && !health.timestamp.is_zero());
+            let healthy = health.map(|health| Mark::at(health.modify_index, health.timestamp.unix_nanos()));
+            tracked.healthy = tracked.healthy.or(healthy);
+            let was_never_healthy = !alloc.deployment_id.is_empty() && tracked.healthy.is_none();
+            tracked.read(value.read(), changed, was_never_healthy, stored);
+            let verdict = alloc.health.map(|health| Mark::of_go_time(health.modify_index, health.timestamp));
+            tracked.note_verdict(alloc, verdict.unwrap_or(changed), stored);
+            if tracked.failed_checks.is_some() && tracked.updated.is_none() {
+                // The checks may have passed until an update in place gave the allocation this version.
+                let submitted = tracked.job.map_or(0, |job| stored.needs(job).submit_time);
+                tracked.updated =
+                    (submitted > details.create_time).then(|| Mark::at(alloc.alloc_modify_index, submitted));
+            }
+            self.doubt_first_failures(&alloc.id, &details.reschedules);
+            self.continue_failures(&alloc.id, &alloc.previous);
+        }
+    }
+}

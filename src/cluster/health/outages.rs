@@ -1,0 +1,166 @@
+//! Adds a step to the timeline of a service or a system job whenever its counts change.
+
+use std::cell::RefCell;
+use std::mem::take;
+use std::rc::Rc;
+
+use jiff::SignedDuration;
+
+use super::counts::AllocPhase;
+use super::thresholds::UNRELATED_FAILURES;
+use super::timeline::{OutageDepth, Recovery, ServiceState, ShortfallNews, Step};
+use super::{HealthRecord, Mark};
+use crate::cluster::model::statuses::{HasJobType, JobType};
+use crate::fsm::id::Id;
+use crate::fsm::row::Job;
+use crate::fsm::state::State;
+use crate::types::{Index, JobKey};
+
+/// Carries the shortfalls of services from the record to a history.
+pub type ShortfallQueue = Rc<RefCell<Vec<JobShortfalls>>>;
+
+pub struct JobShortfalls {
+    pub job: JobKey,
+    pub news: ShortfallNews,
+}
+
+impl HealthRecord {
+    /// Brings the job's timeline and the times of its groups up to date with its counts, after an entry changed them.
+    pub(super) fn follow_timeline(&mut self, job: &Job, state: &State) {
+        let now = self.now;
+        let Some(allocs) = self.jobs.get_mut(&job.key).map(|tracked| &mut tracked.allocs) else { return };
+        allocs.compare(job, now);
+        let (loss, corrections) = (allocs.loss.take(), take(&mut allocs.corrections));
+        let is_repeat = allocs.recurrence.as_ref().is_some_and(|recurrence| recurrence.is_repeated_at(now));
+        let (groups, is_by_node) = (allocs.group_counts(job), job.job_type() == JobType::System);
+        let is_registration = job.indexes.create == now.index;
+        let mut step = Step { at: now, groups, is_by_node, is_registration, loss, is_repeat, ..Step::default() };
+        let has_restarted = take(&mut allocs.has_restarted);
+        if step.state() == ServiceState::Whole {
+            let whole_since = allocs.whole_since.filter(|_| !has_restarted).unwrap_or(now);
+            allocs.whole_since = (!step.groups.is_empty()).then_some(whole_since);
+            allocs.preemptors.clear();
+            self.changes.nodes.append(&mut allocs.lost_on);
+            step.probation = self.probation(job, !corrections.is_empty(), state);
+        } else {
+            allocs.whole_since = None;
+        }
+        let Some(tracked) = self.jobs.get_mut(&job.key) else { return };
+        let news = tracked.timeline.advance(step, &corrections);
+        if tracked.has_unsettled_past() {
+            self.timelines_to_settle.insert(job.key.clone());
+        }
+        if job.job_type() == JobType::Service {
+            self.announce(&job.key, news);
+        }
+    }
+
+    /// Continues an outage that an earlier replay saw begin at `since`. `is_crash_loop` is true if the job's current
+    /// version was crash-looping then. Such an outage may go on although everything works at the moment.
+    pub fn recall_outage(&mut self, job: &Job, since: Mark, is_crash_loop: bool, state: &State) {
+        let now = self.now;
+        let mut tasks = state.allocs_of(&job.key).flat_map(|alloc| &self.alloc(&alloc.id).tasks);
+        let is_in_doubt = is_crash_loop && !tasks.any(|task| task.run.as_ref().is_some_and(|run| run.count > 1));
+        let Some(tracked) = self.jobs.get_mut(&job.key) else { return };
+        let recovery = tracked.allocs.whole_since.map(|at| Recovery { at, probation: UNRELATED_FAILURES });
+        tracked.timeline.recall_outage(since, recovery.filter(|_| is_crash_loop), now);
+        if tracked.timeline.ongoing_outage(now).is_some() {
+            tracked.doubted_version = is_in_doubt.then_some(job.version);
+            self.follow_timeline(job, state);
+        }
+    }
+
+    /// How long after its recovery a job that lacks nothing must go on working to end its outage. `is_corrected` is true
+    /// if the current entry shows an outage that the timeline does not have yet.
+    fn probation(&mut self, job: &Job, is_corrected: bool, state: &State) -> SignedDuration {
+        let (now, tracked) = (self.now, self.job(&job.key));
+        let outage = tracked.timeline.ongoing_outage(now);
+        if job.stop || (outage.is_none() && !is_corrected) {
+            self.job_mut(&job.key).doubted_version = None;
+            return SignedDuration::ZERO;
+        }
+        if tracked.doubted_version == Some(job.version) {
+            return UNRELATED_FAILURES;
+        }
+        let at = outage.and_then(|outage| outage.recovery).map_or(now, |recovery| recovery.at);
+        let of_recurrence = tracked.allocs.recurrence.as_ref().map(|fault| fault.probation(job, &tracked.allocs, at));
+        self.time_until_steady(job, at, state).max(of_recurrence.unwrap_or_default())
+    }
+
+    /// How long after `at` the job has enough allocations that have run steadily since they last failed, and that
+    /// have outlasted any trial of their health checks.
+    fn time_until_steady(&self, job: &Job, at: Mark, state: &State) -> SignedDuration {
+        let allocs = &self.job(&job.key).allocs;
+        let needs = self.job(&job.key).needs.as_deref();
+        let mut waits_of_groups = foldhash::HashMap::<&str, Vec<SignedDuration>>::default();
+        let only_doubted = allocs.doubts.keys().filter(|id| !allocs.unsettled.contains(*id));
+        for row in allocs.unsettled.iter().chain(only_doubted).filter_map(|id| state.alloc(id)) {
+            let alloc = self.alloc(&row.id);
+            let is_essential = |task: &str| needs.is_none_or(|needs| !needs.works_without(&row.task_group, task));
+            let steady = alloc.steady_from(at, is_essential).and_then(|steady| steady.elapsed(at));
+            let trial = allocs.doubts.get(&row.id).and_then(|doubt| doubt.end_of_trial?.elapsed(at));
+            if alloc.phase == Some(AllocPhase::Working)
+                && let Some(wait) = steady.max(trial)
+            {
+                waits_of_groups.entry(&row.task_group).or_default().push(wait);
+            }
+        }
+        let of_group = allocs.groups.iter().zip(job.groups.iter()).filter_map(|(group, spec)| {
+            let mut waits = waits_of_groups.remove(&*group.name)?;
+            waits.sort_unstable();
+            let spare = if job.job_type() == JobType::System { 0 } else { group.count.working - spec.count };
+            waits.into_iter().nth_back(usize::try_from(spare).unwrap_or(0))
+        });
+        of_group.fold(SignedDuration::ZERO, SignedDuration::max)
+    }
+
+    /// Returns true if the node that caused the job's last outage is down again. The loss of the job's allocations, which
+    /// continues that outage, can come some entries after the first symptom.
+    pub fn is_outage_returning(&self, job: &JobKey) -> bool {
+        let allocs = &self.job(job).allocs;
+        let node = allocs.recurrence.as_ref().and_then(|recurrence| recurrence.node_at_fault(self.now));
+        node.is_some_and(|id| allocs.working_on.contains_key(id) && self.nodes.get(id).is_some_and(|node| node.is_down))
+    }
+
+    /// Measures the job's outage, with the runs that may yet fail a check as unknown. `None` if it has no such run.
+    pub fn depth_with_trials(&self, job: &JobKey, from: Index, state: &State) -> Option<OutageDepth> {
+        let (tracked, now) = (self.job(job), self.now);
+        let doubts = tracked.allocs.doubts.iter().filter(|(_, doubt)| doubt.is_on_trial(now));
+        let trials = Vec::from_iter(doubts.filter_map(|(id, doubt)| Some(doubt.as_unknown(state.alloc(id)?))));
+        (!trials.is_empty()).then(|| tracked.timeline.depth_supposing(from, &trials))
+    }
+
+    /// Ends the shortfall of a job that no longer exists, or that the record is about to forget.
+    pub(super) fn abandon_shortfall(&mut self, job: &JobKey) {
+        let Some(tracked) = self.jobs.get_mut(job) else { return };
+        let news = tracked.timeline.advance(Step { at: self.now, ..Step::default() }, &[]);
+        if !self.system_jobs.contains(job) {
+            self.announce(job, news);
+        }
+    }
+
+    fn announce(&self, job: &JobKey, news: ShortfallNews) {
+        if let Some(listener) = self.listener.as_ref().filter(|_| !news.shortfalls.is_empty()) {
+            listener.borrow_mut().push(JobShortfalls { job: job.clone(), news });
+        }
+    }
+
+    /// Settles the steps that no later report can correct, and that no problem which is found late can need.
+    pub(super) fn settle_timelines(&mut self, state: &State) {
+        let now = self.now;
+        let recent = Mark { time: now.time.and_then(|time| time.checked_sub(2 * UNRELATED_FAILURES).ok()), ..now };
+        self.timelines_to_settle.retain(|key| {
+            let Some(tracked) = self.jobs.get_mut(key) else { return false };
+            let doubts = &mut tracked.allocs.doubts;
+            doubts.retain(|id, doubt| state.alloc(id).is_some_and(|row| doubt.is_open(row, now)));
+            let horizon = doubts.values().map(|doubt| doubt.since).chain([recent]).min_by_key(|at| at.time);
+            tracked.timeline.settle_before(horizon.unwrap_or(recent));
+            tracked.has_unsettled_past()
+        });
+    }
+
+    /// The jobs that lost an allocation with this node, and still have fewer than they want.
+    pub fn jobs_hurt_by<'r>(&'r self, node: &'r Id) -> impl Iterator<Item = &'r JobKey> {
+        self.hurt_jobs.get(node).into_iter().flatten().filter(|key| self.job(key).allocs.lost_on.contains(node))
+    }
+}

@@ -1,0 +1,258 @@
+//! Keeps the counts of each job up to date as its allocations, its version and its nodes change.
+
+mod coverage;
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use super::allocs::TrackedAlloc;
+use super::counts::{AllocPhase, AllocStart, JobAllocs};
+use super::hindsight::AllocUpdate;
+use super::live_checks::CheckVerdict;
+use super::losses::{Loss, Recurrence};
+use super::rollouts::Rollout;
+use super::stored::StoredValues;
+use super::timeline::AllocStanding;
+use super::{HealthRecord, Mark};
+use crate::cluster::coverage::topics::lacks_only_nodes;
+use crate::cluster::model::TaskStage;
+use crate::cluster::model::needs::JobNeeds;
+use crate::cluster::model::replacements::kept_original;
+use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus, JobType};
+use crate::fsm::id::Id;
+use crate::fsm::row::{Alloc, Job};
+use crate::fsm::state::State;
+use crate::types::JobKey;
+
+/// Finished runs are most of a large state, and only those that found no node are examined.
+pub fn is_finished_run(job: &Job) -> bool {
+    job.status() == JobStatus::Dead && !job.parent_id.is_empty()
+}
+
+/// An allocation of a purged job belongs to a new job of that name if it has lived on, or the scheduler has taken it over.
+pub fn belongs_to(alloc: &Alloc, job: &Job) -> bool {
+    let has_lived_on = !alloc.is_client_terminal() || alloc.indexes.modify >= job.indexes.create;
+    alloc.indexes.create.max(alloc.alloc_modify_index) >= job.indexes.create
+        || (has_lived_on && !alloc.is_server_terminal())
+}
+
+fn phase(row: &Alloc, tracked: &TrackedAlloc, needs: impl FnOnce() -> Rc<JobNeeds>) -> AllocPhase {
+    let mut pending =
+        tracked.tasks.iter().filter(|task| task.pending.is_some() || task.is_stopped_by_check()).peekable();
+    let is_waiting = || {
+        let needs = pending.peek().map(|_| needs());
+        let stage = |task: &str| needs.as_ref()?.group(&row.task_group)?.stage(task);
+        pending.any(|task| stage(&task.name).is_some_and(TaskStage::is_essential))
+    };
+    match AllocPhase::of_row(row) {
+        AllocPhase::Working => match tracked.check_verdict {
+            _ if is_waiting() => AllocPhase::Waiting,
+            CheckVerdict::Failing => AllocPhase::Failing,
+            _ if tracked.failed_checks.is_some() => AllocPhase::Unhealthy,
+            CheckVerdict::Doubtful => AllocPhase::Doubtful,
+            _ => AllocPhase::Working,
+        },
+        phase => phase,
+    }
+}
+
+/// Only the first loss of an entry counts.
+fn note_loss(allocs: &mut JobAllocs, row: &Alloc, tracked: &TrackedAlloc, job: &Job, now: Mark) {
+    if allocs.loss.is_some() {
+        return;
+    }
+    allocs.loss = Some(Loss::of(row, tracked));
+    if allocs.whole_since.is_some()
+        && job.job_type() == JobType::Service
+        && let Some(recurrence) = Recurrence::with(allocs.recurrence.as_deref(), row, tracked, job, now)
+    {
+        allocs.recurrence = Some(Box::new(recurrence));
+    }
+}
+
+fn set_member(set: &mut BTreeSet<Id>, id: &Id, is_member: bool) {
+    if is_member {
+        set.insert(id.clone());
+    } else {
+        set.remove(id);
+    }
+}
+
+fn reconsider(allocs: &mut JobAllocs, update: &AllocUpdate<'_>) {
+    let earlier = allocs.doubts.remove(&update.row.id);
+    if allocs.is_required(update.row) {
+        let correction = update.correction_of(earlier);
+        allocs.doubts.extend(update.doubt(earlier, correction.is_some()).map(|doubt| (update.row.id.clone(), doubt)));
+        allocs.corrections.extend(correction);
+    }
+}
+
+impl HealthRecord {
+    /// Counts all allocations of a job that is new, has a new version, or runs again.
+    pub(super) fn recount(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
+        let needs = (job.job_type().is_long_running() && !job.is_parent()).then(|| stored.needs(job.origin));
+        self.declare_offers(job, needs.as_deref(), stored);
+        self.note_places(job, state, stored);
+        let tracked = self.job_mut(&job.key);
+        tracked.needs = needs;
+        if job.stop {
+            tracked.rollout = Rollout::default();
+        }
+        tracked.allocs.reset(job);
+        tracked.allocs.misplaced.retain(|id, _| state.alloc(id).is_some());
+        let mut allocs: Vec<_> = state.allocs_of(&job.key).collect();
+        allocs.sort_by_key(|alloc| (alloc.indexes.create, &alloc.id));
+        for alloc in allocs {
+            let before = self.allocs.get_mut(&alloc.id).and_then(|alloc| alloc.phase.take());
+            self.count(alloc, before, state, stored);
+        }
+        if job.job_type() == JobType::System && !job.stop {
+            self.system_jobs.insert(job.key.clone());
+            self.cover_all(job);
+            if lacks_only_nodes(job, state.coverage()) {
+                state.allocs_of(&job.key).for_each(|alloc| self.cover_unknown_node(job, alloc));
+            }
+        } else if self.system_jobs.remove(&job.key) {
+            let groups = self.job_mut(&job.key).allocs.groups.iter_mut();
+            groups.for_each(|group| (group.nodes, group.lacking) = Default::default());
+        }
+    }
+
+    /// Only a service or a system job has `needs`. The row of a job is built only if the job offers something.
+    fn declare_offers(&mut self, job: &Job, needs: Option<&JobNeeds>, stored: &StoredValues<'_>) {
+        let has_plugin = job.groups.iter().any(|group| !group.csi_tasks.is_empty());
+        match needs.map(JobNeeds::groups) {
+            Some(None) => self.graph.declare_unknown(&job.key),
+            Some(Some(groups)) if has_plugin || groups.iter().any(|group| !group.services.is_empty()) => {
+                self.graph.declare(&job.key, &stored.offers(job.origin), self.now);
+            }
+            _ => self.graph.declare(&job.key, &[], self.now),
+        }
+    }
+
+    /// `row` is the allocation after the entry, or before it if the entry deleted it.
+    pub(super) fn alloc_changed(&mut self, row: &Alloc, state: &State, stored: &StoredValues<'_>) {
+        self.count(row, self.alloc(&row.id).phase, state, stored);
+        if let Some(job) = state.job(&row.job_key).filter(|job| self.system_jobs.contains(&job.key)) {
+            self.cover(job, &row.node_id);
+        }
+    }
+
+    fn count(&mut self, row: &Alloc, before: Option<AllocPhase>, state: &State, stored: &StoredValues<'_>) {
+        let (now, exists) = (self.now, state.alloc(&row.id).is_some());
+        let job = state.job(&row.job_key).filter(|job| belongs_to(row, job));
+        let Some((job, of_job)) = job.zip(self.jobs.get_mut(&row.job_key)) else { return };
+        let tracked = self.allocs.entry(row.id.clone()).or_default();
+        let needs = || of_job.needs.clone().unwrap_or_else(|| stored.needs(job.origin));
+        let new = exists.then(|| phase(row, tracked, needs));
+        let old = std::mem::replace(&mut tracked.phase, new);
+        match new {
+            Some(AllocPhase::Working) if new != before => {
+                tracked.interrupted = None;
+                tracked.began_working = now.index;
+            }
+            _ if new != before && matches!(before, Some(AllocPhase::Working | AllocPhase::Unhealthy)) => {
+                tracked.interrupted = Some(now);
+                note_loss(&mut of_job.allocs, row, tracked, job, now);
+            }
+            _ => {}
+        }
+        if let Some(needs) = &of_job.needs {
+            let was = before.map_or(AllocStanding::NotWorking, AllocPhase::standing);
+            let has_checks = needs.group(&row.task_group).is_some_and(|group| group.checks.exist());
+            reconsider(&mut of_job.allocs, &AllocUpdate { row, tracked, was, has_checks, now });
+        }
+        if new != before
+            && !row.preempted_by.is_empty()
+            && let Some(winner) = state.alloc(&row.preempted_by).filter(|_| exists && of_job.needs.is_some())
+            && !of_job.allocs.preemptors.contains(&winner.job_key)
+        {
+            of_job.allocs.preemptors.push(winner.job_key.clone());
+        }
+        of_job.allocs.count(row, tracked, old, new);
+        if let Some(original) = kept_original(row, |id| state.alloc(id)) {
+            of_job.allocs.return_slot(row, tracked, original);
+        }
+        if row.client_status().is_out_of_contact() {
+            self.hurt_jobs.entry(row.node_id.clone()).or_default().insert(row.job_key.clone());
+        }
+        if of_job.allocs.is_settled(row, tracked, now) {
+            of_job.allocs.unsettled.remove(&row.id);
+        }
+        if new.is_some_and(AllocPhase::is_running) && row.job.as_ref().is_some_and(|own| own.version < job.version) {
+            of_job.allocs.outdated.insert(row.id.clone());
+        } else {
+            of_job.allocs.outdated.remove(&row.id);
+        }
+        self.update_indexes(row, job, state);
+        self.check_place(row, job, exists);
+    }
+
+    /// Keeps the indexes by which the standing of a job is found without a look at all of its allocations.
+    fn update_indexes(&mut self, row: &Alloc, job: &Job, state: &State) {
+        let (Some(of_job), Some(tracked)) = (self.jobs.get_mut(&job.key), self.allocs.get(&row.id)) else { return };
+        let indexes = &mut of_job.allocs;
+        let is_troubled = matches!(row.client_status(), ClientStatus::Failed | ClientStatus::Disconnected)
+            || tracked.tasks.iter().any(|task| task.run.is_some());
+        set_member(&mut indexes.troubled, &row.id, is_troubled && indexes.unsettled.contains(&row.id));
+        let start_of = |id: &Id| {
+            let is_running = state.alloc(id)?.client_status() == ClientStatus::Running;
+            is_running.then_some(self.allocs.get(id)?.changed.index)
+        };
+        let start = start_of(&row.id);
+        if of_job.needs.is_some() {
+            let is_current = row.job.as_ref().map_or(0, |own| own.version) == job.version;
+            let has_verdict = row.health.is_some_and(|health| health.healthy.is_some());
+            set_member(&mut indexes.without_verdict, &row.id, start.is_some() && is_current && !has_verdict);
+            return;
+        }
+        indexes.starts.extend(start.map(|entry| AllocStart { entry, alloc: row.id.clone() }));
+        while indexes.starts.first().is_some_and(|first| start_of(&first.alloc) != Some(first.entry)) {
+            indexes.starts.pop_first();
+        }
+    }
+
+    /// Notes whether the job excludes the allocation's node. Returns whether that has changed.
+    fn check_place(&mut self, row: &Alloc, job: &Job, exists: bool) -> bool {
+        let Some(tracked) = self.jobs.get_mut(&job.key) else { return false };
+        let is_live = exists && !job.stop && !row.is_terminal();
+        let needs = tracked.needs.as_ref().and_then(|needs| needs.group(&row.task_group)).filter(|_| is_live);
+        if needs.zip(self.nodes.get(&row.node_id)).is_some_and(|(needs, node)| needs.exclusion(node).is_some()) {
+            tracked.allocs.misplaced.entry(row.id.clone()).or_insert(self.now);
+            return true;
+        }
+        tracked.allocs.misplaced.remove(&row.id).is_some()
+    }
+
+    /// Finds the jobs that now should run on the node, or should not.
+    pub(super) fn node_changed(&mut self, node: &Id, state: &State) {
+        for job in Vec::from_iter(self.system_jobs.iter().filter_map(|key| state.job(key))) {
+            // A job that belongs on no node has a problem, which depends on the nodes that it does not fit too.
+            if self.cover(job, node) || self.job(&job.key).allocs.groups.iter().all(|group| group.nodes.is_empty()) {
+                self.changes.jobs.push(job.key.clone());
+            }
+        }
+        for alloc in Vec::from_iter(self.allocs_on(node).filter_map(|id| state.alloc(id))) {
+            let job = state.job(&alloc.job_key).filter(|job| belongs_to(alloc, job));
+            if job.is_some_and(|job| self.check_place(alloc, job, true)) {
+                self.changes.jobs.push(alloc.job_key.clone());
+            }
+        }
+    }
+
+    /// Drops the allocations that have recovered or were replaced since they last changed.
+    pub fn settle(&mut self, key: &JobKey, state: &State) {
+        let Some(job) = self.jobs.get_mut(key).filter(|job| !job.allocs.unsettled.is_empty()) else { return };
+        let mut unsettled = std::mem::take(&mut job.allocs.unsettled);
+        unsettled.retain(|id| {
+            state
+                .alloc(id)
+                .zip(self.allocs.get(id))
+                .is_some_and(|(row, tracked)| !job.allocs.is_settled(row, tracked, self.now))
+        });
+        // Each pass over the set takes as long as the set ever was.
+        unsettled.shrink_to(4 * unsettled.len());
+        job.allocs.troubled.retain(|id| unsettled.contains(id));
+        job.allocs.unsettled = unsettled;
+    }
+}

@@ -1,0 +1,178 @@
+//! Decides which nodes a system job belongs on. A node counts only if Nomad would certainly choose it, or has done so.
+
+use std::cmp::Reverse;
+
+use foldhash::{HashMap, HashSet};
+
+use crate::cluster::health::HealthRecord;
+use crate::cluster::health::counts::{AllocPhase, Slot};
+use crate::cluster::health::nodes::TrackedNode;
+use crate::cluster::model::needs::GroupNeeds;
+use crate::cluster::model::statuses::HasAllocStatus;
+use crate::cluster::placement::NodeNeed;
+use crate::fsm::id::Id;
+use crate::fsm::row::{Alloc, Job};
+
+/// A node, and a group by its position in the job.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct GroupOnNode {
+    group: usize,
+    node: Id,
+}
+
+/// The allocations that a `distinct_property` counts together, and how many it allows.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct ValueLimit<'t> {
+    /// `None` if all groups of the job share the limit.
+    group: Option<usize>,
+    property: &'t str,
+    value: &'t str,
+    allowed: usize,
+}
+
+/// A group that runs or could run on a node, and so counts against limits.
+struct Contender<'t> {
+    place: GroupOnNode,
+    limits: HashSet<ValueLimit<'t>>,
+    slot: Option<&'t Slot>,
+    is_live: bool,
+}
+
+impl HealthRecord {
+    /// Decides again after a change of one node, or of the job's allocations on it. Returns whether to check the job.
+    pub(super) fn cover(&mut self, job: &Job, node: &Id) -> bool {
+        let groups = self.job(&job.key).needs.as_ref().and_then(|needs| needs.groups());
+        // With `distinct_property`, what happens on one node changes what belongs on others.
+        if groups.is_some_and(|groups| groups.iter().any(|group| !group.distinct.is_empty())) {
+            return self.cover_all(job);
+        }
+        self.cover_node(job, node, &HashSet::default())
+    }
+
+    pub(super) fn cover_all(&mut self, job: &Job) -> bool {
+        let surplus = self.surplus(job);
+        let known = self.job(&job.key).allocs.groups.iter().flat_map(|group| &group.nodes);
+        let removed = known.filter(|node| !self.nodes.contains_key(*node));
+        let mut has_changed = false;
+        for node in Vec::from_iter(self.nodes.keys().chain(removed).cloned()) {
+            has_changed |= self.cover_node(job, &node, &surplus);
+        }
+        has_changed
+    }
+
+    fn cover_node(&mut self, job: &Job, id: &Id, surplus: &HashSet<GroupOnNode>) -> bool {
+        let Some(needs) = self.job(&job.key).needs.clone() else { return false };
+        let Some(groups) = needs.groups() else { return false };
+        let mut has_changed = false;
+        for (group, needs) in groups.iter().enumerate() {
+            let node = self.nodes.get(id).filter(|node| {
+                is_enabled(job, needs)
+                    && (surplus.is_empty() || !surplus.contains(&GroupOnNode { group, node: id.clone() }))
+                    && (needs.is_decidable(node) || self.has_chosen(job, needs, id))
+            });
+            if let Some(tracked) = self.jobs.get_mut(&job.key) {
+                has_changed |= tracked.allocs.cover(needs, id, node, self.now);
+            }
+        }
+        has_changed
+    }
+
+    /// Lets an allocation stand in for its node, if the evidence lacks that.
+    pub(super) fn cover_unknown_node(&mut self, job: &Job, alloc: &Alloc) {
+        let (node, now) = (&alloc.node_id, self.now);
+        let Some(needs) = self.job(&job.key).needs.as_ref().and_then(|needs| needs.group(&alloc.task_group)) else {
+            return;
+        };
+        if self.nodes.contains_key(node)
+            || alloc.client_status().is_out_of_contact()
+            || alloc.is_server_terminal()
+            || !self.has_chosen(job, needs, node)
+        {
+            return;
+        }
+        let works = self.slot_of(job, needs, node).is_some_and(|slot| slot.count.working > 0);
+        for group in self.job_mut(&job.key).allocs.groups.iter_mut().filter(|group| group.name == alloc.task_group) {
+            group.nodes.insert(node.clone());
+            if !works {
+                group.lacking.entry(node.clone()).or_insert(now);
+            }
+        }
+    }
+
+    fn slot_of(&self, job: &Job, needs: &GroupNeeds, node: &Id) -> Option<&Slot> {
+        let allocs = &self.job(&job.key).allocs;
+        allocs.slot_on(allocs.group(&needs.name)?, node)
+    }
+
+    fn is_live(&self, slot: &Slot) -> bool {
+        slot.allocs.iter().any(|id| self.alloc(id).phase != Some(AllocPhase::Ended))
+    }
+
+    /// Whether an allocation shows that Nomad wants the group on the node. One that the scheduler stopped does not,
+    /// because the node may no longer fit. Nor does one that ended before the job's current version.
+    fn has_chosen(&self, job: &Job, needs: &GroupNeeds, node: &Id) -> bool {
+        self.slot_of(job, needs, node).is_some_and(|slot| {
+            let last = slot.allocs.last().map(|id| self.alloc(id));
+            self.is_live(slot)
+                || last.is_some_and(|last| last.stopped.is_none() && last.changed.index > job.job_modify_index)
+        })
+    }
+
+    fn contenders<'t>(&'t self, job: &Job, group: usize, needs: &'t GroupNeeds) -> Vec<Contender<'t>> {
+        let contender = |(id, node): (&Id, &'t TrackedNode)| {
+            let slot = self.slot_of(job, needs, id);
+            let is_live = slot.is_some_and(|slot| self.is_live(slot));
+            // A node with a broken driver can still be expected to run the group.
+            let fits = || needs.objections(node).all(|objection| matches!(objection, NodeNeed::Driver(_)));
+            let limits = needs.distinct.iter().filter_map(|rule| {
+                Some(ValueLimit {
+                    group: (!rule.is_for_job).then_some(group),
+                    property: &rule.property,
+                    value: node.resolve(&rule.property)?,
+                    allowed: rule.allowed,
+                })
+            });
+            (is_live || (is_enabled(job, needs) && node.takes_work && fits())).then(|| Contender {
+                place: GroupOnNode { group, node: id.clone() },
+                limits: limits.collect(),
+                slot,
+                is_live,
+            })
+        };
+        self.nodes.iter().filter_map(contender).collect()
+    }
+
+    /// The places that `distinct_property` may leave empty. Where more nodes fit than it allows, Nomad chooses among
+    /// them. The job then belongs where it runs and, as far as the limit has room, where it ran last.
+    fn surplus(&self, job: &Job) -> HashSet<GroupOnNode> {
+        let groups = self.job(&job.key).needs.iter().filter_map(|needs| needs.groups()).flatten().enumerate();
+        let limited = groups.filter(|(_, needs)| !needs.distinct.is_empty());
+        let mut contenders = Vec::from_iter(limited.flat_map(|(group, needs)| self.contenders(job, group, needs)));
+        contenders.sort_by_key(|own| {
+            (!own.is_live, Reverse(own.slot.map(|slot| slot.placed)), own.place.group, own.place.node.clone())
+        });
+        let mut demand: HashMap<ValueLimit<'_>, usize> = HashMap::default();
+        for limit in contenders.iter().flat_map(|own| &own.limits) {
+            *demand.entry(*limit).or_default() += 1;
+        }
+        let mut used: HashMap<ValueLimit<'_>, usize> = HashMap::default();
+        let mut surplus = HashSet::default();
+        for Contender { place, limits, slot, is_live } in contenders {
+            let is_contested = limits.iter().any(|limit| demand.get(limit).is_some_and(|n| *n > limit.allowed));
+            let has_room = limits.iter().all(|limit| used.get(limit).copied().unwrap_or(0) < limit.allowed);
+            if is_live || !is_contested || (slot.is_some() && has_room) {
+                for limit in limits {
+                    *used.entry(limit).or_default() += 1;
+                }
+            } else {
+                surplus.insert(place);
+            }
+        }
+        surplus
+    }
+}
+
+/// A count of 0 switches a group off.
+fn is_enabled(job: &Job, needs: &GroupNeeds) -> bool {
+    job.groups.iter().any(|group| *group.name == *needs.name && group.count > 0)
+}

@@ -1,0 +1,117 @@
+//! What a job wants and has at one moment, and what that says of it. This is the only definition of "down".
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::acts::is_zero;
+use crate::cluster::words::names::named_enum;
+
+/// Whether one allocation does its work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AllocStanding {
+    Working,
+    NotWorking,
+    Unknown,
+}
+
+/// The allocations of one task group. For a system job, the numbers count nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupAllocs {
+    pub name: Arc<str>,
+    pub wanted: i64,
+    pub working: i64,
+    pub unknown: i64,
+    /// Those that Nomad calls running, whether they work or not.
+    pub running: i64,
+}
+
+named_enum! {
+    /// How much of its work a job or a group does. The worst state sorts last.
+    #[derive(Default)]
+    pub(crate) ServiceState {
+        #[default]
+        Whole = "whole",
+        /// Some allocations are known to work, but fewer than are wanted.
+        Degraded = "degraded",
+        /// No allocation is known to work, but one may.
+        Unknown = "unknown",
+        Down = "down",
+    }
+}
+
+/// The sum of a job's groups. Each counts up to what it wants, so that its canaries do not hide what another lacks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Capacity {
+    pub working: i64,
+    pub wanted: i64,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub unknown: i64,
+}
+
+impl GroupAllocs {
+    pub fn capacity(&self) -> Capacity {
+        let working = self.working.min(self.wanted);
+        Capacity { working, wanted: self.wanted, unknown: self.unknown.min(self.wanted.saturating_sub(working)) }
+    }
+
+    pub fn state(&self) -> ServiceState {
+        self.capacity().state()
+    }
+
+    /// Counts one allocation as `is` that was counted as `was`.
+    pub(super) fn recount(&mut self, was: AllocStanding, is: AllocStanding) {
+        for (standing, step) in [(was, -1), (is, 1)] {
+            match standing {
+                AllocStanding::Working => self.working = (self.working + step).max(0),
+                AllocStanding::Unknown => self.unknown = (self.unknown + step).max(0),
+                AllocStanding::NotWorking => {}
+            }
+        }
+    }
+}
+
+impl Capacity {
+    pub fn of(groups: &[GroupAllocs]) -> Self {
+        groups.iter().map(GroupAllocs::capacity).fold(Capacity::default(), |sum, group| Capacity {
+            working: sum.working.saturating_add(group.working),
+            wanted: sum.wanted.saturating_add(group.wanted),
+            unknown: sum.unknown.saturating_add(group.unknown),
+        })
+    }
+
+    /// The state of a single group with these numbers.
+    pub fn state(self) -> ServiceState {
+        match (self.working, self.unknown) {
+            _ if !self.is_short() => ServiceState::Whole,
+            (1.., _) => ServiceState::Degraded,
+            (_, 1..) => ServiceState::Unknown,
+            _ => ServiceState::Down,
+        }
+    }
+
+    /// Returns true if fewer allocations are known to work than are wanted.
+    pub fn is_short(self) -> bool {
+        self.working < self.wanted
+    }
+
+    /// The number of allocations that would be missing even if all unknown ones worked.
+    pub fn missing(self) -> i64 {
+        self.wanted.saturating_sub(self.working).saturating_sub(self.unknown).max(0)
+    }
+
+    /// Returns true if the time at one count also stands for the other.
+    pub fn is_same_count(self, other: Self) -> bool {
+        self.is_same_known_count(other) && self.unknown == other.unknown
+    }
+
+    /// Ignores the allocations whose state is unknown. If none works, the number that the job wants does not matter.
+    pub fn is_same_known_count(self, other: Self) -> bool {
+        self.working == other.working && (self.working == 0 || self.wanted == other.wanted)
+    }
+
+    /// Sorts the lowest count first. A count that is known to be low is lower than one that may be.
+    pub fn level(self) -> impl Ord + use<> {
+        (self.working.saturating_add(self.unknown), self.working)
+    }
+}

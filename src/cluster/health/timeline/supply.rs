@@ -1,0 +1,104 @@
+//! The counts of a job in the form in which sentences give them.
+
+use serde::{Deserialize, Serialize};
+
+use super::counts::{Capacity, GroupAllocs, ServiceState};
+use crate::cluster::acts::is_zero;
+use crate::cluster::words::{Tense, counted};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Supply {
+    /// The allocations that work. Ledgers store the number under this name.
+    pub running: i64,
+    pub wanted: i64,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub unknown: i64,
+    /// Set if the numbers are those of one group among several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
+    /// The numbers count nodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_by_node: bool,
+    /// The count leaves out allocations that Nomad calls running, because they do not work.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub counts_working: bool,
+    /// The most that the job wanted at another time with as few running, if that is more than `wanted`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub most_wanted: Option<i64>,
+}
+
+impl Supply {
+    /// Returns the sum of the groups, unless that would hide the state of the worst. `None` if nothing is wanted.
+    pub(super) fn of(groups: &[GroupAllocs], is_by_node: bool) -> Option<Self> {
+        let wanted = groups.iter().filter(|group| group.wanted > 0);
+        let worst = wanted.min_by_key(|group| (std::cmp::Reverse(group.state()), group.working))?;
+        let is_like_sum = worst.state() == ServiceState::Whole
+            || (worst.state() == Capacity::of(groups).state()
+                && groups.iter().all(|group| group.wanted == 0 || group.capacity().is_short()));
+        let is_apart = groups.len() > 1 && (is_by_node || !is_like_sum);
+        let counted = if is_apart { std::slice::from_ref(worst) } else { groups };
+        let Capacity { wanted, unknown, .. } = Capacity::of(counted);
+        let is_job_down = Capacity::of(groups).state() == ServiceState::Down;
+        Some(Supply {
+            running: counted.iter().map(|group| group.working).fold(0, i64::saturating_add),
+            wanted: if is_job_down { groups.iter().map(|group| group.wanted).fold(wanted, i64::max) } else { wanted },
+            unknown,
+            group: (is_apart && !is_job_down).then(|| worst.name.to_string()),
+            is_by_node,
+            most_wanted: None,
+            counts_working: (if is_job_down { groups } else { counted })
+                .iter()
+                .any(|group| group.working < group.running),
+        })
+    }
+
+    pub fn capacity(&self) -> Capacity {
+        Capacity { working: self.running, wanted: self.wanted, unknown: self.unknown }
+    }
+
+    pub fn is_short(&self) -> bool {
+        self.capacity().is_short()
+    }
+
+    pub fn is_worse_than(&self, other: &Supply) -> bool {
+        let rank = |supply: &Supply| {
+            let capacity = supply.capacity();
+            let is_only_group = capacity.working == 0 && supply.group.is_some();
+            (std::cmp::Reverse(capacity.state()), capacity.level(), is_only_group)
+        };
+        rank(self) < rank(other)
+    }
+
+    /// Returns the worse of two counts, or the earlier if neither is worse.
+    pub fn worse(earlier: Option<Self>, later: Option<Self>) -> Option<Self> {
+        match (earlier, later) {
+            (Some(earlier), Some(later)) if later.is_worse_than(&earlier) => Some(later),
+            (Some(earlier), Some(later)) => Some(earlier.with_demand_of(&later)),
+            (earlier, later) => earlier.or(later),
+        }
+    }
+
+    fn with_demand_of(mut self, other: &Supply) -> Self {
+        let wanted = other.most_wanted.unwrap_or(other.wanted);
+        let has_as_few = self.group == other.group && self.capacity().level() == other.capacity().level();
+        if has_as_few && (1..self.wanted).contains(&self.running) && wanted > self.wanted {
+            self.most_wanted = self.most_wanted.max(Some(wanted));
+        }
+        self
+    }
+
+    /// `2 of 3 running`, `runs on 3 of 4 nodes`. The verb is "work" if Nomad calls more allocations running.
+    pub fn words(&self, tense: Tense) -> String {
+        let Supply { running, wanted, .. } = self;
+        let group = self.group.as_ref().map(|group| format!(" in group {group}")).unwrap_or_default();
+        let (state, verb) = match (self.unknown, self.counts_working) {
+            (1.., _) => ("known to work", tense.pick("is known to work", "was known to work")),
+            (_, true) => ("working", tense.pick("works", "worked")),
+            (_, false) => ("running", tense.pick("runs", "ran")),
+        };
+        if self.is_by_node {
+            return format!("{verb} on {running} of {}{group}", counted(wanted, "node"));
+        }
+        format!("{running} of {wanted} {state}{group}")
+    }
+}

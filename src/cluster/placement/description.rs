@@ -1,0 +1,101 @@
+//! Names each need that a node's own description decides, and finds what a node has instead.
+
+use super::need::{Lack, Need};
+use super::reason::LONGEST_COMPARED;
+use super::request::{NeedAnswer, PlacementRequest};
+use super::{NodeNeed, devices, volumes};
+use crate::cluster::health::nodes::TrackedNode;
+use crate::cluster::model::GroupModel;
+use crate::cluster::model::constraints::Constraint;
+use crate::cluster::model::needs::GroupNeeds;
+
+/// A name that differs by at most this many letters may be the one that was meant.
+const TYPO_DISTANCE: usize = 2;
+
+impl GroupNeeds {
+    /// Names a need of the allocation with this number. Without the `group`, every constraint counts as the author's.
+    pub fn name_of(&self, need: NodeNeed<'_>, group: Option<GroupModel<'_>>, number: i64) -> Need {
+        match need {
+            NodeNeed::Pool => Need::Pool { name: self.pool.clone() },
+            NodeNeed::Datacenter => Need::Datacenter { names: self.datacenters.clone() },
+            NodeNeed::Constraint(constraint) => {
+                let (text, value) = (constraint.to_string(), constraint.right.clone());
+                let property = constraint.property().map(str::to_owned);
+                match (group.and_then(|group| group.feature_behind(constraint)), property) {
+                    (Some(name), Some(property)) => Need::Feature { name, text, property, value },
+                    (_, property) => Need::Constraint { text, property, value },
+                }
+            }
+            NodeNeed::Driver(name) => Need::Driver { name: name.to_owned() },
+            NodeNeed::HostVolume(volume) => {
+                Need::HostVolume { name: volume.name_for(number), per_alloc: volume.is_per_alloc }
+            }
+            NodeNeed::NetworkMode(name) => Need::NetworkMode { name: name.to_owned() },
+            NodeNeed::HostNetwork(name) => Need::HostNetwork { name: name.to_owned() },
+            NodeNeed::Device(device) => Need::Device {
+                name: device.name.clone(),
+                count: devices::total_count(device, self),
+                constraints: device.constraints.iter().map(ToString::to_string).collect(),
+            },
+        }
+    }
+}
+
+impl PlacementRequest<'_> {
+    pub(super) fn require_description(&mut self, group: GroupModel<'_>) {
+        let (needs, context) = (self.needs, self.context);
+        for need in needs.of_node() {
+            let name = needs.name_of(need, Some(group), context.number);
+            let is_derived = matches!(name, Need::Feature { .. });
+            self.require(name, move |node, usage| match (need, needs.is_met(need, node)) {
+                (_, None) => NeedAnswer::Unknown,
+                (NodeNeed::HostVolume(volume), _) => volumes::host_volume(volume, context, node, usage),
+                (NodeNeed::Device(device), _) => devices::answer(device, needs, node, usage),
+                (_, Some(true)) => NeedAnswer::Met,
+                (NodeNeed::Pool, _) => NeedAnswer::unmet(Lack::Different, [&*node.pool]),
+                (NodeNeed::Datacenter, _) => NeedAnswer::unmet(Lack::Different, [&node.datacenter]),
+                (NodeNeed::Constraint(constraint), _) => property(constraint, is_derived, node),
+                (NodeNeed::Driver(name), _) => driver(name, node),
+                (NodeNeed::NetworkMode(_), _) => NeedAnswer::unmet(
+                    Lack::Missing,
+                    node.equipment.network_modes.iter().filter(|mode| !mode.is_empty()),
+                ),
+                (NodeNeed::HostNetwork(_), _) => {
+                    NeedAnswer::unmet(Lack::Missing, node.equipment.addresses.iter().map(|address| &address.network))
+                }
+            });
+        }
+        self.require(Need::ReadyNode, |node, _| {
+            if node.takes_work { NeedAnswer::Met } else { NeedAnswer::unmet(Lack::Unavailable, [&node.standing]) }
+        });
+    }
+}
+
+fn property<'n>(constraint: &Constraint, is_derived: bool, node: &'n TrackedNode) -> NeedAnswer<'n> {
+    let Some(name) = constraint.property() else { return NeedAnswer::lacking(Lack::Different) };
+    match node.property(name) {
+        Some(value) => NeedAnswer::unmet(Lack::Different, [value]),
+        None if is_derived => NeedAnswer::lacking(Lack::Missing),
+        None => NeedAnswer::unmet(Lack::Missing, node.property_names().filter(|own| may_be_meant(own, name))),
+    }
+}
+
+/// Returns true if `asked` may be a mistake for `own`, as `meta.rakc` and `attr.rack` are for `meta.rack`.
+pub(super) fn may_be_meant(own: &str, asked: &str) -> bool {
+    let [own, asked] = [own, asked].map(|name| {
+        let key = name.split_once('.').map_or(name, |(_, key)| key);
+        key.strip_prefix("unique.").unwrap_or(key)
+    });
+    let allowed = TYPO_DISTANCE.min(asked.len() / 3);
+    own.len() <= LONGEST_COMPARED
+        && own.len().abs_diff(asked.len()) <= allowed
+        && strsim::osa_distance(own, asked) <= allowed
+}
+
+fn driver<'n>(name: &str, node: &'n TrackedNode) -> NeedAnswer<'n> {
+    match node.driver(name) {
+        Some(driver) if driver.is_detected => NeedAnswer::unmet(Lack::Unhealthy, &driver.description),
+        Some(driver) if driver.description.is_some() => NeedAnswer::unmet(Lack::Undetected, &driver.description),
+        _ => NeedAnswer::unmet(Lack::Missing, node.drivers.iter().map(|own| &own.name).filter(|own| node.can_run(own))),
+    }
+}

@@ -1,0 +1,77 @@
+//! The words for what happened to a task.
+
+use super::colon;
+use crate::cluster::acts::tasks::RestartReason;
+use crate::cluster::acts::trouble::{BadExit, FailedTask, TaskEventFacts, Trouble};
+use crate::cluster::acts::{TaskMessage, TaskRestart, TaskTrouble, VariableWrite};
+
+impl Trouble {
+    /// What follows "task main".
+    pub(crate) fn words(&self) -> String {
+        trouble(self)
+    }
+}
+
+pub(super) fn task_trouble(TaskTrouble { task, what, is_last_repeat }: &TaskTrouble) -> String {
+    let outlook = if *is_last_repeat { "; it is not restarted again" } else { "" };
+    format!("task {task} {}{outlook}", trouble(what))
+}
+
+pub(super) fn task_restart(TaskRestart { task, reason, trouble: failure, after }: &TaskRestart) -> String {
+    let because = match (reason, failure) {
+        (Some(RestartReason::Crash), Some(failure)) => return format!("task {task} {}; it restarts", trouble(failure)),
+        (Some(reason), _) => format!(" because {}", reason.words()),
+        (None, _) => "; the event with the reason is gone".to_owned(),
+    };
+    let check = match failure {
+        Some(Trouble::Killed { message: Some(message) }) => Some(message.trim_start_matches("healthcheck: ")),
+        _ => None,
+    };
+    format!("task {task} restarts{because}{}{}", colon(check), after.as_ref().map(after_write).unwrap_or_default())
+}
+
+fn after_write(VariableWrite { path, by, index, is_deletion }: &VariableWrite) -> String {
+    let write = match (by, is_deletion) {
+        (Some(by), false) => format!("{by} wrote variable {path}"),
+        (Some(by), true) => format!("{by} deleted variable {path}"),
+        (None, false) => format!("variable {path} was written"),
+        (None, true) => format!("variable {path} was deleted"),
+    };
+    format!(", after {write} at entry {index}")
+}
+
+pub(super) fn task_kill(TaskMessage { task, message }: &TaskMessage) -> String {
+    format!("task {task} is being stopped{}", colon(message.as_deref()))
+}
+
+pub(super) fn unhealthy(TaskMessage { task, message }: &TaskMessage) -> String {
+    format!("task {task} is reported as unhealthy{}", colon(message.as_deref()))
+}
+
+fn trouble(trouble: &Trouble) -> String {
+    match trouble {
+        Trouble::Exit { code, signal: 0 } => format!("ended with exit code {code}"),
+        Trouble::Exit { code, signal } => format!("was killed by signal {signal} (exit code {code})"),
+        Trouble::OutOfMemory => "ran out of memory (OOM kill)".to_owned(),
+        Trouble::NotRestored => "was gone when its client started again, as after a reboot".to_owned(),
+        Trouble::Killed { message } => format!("was stopped by its client{}", colon(message.as_deref())),
+        Trouble::NotStarted { step, message } => format!("did not start: {step}{}", colon(message.as_deref())),
+        Trouble::WaitsForTemplate { message } => format!("waits for a template{}", colon(message.as_deref())),
+    }
+}
+
+pub(super) fn task_event(TaskEventFacts { kind, exit, message }: &TaskEventFacts) -> String {
+    kind.to_lowercase() + &exit.map_or_else(|| colon(message.as_deref()), |exit| format!(", {}", bad_exit(exit)))
+}
+
+pub(super) fn failed_task(FailedTask { task, event }: &FailedTask) -> String {
+    format!("task {task}, {}", event.exit.map_or_else(|| event.kind.to_lowercase(), bad_exit))
+}
+
+fn bad_exit(exit: BadExit) -> String {
+    match exit {
+        BadExit::OutOfMemory => "out of memory".to_owned(),
+        BadExit::Code(code) => format!("exit code {code}"),
+        BadExit::Signal(signal) => format!("signal {signal}"),
+    }
+}

@@ -1,0 +1,245 @@
+//! What follows from a comparison of all entries: the verdict, who is ahead, what is committed and what is refuted.
+
+use std::collections::BTreeSet;
+use std::num::NonZero;
+
+use super::separation;
+use super::server::ComparedServer;
+use super::tally::{ComparisonTally, HeldEntry};
+use super::{
+    CommitProof, CommitSummary, Comparison, ComparisonVerdict, Configuration, Difference, DifferenceKind, Holders,
+    Missing, Newest, ServerSummary, Standing, Why,
+};
+use crate::cluster::words::counted;
+use crate::evidence::configuration::Server;
+use crate::evidence::window::StoreKind;
+use crate::types::{Index, Term};
+
+pub fn judge(mut tally: ComparisonTally<'_>) -> Comparison {
+    let parts = clusters(&tally);
+    // Servers of two clusters hold telling entries at the same index: all of them differ.
+    let mut across = tally.pairs.iter().filter(|pair| parts.get(pair.servers.0) != parts.get(pair.servers.1));
+    let foreign = across.any(|pair| pair.telling > 0 || pair.separation.is_some());
+    let separated = tally.pairs.iter().filter_map(|pair| Some((pair.servers, pair.separation.as_ref()?)));
+    let separation = separation::difference(&tally.servers, &separated.collect::<Vec<_>>());
+    let (committed, proof) = if foreign { Default::default() } else { committed(&tally) };
+    if foreign {
+        let strangers = strangers(&tally, &parts);
+        let has_same_groups = |proven: &Difference| {
+            proven.groups.iter().map(|group| &group.members).eq(strangers.groups.iter().map(|group| &group.members))
+        };
+        let detail =
+            separation.filter(has_same_groups).map_or_else(|| strangers.detail.clone(), |proven| proven.detail);
+        tally.differences = vec![Difference { detail, ..strangers }];
+        tally.left_out = 0;
+    } else if let Some(separation) = separation {
+        let place = tally.differences.partition_point(|other| other.first_index < separation.first_index);
+        tally.differences.insert(place, separation);
+    }
+    for difference in &mut tally.differences {
+        settle(difference, &tally.servers, proof.as_ref());
+    }
+    let servers = summaries(&tally.servers);
+    let alone = servers.iter().any(|server| server.shared_entries == 0);
+    let broken = servers.iter().any(|s| !s.damage.is_empty() || s.missing.iter().any(|m| m.why == Why::Hole));
+    let verdict = if foreign {
+        ComparisonVerdict::DifferentClusters
+    } else if tally.left_out > 0 || tally.differences.iter().any(|difference| difference.kind.counts()) {
+        ComparisonVerdict::Differ
+    } else if tally.shared.is_none() {
+        ComparisonVerdict::NotComparable
+    } else {
+        ComparisonVerdict::Same
+    };
+    Comparison {
+        schema_version: 1,
+        verdict,
+        complete: !alone && !broken,
+        servers,
+        shared: tally.shared,
+        most_up_to_date: newest(&tally.servers),
+        configuration: tally.configuration,
+        committed,
+        differences: tally.differences,
+        differences_left_out: NonZero::new(tally.left_out),
+    }
+}
+
+fn newest(all: &[ComparedServer<'_>]) -> Option<Newest> {
+    let best = all.iter().filter_map(|server| server.position).max()?;
+    let have = all.iter().filter(|server| server.position == Some(best));
+    let servers = have.map(|server| server.given.name.clone()).collect();
+    Some(Newest { servers, last_term: best.0, last_index: best.1 })
+}
+
+impl Configuration {
+    pub(super) fn new((index, servers): (Index, Vec<Server>)) -> Self {
+        let voters = servers.iter().filter(|server| server.suffrage == "Voter").count();
+        Configuration { index, voters, majority: voters / 2 + 1, servers }
+    }
+
+    /// Returns the configuration if `logs` logs can be counted as its servers to find a majority. Otherwise returns the
+    /// reason why they cannot.
+    pub(super) fn voting(known: Option<Self>, logs: usize) -> Result<Self, String> {
+        let known =
+            known.filter(|known| known.voters > 0).ok_or("the evidence does not show which servers are voters")?;
+        match known.servers.len() {
+            all if logs > all => Err(format!(
+                "you gave {logs} logs for {}, so some are copies or come from another time",
+                counted(all, "server")
+            )),
+            _ => Ok(known),
+        }
+    }
+
+    /// How many logs must hold an entry for a majority to have it. A path does not say which server it is, so some of the
+    /// holders may be without a vote.
+    pub(super) fn quorum(&self) -> usize {
+        self.majority + self.servers.len() - self.voters
+    }
+}
+
+/// By server, the lowest number of those known to be of the same cluster: their configurations name one
+/// server, or they share telling entries.
+fn clusters(tally: &ComparisonTally<'_>) -> Vec<usize> {
+    let ids = |n: usize| -> BTreeSet<&str> {
+        let configuration = tally.servers.get(n).and_then(|server| server.configuration.as_ref());
+        configuration.iter().flat_map(|c| &c.servers).map(|server| server.id.as_str()).collect()
+    };
+    let mut parts: Vec<usize> = (0..tally.servers.len()).collect();
+    for pair in &tally.pairs {
+        let (a, b) = pair.servers;
+        let (x, y) = (ids(a), ids(b));
+        // Any two clusters of a version may begin with the same few commands, so where the servers are known
+        // and others, the logs must be the same for the most part.
+        let enough = if x.is_empty() || y.is_empty() { 1 } else { pair.telling.div_ceil(2).max(1) };
+        let is_one_cluster = match &pair.separation {
+            Some(separation) if separation.lasts() => false,
+            Some(separation) if separation.has_ended() => true,
+            _ => pair.equal >= enough || !x.is_disjoint(&y),
+        };
+        if is_one_cluster && let (Some(&x), Some(&y)) = (parts.get(a), parts.get(b)) {
+            parts.iter_mut().filter(|part| **part == x.max(y)).for_each(|part| *part = x.min(y));
+        }
+    }
+    parts
+}
+
+fn strangers(tally: &ComparisonTally<'_>, parts: &[usize]) -> Difference {
+    let heads: BTreeSet<usize> = parts.iter().copied().collect();
+    let groups = heads.into_iter().map(|head| {
+        let members = (0..parts.len()).filter(|n| parts.get(*n) == Some(&head)).collect();
+        let position = tally.servers.get(head).and_then(|server| server.position);
+        Holders::of(&tally.servers, members, position.map_or(Term(0), |(term, _)| term))
+    });
+    Difference {
+        kind: DifferenceKind::DifferentClusters,
+        first_index: tally.shared.map_or(Index(0), |shared| shared.first_index),
+        last_index: tally.shared.map_or(Index(0), |shared| shared.last_index),
+        groups: groups.collect(),
+        detail: "most of their commands differ, and no entry shows that they were ever one cluster".into(),
+    }
+}
+
+impl Holders {
+    /// Servers that hold the same, by their numbers.
+    pub(super) fn of(servers: &[ComparedServer<'_>], members: Vec<usize>, term: Term) -> Self {
+        let servers = members.iter().filter_map(|n| Some(servers.get(*n)?.given.name.clone())).collect();
+        Holders { servers, members, term, ..Holders::default() }
+    }
+}
+
+/// How far entries are proven to be committed, and by which entry if a majority proves it (docs/nomad/storage.md 7, 3 and 4).
+fn committed(tally: &ComparisonTally<'_>) -> (CommitSummary, Option<HeldEntry>) {
+    let snapshot = tally.servers.iter().map(|server| server.applied).max().unwrap_or_default();
+    let proof = proof(tally);
+    let by_majority = proof.as_ref().ok().map(|held| held.index).filter(|index| *index >= snapshot);
+    let by_snapshot = (snapshot > Index(0)).then_some(CommitProof::Snapshot);
+    let by_entries = tally.servers.iter().map(|server| server.proven).max().unwrap_or_default();
+    let committed = CommitSummary {
+        proven_to: by_majority.unwrap_or(if by_snapshot.is_some() { snapshot } else { by_entries }),
+        by: by_majority.map(|_| CommitProof::Majority).or(by_snapshot),
+        majority_to: tally.held.as_ref().map(|held| held.index),
+        detail: proof.as_ref().err().cloned(),
+    };
+    (committed, proof.ok())
+}
+
+/// The last entry that a majority proves to be committed, or why it proves none.
+fn proof(tally: &ComparisonTally<'_>) -> Result<HeldEntry, String> {
+    let Configuration { voters, majority, servers, .. } = tally.voters.as_ref().map_err(String::clone)?;
+    let Some(HeldEntry { index, term, .. }) = &tally.held else {
+        let voters = counted(voters, "voter");
+        return Err(format!("the logs show no entry on a majority, which is {majority} of {voters}"));
+    };
+    // Whoever was elected later had the vote of one of any majority, which remembers that term.
+    let seen = |n: &usize| tally.servers.get(*n).and_then(|server| server.given.evidence.window.stable.current_term);
+    let nobody_later = |held: &HeldEntry| held.members.iter().all(|n| seen(n).is_some_and(|term| term <= held.term));
+    let all_here = tally.servers.iter().filter(|server| server.votes).count() == servers.len();
+    let rival = match all_here {
+        true => "a server without it has a later term and may win an election",
+        false => "a server whose log you did not give may have been elected later",
+    };
+    let proof = tally.safe.clone().filter(|held| all_here || nobody_later(held));
+    proof.ok_or_else(|| format!("a majority holds entry {index} of term {term}, but {rival}"))
+}
+
+/// Says of each side of a divergence whether it is proven or refuted.
+fn settle(difference: &mut Difference, servers: &[ComparedServer<'_>], proof: Option<&HeldEntry>) {
+    if difference.kind != DifferenceKind::Divergence {
+        return;
+    }
+    let first = difference.first_index;
+    let proves = |n: &usize| {
+        let Some(server) = servers.get(*n) else { return false };
+        let held = proof.is_some_and(|held| held.index >= first && held.members.contains(n));
+        !server.holes.iter().any(|hole| hole.0 > first) && (server.applied.max(server.proven) >= first || held)
+    };
+    let proven: Vec<bool> = difference.groups.iter().map(|group| group.members.iter().any(proves)).collect();
+    let settled = proven.iter().filter(|proven| **proven).count() == 1;
+    for (group, proven) in difference.groups.iter_mut().zip(proven) {
+        group.standing = Some(match (settled, proven) {
+            (false, _) => Standing::Unknown,
+            (true, true) => Standing::Proven,
+            (true, false) => Standing::Refuted,
+        });
+    }
+}
+
+fn summaries(servers: &[ComparedServer<'_>]) -> Vec<ServerSummary> {
+    let bounds = |server: &ComparedServer<'_>| server.given.evidence.log.bounds();
+    let first = servers.iter().filter_map(bounds).map(|(first, _)| first).min();
+    let last = servers.iter().filter_map(bounds).map(|(_, last)| last).max();
+    let summary = |server: &ComparedServer<'_>| {
+        let window = &server.given.evidence.window;
+        ServerSummary {
+            path: server.given.name.clone(),
+            store: window.store,
+            first_index: bounds(server).map(|(first, _)| first),
+            last_index: bounds(server).map(|(_, last)| last),
+            last_term: server.position.map(|(term, _)| term),
+            entries: server.entries,
+            shared_entries: server.shared,
+            snapshot_index: server.given.snapshot().map(|info| info.index),
+            current_term: window.stable.current_term,
+            content_compared: window.store != StoreKind::Json,
+            missing: first.zip(last).map(|all| missing(server, all)).unwrap_or_default(),
+            damage: server.damage.clone(),
+        }
+    };
+    servers.iter().map(summary).collect()
+}
+
+/// What a server lacks of all that anybody has.
+fn missing(server: &ComparedServer<'_>, (first, last): (Index, Index)) -> Vec<Missing> {
+    let run = |first_index, last_index, why| Missing { first_index, last_index, why };
+    // Without a log, a server goes on after its snapshot.
+    let own = server.given.evidence.log.bounds().unwrap_or((server.applied.next(), server.applied));
+    let compacted = (own.0 > first).then(|| run(first, own.0.prev().min(last), Why::Compacted));
+    // A restore skips an index, whether or not its snapshot was copied.
+    let is_covered = |last: Index| server.applied >= last || server.given.evidence.restored_at(last);
+    let why = |last: Index| if is_covered(last) { Why::Snapshot } else { Why::Hole };
+    let holes = server.holes.iter().map(|(first, last)| run(*first, *last, why(*last)));
+    let behind = (own.1 < last).then(|| run(own.1.next().max(first), last, Why::Behind));
+    compacted.into_iter().chain(holes).chain(behind).collect()
+}

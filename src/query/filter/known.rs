@@ -1,0 +1,290 @@
+//! Whether the things that a filter names exist: a typo must not look like a clean result.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+
+use super::parse::list_advice;
+use super::senders::{KnownSecret, identity_name};
+use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value, carried};
+use crate::cluster::acts::{decode, senders};
+use crate::cluster::coverage::of_unknown_name;
+use crate::entry::body::acl::TokenNames;
+use crate::entry::message::Message;
+use crate::entry::wire::Wire;
+use crate::error::Error;
+use crate::evidence::msgpack::Reader;
+use crate::evidence::{Evidence, Record, Scanned, last_entry_of};
+use crate::fsm::id::Id;
+use crate::fsm::rules::Rules;
+use crate::fsm::state::State;
+use crate::fsm::table::TableName;
+use crate::replay::base::Base;
+use crate::replay::snapshots::restored_coverage;
+use crate::replay::start;
+use crate::rows::{self, LogBodies};
+use crate::types::{Index, Term, Version, suggest};
+
+/// The accessor, name and secret of an ACL token.
+type SenderToken = [String; 3];
+
+const TOKEN_FIELDS: [&str; 3] = ["AccessorID", "Name", "SecretID"];
+
+/// A token without a name goes by its accessor.
+fn is_meant(value: &Value, [accessor, name, _]: &SenderToken) -> bool {
+    value.fits_sender(if name.is_empty() { accessor } else { name }, Some(accessor))
+}
+
+/// What a filter wants and nothing had so far.
+struct Sought<'f> {
+    condition: &'f Condition,
+    value: &'f Value,
+    /// What the evidence has instead.
+    others: BTreeSet<String>,
+}
+
+impl Sought<'_> {
+    /// `limit` says what the evidence cannot show, and follows "not found".
+    fn complaint(&self, limit: &str) -> String {
+        let typed = self.value.typed().unwrap_or_default();
+        let hint = match list_advice(&typed) {
+            Some(advice) => format!("; {advice}"),
+            None => suggest::hint(&typed, self.others.iter().map(String::as_str)),
+        };
+        format!("--filter {}={typed}: not found{limit}{hint}", self.condition.key.name())
+    }
+
+    fn is_still_missing<'t>(&mut self, texts: impl IntoIterator<Item = &'t str>) -> bool {
+        for text in texts {
+            if self.condition.key.fits(self.value, text) {
+                return false;
+            }
+            if !self.others.contains(text) {
+                self.others.insert(text.to_owned());
+            }
+        }
+        true
+    }
+
+    fn is_missing_in(&mut self, facts: &Facts<'_>) -> bool {
+        let key = self.condition.key;
+        let jobs = facts.jobs.iter().filter_map(|job| key.of_job(job));
+        !facts.jobs.iter().any(|job| key.fits_job(self.value, job))
+            && self.is_still_missing(key.of_row(facts).iter().map(|text| &**text).chain(jobs))
+    }
+}
+
+impl Filter {
+    /// Refuses a job, namespace, ID or sender that appears nowhere in the evidence, and learns the tokens of senders.
+    /// To be called before [`Filter::matches`].
+    pub fn check(&self, evidence: &Evidence) -> Result<(), Error> {
+        let snapshots = evidence.snapshots.iter().map(|snapshot| (snapshot.info().index, snapshot.info().term));
+        if let Some((index, term)) = snapshots.chain(last_entry_of(&*evidence.log)).max() {
+            self.check_numbers(index, term)?;
+        }
+        let required = self.conditions.iter().filter(|condition| condition.must_exist);
+        let padded = Vec::from_iter(required.flat_map(|condition| &condition.values).filter_map(|value| match value {
+            Value::Padded { is_exact, .. } => Some(is_exact),
+            _ => None,
+        }));
+        if !padded.is_empty() {
+            padded.iter().for_each(|is_exact| is_exact.set(true));
+            if self.check_names(evidence).is_ok() {
+                return Ok(());
+            }
+            padded.iter().for_each(|is_exact| is_exact.set(false));
+        }
+        self.check_names(evidence)
+    }
+
+    /// Does what [`Filter::check`] does, for the counts in a ledger, which has these jobs and ends at this entry.
+    pub(crate) fn check_stored(&self, jobs: Vec<JobFact<'_>>, index: Index, term: Term) -> Result<(), Error> {
+        self.check_numbers(index, term)?;
+        let facts = Facts { jobs, ..Facts::of(index, term, EntryType::Snapshot) };
+        let mut sought = self.sought();
+        sought.retain_mut(|sought| sought.is_missing_in(&facts));
+        sought.first().map_or(Ok(()), |missing| Err(Error::Usage(missing.complaint(""))))
+    }
+
+    fn sought(&self) -> Vec<Sought<'_>> {
+        // A valid status that no job has is no mistake.
+        let named = self.conditions.iter().filter(|c| c.must_exist && c.key.needs_body() && c.key != Key::Status);
+        named
+            .flat_map(|condition| condition.values.iter().map(move |value| (condition, value)))
+            .filter(|(condition, value)| !value.fits("") || condition.key != Key::Parent && !value.is_pattern())
+            .filter(|(condition, value)| condition.key != Key::By || !value.fits_tokenless_sender())
+            .map(|(condition, value)| Sought { condition, value, others: BTreeSet::new() })
+            .collect()
+    }
+
+    fn check_names(&self, evidence: &Evidence) -> Result<(), Error> {
+        let mut sought = self.sought();
+        let mut tokens = Vec::new();
+        self.token_secrets.borrow_mut().clear();
+        // The log has every entry before this one. A token that none of them creates cannot have sent any of them.
+        let mut first_missing = Index(1);
+        let needs_tokens = self.conditions.iter().any(|condition| condition.key == Key::By);
+        let (mut nodes, needs_nodes) = (BTreeSet::new(), !self.node_names().is_empty());
+        let is_done = |sought: &[Sought<'_>]| sought.is_empty() && !needs_tokens && !needs_nodes;
+        if let Some((first, last)) = evidence.log.bounds().filter(|_| !is_done(&sought)) {
+            evidence.log.scan(first..=last, &mut |scanned| {
+                if let Scanned::Entry(record) = scanned {
+                    if record.index == first_missing {
+                        first_missing = first_missing.next();
+                    }
+                    let facts = carried::facts(&record).0;
+                    sought.retain_mut(|sought| sought.is_missing_in(&facts));
+                    if needs_tokens && facts.sender.is_some() {
+                        let name = identity_name(&record);
+                        sought
+                            .retain_mut(|sought| sought.condition.key != Key::By || sought.is_still_missing([&*name]));
+                    }
+                    if needs_nodes && !facts.nodes.is_empty() {
+                        nodes.extend(registered_node(&record));
+                    }
+                    // Upserts and the bootstrap of ACL tokens.
+                    if needs_tokens && matches!(facts.kind, EntryType::Command(21 | 23)) {
+                        for token in tokens_of(&record) {
+                            self.learn_secret(&token, record.index.min(first_missing));
+                            tokens.push(token);
+                        }
+                    }
+                }
+                if is_done(&sought) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            })?;
+        }
+        for snapshot in &evidence.snapshots {
+            if is_done(&sought) || !snapshot.is_usable() {
+                continue;
+            }
+            let rules = Rules::for_version(Version::NEWEST);
+            let (fsm, _) = start::at(evidence, Base::Snapshot(snapshot.info().index), &rules, ())?;
+            let facts = facts_of(fsm.state());
+            sought.retain_mut(|sought| sought.is_missing_in(&facts));
+            let bodies = LogBodies::of(evidence);
+            for (id, node) in rows::all(TableName::Nodes, fsm.state()).iter().filter(|_| needs_nodes) {
+                nodes.insert((id.key.id.to_string(), node.build(&bodies)?.text("Name").to_owned()));
+            }
+            for (_, token) in rows::all(TableName::AclTokens, fsm.state()).iter().filter(|_| needs_tokens) {
+                let row = token.build(&bodies)?;
+                let token = TOKEN_FIELDS.map(|field| row.text(field).to_owned());
+                self.learn_secret(&token, snapshot.info().index.min(first_missing));
+                tokens.push(token);
+            }
+        }
+        nodes.iter().for_each(|(id, name)| self.learn_node(id, name));
+        let names: Vec<String> = nodes.iter().map(|(_, name)| name.to_ascii_lowercase()).collect();
+        sought.retain_mut(|sought| {
+            sought.condition.key != Key::Node || sought.is_still_missing(names.iter().map(String::as_str))
+        });
+        for condition in self.sender_conditions() {
+            let meant = tokens.iter().filter(|token| condition.values.iter().any(|value| is_meant(value, token)));
+            condition.learned.replace(meant.map(|[.., secret]| secret.clone()).collect());
+        }
+        for Sought { others, .. } in sought.iter_mut().filter(|sought| sought.condition.key == Key::By) {
+            others.extend(tokens.iter().flat_map(|[accessor, name, _]| [accessor, name]).cloned());
+        }
+        sought.retain(|sought| {
+            sought.condition.key != Key::By || !tokens.iter().any(|token| is_meant(sought.value, token))
+        });
+        let Some(missing) = sought.first() else { return Ok(()) };
+        if let Some(coverage) = restored_coverage(evidence)? {
+            let table = match missing.condition.key {
+                Key::Alloc => TableName::Allocs,
+                Key::Eval => TableName::Evals,
+                Key::Deployment => TableName::Deployments,
+                Key::Node => TableName::Nodes,
+                Key::By => TableName::AclTokens,
+                _ => TableName::Jobs,
+            };
+            return Err(of_unknown_name(missing.complaint(""), &[table], &coverage));
+        }
+        let limit = if evidence.log.bounds().is_none() { crate::cluster::words::BACKUP_LACKS_THE_PAST } else { "" };
+        Err(Error::Usage(missing.complaint(limit)))
+    }
+
+    fn learn_secret(&self, [.., secret]: &SenderToken, since: Index) {
+        let mut secrets = self.token_secrets.borrow_mut();
+        let known = secrets.entry(secret.to_ascii_lowercase()).or_insert(KnownSecret { secret: secret.clone(), since });
+        known.since = known.since.min(since);
+    }
+
+    /// True if the filter selects a snapshot as a moment. It counts as an entry that carries all its objects, but
+    /// `KEY!=VALUE` does not reject it for having one of them.
+    #[doc(hidden)]
+    pub fn matches_snapshot(&self, state: &State, index: Index, term: Term, last: Index) -> bool {
+        if self.matches(&Facts::of(index, term, EntryType::Snapshot), last) {
+            return true;
+        }
+        let mut positive = self.clone();
+        positive.conditions.retain(|condition| !(condition.negated && condition.key.needs_body()));
+        positive.matches(&Facts { index, term, ..facts_of(state) }, last)
+    }
+
+    /// Refuses a single index or term after the end of the evidence. A range may reach beyond it.
+    fn check_numbers(&self, index: Index, term: Term) -> Result<(), Error> {
+        for condition in self.conditions.iter().filter(|condition| !condition.negated) {
+            let last = if condition.key == Key::Term { term.0 } else { index.0 };
+            if let [Value::Numbers(from, to)] = condition.values[..]
+                && from == to
+                && from > last
+            {
+                let key = condition.key.name();
+                return Err(Error::Usage(format!("--filter {key}={from}: not found; the last {key} is {last}")));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The ID and the name of the node that an entry registers.
+fn registered_node(record: &Record<'_>) -> Option<(String, String)> {
+    let Message::NodeRegister(register) = decode(record)? else { return None };
+    let node = register.node.as_ref()?;
+    Some((node.id.to_string(), senders::text_at(record.data, node.at, b"Name")?.to_string()))
+}
+
+pub(super) fn tokens_of(record: &Record<'_>) -> Vec<SenderToken> {
+    let body = record.data.get(1..).unwrap_or_default();
+    // A token that cannot be decoded has no name either.
+    let TokenNames { token, tokens, .. } = TokenNames::read(&mut Reader::new(body)).unwrap_or_default();
+    tokens.iter().chain(&token).map(|t| [&t.accessor, &t.name, &t.secret].map(ToString::to_string)).collect()
+}
+
+/// Everything that a state has, as if one entry carried it.
+fn facts_of(state: &State) -> Facts<'_> {
+    let mut facts = Facts::of(Index(0), Term(0), EntryType::Snapshot);
+    facts.jobs =
+        state.jobs().map(|job| JobFact { parent: Some((&*job.parent_id).into()), ..JobFact::of(&job.key) }).collect();
+    // Evaluations and allocations can outlive their job.
+    let owners = state.evals().map(|row| &row.job).chain(state.allocs().map(|row| &row.job_key));
+    facts.jobs.extend(owners.filter(|job| state.job(job).is_none()).map(JobFact::of));
+    // A printed state can have the summaries without their jobs, and any of those may be a parent. So is a job
+    // that still counts children which are gone.
+    for (job, summary) in state.summaries() {
+        if state.job(job).is_none() || summary.children.is_some_and(|children| children.as_array() != [0; 3]) {
+            facts.jobs.push(JobFact { parent: Some((&*job.id).into()), ..JobFact::of(job) });
+        }
+    }
+    facts.jobs.extend(
+        state
+            .rows(TableName::Namespaces)
+            .map(|(key, _)| JobFact { namespace: Some((&*key.id).into()), ..JobFact::default() }),
+    );
+    facts.evals = state.evals().map(|row| row.id.to_string().into()).collect();
+    facts.allocs = state.allocs().map(|row| row.id.to_string().into()).collect();
+    facts.nodes = state.nodes().map(|row| row.id.to_string().into()).collect();
+    facts.deployments = state.deployments().map(|row| row.id.to_string().into()).collect();
+    // A row can name an object that garbage collection has removed.
+    let spelled = |id: &Id| Some(Cow::Owned(id.to_string())).filter(|text: &Cow<'_, str>| !text.is_empty());
+    for alloc in state.allocs() {
+        facts.evals.extend(spelled(&alloc.eval_id));
+        facts.nodes.extend(spelled(&alloc.node_id));
+        facts.deployments.extend(spelled(&alloc.deployment_id));
+    }
+    for eval in state.evals() {
+        facts.nodes.extend(spelled(&eval.node_id));
+        facts.deployments.extend(spelled(&eval.deployment_id));
+    }
+    facts
+}

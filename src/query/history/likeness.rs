@@ -1,0 +1,187 @@
+//! What the repeats of an act have in common, and in what they can differ.
+
+use std::cell::OnceCell;
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::{
+    Act, ActSummary, Action, AllocAction, DeploymentAction, EvalAction, JobAction, JobPart, JobTarget, NodeTarget,
+    RunEnding, ShortfallCause, ShortfallCourse, ShortfallSummary, TaskRestart, TaskTrouble, parent_by_name,
+};
+use crate::cluster::words::{InstanceKind, length_class};
+use crate::fsm::id::Id;
+
+/// A pattern is a hash of an act without the details that each repeat has anew, such as IDs, versions and durations.
+/// It is slow to compute, so each act gets its pattern on demand, and only once.
+pub(super) struct ActPatterns<'a> {
+    acts: &'a [Act],
+    patterns: Vec<OnceCell<u64>>,
+}
+
+impl<'a> ActPatterns<'a> {
+    pub fn new(acts: &'a [Act]) -> Self {
+        ActPatterns { acts, patterns: vec![OnceCell::new(); acts.len()] }
+    }
+
+    pub fn at(&self, position: usize) -> u64 {
+        *self.patterns[position].get_or_init(|| {
+            let act = &self.acts[position];
+            let mut action = act.action.clone();
+            blank(&mut action);
+            // Actions have no `Hash`, but their debug form has every field.
+            hash_of(format!("{:?}", (action, &act.sender, act.effect, act.standing)))
+        })
+    }
+}
+
+/// The allocation, run or the like that an act names, and in whose place a repeat can name another.
+#[derive(PartialEq, Eq, Hash)]
+pub(super) struct ActInstance {
+    pub kind: InstanceKind,
+    id: String,
+}
+
+impl ActInstance {
+    pub fn of(act: &Act) -> Option<Self> {
+        blank(&mut act.action.clone())
+    }
+}
+
+fn instance(kind: InstanceKind, id: impl ToString) -> Option<ActInstance> {
+    Some(ActInstance { kind, id: id.to_string() })
+}
+
+pub(super) fn hash_of(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// Removes the details in which repeats can differ, and returns the instance that the action named.
+fn blank(action: &mut Action) -> Option<ActInstance> {
+    match action {
+        Action::Job(target, action) => blank_job(target, action),
+        Action::Alloc(part, action) => blank_alloc(part, action),
+        Action::Eval(part, action) => {
+            blank_eval(action);
+            blank_part(InstanceKind::Evaluation, part)
+        }
+        Action::Deployment(part, action) => {
+            blank_deployment(action);
+            blank_part(InstanceKind::Deployment, part)
+        }
+        Action::Summary(_, ActSummary::Shortfall(shortfall)) => blank_shortfall(shortfall),
+        Action::Summary(_, ActSummary::Restarted(restart)) => {
+            restart.id.clear();
+            restart.steps.clear();
+            (restart.nanos, restart.record) = (None, None);
+            None
+        }
+        _ => None,
+    }
+}
+
+fn blank_part(kind: InstanceKind, part: &mut JobPart) -> Option<ActInstance> {
+    if let Some(parent) = part.job.as_ref().and_then(parent_by_name) {
+        part.job = Some(parent);
+    }
+    instance(kind, std::mem::take(&mut part.id))
+}
+
+fn blank_node(node: &mut NodeTarget) -> Option<ActInstance> {
+    node.name.clear();
+    instance(InstanceKind::Node, std::mem::take(&mut node.id))
+}
+
+fn blank_job(target: &mut JobTarget, action: &mut JobAction) -> Option<ActInstance> {
+    match action {
+        JobAction::LostAllocs { node, allocs, is_absent, .. } => {
+            allocs.fill(Id::default());
+            // A system job stays absent from a node, so the reader needs its name.
+            return if *is_absent { None } else { blank_node(node.as_mut()?) };
+        }
+        JobAction::BackOnNode { alloc, .. } => return instance(InstanceKind::Allocation, std::mem::take(alloc)),
+        JobAction::LaunchedLate { seconds } => *seconds = length_class(*seconds),
+        JobAction::RunEnded { ending, nanos, .. } => blank_ending(ending, nanos),
+        JobAction::Launched | JobAction::LaunchForced | JobAction::Dispatched | JobAction::Collected => {}
+        _ => return None,
+    }
+    let run = std::mem::replace(&mut target.key, target.parent.clone()?);
+    instance(InstanceKind::Run, &run.id)
+}
+
+fn blank_alloc(part: &mut JobPart, action: &mut AllocAction) -> Option<ActInstance> {
+    match action {
+        // Somebody chose this allocation, or nothing shows that it belongs with any other.
+        AllocAction::Stopped | AllocAction::Rescheduled | AllocAction::Restarted => return None,
+        _ if part.job.is_none() => return None,
+        AllocAction::Placed { name, replaces, .. } => {
+            *replaces = Id::default();
+            if part.job.as_ref().and_then(parent_by_name).is_some() {
+                name.clear();
+            }
+        }
+        AllocAction::Replaced { by } => *by = Id::default(),
+        AllocAction::TaskRestart(TaskRestart { after, trouble, .. }) => {
+            if let Some(write) = after {
+                write.index = 0;
+            }
+            if let Some(trouble) = trouble {
+                blank_trouble(trouble);
+            }
+        }
+        AllocAction::TaskTrouble(TaskTrouble { what, .. }) => blank_trouble(what),
+        AllocAction::Ended { ending, nanos, .. } => blank_ending(ending, nanos),
+        _ => {}
+    }
+    blank_part(InstanceKind::Allocation, part)
+}
+
+fn blank_ending(ending: &mut RunEnding, nanos: &mut Option<i64>) {
+    *nanos = None;
+    if let RunEnding::Failed(Some(trouble)) = ending {
+        blank_trouble(&mut trouble.what);
+    }
+}
+
+/// The message of a failed start can have IDs and times in it.
+fn blank_trouble(trouble: &mut Trouble) {
+    if let Trouble::NotStarted { message, .. } = trouble {
+        *message = None;
+    }
+}
+
+fn blank_eval(action: &mut EvalAction) {
+    action.waits_until = None;
+    if let Some(answer) = &mut action.answer {
+        answer.placed.fill(Id::default());
+        answer.stopped.fill(Id::default());
+    }
+}
+
+fn blank_deployment(action: &mut DeploymentAction) {
+    match action {
+        DeploymentAction::Started { version } | DeploymentAction::Reverted { to: version } => *version = 0,
+        // Nomad's description of a rollback has the version in it.
+        DeploymentAction::Ended { description, .. } => description.retain(|letter| !letter.is_ascii_digit()),
+        _ => {}
+    }
+}
+
+fn blank_shortfall(shortfall: &mut ShortfallSummary) -> Option<ActInstance> {
+    (shortfall.times, shortfall.has_varied) = (0, false);
+    if let ShortfallCourse::Lasted { nanos: Some(nanos) } = &mut shortfall.course {
+        *nanos = length_class(*nanos / 1_000_000_000);
+    }
+    match shortfall.cause.as_mut()? {
+        ShortfallCause::Drain(node) | ShortfallCause::LostNode(node) => blank_node(node),
+        ShortfallCause::Deployment { version, .. } => instance(InstanceKind::Deployment, std::mem::take(version)),
+        ShortfallCause::StoppedByScheduler(id)
+        | ShortfallCause::Preemption(id)
+        | ShortfallCause::Request(id)
+        | ShortfallCause::Failure(id)
+        | ShortfallCause::Restart(id)
+        | ShortfallCause::End(id)
+        | ShortfallCause::FailedChecks(id) => instance(InstanceKind::Allocation, std::mem::take(id)),
+    }
+}

@@ -1,0 +1,101 @@
+//! A history that never ends: it hands out its acts again and again, and forgets what no later entry can change.
+
+use std::collections::{HashMap, HashSet};
+
+use super::ActHistory;
+use super::shortfalls::ShortfallLine;
+use super::stretches::SummedUp;
+use crate::cluster::acts::{Act, Scope};
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::health::losses::LossKind;
+use crate::cluster::model::statuses::HasAllocStatus;
+use crate::fsm::row::Alloc;
+use crate::fsm::state::State;
+use crate::types::{Index, JobKey};
+
+pub(crate) struct DrainedStretches {
+    /// Restarts and shortfalls that have become final.
+    pub settled: Vec<SummedUp>,
+    /// All others, which later entries can still change.
+    pub open: Vec<SummedUp>,
+}
+
+/// What [`ActHistory::news`] has said of stretches.
+#[derive(Default)]
+pub(super) struct Announced {
+    /// The ID and last entry of each restart.
+    restarts: HashSet<(String, Index)>,
+}
+
+impl ActHistory<'_> {
+    /// For a store that can replace what it has saved. `state` is that of the replay.
+    pub(crate) fn drain_stretches(&mut self, state: &State) -> DrainedStretches {
+        let (mut open, mut settled) = (self.stretches(), Vec::new());
+        if self.forget_settled(state) {
+            settled = std::mem::replace(&mut open, self.stretches());
+            let mut by_entry: HashMap<Index, Vec<&SummedUp>> = HashMap::new();
+            for stretch in &open {
+                by_entry.entry(stretch.act.index()).or_default().push(stretch);
+            }
+            settled.retain(|stretch| by_entry.get(&stretch.act.index()).is_none_or(|open| !open.contains(&stretch)));
+        }
+        DrainedStretches { settled, open }
+    }
+
+    /// For a stream: the acts since the last call, in order. A shortfall has one where it begins and one where it
+    /// ends; a job restart has one after those of its allocations.
+    pub fn news(&mut self, state: &State) -> Vec<Act> {
+        let mut acts = std::mem::take(&mut self.acts);
+        if self.reader.scope >= Scope::Job {
+            acts.extend(self.take_shortfall_edges());
+            let mut restarts = HashSet::new();
+            for restart in self.wanted_restarts().iter().filter(|restart| !restart.goes_on()) {
+                let key = (restart.id.clone(), restart.last);
+                if !self.announced.restarts.contains(&key) {
+                    acts.push(self.restart_ended(restart));
+                }
+                restarts.insert(key);
+            }
+            self.announced = Announced { restarts };
+            acts.sort_by_key(Act::index);
+        }
+        self.forget_settled(state);
+        acts
+    }
+
+    fn forget_settled(&mut self, state: &State) -> bool {
+        if !self.restarts.forget_settled(state) {
+            return false;
+        }
+        // A line says how the deployment that caused it ended, and a job restart stands for the lines within it.
+        // A client that returns can correct the lines since its loss.
+        let restarted: HashSet<_> = self.restarts.restarted_jobs().collect();
+        let is_unsettled = |job: &JobKey| {
+            restarted.contains(job)
+                || state.deployments_of(job).any(|deployment| deployment.is_active())
+                || state.allocs_of(job).any(|alloc| may_report_late(alloc))
+        };
+        let is_needed = |job: &JobKey, line: &ShortfallLine| {
+            self.restarts.may_include(job, line.from.index) || awaits_deployment(job, line, state)
+        };
+        self.shortfalls.forget_settled(is_unsettled, is_needed);
+        self.reopen_shortfalls();
+        let shortfalls = self.shortfalls.lines();
+        let lost: HashSet<_> =
+            shortfalls.iter().filter_map(|(_, shortfall)| Some(&shortfall.loss.as_ref()?.object)).collect();
+        self.reader.forget_unused(state, self.restarts.now().index, |node| lost.contains(node));
+        self.causes.forget_unused(&self.restarts, &shortfalls, state);
+        true
+    }
+}
+
+/// Returns true if a deployment that is still active can be the cause of the line.
+fn awaits_deployment(job: &JobKey, line: &ShortfallLine, state: &State) -> bool {
+    let mut active = state.deployments_of(job).filter(|deployment| deployment.is_active());
+    line.loss.as_ref().is_some_and(|loss| loss.kind == LossKind::Update)
+        && active.any(|deployment| deployment.indexes.create <= line.from.index)
+}
+
+fn may_report_late(alloc: &Alloc) -> bool {
+    alloc.client_status().is_out_of_contact() || AllocPhase::of_row(alloc) == AllocPhase::Stopping
+}

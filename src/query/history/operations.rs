@@ -1,0 +1,99 @@
+//! The operations of a history, and the line that stands for each.
+
+use std::ops::RangeInclusive;
+
+use crate::cluster::acts::operations::{Operation, OperationFinder, OperationKind};
+use crate::cluster::acts::senders::{Namesakes, Sender};
+use crate::cluster::acts::{Act, ActStanding, Action, NodeAction};
+use crate::cluster::words::Event;
+use crate::replay::clock::EntryTime;
+use crate::types::Index;
+
+/// Every operation in a log or a ledger.
+pub struct OperationList {
+    finder: OperationFinder,
+}
+
+impl Default for OperationList {
+    fn default() -> Self {
+        OperationList { finder: OperationFinder::without_forgetting() }
+    }
+}
+
+impl OperationList {
+    pub(crate) fn note(&mut self, act: &Act) {
+        self.finder.note(act);
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Operation> {
+        self.finder.all()
+    }
+
+    /// The operation that the request in this entry is part of.
+    pub(crate) fn of_entry(&self, index: Index) -> Option<&Operation> {
+        self.finder.of(index)
+    }
+
+    /// The operation that the act is part of. The other acts of its entry, such as its effects, are not.
+    pub(crate) fn of(&self, act: &Act) -> Option<&Operation> {
+        let is_request = matches!(act.action, Action::Job(..) | Action::Node(..)) && act.sender != Sender::Server;
+        self.of_entry(act.index()).filter(|_| is_request && act.standing <= ActStanding::Unproven)
+    }
+
+    /// The index of the first act of the operation that the act is part of.
+    pub fn id_of(&self, act: &Act) -> Option<Index> {
+        self.of(act).map(Operation::id)
+    }
+
+    /// The first entry that later acts can still make part of an operation.
+    pub fn first_undecided(&self) -> Option<Index> {
+        self.finder.first_undecided()
+    }
+
+    /// True if the line of an operation says all that the act's own line would. It does not say that an act is
+    /// unproven, or that a lost node is back.
+    pub fn stands_for(&self, act: &Act) -> bool {
+        let is_return = matches!(act.action, Action::Node(_, NodeAction::Rejoined { is_back: true, .. }));
+        act.standing == ActStanding::Current && !is_return && self.of(act).is_some()
+    }
+
+    /// One line for each operation that overlaps the entries, in order of index.
+    pub fn lines(&self, entries: &RangeInclusive<Index>, namesakes: &Namesakes) -> Vec<Event> {
+        let listed = self.all().filter(|one| one.first.index <= *entries.end() && one.last.index >= *entries.start());
+        listed.map(|operation| self.line(operation, namesakes)).collect()
+    }
+
+    fn line(&self, operation: &Operation, namesakes: &Namesakes) -> Event {
+        let mut event = Event {
+            index: operation.id(),
+            time: operation.first.time.map(|time| EntryTime { time, time_from: None }),
+            kind: "operation".into(),
+            text: self.summary(operation, namesakes),
+            ..Event::default()
+        };
+        match (&operation.kind, &operation.sender) {
+            (OperationKind::NodeReplacement { .. }, _) | (OperationKind::NodeUpgrade { .. }, None) => {
+                event.by = Sender::Client.to_string()
+            }
+            (_, Some(sender)) => {
+                event.by.clone_from(&sender.name);
+                event.accessor = sender.accessor.clone().unwrap_or_default();
+            }
+            _ => {}
+        }
+        if let OperationKind::Dispatches { parent } = &operation.kind {
+            (event.namespace, event.job) = (parent.namespace.to_string(), parent.id.to_string());
+        }
+        event
+    }
+
+    /// The operation's clause, its first objects and its last entry.
+    pub(crate) fn summary(&self, operation: &Operation, namesakes: &Namesakes) -> String {
+        operation.summary(self.finder.first_objects(operation), namesakes)
+    }
+
+    /// What follows the text of an act that is part of an operation. `is_repeated` leaves out what the operation was.
+    pub fn remark(&self, act: &Act, is_repeated: bool, namesakes: &Namesakes) -> Option<String> {
+        Some(self.of(act)?.remark(is_repeated, namesakes))
+    }
+}

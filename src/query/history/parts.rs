@@ -1,0 +1,239 @@
+//! Joins the parts of a job restart or a shortfall that different replays have seen.
+//!
+//! A part has the lowest count only from its first batch to its last, and no part counts the time between two parts. So a
+//! joined restart says how many allocations ran at least only if one replay has seen all of it.
+
+use super::SummedUp;
+use crate::cluster::acts::{
+    Act, ActSummary, Action, RecordWrites, RestartSummary, RunningCount, ShortfallCause, ShortfallCourse,
+    ShortfallSummary,
+};
+use crate::cluster::words::Event;
+use crate::query::restarts::{PATIENCE, RestartStatus};
+use crate::types::Index;
+
+impl SummedUp {
+    pub fn restart(&self) -> Option<&RestartSummary> {
+        match &self.act.action {
+            Action::Summary(_, ActSummary::Restarted(restart)) => Some(restart),
+            _ => None,
+        }
+    }
+
+    pub fn restart_mut(&mut self) -> Option<&mut RestartSummary> {
+        match &mut self.act.action {
+            Action::Summary(_, ActSummary::Restarted(restart)) => Some(restart),
+            _ => None,
+        }
+    }
+
+    /// A stretch that begins with the entry that ends another does not overlap it.
+    pub fn overlaps(&self, other: &SummedUp) -> bool {
+        let (first, other_first) = (self.act.index(), other.act.index());
+        first == other_first || (first < other.last && other_first < self.last)
+    }
+
+    /// Returns true if both are of one kind, and they overlap.
+    pub fn repeats(&self, other: &SummedUp) -> bool {
+        self.overlaps(other) && self.is_same_kind(other)
+    }
+
+    /// Two restarts of a job can run at once, one in place and one by replacement. Only `nomad-restart` mixes the two.
+    fn is_same_kind(&self, other: &SummedUp) -> bool {
+        match self.restart().zip(other.restart()) {
+            Some((own, other)) => {
+                own.replaced.is_some() == other.replaced.is_some() || (own.is_driven && other.is_driven)
+            }
+            None => Event::from(&self.act).kind == Event::from(&other.act).kind,
+        }
+    }
+
+    /// Returns true if this is a restart, and its line stands for a shortfall that began during it. If only parts of the
+    /// restart were seen, it does not stand for a shortfall that is worse than those parts.
+    pub fn covers_shortfall(&self, other: &SummedUp) -> bool {
+        let Some(restart) = self.restart() else { return false };
+        let Action::Summary(_, ActSummary::Shortfall(shortfall)) = &other.act.action else { return false };
+        let is_counted =
+            restart.least.is_some() || restart.least_in_parts.is_some_and(|least| !is_worse(shortfall.least, least));
+        is_counted && (self.act.index()..=self.last).contains(&other.act.index())
+    }
+
+    /// Returns the restart if its lowest count also holds for the entries of another part.
+    fn counted_with(&self, other: &SummedUp) -> Option<&RestartSummary> {
+        let spans_other = self.act.index() <= other.act.index() && other.last <= self.last;
+        self.restart().filter(|restart| spans_other && restart.least.is_some())
+    }
+
+    /// Returns true if two replays have seen parts of one stretch. Both parts must be of the same job.
+    pub fn is_same_stretch(&self, other: &SummedUp) -> bool {
+        let (earlier, later) = in_order(self, other);
+        let Some((first, second)) = earlier.restart().zip(later.restart()) else {
+            return self.repeats(other);
+        };
+        if second.first_write().is_some_and(|write| first.has_write(write)) {
+            return true;
+        }
+        // A replay that has missed the write before a batch takes the batch for a restart without `nomad-restart`.
+        let goes_on = first.may_go_on()
+            && !second.is_driven
+            && second.steps.iter().all(|step| !first.has_restarted(&step.object))
+            && nanos_between(&earlier.act, &later.act).is_some_and(|time| time / PATIENCE < first.steps.len() as i64);
+        self.is_same_kind(other) && (goes_on || later.act.index() <= earlier.last)
+    }
+
+    /// Takes the start from the part that begins first, and the end from the part that ends last.
+    pub fn joined(&self, other: &SummedUp) -> SummedUp {
+        let (earlier, later) = in_order(self, other);
+        let mut whole = earlier.clone();
+        let (Action::Summary(_, first), Action::Summary(_, second)) = (&mut whole.act.action, &later.act.action) else {
+            return whole;
+        };
+        let (delay, ends_later) = (nanos_between(&earlier.act, &later.act), later.last > earlier.last);
+        match (first, second) {
+            (ActSummary::Restarted(first), ActSummary::Restarted(second)) => {
+                first.add_steps(second);
+                match self.counted_with(other).or(other.counted_with(self)) {
+                    Some(counted) => first.copy_count(counted),
+                    None => first.add_partial_count(second),
+                }
+                if ends_later {
+                    first.take_ending(second, delay);
+                }
+            }
+            (ActSummary::Shortfall(first), ActSummary::Shortfall(second)) if ends_later => first.append(second, delay),
+            _ => {}
+        }
+        whole.last = earlier.last.max(later.last);
+        whole
+    }
+}
+
+fn in_order<'s>(one: &'s SummedUp, other: &'s SummedUp) -> (&'s SummedUp, &'s SummedUp) {
+    let start = |part: &SummedUp| {
+        let is_partial = matches!(&part.act.action, Action::Summary(_, ActSummary::Shortfall(line)) if line.is_partial);
+        (part.act.index(), is_partial)
+    };
+    if start(one) <= start(other) { (one, other) } else { (other, one) }
+}
+
+fn nanos_between(earlier: &Act, later: &Act) -> Option<i64> {
+    later.at.time?.time.duration_since(earlier.at.time?.time).as_nanos().try_into().ok()
+}
+
+impl RestartSummary {
+    pub fn has_status(&self, status: RestartStatus) -> bool {
+        self.status == Some(status.to_string())
+    }
+
+    /// A failed run of `nomad-restart` can be resumed.
+    pub fn may_go_on(&self) -> bool {
+        match self.status.as_deref().map(RestartStatus::of) {
+            Some(RestartStatus::Failed) => self.is_driven,
+            Some(status) => !status.is_final(),
+            None => true,
+        }
+    }
+
+    pub fn lowest_seen(&self) -> Option<RunningCount> {
+        self.least.or(self.least_in_parts)
+    }
+
+    /// Notes that the restart reaches into entries that its lowest count does not cover.
+    pub fn mark_partial(&mut self) {
+        self.least_in_parts = self.lowest_seen();
+        self.least = None;
+    }
+
+    fn has_restarted(&self, alloc: &str) -> bool {
+        self.steps.iter().any(|step| step.object == alloc)
+    }
+
+    pub fn first_write(&self) -> Option<Index> {
+        self.record.as_ref()?.entries.iter().min().copied()
+    }
+
+    fn has_write(&self, entry: Index) -> bool {
+        self.record.as_ref().is_some_and(|record| record.entries.contains(&entry))
+    }
+
+    fn add_steps(&mut self, later: &RestartSummary) {
+        // Clients send their task events again, so a later replay can find a step twice.
+        let new_steps = Vec::from_iter(later.steps.iter().filter(|step| !self.has_restarted(&step.object)).cloned());
+        if new_steps.is_empty() {
+            return;
+        }
+        self.replaced = self.replaced.map(|count| count + new_steps.len());
+        self.steps.extend(new_steps);
+        self.steps.sort_by_key(|step| step.index);
+    }
+
+    fn copy_count(&mut self, whole: &RestartSummary) {
+        self.least = whole.least;
+        self.least_in_parts = None;
+        self.group.clone_from(&whole.group);
+    }
+
+    fn add_partial_count(&mut self, other: &RestartSummary) {
+        self.mark_partial();
+        if let Some(count) = other.lowest_seen() {
+            self.add_count(count, other.group.clone());
+        }
+    }
+
+    /// Returns false if a count of this many wanted allocations is about other groups than the restart has touched.
+    pub fn can_have_wanted(&self, wanted: i64) -> bool {
+        self.group.is_some() || self.lowest_seen().is_none_or(|lowest| lowest.wanted == wanted)
+    }
+
+    /// Notes a count from some moment of a partly seen restart. Returns true if it is the lowest so far.
+    pub fn add_count(&mut self, count: RunningCount, group: Option<String>) -> bool {
+        let is_lowest = self.least_in_parts.is_none_or(|lowest| is_worse(count, lowest));
+        if is_lowest {
+            self.least_in_parts = Some(count);
+            self.group = group;
+        }
+        is_lowest
+    }
+
+    /// `delay` is the time between the starts of the two parts, in nanoseconds.
+    fn take_ending(&mut self, later: &RestartSummary, delay: Option<i64>) {
+        if let Some((RecordWrites { entries, .. }, later)) = self.record.as_mut().zip(later.record.as_ref()) {
+            entries.extend(Vec::from_iter(later.entries.iter().filter(|entry| !entries.contains(entry))));
+        }
+        self.nanos = later.nanos.zip(delay).map(|(nanos, delay)| nanos.saturating_add(delay));
+        // The later replay takes the allocations of the earlier part for ones that are still due, or were left out.
+        let is_whole =
+            self.group.is_none() && self.lowest_seen().is_some_and(|least| self.steps.len() as i64 >= least.wanted);
+        self.status = match later.nanos {
+            Some(_) if is_whole && !self.is_driven && !later.has_status(RestartStatus::Failed) => {
+                Some(RestartStatus::Complete.to_string())
+            }
+            _ => later.status.clone(),
+        };
+    }
+}
+
+impl ShortfallSummary {
+    /// `delay` is the time between the starts of the two parts, in nanoseconds.
+    fn append(&mut self, later: &ShortfallSummary, delay: Option<i64>) {
+        self.has_varied |= later.has_varied || later.least != self.least;
+        if is_worse(later.least, self.least) {
+            (self.least, self.group) = (later.least, later.group.clone());
+            (self.unknown, self.counts_working) = (later.unknown, later.counts_working);
+        }
+        self.times = self.times.max(later.times);
+        self.course = later.course;
+        if let ShortfallCourse::Lasted { nanos: Some(nanos) } = &mut self.course {
+            // The delay belongs to the shortfall only if it had no pause. A drain's line begins with the drain.
+            let is_unbroken = self.times == 1 && !matches!(self.cause, Some(ShortfallCause::Drain(_)));
+            match delay {
+                Some(delay) if is_unbroken => *nanos = nanos.saturating_add(delay),
+                _ => self.is_partial = true,
+            }
+        }
+    }
+}
+
+fn is_worse(count: RunningCount, other: RunningCount) -> bool {
+    count.running.saturating_mul(other.wanted) < other.running.saturating_mul(count.wanted)
+}

@@ -1,0 +1,155 @@
+//! What fills a log: the jobs, nodes and triggers with the most bytes or evaluations.
+
+use std::borrow::Cow;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::ops::ControlFlow;
+
+use jiff::Timestamp;
+use serde::Serialize;
+
+use super::contents::ALLOC;
+use crate::cluster::acts::decode;
+use crate::entry::body::alloc::AllocBody;
+use crate::entry::body::eval::CarriedEvals;
+use crate::entry::message::Message;
+use crate::entry::message_type::numbers::{EVAL_DELETE, PLAN};
+use crate::entry::split;
+use crate::entry::wire::Wire;
+use crate::evidence::Record;
+use crate::evidence::msgpack::Reader;
+use crate::evidence::snapshot::Snapshot;
+use crate::fsm::id::Id;
+use crate::query::filter::carried;
+use crate::types::{ChildId, Index};
+
+/// The number of names of each kind that are listed for their bytes, and again for their evaluations.
+const LISTED: usize = 5;
+
+/// A job with its children, a node, or the reason for an evaluation.
+type BusyKey<'a> = (&'static str, Cow<'a, str>);
+
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct BusyName {
+    /// `job`, `node` or `trigger`.
+    pub kind: &'static str,
+    pub name: String,
+    pub evaluations: u64,
+    /// The size of all entries that name it, or one of its allocations.
+    pub bytes: u64,
+    /// Nine tenths of its entries come later.
+    pub since: Index,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time: Option<Timestamp>,
+    #[serde(skip)]
+    entries: Vec<(Index, Option<Timestamp>)>,
+}
+
+#[derive(Debug, Default)]
+pub struct BusyTally {
+    names: BTreeMap<BusyKey<'static>, BusyName>,
+    /// The IDs of all evaluations: each is written several times.
+    evals: HashSet<String>,
+    /// The job of each allocation. A client's report has only the allocation's ID.
+    owners: HashMap<Id, Cow<'static, str>>,
+}
+
+impl BusyTally {
+    /// Learns the jobs of allocations that were placed before the log begins.
+    #[doc(hidden)]
+    pub fn learn_allocs(&mut self, snapshot: &Snapshot) {
+        // The check of the snapshot reports any damage. The allocations after it then count for no job.
+        let _ = snapshot.records(&mut |record| {
+            if record.kind == ALLOC
+                && let Ok(alloc) = AllocBody::read(&mut Reader::new(record.value))
+            {
+                self.learn_owner(&alloc);
+            }
+            ControlFlow::Continue(())
+        });
+    }
+
+    fn learn_owner(&mut self, alloc: &AllocBody<'_>) {
+        self.owners.insert(Id::new(&alloc.id), family(&alloc.namespace, &alloc.job_id));
+    }
+
+    fn follow_allocs(&mut self, record: &Record<'_>) {
+        if !split(record.data).is_some_and(|command| [PLAN, EVAL_DELETE].contains(&command.kind)) {
+            return;
+        }
+        match decode(record) {
+            Some(Message::ApplyPlanResults(plan)) => {
+                for alloc in plan.updated.iter().chain(&plan.allocs) {
+                    self.learn_owner(alloc);
+                }
+            }
+            Some(Message::EvalDelete(delete)) => {
+                for id in &delete.allocs {
+                    self.owners.remove(&Id::new(id));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub fn entry(&mut self, record: &Record<'_>) {
+        let mut named: BTreeMap<BusyKey<'_>, u64> = BTreeMap::new();
+        // Requests that delete evaluations have a list of IDs there.
+        let carried = split(record.data).and_then(|command| CarriedEvals::read(&mut Reader::new(command.body)).ok());
+        let carried = carried.unwrap_or_default();
+        for eval in carried.eval.iter().chain(&carried.evals).chain(&carried.preemptions) {
+            let is_new = self.evals.insert(eval.id.to_string());
+            let keys = [("job", family(&eval.namespace, &eval.job_id)), ("node", eval.node_id.clone())];
+            for key in keys.into_iter().chain([("trigger", eval.triggered_by.clone())]) {
+                *named.entry(key).or_default() += u64::from(is_new);
+            }
+        }
+        let facts = carried::facts(record).0;
+        for job in &facts.jobs {
+            let (namespace, id) = (job.namespace.as_deref(), job.job.as_deref());
+            named.entry(("job", family(namespace.unwrap_or_default(), id.unwrap_or_default()))).or_default();
+        }
+        self.follow_allocs(record);
+        for job in facts.allocs.iter().filter_map(|id| self.owners.get(&Id::new(id))) {
+            named.entry(("job", job.clone())).or_default();
+        }
+        for node in facts.nodes {
+            named.entry(("node", node)).or_default();
+        }
+        for ((kind, name), evaluations) in named.into_iter().filter(|((_, name), _)| !name.is_empty()) {
+            let busy = self.names.entry((kind, name.into_owned().into())).or_default();
+            busy.evaluations += evaluations;
+            busy.bytes += record.data.len() as u64;
+            busy.entries.push((record.index, record.appended_at));
+        }
+    }
+
+    /// Returns the names of each kind that have the most bytes or the most evaluations, in order of bytes.
+    pub fn busiest(&self) -> Vec<BusyName> {
+        let mut all: Vec<BusyName> = Vec::new();
+        for kind in ["job", "node", "trigger"] {
+            let mut rows: Vec<_> = self.names.iter().filter(|((k, _), _)| *k == kind).collect();
+            rows.sort_by_key(|(_, busy)| Reverse((busy.evaluations, busy.bytes)));
+            let most_evaluated = Vec::from_iter(rows.iter().take(LISTED).map(|(key, _)| *key));
+            rows.sort_by_key(|(_, busy)| Reverse(busy.bytes));
+            let mut smaller = rows.split_off(LISTED.min(rows.len()));
+            smaller.retain(|(key, _)| most_evaluated.contains(key));
+            all.extend(rows.into_iter().chain(smaller).map(|((kind, name), busy)| {
+                let (since, time) = busy.entries.get(busy.entries.len() / 10).copied().unwrap_or_default();
+                let (evaluations, bytes) = (busy.evaluations, busy.bytes);
+                BusyName { kind, name: name.to_string(), evaluations, bytes, since, time, entries: Vec::new() }
+            }));
+        }
+        all
+    }
+}
+
+/// A job's name, with its children under that of their parent.
+fn family(namespace: &str, job: &str) -> Cow<'static, str> {
+    let parent = ChildId::root(job);
+    match namespace {
+        _ if job.is_empty() => "".into(),
+        "" | "default" => parent.to_owned().into(),
+        _ => format!("{namespace}/{parent}").into(),
+    }
+}

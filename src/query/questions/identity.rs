@@ -1,0 +1,163 @@
+//! Notices that a server has the state of another cluster, or an ID that its cluster does not know.
+
+use std::fmt;
+use std::ops::ControlFlow;
+
+use crate::cluster::words::first_few;
+use crate::evidence::configuration;
+use crate::evidence::snapshot::Snapshot;
+use crate::evidence::window::{KnownServers, StoreKind};
+use crate::evidence::{Evidence, EvidenceError, LogType, Scanned};
+use crate::fsm::id::Id;
+use crate::types::Index;
+
+/// Two successive snapshots of one log have different cluster IDs, and the log shows no restore between them.
+pub struct ClusterChange {
+    older: SnapshotCluster,
+    newer: SnapshotCluster,
+    /// The log lacks entries that could have shown a restore.
+    has_gap: bool,
+}
+
+#[derive(Clone)]
+struct SnapshotCluster {
+    index: Index,
+    id: String,
+}
+
+impl ClusterChange {
+    pub fn find_all(evidence: &Evidence) -> Result<Vec<Self>, EvidenceError> {
+        let mut changes = Vec::new();
+        // Snapshots without a log store need not come from one server.
+        if evidence.window.store == StoreKind::Snapshot || own_snapshots(evidence).count() < 2 {
+            return Ok(changes);
+        }
+        let found = Vec::from_iter(own_snapshots(evidence).filter_map(|one| Some((one, one.cluster_id()?))));
+        if found.iter().zip(found.iter().skip(1)).all(|((_, older), (_, newer))| older == newer) {
+            return Ok(changes);
+        }
+        // A damaged byte can change an ID too.
+        let intact = found.into_iter().filter(|(snapshot, _)| snapshot.is_usable());
+        let clusters =
+            Vec::from_iter(intact.map(|(snapshot, id)| SnapshotCluster { index: snapshot.info().index, id }));
+        for (older, newer) in clusters.iter().zip(clusters.iter().skip(1)) {
+            if older.id == newer.id {
+                continue;
+            }
+            let gap_ends = gap_ends(evidence, older.index.next(), newer.index)?;
+            if !gap_ends.iter().any(|end| evidence.restored_at(*end)) {
+                changes.push(ClusterChange {
+                    older: older.clone(),
+                    newer: newer.clone(),
+                    has_gap: !gap_ends.is_empty(),
+                });
+            }
+        }
+        Ok(changes)
+    }
+}
+
+impl fmt::Display for ClusterChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ClusterChange { older, newer, has_gap } = self;
+        write!(
+            f,
+            "the state of another cluster has replaced this server's: the cluster ID is {} in the snapshot at index {}, \
+             and {} in the one at index {}; the log shows no restore",
+            older.id, older.index, newer.id, newer.index
+        )?;
+        if *has_gap {
+            f.write_str(", but a gap between the two could hide one")?;
+        }
+        Ok(())
+    }
+}
+
+fn own_snapshots(evidence: &Evidence) -> impl DoubleEndedIterator<Item = &Snapshot> {
+    evidence
+        .snapshots
+        .iter()
+        .filter(|snapshot| snapshot.backup_source().is_none() && snapshot.info().problems.is_empty())
+}
+
+/// Returns the last index of each run of entries that the log lacks from `first` to `last`.
+fn gap_ends(evidence: &Evidence, first: Index, last: Index) -> Result<Vec<Index>, EvidenceError> {
+    let mut ends = Vec::new();
+    let mut expected = first;
+    if first <= last {
+        evidence.log.entries(first..=last, &mut |record| {
+            if record.index != expected {
+                ends.push(record.index.prev());
+            }
+            expected = record.index.next();
+        })?;
+    }
+    if expected <= last {
+        ends.push(last);
+    }
+    Ok(ends)
+}
+
+/// The newest raft configuration lacks the ID in the data directory's file `node-id`.
+pub struct UnlistedServer {
+    node_id: Id,
+    configuration: KnownServers,
+}
+
+impl UnlistedServer {
+    pub fn find(evidence: &Evidence) -> Result<Option<Self>, EvidenceError> {
+        let Some(node_id) = evidence.log.facts().node_id.and_then(as_uuid) else { return Ok(None) };
+        let Some(configuration) = newest_configuration(evidence)? else { return Ok(None) };
+        for server in &configuration.servers {
+            // With raft protocol 2, a server's ID is its address, which can be this server's.
+            if as_uuid(&server.id).is_none_or(|id| id == node_id) {
+                return Ok(None);
+            }
+        }
+        Ok(Some(UnlistedServer { node_id, configuration }))
+    }
+}
+
+impl fmt::Display for UnlistedServer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let KnownServers { index, servers, .. } = &self.configuration;
+        let servers = Vec::from_iter(servers.iter().map(|server| format!("{} at {}", server.id, server.address)));
+        write!(
+            f,
+            "this server is not a voter: its node-id is {}, but the newest raft configuration (entry {index}) lists \
+             only {}; unless the server has left or is just joining, check whether its file node-id was replaced",
+            self.node_id,
+            first_few(&servers)
+        )
+    }
+}
+
+fn as_uuid(text: &str) -> Option<Id> {
+    Some(Id::new(&text.to_ascii_lowercase())).filter(|id| matches!(id, Id::Uuid(_)))
+}
+
+/// Returns the configuration in force (docs/nomad/storage.md 7, 6), or `None` if a missing entry can have changed it.
+fn newest_configuration(evidence: &Evidence) -> Result<Option<KnownServers>, EvidenceError> {
+    let snapshot = own_snapshots(evidence).next_back().map(Snapshot::info);
+    let mut expected = snapshot.map_or(Index(1), |info| info.index.next());
+    let mut known = snapshot.map(|info| KnownServers {
+        index: info.configuration_index,
+        newest: true,
+        servers: info.servers.clone(),
+    });
+    evidence.log.scan(expected..=Index(u64::MAX), &mut |scanned| {
+        let Scanned::Entry(record) = scanned else {
+            known = None;
+            return ControlFlow::Continue(());
+        };
+        if record.kind == LogType::Configuration {
+            let servers = configuration::servers(record.data).ok();
+            known = servers.map(|servers| KnownServers { index: record.index, newest: true, servers });
+        } else if record.index != expected {
+            known = None;
+        }
+        expected = record.index.next();
+        ControlFlow::Continue(())
+    })?;
+    Ok(known.filter(|known| !known.servers.is_empty()))
+}

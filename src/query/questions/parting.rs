@@ -1,0 +1,196 @@
+//! Where two replays of one log part: the first entry after which their states differ, and each row that differs at the
+//! end, with the entry since which it does.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use crate::entry::message_type::MessageTypes;
+use crate::entry::redact::Redactor;
+use crate::fsm::state::State;
+use crate::fsm::table::{RowKey, TableName};
+use crate::query::questions::changes::{ChangeLine, RawJson};
+use crate::replay::clock::EntryRef;
+use crate::replay::{Rebased, Replay, Replayed, Subscriber};
+use crate::rows::{self, Bodies, ChangedRow, KeyedRow, LogBodies, RowError, RowId};
+use crate::types::{Index, Term};
+
+/// The maximum number of entries by which one replay leads the other, so that memory does not grow with the log.
+const STRETCH: u64 = 10_000;
+
+/// A row without its CreateIndex, which can differ too.
+type RowName = (TableName, RowKey, u64);
+
+#[derive(Debug)]
+pub struct RowApart {
+    /// The entry since which it does.
+    since: EntryRef,
+    /// The row in each replay.
+    rows: [Option<KeyedRow>; 2],
+}
+
+/// One field in which two replays differ at the end, or a row that only one of them has. Secrets are hidden.
+#[derive(Clone, Debug, Serialize)]
+pub struct FieldApart {
+    #[serde(flatten)]
+    pub id: RowId,
+    pub since: EntryRef,
+    /// A JSON pointer into the row; empty for the whole row.
+    pub field: String,
+    /// `None` if the first replay does not have it.
+    pub a: Option<RawJson>,
+    pub b: Option<RawJson>,
+    /// This difference, described as a change from `a` to `b`.
+    #[serde(skip)]
+    pub line: ChangeLine,
+}
+
+#[derive(Default)]
+pub struct Parting {
+    /// The first entry after which they differ.
+    pub first: Option<EntryRef>,
+    rows: BTreeMap<RowName, RowApart>,
+}
+
+struct ChangedRows {
+    at: EntryRef,
+    rows: Vec<ChangedRow>,
+}
+
+impl Parting {
+    /// Runs two replays of one log side by side and compares these tables. `progress` receives the index that both have
+    /// reached.
+    pub fn of(
+        replays: &mut [Replay; 2],
+        tables: &[TableName],
+        types: &MessageTypes,
+        mut progress: impl FnMut(Index),
+    ) -> Result<Self, RowError> {
+        let mut parting = Parting::default();
+        let evidence = replays[0].evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let last = replays[0].range.1;
+        let mut to = replays.iter().map(|replay| replay.reached.index).min().unwrap_or_default();
+        // What a server has before its first entry is not compared.
+        let mut with_base = to > Index(0);
+        loop {
+            to = Index(to.0.saturating_add(STRETCH)).min(last);
+            let mut changed = Vec::new();
+            for (side, replay) in replays.iter_mut().enumerate().filter(|(_, r)| r.reached.stopped_by.is_none()) {
+                let mut gatherer = Gatherer { tables, types, with_base, changed: Vec::new() };
+                match to == last {
+                    true => replay.run(&mut [&mut gatherer])?,
+                    false => replay.run_to(to, &mut [&mut gatherer])?,
+                }
+                changed.extend(gatherer.changed.into_iter().map(|changed| (side, changed)));
+            }
+            changed.sort_by_key(|(_, changed)| changed.at.index);
+            // A snapshot and an entry can have the same index.
+            for changed in changed.chunk_by(|(_, a), (_, b)| a.at.index == b.at.index) {
+                parting.compare(changed, &bodies)?;
+            }
+            progress(to);
+            with_base = false;
+            if to == last {
+                return Ok(parting);
+            }
+        }
+    }
+
+    /// Takes what one entry changed in both replays.
+    fn compare(&mut self, changed: &[(usize, ChangedRows)], bodies: &dyn Bodies) -> Result<(), RowError> {
+        let Some((_, ChangedRows { at, .. })) = changed.first() else { return Ok(()) };
+        let mut touched = BTreeMap::new();
+        for (side, row) in changed.iter().flat_map(|(side, changed)| changed.rows.iter().map(move |row| (side, row))) {
+            let Some(id) = row.id() else { continue };
+            let name = (id.table, id.key.clone(), id.version);
+            // A row that did not differ was the same in both.
+            let same = || RowApart { since: at.clone(), rows: [row.before.clone(), row.before.clone()] };
+            let apart = touched.entry(name).or_insert_with_key(|name| self.rows.remove(name).unwrap_or_else(same));
+            if let Some(now) = apart.rows.get_mut(*side) {
+                now.clone_from(&row.after);
+            }
+        }
+        touched.retain(|_, apart| apart.rows[0] != apart.rows[1]);
+        if self.first.is_none() {
+            // Rows of different origin can be printed alike.
+            for apart in touched.values() {
+                if !apart.lines(bodies, &mut Redactor::showing())?.is_empty() {
+                    self.first = Some(at.clone());
+                    break;
+                }
+            }
+        }
+        self.rows.append(&mut touched);
+        Ok(())
+    }
+
+    /// What differs at the end, row by row.
+    pub fn rows(&self) -> impl Iterator<Item = &RowApart> {
+        self.rows.values()
+    }
+}
+
+impl RowApart {
+    /// The row in the first replay, or in the second if the first does not have it.
+    pub fn either(&self) -> Option<&KeyedRow> {
+        self.rows.iter().flatten().next()
+    }
+
+    fn lines(&self, bodies: &dyn Bodies, redactor: &mut Redactor) -> Result<Vec<ChangeLine>, RowError> {
+        let Some((id, _)) = self.either() else { return Ok(Vec::new()) };
+        let [a, b] = self.rows.each_ref().map(|row| row.as_ref().map(|(_, row)| row.build(bodies)).transpose());
+        Ok(ChangeLine::of(id, a?, b?, redactor))
+    }
+
+    /// The fields that differ; none if the two are printed alike.
+    pub fn fields(&self, bodies: &dyn Bodies, redactor: &mut Redactor) -> Result<Vec<FieldApart>, RowError> {
+        let apart = |line: ChangeLine| FieldApart {
+            id: line.id.clone(),
+            since: self.since.clone(),
+            field: line.field.clone(),
+            a: line.before.clone(),
+            b: line.after.clone(),
+            line,
+        };
+        Ok(self.lines(bodies, redactor)?.into_iter().map(apart).collect())
+    }
+}
+
+struct Gatherer<'t> {
+    tables: &'t [TableName],
+    types: &'t MessageTypes,
+    /// Counts the rows of the state that the replay starts from as changed.
+    with_base: bool,
+    changed: Vec<ChangedRows>,
+}
+
+impl Gatherer<'_> {
+    fn all(&self, state: &State) -> impl Iterator<Item = KeyedRow> {
+        self.tables.iter().flat_map(|table| rows::all(*table, state))
+    }
+}
+
+impl Subscriber for Gatherer<'_> {
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        if self.with_base {
+            let rows = self.all(state).map(|row| ChangedRow { before: None, after: Some(row) }).collect();
+            self.changed.push(ChangedRows { at: EntryRef::snapshot(index, term), rows });
+        }
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        let gone = self.all(rebased.before).map(|row| ChangedRow { before: Some(row), after: None });
+        let new = self.all(rebased.state).map(|row| ChangedRow { before: None, after: Some(row) });
+        let rows = gone.chain(new).collect();
+        self.changed.push(ChangedRows { at: EntryRef::snapshot(rebased.index, rebased.term), rows });
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        let mut rows = rows::touched(self.tables, entry.step, entry.state);
+        rows.retain(|row| row.before != row.after);
+        if !rows.is_empty() {
+            self.changed.push(ChangedRows { at: EntryRef::of(entry.record, self.types), rows });
+        }
+    }
+}

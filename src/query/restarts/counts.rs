@@ -1,0 +1,258 @@
+//! How many allocations ran while a job was restarted. The phases are those of the record of health, but an allocation
+//! that was told to stop counts until it has ended, because it serves requests for as long as the restart waits for it.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::{Range, RangeInclusive};
+use std::sync::Arc;
+
+use super::Moment;
+use crate::cluster::health::counts::AllocPhase;
+use crate::cluster::model::replacements::is_in_service;
+use crate::fsm::id::Id;
+use crate::fsm::row::{Alloc, Job, is_on_every_node};
+use crate::fsm::state::State;
+use crate::replay::Replayed;
+use crate::types::{Index, JobKey};
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct AllocCounts {
+    pub running: i64,
+    /// Placed, not yet running.
+    pub starting: i64,
+    pub wanted: i64,
+}
+
+impl AllocCounts {
+    /// `step` is 1 to count the allocation, and -1 to take it back.
+    pub fn add(&mut self, alloc: &Alloc, step: i64) {
+        match AllocPhase::of_row(alloc) {
+            AllocPhase::Working | AllocPhase::Stopping => self.running += step,
+            AllocPhase::Pending => self.starting += step,
+            _ => {}
+        }
+    }
+}
+
+/// The counts of a group, or the sum over several, from a moment on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct CountSample {
+    pub at: Moment,
+    pub counts: AllocCounts,
+}
+
+/// While an allocation could be restarted: from when it ran until it ended or was replaced.
+#[derive(Debug)]
+struct Tenure {
+    group: Arc<str>,
+    from: Index,
+    until: Option<Index>,
+    /// The entries during which it was replaced, each time that it has returned from a disconnect.
+    absences: Vec<Range<Index>>,
+}
+
+impl Tenure {
+    /// A tenure that lasts ends after every entry.
+    fn end(&self) -> Index {
+        self.until.unwrap_or(Index(u64::MAX))
+    }
+
+    /// Returns true if it had not ended by `last`, and was not absent between the two entries.
+    fn lasts_through(&self, first: Index, last: Index) -> bool {
+        self.until.is_none_or(|until| until > last)
+            && self.absences.iter().all(|absence| absence.end <= first || absence.start > last)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct JobCounts {
+    /// Of type system or sysbatch: the count of a group is for each node.
+    is_on_every_node: bool,
+    groups: BTreeMap<Arc<str>, AllocCounts>,
+    /// By group, in order of the log.
+    samples: Vec<(Arc<str>, CountSample)>,
+    tenures: HashMap<Id, Tenure>,
+    /// The allocations that have a tenure, by [`Tenure::end`].
+    ends: BTreeMap<Index, BTreeSet<Id>>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Counts {
+    pub(super) jobs: HashMap<JobKey, JobCounts>,
+}
+
+impl Counts {
+    /// Forgets the past of all jobs without a remembered restart.
+    pub(super) fn forget_settled(&mut self, state: &State, has_restart: impl Fn(&JobKey) -> bool) {
+        self.jobs.retain(|job, counts| {
+            if has_restart(job) {
+                return true;
+            }
+            counts.tenures.retain(|alloc, tenure| tenure.until.is_none() && state.alloc(alloc).is_some());
+            counts.ends.retain(|_, allocs| {
+                allocs.retain(|alloc| counts.tenures.contains_key(alloc));
+                !allocs.is_empty()
+            });
+            counts.forget_samples();
+            is_in_state(job, state)
+        });
+    }
+
+    pub(super) fn base(&mut self, state: &State, at: Moment) {
+        for counts in self.jobs.values_mut() {
+            counts.groups.values_mut().for_each(|group| *group = AllocCounts::default());
+        }
+        for alloc in state.allocs() {
+            self.jobs.entry(alloc.job_key.clone()).or_default().step(None, Some(alloc), at);
+        }
+        for job in state.jobs() {
+            self.want(&job.key, Some(job), at);
+        }
+    }
+
+    pub(super) fn entry(&mut self, entry: &Replayed<'_>, at: Moment) {
+        // First, since a purge takes the allocations with the job.
+        for row in &entry.net.jobs {
+            if row.before.map(|job| (&job.groups, job.stop)) != row.after.map(|job| (&job.groups, job.stop)) {
+                self.want(row.key, row.after.map(|job| &**job), at);
+            }
+        }
+        for row in &entry.net.allocs {
+            let (before, after) = (row.before.map(|a| &**a), row.after.map(|a| &**a));
+            let Some(alloc) = after.or(before) else { continue };
+            let counts = self.jobs.entry(alloc.job_key.clone()).or_insert_with(|| {
+                let mut counts = JobCounts::default();
+                counts.want(entry.state.job(&alloc.job_key).map(|job| &**job), at);
+                counts
+            });
+            counts.step(before, after, at);
+        }
+    }
+
+    /// Other jobs than services are counted from their first allocation on; many never have one.
+    fn want(&mut self, key: &JobKey, job: Option<&Job>, at: Moment) {
+        if job.is_some_and(|job| job.kind == "service") || self.jobs.contains_key(key) {
+            self.jobs.entry(key.clone()).or_default().want(job, at);
+        }
+    }
+}
+
+/// The allocations of a job can outlast it.
+pub(super) fn is_in_state(job: &JobKey, state: &State) -> bool {
+    state.job(job).is_some() || state.allocs_of(job).next().is_some()
+}
+
+fn is_running(alloc: &Alloc) -> bool {
+    alloc.client_status == "running"
+}
+
+impl JobCounts {
+    fn step(&mut self, before: Option<&Alloc>, after: Option<&Alloc>, at: Moment) {
+        let Some(alloc) = after.or(before) else { return };
+        let group = &alloc.task_group;
+        let counts = self.groups.entry(group.clone()).or_default();
+        let old = *counts;
+        before.into_iter().for_each(|alloc| counts.add(alloc, -1));
+        after.into_iter().for_each(|alloc| counts.add(alloc, 1));
+        if *counts != old {
+            self.samples.push((group.clone(), CountSample { at, counts: *counts }));
+        }
+        let is_linked = !alloc.next.is_empty();
+        let is_over = after.is_none() || alloc.is_terminal() || (is_linked && !is_in_service(alloc));
+        let old_end = self.tenures.get(&alloc.id).map(Tenure::end);
+        match self.tenures.get_mut(&alloc.id) {
+            Some(tenure) if is_over => _ = tenure.until.get_or_insert(at.index),
+            Some(tenure) if is_linked => tenure.absences.extend(tenure.until.take().map(|left| left..at.index)),
+            None if is_running(alloc) && !is_over => {
+                let absences = Vec::from_iter(is_linked.then_some(Index(0)..at.index));
+                self.tenures
+                    .insert(alloc.id.clone(), Tenure { group: group.clone(), from: at.index, until: None, absences });
+            }
+            _ => {}
+        }
+        if let Some(end) = self.tenures.get(&alloc.id).map(Tenure::end)
+            && old_end != Some(end)
+        {
+            if let Some(allocs) = old_end.and_then(|old| self.ends.get_mut(&old)) {
+                allocs.remove(&alloc.id);
+            }
+            self.ends.entry(end).or_default().insert(alloc.id.clone());
+        }
+    }
+
+    fn want(&mut self, job: Option<&Job>, at: Moment) {
+        self.is_on_every_node = job.map_or(self.is_on_every_node, |job| is_on_every_node(job.kind.as_str()));
+        let groups = job.filter(|job| !job.stop && !job.is_parent()).map(|job| &*job.groups).unwrap_or_default();
+        for group in groups {
+            self.groups.entry(group.name.clone()).or_default();
+        }
+        for (name, counts) in &mut self.groups {
+            let wanted = groups.iter().find(|group| group.name == *name).map_or(0, |group| group.count);
+            if std::mem::replace(&mut counts.wanted, wanted) != wanted {
+                self.samples.push((name.clone(), CountSample { at, counts: *counts }));
+            }
+        }
+    }
+
+    /// Keeps the last sample of each group.
+    fn forget_samples(&mut self) {
+        let last = BTreeMap::from_iter(self.samples.drain(..));
+        self.samples = Vec::from_iter(last);
+        self.samples.sort_by_key(|(_, sample)| sample.at.index);
+    }
+
+    /// The task group of an allocation that ran once; empty if it is not known.
+    pub(super) fn group_of(&self, alloc: &Id) -> Arc<str> {
+        self.tenures.get(alloc).map_or_else(|| "".into(), |tenure| tenure.group.clone())
+    }
+
+    pub(super) fn group_names(&self) -> Vec<Arc<str>> {
+        self.groups.keys().cloned().collect()
+    }
+
+    /// Whether an allocation ran, and had neither ended nor been replaced by that entry.
+    pub(super) fn ran_until(&self, alloc: &Id, index: Index) -> bool {
+        self.tenures.get(alloc).is_some_and(|tenure| tenure.lasts_through(index, index))
+    }
+
+    /// Returns true if the allocation had outlived a replacement by that entry. `nomad job restart` then skips it.
+    pub(super) fn had_returned(&self, alloc: &Id, index: Index) -> bool {
+        self.tenures.get(alloc).is_some_and(|tenure| tenure.absences.iter().any(|absence| absence.end <= index))
+    }
+
+    /// The allocations of these groups that ran from before `first` until after `last`, in order.
+    pub(super) fn running_through(&self, groups: &[Arc<str>], first: Index, last: Index) -> Vec<Id> {
+        let ran = |tenure: &Tenure| tenure.from < first && tenure.lasts_through(first, last);
+        let is_wanted = |id: &&Id| self.tenures.get(*id).is_some_and(|own| ran(own) && groups.contains(&own.group));
+        let mut ids = Vec::from_iter(self.ends.range(last..).flat_map(|(_, allocs)| allocs).filter(is_wanted).cloned());
+        ids.sort();
+        ids
+    }
+
+    /// The sum over some groups, after each of the `entries` that changed one of them, and before those entries. Only the
+    /// scheduler knows on which nodes a system job belongs, so such a job wants the allocations that it had before the
+    /// entry `first`, which is one of the `entries`.
+    pub(super) fn totals(&self, groups: &[Arc<str>], first: Index, entries: RangeInclusive<Index>) -> Vec<CountSample> {
+        let position = self.samples.partition_point(|(_, sample)| sample.at.index < *entries.start());
+        let (earlier, later) = self.samples.split_at(position);
+        let last_of = |wanted: &Arc<str>| earlier.iter().rposition(|(group, _)| group == wanted);
+        let opening = BTreeSet::from_iter(groups.iter().filter_map(last_of));
+        let within = later.iter().take_while(|(_, sample)| entries.contains(&sample.at.index));
+        let samples = opening.iter().filter_map(|&position| earlier.get(position)).chain(within);
+        let mut now: BTreeMap<&Arc<str>, AllocCounts> = BTreeMap::new();
+        let mut totals: Vec<CountSample> = Vec::new();
+        for (group, sample) in samples.filter(|(group, _)| groups.contains(group)) {
+            let mut own = sample.counts;
+            if self.is_on_every_node && own.wanted > 0 {
+                let before = now.get(group).filter(|_| sample.at.index >= first);
+                own.wanted = before.map_or(own.running + own.starting, |before| before.wanted).max(own.running);
+            }
+            now.insert(group, own);
+            let sum = |count: fn(&AllocCounts) -> i64| now.values().map(count).sum();
+            let counts =
+                AllocCounts { running: sum(|c| c.running), starting: sum(|c| c.starting), wanted: sum(|c| c.wanted) };
+            totals.pop_if(|last| last.at.index == sample.at.index);
+            totals.push(CountSample { at: sample.at, counts });
+        }
+        totals
+    }
+}

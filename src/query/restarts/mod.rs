@@ -1,0 +1,315 @@
+//! Reconstructs job restarts from the log (docs/nomad/fsm.md 7).
+//!
+//! `nomad job restart` runs in the client and has no raft entry of its own. This module finds the traces that it
+//! leaves:
+//!
+//! - A restart in place leaves task events in client updates, each timed by the client's clock (`rings.rs`).
+//! - A restart with `-reschedule` leaves desired transitions, followed by plans and client updates (`stops.rs`).
+//! - Builds with an early design of the command wrote a dedicated entry (`recorded.rs`).
+//!
+//! `nomad-restart` leaves the same traces, and also writes a variable (`driven.rs`). Its writes show which requests it
+//! sent (`requests.rs`), who ran it (`runs.rs`) and how it ended (`ending.rs`).
+//!
+//! A [`Collector`] subscribes to a replay and gathers these traces. [`Collector::finish`] sorts them into batches and
+//! restarts (`batches.rs`), and assesses how each restart went (`judge.rs`). The collector knows nothing about output
+//! formats or audit findings. Times are in Unix nanoseconds.
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use crate::fsm::id::Id;
+use crate::query::questions::timeline::namespace_and_job;
+use crate::types::{Index, JobKey, Term};
+
+mod batches;
+mod clock;
+pub mod collect;
+pub(crate) mod counts;
+mod driven;
+mod ending;
+#[doc(hidden)]
+pub mod groups;
+pub mod json;
+mod judge;
+pub(crate) mod labels;
+#[doc(hidden)]
+pub mod listing;
+pub mod plan;
+mod recorded;
+mod requests;
+mod rings;
+pub(crate) mod runs;
+mod stops;
+pub mod story;
+pub mod threshold;
+
+pub use crate::compat::restarts::*;
+pub use collect::Collector;
+pub(crate) use driven::WriteLabel;
+pub(crate) use judge::PATIENCE;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RestartKind {
+    /// The tasks were started again where they are.
+    InPlace,
+    /// The allocations were stopped and replaced (`-reschedule`).
+    Reschedule,
+    /// An entry of the early design.
+    Entry,
+}
+
+impl fmt::Display for RestartKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RestartStatus {
+    Complete,
+    /// It ended before every allocation was restarted.
+    Cancelled,
+    /// It waits for somebody; only `nomad-restart` and entries of the early design say so.
+    Paused,
+    Running,
+    /// An allocation did not come back.
+    Failed,
+    /// [`RestartStatus::unknown`], or another word in an entry of the early design.
+    #[serde(untagged)]
+    Other(Arc<str>),
+}
+
+impl fmt::Display for RestartStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+impl RestartStatus {
+    /// It no longer runs, and the log does not show how it ended.
+    pub fn unknown() -> Self {
+        RestartStatus::Other("unknown".into())
+    }
+
+    pub(crate) fn is_final(&self) -> bool {
+        matches!(self, RestartStatus::Complete | RestartStatus::Cancelled)
+    }
+
+    pub(crate) fn of(word: &str) -> Self {
+        match word {
+            "complete" | "completed" => RestartStatus::Complete,
+            "cancelled" | "canceled" => RestartStatus::Cancelled,
+            "paused" => RestartStatus::Paused,
+            "running" => RestartStatus::Running,
+            "failed" => RestartStatus::Failed,
+            other => RestartStatus::Other(other.into()),
+        }
+    }
+}
+
+/// When something happened, and the entry that shows it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Moment {
+    pub index: Index,
+    #[serde(skip)]
+    pub term: Term,
+    /// The entry's message type; `None` for raft's own entries.
+    #[serde(skip)]
+    pub command: Option<u8>,
+    /// Unix nanoseconds, where the log knows them: by the client's clock for what a client reports, corrected where
+    /// that clock is known to be off, else by the server's.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "json::time")]
+    pub time: Option<i64>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Member {
+    pub alloc: Id,
+    pub group: Arc<str>,
+    /// Stopped and replaced, and not restarted in place.
+    pub is_stop: bool,
+    pub asked: Moment,
+    /// The plan that stopped and replaced it.
+    pub planned: Option<Moment>,
+    /// Its tasks had ended.
+    pub down: Option<Moment>,
+    /// Its tasks, or its replacement, ran again.
+    pub back: Option<Moment>,
+    /// Its replacement was healthy, if a deployment checks that.
+    pub healthy: Option<Moment>,
+    /// The allocation that replaced it; the last one if there were several.
+    pub replacement: Option<Id>,
+    pub failed: bool,
+}
+
+/// How few allocations ran at the worst moment of a batch, in the groups that the restart touches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Worst {
+    #[serde(rename = "min_running")]
+    pub running: i64,
+    /// Placed, not yet running.
+    pub starting: i64,
+    /// Neither, of [`Worst::count`].
+    pub stopped: i64,
+    /// How many the groups want.
+    pub count: i64,
+    #[serde(rename = "min_running_index")]
+    pub index: Index,
+}
+
+/// Allocations that were restarted together.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct Batch {
+    /// The first entry with a trace of it.
+    #[serde(rename = "first_index")]
+    pub first: Index,
+    /// The last entry that moved a member.
+    #[serde(rename = "last_index")]
+    pub last: Index,
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "json::time")]
+    pub started: Option<i64>,
+    /// When the command could go on: in place as soon as the old tasks had ended, else once the
+    /// replacements ran.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "json::time")]
+    pub finished: Option<i64>,
+    /// The worst moment before the next batch began.
+    #[serde(flatten)]
+    pub worst: Option<Worst>,
+    /// The entry that shows all of it running again.
+    #[serde(rename = "running_index", skip_serializing_if = "Option::is_none")]
+    pub running: Option<Index>,
+    #[serde(rename = "next_index", skip_serializing_if = "Option::is_none")]
+    pub next: Option<Index>,
+    /// The next batch began before this one ran again; `None` without a next batch.
+    #[serde(rename = "next_began_before_running", skip_serializing_if = "Option::is_none")]
+    pub next_before_running: Option<bool>,
+    /// The next batch began before this one was healthy; `None` also if the log does not show that.
+    #[serde(rename = "next_began_before_healthy", skip_serializing_if = "Option::is_none")]
+    pub next_before_healthy: Option<bool>,
+    /// In the order in which they were asked.
+    #[serde(rename = "steps")]
+    pub members: Vec<Member>,
+}
+
+impl Batch {
+    /// `done` is when the command could go on. Until the batch is judged, it ends with its last request.
+    fn new(members: Vec<Member>, done: impl Fn(&Member) -> Option<Moment>) -> Self {
+        let first = members.iter().map(|m| m.asked.index).min().unwrap_or_default();
+        let last = members.iter().map(|m| m.asked.index).max().unwrap_or_default();
+        let started = members.iter().filter_map(|m| m.asked.time).min();
+        let finished: Option<Vec<i64>> = members.iter().map(|m| done(m)?.time.max(m.asked.time)).collect();
+        let finished = finished.and_then(|times| times.into_iter().max());
+        Batch { first, last, started, finished, members, ..Batch::default() }
+    }
+
+    /// Whether its allocations were replaced, and not restarted in place.
+    fn is_stop(&self) -> bool {
+        self.members.iter().any(|member| member.is_stop)
+    }
+
+    /// The time from the end of this one to the beginning of the next, nanoseconds.
+    fn wait(&self, next: &Batch) -> Option<i64> {
+        Some(next.started?.saturating_sub(self.finished?))
+    }
+}
+
+/// One entry of the early design.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Recorded {
+    /// The entry; the time is its UpdatedAt.
+    pub at: Moment,
+    /// As written.
+    pub status: Arc<str>,
+    /// The allocations that were restarted by then.
+    pub restarted: Vec<Id>,
+}
+
+/// How long a restart held its groups below a threshold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Below {
+    pub threshold: i64,
+    /// How many the groups want.
+    pub count: i64,
+    pub lowest: i64,
+    /// The longest time below, nanoseconds; `None` if the log has no times.
+    #[serde(rename = "longest_s", skip_serializing_if = "Option::is_none", serialize_with = "json::seconds")]
+    pub longest: Option<i64>,
+    /// The entry that shows the first fall.
+    #[serde(rename = "first_index", serialize_with = "json::index")]
+    pub first: Moment,
+    /// The entry that shows the end of the last one; `None` if that lasts.
+    #[serde(rename = "until_index", serialize_with = "json::index_if_any")]
+    pub until: Option<Moment>,
+}
+
+/// Who ran `nomad-restart`. Empty for other restarts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct RestartDriver {
+    /// For each batch, the write of the record that preceded it. These entries carry the sender's token.
+    #[serde(skip)]
+    pub entries: Vec<Index>,
+    /// The ID that `nomad-restart` printed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub run_id: Option<String>,
+    /// The token of the first batch. The [`Collector`] knows no tokens: its caller fills in this and the next two.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accessor: Option<String>,
+    /// Other tokens, which sent later batches.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub continued_by: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Restart {
+    #[serde(flatten, serialize_with = "namespace_and_job")]
+    pub job: JobKey,
+    #[serde(flatten, serialize_with = "json::groups")]
+    pub groups: Vec<Arc<str>>,
+    pub kind: RestartKind,
+    /// The variable in which `nomad-restart` kept its record.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub variable: Option<Arc<str>>,
+    #[serde(flatten)]
+    pub driver: RestartDriver,
+    /// The entry's ID; for traces the job and the index at which they begin.
+    pub id: String,
+    pub status: RestartStatus,
+    #[serde(rename = "first_index")]
+    pub first: Index,
+    #[serde(rename = "last_index")]
+    pub last: Index,
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "json::time")]
+    pub started: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "json::time")]
+    pub finished: Option<i64>,
+    #[serde(rename = "duration_s", skip_serializing_if = "Option::is_none", serialize_with = "json::seconds")]
+    pub duration: Option<i64>,
+    /// How many allocations a batch has: recorded, or the most that were seen.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub batch_size: Option<u64>,
+    /// The wait between batches in nanoseconds: recorded, or the median of those seen.
+    #[serde(rename = "batch_wait_s", skip_serializing_if = "Option::is_none", serialize_with = "json::seconds")]
+    pub batch_wait: Option<i64>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub cut_off: bool,
+    #[serde(serialize_with = "json::batches")]
+    pub batches: Vec<Batch>,
+    /// Allocations that could have been restarted and were not.
+    #[serde(skip_serializing_if = "Vec::is_empty", serialize_with = "json::ids")]
+    pub left_out: Vec<Id>,
+    /// The time below a threshold, if one was asked for and it was crossed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub below: Option<Below>,
+    /// Its entries (the early design only).
+    #[serde(rename = "entries", skip_serializing_if = "Vec::is_empty")]
+    pub recorded: Vec<Recorded>,
+    /// What makes this reading less than sure, a sentence each.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+}

@@ -1,0 +1,182 @@
+//! The metrics of the cluster: incidents, problems, jobs and elections.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use super::Observation;
+use super::families::{Families, Series, unix_seconds};
+use crate::cluster::health::timeline::{JobAvailability, ServiceState};
+use crate::cluster::words::first_of;
+use crate::doctor::{DoctorReport, Incident, Problem, ProblemSeverity, ViewClock};
+use crate::render::text::visible;
+use crate::types::JobKey;
+
+/// The maximum number of objects that an incident's description lists.
+const NAMES: usize = 10;
+
+/// Each list has its most urgent items first, so the limit cuts the others.
+pub(super) fn add(families: &mut Families, observation: &Observation, limit: usize) {
+    let report = &observation.report;
+    let mut incidents = report.incidents(true);
+    let mut problems = Vec::from_iter(report.problems.iter().filter(|problem| problem.open));
+    let mut jobs = Vec::from_iter(observation.replayed.iter().flat_map(|replayed| &replayed.jobs));
+    jobs.sort_by_key(|(key, job)| (std::cmp::Reverse(job.state), key));
+    let is_of = |severity| move |incident: &&Incident<'_>| worst(incident) == severity;
+    let totals = [ProblemSeverity::Error, ProblemSeverity::Warning].map(|severity| {
+        Series::new(incidents.iter().filter(is_of(severity)).count() as f64).label("severity", severity.name())
+    });
+    families.gauges("open_incidents", "Open incidents, whatever the limit on series.", totals);
+    let needed = needed_for_alerts(&incidents[..incidents.len().min(limit)]);
+    let dropped =
+        [("incident", incidents.len()), ("problem", problems.len()), ("job", jobs.len()), ("namespace", needed.len())];
+    let dropped = dropped.map(|(kind, all)| Series::new(all.saturating_sub(limit) as f64).label("kind", kind));
+    families.gauges(
+        "dropped_objects",
+        "Incidents, problems, jobs and namespaces of incidents that --metrics-limit leaves without series.",
+        dropped,
+    );
+    let wrong_counts = problems.iter().filter(|problem| problem.check == Problem::WRONG_COUNT).count();
+    families.gauge("wrong_counts", "Jobs whose summary is wrong now.", wrong_counts as f64);
+    incidents.truncate(limit);
+    if problems.len() > limit {
+        let kept: HashSet<_> = needed.iter().take(limit).map(|problem| &problem.id).collect();
+        problems.sort_by_key(|problem| !kept.contains(&problem.id));
+        problems.truncate(limit);
+    }
+    jobs.truncate(limit);
+    add_incidents(families, &incidents, report);
+    add_problems(families, &problems);
+    add_errors(families, &problems, &incidents);
+    add_jobs(families, &jobs);
+    if let Some(replayed) = &observation.replayed {
+        families.gauge("raft_term", "The term of the last entry. Each election raises it.", replayed.term.0 as f64);
+        families.gauge("recent_elections", "Leader elections in the last hour.", replayed.elections as f64);
+    }
+}
+
+/// One error for each incident and namespace, so that a large outage in one namespace cannot use up the limit and hide
+/// the alert of another. Every incident has its first error in the list before any has its second.
+fn needed_for_alerts<'r>(incidents: &[Incident<'r>]) -> Vec<&'r Problem> {
+    let mut first = Vec::new();
+    let mut further = Vec::new();
+    for incident in incidents {
+        let mut namespaces = HashSet::new();
+        let mut errors = incident
+            .problems
+            .iter()
+            .copied()
+            .filter(|problem| problem.is_open_error() && namespaces.insert(problem.namespace.clone()));
+        first.extend(errors.next());
+        further.extend(errors);
+    }
+    first.extend(further);
+    first
+}
+
+/// A filter can hide the problem that makes the whole incident an error.
+fn worst(incident: &Incident<'_>) -> ProblemSeverity {
+    incident.problems.iter().map(|problem| problem.severity).min().unwrap_or(incident.severity)
+}
+
+fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &DoctorReport) {
+    let of = |incident: &Incident<'_>, value| Series::new(value).label("incident", incident.id);
+    let open = incidents.iter().map(|incident| of(incident, 1.0).label("severity", worst(incident).name()));
+    families.gauges("incident_open", "An open incident. Its ID stays while its problems come and go.", open);
+    let described = incidents.iter().map(|incident| {
+        let first = incident.problems.first();
+        let text = first.filter(|_| !incident.is_whole && incident.problems.len() == 1).map(|problem| &*problem.text);
+        let mut names = Vec::from_iter(incident.problems.iter().map(|problem| problem.object_name()));
+        let mut seen = HashSet::new();
+        names.retain(|name| seen.insert(name.clone()));
+        // The rules of 0.3.0 print `cause` as the cause, so a suspect and its sender stay out of the released labels.
+        let proven = incident.cause.filter(|cause| cause.is_proven());
+        let suspect = incident.cause.filter(|cause| !cause.is_proven());
+        let mut view = incident.view(ViewClock { today: None, ..report.clock() });
+        // A label that grows with time would begin a new series at every scrape.
+        view.headline.lasted = None;
+        view.headline.time_of_count = None;
+        // Without an explanation, the rules would take the series for one of 0.3.0.
+        let attributions = if view.attributions.is_empty() { incident.attributions() } else { view.attributions };
+        let explanation = Vec::from_iter(attributions.iter().map(|one| one.words(None).sentence)).join(". ");
+        let repair = if let [only] = view.repairs[..] { Some(only) } else { None };
+        let hints = Vec::from_iter(view.hints.iter().map(ToString::to_string)).join(" ");
+        of(incident, 1.0)
+            .text("text", text.unwrap_or(incident.text))
+            .text("headline", &view.headline.to_string())
+            .text("reason", view.reason.as_deref().unwrap_or_default())
+            .text("cause", proven.map_or("", |cause| &cause.text))
+            .text("sender", proven.and_then(|cause| cause.by.as_deref()).unwrap_or_default())
+            .text("suspect", suspect.map_or("", |cause| &cause.text))
+            .text("explanation", &explanation)
+            .command("repair", repair.map_or("", |repair| &repair.command))
+            .text("repair_note", repair.and_then(|repair| repair.note.as_deref()).unwrap_or_default())
+            .text("hint", if names.len() == 1 { &hints } else { "" })
+            .text("objects", &first_of(&names, NAMES))
+            .text("next", incident.next_command().unwrap_or_default())
+    });
+    families.gauges("incident_info", "What an open incident is, and what led to it. The labels change.", described);
+    let starts = incidents.iter().filter_map(|incident| Some(of(incident, unix_seconds(incident.since.time?))));
+    families.gauges("incident_start_timestamp_seconds", "When an open incident began, at the latest.", starts);
+    let durations = incidents.iter().filter_map(|incident| {
+        let nanos = report.at.since(incident.since)?;
+        Some(of(incident, (nanos.max(0) / 1_000_000_000) as f64))
+    });
+    families.gauges("incident_duration_seconds", "How long an open incident has lasted, at least.", durations);
+}
+
+fn add_problems(families: &mut Families, problems: &[&Problem]) {
+    let series = problems.iter().map(|problem| {
+        Series::new(problem.since.time.map_or(f64::NAN, unix_seconds))
+            .label("problem", &problem.id)
+            .label("incident", &problem.incident)
+            .label("check", &problem.check)
+            .label("severity", problem.severity.name())
+            .text("namespace", problem.namespace.as_deref().unwrap_or_default())
+            .label("object_kind", problem.object_kind.name())
+            .text("object", &problem.object)
+    });
+    let help = "When an open problem began, at the latest. NaN if the log has no times.";
+    families.gauges("problem_start_timestamp_seconds", help, series);
+}
+
+/// The rules put errors that share an incident on one page. An error that is part of two incidents is therefore given
+/// only to the one in which it began first, so that the other incident gets a page of its own.
+fn add_errors(families: &mut Families, problems: &[&Problem], incidents: &[Incident<'_>]) {
+    let pages: HashMap<_, _> = incidents.iter().map(|incident| (incident.id, incident.page)).collect();
+    let mut errors = Vec::from_iter(problems.iter().filter(|problem| problem.is_open_error()));
+    errors.sort_by_key(|problem| (problem.since.index, &problem.id));
+    let mut series = BTreeMap::new();
+    for problem in errors {
+        let Some(page) = pages.get(&*problem.incident) else { continue };
+        series.entry(problem.error_id()).or_insert_with_key(|error| {
+            Series::new(problem.since.index.0 as f64)
+                .label("error", error)
+                .label("incident", &problem.incident)
+                .label("page", page)
+                .text("namespace", problem.namespace.as_deref().unwrap_or_default())
+                .label("predates_cause", if problem.predates_cause() { "true" } else { "" })
+        });
+    }
+    let help = "The entry at which an open error began, at the latest. `error` and `page` follow from what is broken.";
+    families.gauges("error_start_index", help, series.into_values());
+}
+
+fn add_jobs(families: &mut Families, jobs: &[&(JobKey, JobAvailability)]) {
+    // An ID with a control character can look like another once it is escaped, and no series may appear twice.
+    let mut seen = HashSet::new();
+    let jobs = Vec::from_iter(jobs.iter().filter(|(key, _)| seen.insert((visible(&key.namespace), visible(&key.id)))));
+    // Prometheus gives each target a `job` label of its own.
+    let series = |number: fn(&JobAvailability) -> i64| {
+        jobs.iter().map(move |(key, job)| {
+            Series::new(number(job) as f64).label("namespace", &key.namespace).label("job_id", &key.id)
+        })
+    };
+    let help = "The allocations that a service or system job asks for.";
+    families.gauges("job_wanted_allocations", help, series(|job| job.capacity.wanted));
+    let help = "The wanted allocations that run, with all their tasks started, and that the log does not show to have failed their checks.";
+    families.gauges("job_working_allocations", help, series(|job| job.capacity.working));
+    let help =
+        "The wanted allocations that may or may not work, because they are out of contact or have failed their checks.";
+    families.gauges("job_unknown_allocations", help, series(|job| job.capacity.unknown));
+    let help = "1 if a group of the job has no allocation that works or that may work.";
+    families.gauges("job_down", help, series(|job| i64::from(job.state == ServiceState::Down)));
+}

@@ -1,0 +1,108 @@
+//! Audits a log, a state or a ledger in one call, and returns one answer.
+//!
+//! ```text
+//! start → replay → prove the causes → read older copies → save to the ledger → try the remedy → filter → verdict
+//! ```
+//!
+//! [`crate::audit`] finds the faults, and [`crate::ledger::record`] saves them. This module puts those steps in order. `running.rs`
+//! has an audit in progress, which the commands that drive their own replay use too. `unfiltered.rs` has the last two steps.
+//! `continuous.rs` follows a running server, with the steps in `following.rs`.
+
+#[doc(hidden)]
+pub mod continuous;
+mod driver;
+mod following;
+mod older;
+mod request;
+mod running;
+mod unfiltered;
+
+use std::path::Path;
+
+#[doc(hidden)]
+pub use self::{
+    driver::ReplayDriver,
+    request::{AuditRequest, OtherCopies},
+    running::Auditor,
+};
+#[doc(inline)]
+pub use crate::audit::answer::AuditAnswer;
+#[doc(inline)]
+pub use crate::audit::answer::faults::{JobFault, NegativeCount};
+#[doc(inline)]
+pub use crate::audit::fault::negative::SubtractedChild;
+use crate::error::Error;
+use crate::ledger::{LedgerFile, StoredCounts};
+use crate::query::filter::Filter;
+use crate::replay::{Replay, ReplayPlan, ReplaySource, Subscriber, TrialOutcome};
+use crate::rows::LogBodies;
+use unfiltered::UnfilteredAudit;
+
+/// Audits a server's data directory, a copy of its log, a backup or a ledger, as `raftscope audit PATH` does.
+pub fn audit_path(path: impl AsRef<Path>) -> Result<AuditAnswer, Error> {
+    let path = path.as_ref();
+    let everything = Filter::default();
+    let plan = ReplayPlan::default();
+    let request = AuditRequest::new(&everything, &plan.types);
+    if let Some(ledger) = LedgerFile::open(path)? {
+        return match ledger.counts(&plan.range, ())? {
+            Some(counts) => audit(AuditSource::Ledger(&counts), &request, ()),
+            None => Ok(ledger.audit_of_nothing()?),
+        };
+    }
+    match ReplaySource::open_unverified(path, ())?.start(&plan, request.start_options(), ())? {
+        Some(mut replay) => audit(AuditSource::Replay(&mut replay), &request, ()),
+        None => AuditAnswer::of_nothing(path),
+    }
+}
+
+#[doc(hidden)]
+pub enum AuditSource<'s> {
+    /// The replay of a log or a state must be at its base. The audit leaves it at the end of its range.
+    Replay(&'s mut Replay),
+    Ledger(&'s StoredCounts<'s>),
+}
+
+/// Audits evidence that the caller has opened.
+#[doc(hidden)]
+pub fn audit(
+    source: AuditSource<'_>,
+    request: &AuditRequest<'_>,
+    driver: impl ReplayDriver,
+) -> Result<AuditAnswer, Error> {
+    let answer = match source {
+        AuditSource::Ledger(counts) => {
+            counts.check_last_state()?;
+            counts.audit(&request.plan, request.baseline, request.explains_summary, driver)?
+        }
+        AuditSource::Replay(replay) => {
+            replay.check_last_state()?;
+            audit_all_jobs(replay, request, &mut [], driver)?.into_answer(request, replay)?
+        }
+    };
+    request.plan.warn_of_filter(&answer.report, answer.last, driver);
+    Ok(answer)
+}
+
+/// Runs the replay, and returns its results before the filter. `companions` see the same entries. If there are any, the
+/// replay's version must have been inferred already.
+pub(crate) fn audit_all_jobs(
+    replay: &mut Replay,
+    request: &AuditRequest<'_>,
+    companions: &mut [&mut dyn Subscriber],
+    driver: impl ReplayDriver,
+) -> Result<UnfilteredAudit, Error> {
+    let evidence = replay.evidence.clone();
+    let bodies = LogBodies::of(&evidence);
+    let start = |replay: &Replay| Auditor::start(*request, replay, &bodies, request.open_ledger(replay)?);
+
+    let mut auditor = start(replay)?;
+    // A lazy inference tries the likeliest rules on the first entries, and the auditor sees those entries too.
+    if driver.infer_rules(replay, &mut auditor.subscribers(&mut []))? == TrialOutcome::Refuted {
+        // The auditor has seen entries under the wrong rules, and the replay is back at its base.
+        auditor = start(replay)?;
+    }
+    // This continues after the entries of the trial.
+    driver.replay_range(replay, &mut auditor.subscribers(companions))?;
+    auditor.finish(replay, driver)
+}

@@ -1,0 +1,5 @@
+//! Combines the lower layers into the whole tasks that a command calls.
+
+pub mod auditor;
+pub mod diagnosis;
+pub mod feed;
