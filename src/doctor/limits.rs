@@ -5,9 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::checks::CheckId;
-use super::checks::support::terms::ProblemObject;
 use super::cluster::targets::CheckTarget;
 use super::episodes::CheckGap;
+use super::types::terms::ProblemObject;
 use super::{DescriptionSource, Doctor, DoctorReport};
 use crate::audit::draft::DraftReport;
 use crate::audit::verdict;

@@ -7,6 +7,7 @@
 //! | --- | --- |
 //! | `cluster/` | What does the cluster look like now, and what do its errors say? |
 //! | `settings/` | Which setting of a job explains what Nomad does? |
+//! | `types/` | In which terms is a symptom described? |
 //! | `checks/` | Which symptoms are there? |
 //! | `severity/` | Should somebody act now? |
 //! | `causes/` | Which act explains a symptom, and how surely? |
@@ -15,6 +16,7 @@
 //! | `endings/` | Which act ended a problem, if any did? |
 //! | `episodes/` | When does a problem begin, change and end? |
 //! | `incidents/` | Which problems belong together? |
+//! | `standing/` | How is a job or a node doing, apart from its problems? |
 //! | `view/` | How is it said? |
 //! | `gate/` | Does a deploy work? |
 //!
@@ -35,6 +37,8 @@ mod limits;
 mod problems;
 mod settings;
 mod severity;
+mod standing;
+mod types;
 mod view;
 mod watch;
 
@@ -63,7 +67,6 @@ use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
 pub(crate) use advice::final_pass;
 pub use causes::cause::{CauseBasis, ProblemCause};
-pub use checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 pub use cluster::errors::ExternalSystem;
 use cluster::targets::{self, CheckTarget};
 use cluster::tracker::Tracker;
@@ -103,13 +106,17 @@ pub use problems::repair::ProblemRepair;
 pub use problems::repair::RepairKind;
 pub(crate) use problems::running_counts::RunningCounts;
 pub(crate) use problems::wrong_count;
+use standing::StandingLog;
+pub(crate) use standing::gaps::{EndEvidence, StateGap};
+pub(crate) use standing::stops::{JobStop, StopLog};
+pub(crate) use standing::{HealthStanding, IdleAct, IdleReason, StandingChange};
+pub use types::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 pub(crate) use view::attribution::check_words;
 #[doc(hidden)]
 pub use view::attribution::{AttributionWords, CauseAttribution};
 pub(crate) use view::command_source::CommandSource;
 #[doc(hidden)]
 pub use view::ending::EndingView;
-pub(crate) use view::gaps::{EndEvidence, StateGap};
 #[doc(hidden)]
 pub use view::gate_verdict::{GateOutcome, GateVerdict};
 #[doc(hidden)]
@@ -123,9 +130,7 @@ pub use view::report::DoctorReport;
 pub use view::screen::{IncidentClaim, IncidentDetail, share_lines};
 #[doc(hidden)]
 pub use view::verdict::JobCondition;
-use view::verdict::StandingLog;
-pub(crate) use view::verdict::stops::{JobStop, StopLog};
-pub(crate) use view::verdict::{HealthStanding, IdleAct, IdleReason, StandingChange, Verdict};
+pub(crate) use view::verdict::Verdict;
 #[doc(hidden)]
 pub use watch::IncidentWatch;
 
@@ -265,7 +270,7 @@ impl<'b> Doctor<'b> {
     fn is_taken_down(&self, job: &JobKey, state: &State) -> bool {
         let cluster =
             ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
-        cluster.state.known(|| view::verdict::standing::of_job(job, &cluster).is_taken_down()) == Some(true)
+        cluster.state.known(|| standing::derive::of_job(job, &cluster).is_taken_down()) == Some(true)
     }
 
     /// Returns what the gate needs to know of a job, or `None` if the evidence lacks the job or one of its tables.

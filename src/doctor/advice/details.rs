@@ -8,12 +8,12 @@ use crate::cluster::health::counts::AllocPhase;
 use crate::cluster::health::tasks::TrackedTask;
 use crate::cluster::model::statuses::HasAllocStatus;
 use crate::doctor::checks::CheckId;
-use crate::doctor::checks::support::commands::LiveDetail;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::problems::output::{OutputSource, QuotedRun};
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::commands::LiveDetail;
 use crate::fsm::id::Id;
 use crate::types::{Index, JobKey};
 

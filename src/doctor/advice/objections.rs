@@ -5,12 +5,12 @@ use foldhash::{HashMap, HashSet};
 use super::prerequisites::DependencyStates;
 use super::services::outranked_outage;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind, RepairProposal};
 use crate::doctor::problems::review::review;
+use crate::doctor::types::terms::ProblemObject;
 use crate::types::Index;
 
 /// 0.4.0 chose repairs of these kinds without asking whether they do harm.

@@ -15,8 +15,6 @@ use crate::cluster::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
 use crate::cluster::model::dependencies::{FacilityNeed, services_needed};
 use crate::cluster::model::templates::{InputKind, TemplateModel};
 use crate::cluster::model::{JobModel, TaskModel};
-use crate::doctor::checks::support::name_list::NameList;
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::errors::{ErrorKind, FailedStep, FailureReason, host, registry_of};
 use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
@@ -25,6 +23,8 @@ use crate::doctor::problems::ending::EndingKind;
 use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::RepairProposal;
+use crate::doctor::types::name_list::NameList;
+use crate::doctor::types::terms::ProblemObject;
 
 #[derive(Default, PartialEq)]
 pub struct RepairNeeds {

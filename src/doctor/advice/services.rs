@@ -6,11 +6,11 @@ use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::checks::Symptom;
-use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
+use crate::doctor::types::commands::NomadCommand;
 use crate::fsm::table::RowKey;
 use crate::types::JobKey;
 

@@ -8,10 +8,10 @@ use crate::cluster::acts::job_name;
 use crate::cluster::coverage::TableSet;
 use crate::cluster::words::{counted, first_few, job_changes};
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::retries::NoRetry;
 use crate::doctor::problems::hint::{ProblemHint, RetryHint};
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
+use crate::doctor::types::commands::NomadCommand;
 use crate::types::JobKey;
 
 /// `replaced` is the number of running allocations that a deployment has yet to update.

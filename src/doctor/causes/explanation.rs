@@ -14,9 +14,9 @@ use super::{finders, hindsight};
 use crate::cluster::acts::operations::Operation;
 use crate::cluster::coverage::{TableSet, Traced};
 use crate::cluster::health::Mark;
-use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::types::inquiry::{Inquiry, JobInquiry};
 use crate::types::Index;
 
 const MAX_CANDIDATES: usize = 6;

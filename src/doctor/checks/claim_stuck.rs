@@ -1,11 +1,11 @@
 //! An allocation has ended, but its claim on a CSI volume is not released.
 
-use super::support::inquiry::Inquiry;
 use super::*;
 use crate::cluster::acts::job_name;
 use crate::cluster::acts::storage::ClaimState;
 use crate::cluster::model::dependencies::Facility;
 use crate::doctor::cluster::tracker::storage::{TrackedClaim, VolumeHolder};
+use crate::doctor::types::inquiry::Inquiry;
 use crate::fsm::csi::Volume;
 use crate::fsm::table::global;
 

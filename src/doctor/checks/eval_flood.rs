@@ -1,8 +1,8 @@
 //! One job gets evaluations at a high rate, or very many wait for the scheduler.
 
-use super::support::commands::NextCommand;
 use super::*;
 use crate::doctor::cluster::tracker::scheduler::BACKLOG;
+use crate::doctor::types::commands::NextCommand;
 use crate::fsm::table::TableName;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

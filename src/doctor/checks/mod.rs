@@ -1,6 +1,7 @@
 //! The checks, one file each. "Add a check" in docs/internals/recipes.md has the steps for a new one.
 
 mod allocs_lost;
+pub mod answer;
 pub mod awaiting_promotion;
 mod cannot_start;
 mod check_failing;
@@ -69,19 +70,19 @@ use crate::doctor::cluster::nodes;
 use crate::doctor::cluster::tracker::tokens::TrackedToken;
 use crate::doctor::cluster::view::{CheckedNode, CheckedObject, ClusterView};
 use crate::doctor::settings::NomadReaction;
+use crate::doctor::types::effect::SymptomEffect;
+use crate::doctor::types::inquiry::JobInquiry;
+use crate::doctor::types::name_list::NameList;
+use crate::doctor::types::shared_error::SharedError;
+use crate::doctor::types::terms::ProblemObject;
+use crate::doctor::types::wording::{SymptomPhrase, Wording};
 use crate::fsm::table::{RowKey, TableRow};
 use crate::types::JobKey;
+use answer::diagnosis::{Diagnosis, LazyDiagnosis, found};
 pub(crate) use eval_flood::EvalFlood;
 pub(crate) use info::{CheckFamily, CheckInfo, CheckRank, CheckRole, HidingTime, PluralPhrase};
 pub(crate) use scheduler_paused::SchedulerPaused;
-use support::diagnosis::{Diagnosis, LazyDiagnosis, found};
-use support::effect::SymptomEffect;
 use support::failures::FailureScope;
-use support::inquiry::JobInquiry;
-use support::name_list::NameList;
-use support::shared_error::SharedError;
-use support::terms::ProblemObject;
-use support::wording::{SymptomPhrase, Wording};
 
 /// A check looks for one symptom. The type that implements it holds the facts of that symptom, which ledgers store.
 ///

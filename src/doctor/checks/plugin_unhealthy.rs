@@ -1,10 +1,10 @@
 //! An instance of a CSI plugin is unhealthy, or its volumes have no healthy instance.
 
-use super::support::inquiry::Inquiry;
 use super::*;
 use crate::cluster::acts::{job_name, message};
 use crate::cluster::model::dependencies::Facility;
 use crate::doctor::cluster::storage::{missing_part, parts_of};
+use crate::doctor::types::inquiry::Inquiry;
 use crate::entry::body::csi_details::InstanceReport;
 use crate::fsm::table::TableName;
 

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use super::support::places::Place;
 use super::*;
 use crate::cluster::model::templates::variable_key;
+use crate::doctor::types::places::Place;
 use crate::fsm::table::TableName;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

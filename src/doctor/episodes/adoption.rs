@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 use super::episode::Episode;
 use super::{EpisodeKey, Episodes};
 use crate::cluster::health::acts::ActTarget;
-use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use crate::fsm::id::Id;
 use crate::types::{Index, JobKey};
 

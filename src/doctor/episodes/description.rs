@@ -5,12 +5,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::doctor::causes::explanation::CauseExplanation;
-use crate::doctor::checks::support::commands::NextCommand;
-use crate::doctor::checks::support::finding::CheckFinding;
-use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
+use crate::doctor::checks::answer::finding::CheckFinding;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::problems::links::ProblemLinks;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::commands::NextCommand;
+use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use crate::fsm::table::RowKey;
 
 #[derive(Clone, Serialize, Deserialize)]

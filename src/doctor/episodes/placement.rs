@@ -7,12 +7,12 @@ use super::revisions::Revisions;
 use super::{EpisodeKey, Episodes};
 use crate::cluster::model::statuses::{HasJobType, HasStatus, JobStatus};
 use crate::doctor::checks::CheckId;
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::placement::UsageChange;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::identity::ProblemTopic;
+use crate::doctor::types::terms::ProblemObject;
 use crate::fsm::row::Alloc;
 use crate::replay::Replayed;
 

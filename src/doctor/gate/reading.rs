@@ -21,18 +21,18 @@ use crate::cluster::model::statuses::{
 use crate::cluster::words::{Tense, health_check};
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::awaiting_promotion::awaits_promotion;
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::support::unsound_check::UnsoundCheck;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::problems::problem::Problem;
-use crate::doctor::view::verdict::{HealthStanding, standing};
+use crate::doctor::standing::{HealthStanding, derive};
+use crate::doctor::types::terms::ProblemObject;
 use crate::fsm::row::Deployment;
 
 impl DeployMoment {
     /// `problems` can include those of other objects.
     pub(crate) fn of(job: &CheckedJob<'_>, problems: &[Problem], now: Timestamp) -> Self {
-        let standing = standing::of_job(&job.row.key, job.cluster);
+        let standing = derive::of_job(&job.row.key, job.cluster);
         let is_own = |problem: &&Problem| {
             let key = problem.object_key();
             let parent = job.cluster.state.job(&key).and_then(|run| run.parent());

@@ -7,8 +7,8 @@ use super::members::{CauseKey, IncidentMember};
 use super::prominence;
 use crate::cluster::health::thresholds::{JOINT_EXIT, REPORT_DELAY};
 use crate::doctor::causes::cause::CauseLink;
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, CheckRank, CheckRole, Symptom};
+use crate::doctor::types::terms::ProblemObject;
 use crate::types::JobKey;
 
 /// The search considers only this many of an object's latest problems.

@@ -6,9 +6,9 @@ use super::members::IncidentMember;
 use super::{count_objects, object_of};
 use crate::cluster::words::{Tense, counted, joined};
 use crate::doctor::checks::Symptom;
-use crate::doctor::checks::support::excerpt::{common_words, excerpt};
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::harm::JobHarm;
+use crate::doctor::types::excerpt::{common_words, excerpt};
+use crate::doctor::types::terms::ProblemObject;
 
 /// A headline names this many jobs, and counts them if there are more.
 pub(super) const MAX_NAMED: usize = 3;

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 
 /// The worst sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

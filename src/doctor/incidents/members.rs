@@ -9,13 +9,13 @@ use super::operations::KnownOperations;
 use crate::cluster::acts::operations::Operation;
 use crate::cluster::health::thresholds::REPORT_DELAY;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::support::places::Place;
-use crate::doctor::checks::support::shared_error::{ErrorSignature, SharedError};
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckFamily, CheckId, CheckRank};
 use crate::doctor::cluster::acts::{ActChange, CauseIdentity, ChangedObject};
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::places::Place;
+use crate::doctor::types::shared_error::{ErrorSignature, SharedError};
+use crate::doctor::types::terms::ProblemObject;
 use crate::types::Index;
 
 /// A problem without a cause is compared with at most this many of the latest proven causes of its error.

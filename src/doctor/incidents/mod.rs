@@ -22,10 +22,10 @@ use foldhash::HashMap;
 
 use crate::cluster::health::Mark;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::checks::{CheckId, CheckRank};
 use crate::doctor::problems::identity::short_hash;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use loss::LossLevel;
 use members::IncidentMember;
 pub(crate) use pages::page_id;

@@ -8,7 +8,7 @@ use super::members::IncidentMember;
 use crate::cluster::acts::trouble::Trouble;
 use crate::cluster::health::thresholds::JOINT_ONSET;
 use crate::doctor::checks::CheckId;
-use crate::doctor::checks::support::places::Place;
+use crate::doctor::types::places::Place;
 
 /// Failures on this many nodes can show a trait although most nodes with it run none of the jobs.
 const FEWEST_NODES: usize = 3;

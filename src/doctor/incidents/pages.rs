@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, HashSet};
 
 use super::group::Group;
 use super::summary::IncidentSummary;
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckFamily, CheckId};
 use crate::doctor::problems::identity::short_hash;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::terms::ProblemObject;
 
 /// The ID of a page that is named after this object.
 pub(crate) fn page_id(kind: ProblemObject, namespace: &str, object: &str) -> String {

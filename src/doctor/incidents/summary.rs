@@ -11,8 +11,8 @@ use super::{Incident, count_objects, incident_id, operations, prominence};
 use crate::cluster::health::Mark;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::terms::ProblemSeverity;
 
 /// An incident without its problems.
 #[derive(Clone, Debug, Serialize)]

@@ -19,13 +19,13 @@ use crate::cluster::health::thresholds::SUDDEN_LOSS;
 use crate::cluster::words::{Tense, counted, first_of, time_bound};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
-use crate::doctor::checks::support::name_list::NameList;
-use crate::doctor::checks::support::terms::ProblemObject;
-use crate::doctor::checks::support::wording::Audience;
 use crate::doctor::cluster::acts::CauseIdentity;
 use crate::doctor::cluster::acts::ChangedObject;
 use crate::doctor::problems::headline::fits_headline;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::name_list::NameList;
+use crate::doctor::types::terms::ProblemObject;
+use crate::doctor::types::wording::Audience;
 
 /// All that the headline of one incident is made from.
 pub(super) struct Story<'a> {

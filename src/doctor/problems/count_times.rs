@@ -7,7 +7,7 @@ use crate::cluster::health::thresholds::FIRST_ATTEMPT;
 use crate::cluster::health::timeline::{OutageMeasure, Supply};
 use crate::cluster::words::time_span;
 use crate::doctor::checks::CheckId;
-use crate::doctor::checks::support::wording::Wording;
+use crate::doctor::types::wording::Wording;
 
 /// A start that fails at once becomes a problem some seconds after the job began to lack the allocation.
 fn is_clearly_shorter(nanos: i64, than: i64) -> bool {

@@ -8,8 +8,8 @@ use super::problem::Problem;
 use crate::cluster::acts::job_name;
 use crate::cluster::acts::trouble::Trouble;
 use crate::doctor::checks::Symptom;
-use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::cluster::errors::{ClientError, ExternalSystem, FailedStep, FailureReason};
+use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use crate::types::JobKey;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -15,12 +15,12 @@ use crate::cluster::health::timeline::Supply;
 use crate::cluster::words::{Tense, counted};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::explanation::CauseExplanation;
-use crate::doctor::checks::support::finding::FindingDetails;
-use crate::doctor::checks::support::wording::{Audience, Wording};
+use crate::doctor::checks::answer::finding::FindingDetails;
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::errors::ClientError;
 use crate::doctor::settings::DecidingSetting;
+use crate::doctor::types::wording::{Audience, Wording};
 use crate::types::Index;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -10,9 +10,9 @@ use super::problem::Problem;
 use crate::cluster::health::timeline::{ServiceState, Supply};
 use crate::cluster::words::Tense;
 use crate::doctor::checks::Symptom;
-use crate::doctor::checks::support::excerpt::excerpt;
 use crate::doctor::checks::support::failures::FailureScope;
-use crate::doctor::checks::support::wording::{Audience, Wording};
+use crate::doctor::types::excerpt::excerpt;
+use crate::doctor::types::wording::{Audience, Wording};
 
 /// In characters, without the sign of its severity.
 pub(crate) const LONGEST_HEADLINE: usize = 118;

@@ -9,9 +9,9 @@ use super::problem::Problem;
 use crate::cluster::health::Mark;
 use crate::cluster::health::parent_runs::RunCountCertainty;
 use crate::cluster::health::run_tally::SUCCESSES_TO_RECOVER;
-use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::severity::{self, ProblemCourse};
+use crate::doctor::types::terms::ProblemSeverity;
 use crate::types::Index;
 
 /// Evidence that a problem has ended.

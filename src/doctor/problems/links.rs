@@ -12,8 +12,8 @@ use super::node_table::NodeTable;
 use super::output::OutputSource;
 use super::repair::{RepairBasis, RepairProposal};
 use crate::cluster::health::timeline::JobMeasure;
-use crate::doctor::checks::support::commands::LiveDetail;
-use crate::doctor::checks::support::finding::FindingClues;
+use crate::doctor::checks::answer::finding::FindingClues;
+use crate::doctor::types::commands::LiveDetail;
 use crate::types::Index;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

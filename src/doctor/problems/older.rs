@@ -8,9 +8,9 @@ use super::facts::{ProblemFacts, StageFacts};
 use super::problem::Problem;
 use crate::cluster::acts::job_name;
 use crate::doctor::causes::explanation::CauseExplanation;
-use crate::doctor::checks::support::finding::FindingDetails;
-use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::checks::answer::finding::FindingDetails;
 use crate::doctor::checks::{CheckId, OlderSymptom, Symptom};
+use crate::doctor::types::terms::ProblemObject;
 use crate::types::JobKey;
 
 /// The clauses at the end of a sentence that say how things stood at that moment.

@@ -15,10 +15,10 @@ use crate::cluster::health::Mark;
 use crate::cluster::words::time_span;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
-use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::obstacles::GroupPlacement;
-use crate::doctor::checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 use crate::doctor::cluster::errors::ExternalSystem;
+use crate::doctor::types::commands::NextCommand;
+use crate::doctor::types::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 use crate::fsm::table::RowKey;
 
 /// In nanoseconds.

@@ -22,7 +22,7 @@ use crate::cluster::health::thresholds::{REPORT_DELAY, TRIAL_RUN, UNRELATED_FAIL
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::explanation::CauseExplanation;
-use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::types::terms::ProblemObject;
 use drivers::add_late_reports;
 use systems::weigh_failing_systems;
 

@@ -12,13 +12,13 @@ use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::decision::tests::candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::explanation::CauseExplanation;
-use crate::doctor::checks::support::finding::FindingDetails;
-use crate::doctor::checks::support::name_list::NameList;
-use crate::doctor::checks::support::places::Place;
-use crate::doctor::checks::support::shared_error::SharedError;
-use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::checks::answer::finding::FindingDetails;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::doctor::cluster::errors::ClientError;
+use crate::doctor::types::name_list::NameList;
+use crate::doctor::types::places::Place;
+use crate::doctor::types::shared_error::SharedError;
+use crate::doctor::types::terms::ProblemObject;
 use crate::fsm::table::RowKey;
 use crate::types::Index;
 

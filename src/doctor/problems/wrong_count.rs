@@ -11,9 +11,9 @@ use crate::cluster::health::Mark;
 use crate::cluster::words::capitalized;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::checks::support::commands::NextCommand;
-use crate::doctor::checks::support::finding::FindingClues;
-use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
+use crate::doctor::checks::answer::finding::FindingClues;
+use crate::doctor::types::commands::NextCommand;
+use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
 use crate::fsm::table::RowKey;
 
 pub fn problem(fault: &Fault) -> Problem {

@@ -10,9 +10,9 @@ use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{
     FAIL_AFTER, QUICK_CRASH, TIME_TO_PROVIDE, TOLERATED_LAUNCH_WAIT, TOLERATED_OUTAGE, TOLERATED_PREEMPTION, WARN_AFTER,
 };
-use crate::doctor::checks::support::effect::SymptomEffect;
-use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
+use crate::doctor::types::effect::SymptomEffect;
+use crate::doctor::types::terms::ProblemSeverity;
 
 /// Something that goes wrong more often than this keeps going wrong.
 const TOLERATED_REPEATS: usize = 2;

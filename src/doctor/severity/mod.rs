@@ -7,9 +7,9 @@ mod decision;
 mod harm;
 
 use crate::cluster::health::Mark;
-use crate::doctor::checks::support::effect::SymptomEffect;
-use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::types::effect::SymptomEffect;
+use crate::doctor::types::terms::ProblemSeverity;
 pub use decision::of_problem;
 use decision::{Urgency, urgency};
 pub use harm::{MeasuredHarm, ProblemCourse};

@@ -3,9 +3,9 @@
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use crate::doctor::checks::support::commands::{NextCommand, NomadCommand};
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::commands::{NextCommand, NomadCommand};
+use crate::doctor::types::terms::ProblemObject;
 use crate::replay::Replay;
 use crate::replay::base::Base;
 use crate::support::shell;

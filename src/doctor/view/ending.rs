@@ -3,10 +3,10 @@
 use jiff::Timestamp;
 
 use crate::cluster::words::{capitalized, time_span};
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::ending::{EndingAct, EndingKind, ProblemEnding};
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::terms::ProblemObject;
 
 #[derive(Clone, Copy, Debug)]
 pub struct EndingView<'p> {

@@ -13,14 +13,14 @@ use super::screen::IncidentClaim;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
 use crate::cluster::words::{counted, times};
-use crate::doctor::checks::support::terms::ProblemSeverity;
-use crate::doctor::checks::support::wording::Audience;
 use crate::doctor::checks::{CheckFamily, CheckId};
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::headline::{Account, ViewHeadline};
 use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::{Problem, SECOND, seconds_in_words, seconds_of_period};
 use crate::doctor::problems::repair::ProblemRepair;
+use crate::doctor::types::terms::ProblemSeverity;
+use crate::doctor::types::wording::Audience;
 
 /// If a filter leaves at most this many problems of an incident, the view is about them and not about the incident.
 const FEW_PROBLEMS: usize = 4;

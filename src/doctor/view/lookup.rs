@@ -5,9 +5,9 @@ use std::ops::RangeInclusive;
 
 use super::report::DoctorReport;
 use crate::cluster::words::first_few;
-use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::incidents::incident_id;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::terms::ProblemSeverity;
 use crate::error::Error;
 
 /// The ID of a page, an incident or a problem, or the beginning of one.

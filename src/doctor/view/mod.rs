@@ -4,7 +4,6 @@ pub mod attribution;
 mod brevity;
 pub mod command_source;
 pub mod ending;
-pub mod gaps;
 pub mod gate_verdict;
 pub mod incident;
 pub mod lookup;

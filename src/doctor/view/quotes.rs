@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::report::DoctorReport;
 use crate::cluster::acts::short;
-use crate::doctor::checks::support::commands::{LiveDetail, NomadCommand};
 use crate::doctor::problems::output::{OutputOrigin, QuotedOutput, keep_best_lines};
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::commands::{LiveDetail, NomadCommand};
 use crate::fsm::id::Id;
 use crate::support::task_output::{MOST_LINES, SHORT_LINES, StreamExcerpt};
 

@@ -15,12 +15,12 @@ use crate::cluster::health::series::EventSeries;
 use crate::cluster::health::thresholds::SeriesLimits;
 use crate::cluster::words::{Tense, first_few, length_class};
 use crate::doctor::checks::Symptom;
-use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
-use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::problems::ending::EndingKind;
 use crate::doctor::problems::identity::ProblemKey;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
+use crate::doctor::types::wording::{Audience, Wording};
 use crate::types::JobKey;
 
 /// Fewer repeats than this are easy to read one by one.

@@ -20,10 +20,10 @@ mod variables;
 use super::candidate::Candidate;
 use super::evidence::CauseEvidence;
 use crate::cluster::health::Mark;
-use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::types::inquiry::{Inquiry, JobInquiry};
 use providers::RootSearch;
 
 pub fn candidates<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {

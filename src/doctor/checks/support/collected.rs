@@ -1,11 +1,11 @@
 //! The failure of a batch job whose allocation was collected before a snapshot.
 
-use super::diagnosis::Diagnosis;
-use super::effect::SymptomEffect;
 use crate::cluster::health::runs::RunEnd;
 use crate::cluster::health::thresholds::COLLECTED_JOB_MEMORY;
+use crate::doctor::checks::answer::diagnosis::Diagnosis;
 use crate::doctor::checks::{CheckedObject, Symptom};
 use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::types::effect::SymptomEffect;
 
 /// Returns the end of such a job, unless an open problem already reports it, or it is too old to report.
 pub fn end_of<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<&'e RunEnd> {

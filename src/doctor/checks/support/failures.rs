@@ -6,19 +6,19 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::diagnosis::Diagnosis;
-use super::effect::SymptomEffect;
-use super::inquiry::JobInquiry;
-use super::name_list::NameList;
-use super::shared_error::SharedError;
-use super::terms::ProblemObject;
-use super::wording::Wording;
 use crate::cluster::health::counts::AllocPhase;
 use crate::cluster::health::tasks::TrackedTask;
 use crate::cluster::words::{Tense, counted};
 use crate::doctor::checks::Symptom;
+use crate::doctor::checks::answer::diagnosis::Diagnosis;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::types::effect::SymptomEffect;
+use crate::doctor::types::inquiry::JobInquiry;
+use crate::doctor::types::name_list::NameList;
+use crate::doctor::types::shared_error::SharedError;
+use crate::doctor::types::terms::ProblemObject;
+use crate::doctor::types::wording::Wording;
 use crate::fsm::id::Id;
 
 /// Which allocations have a failure, and when they are tried again.

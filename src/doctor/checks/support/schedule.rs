@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::name_list::NameList;
 use crate::cluster::model::schedule::PeriodicModel;
+use crate::doctor::types::name_list::NameList;
 
 /// A specification with this many fields begins with the second, and a shorter one with the minute.
 const FIELDS_WITH_SECONDS: usize = 7;

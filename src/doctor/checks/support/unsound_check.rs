@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::diagnosis::Diagnosis;
-use super::inquiry::JobInquiry;
-use super::name_list::NameList;
 use crate::cluster::acts::short;
 use crate::cluster::health::live_checks::{CheckKind, CheckStatus};
 use crate::cluster::words::{Tense, counted, health_check};
 use crate::doctor::checks::Symptom;
+use crate::doctor::checks::answer::diagnosis::Diagnosis;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::types::inquiry::JobInquiry;
+use crate::doctor::types::name_list::NameList;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct UnsoundCheck {

@@ -3,14 +3,14 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::shared_error::SharedError;
-use super::wording::Wording;
 use crate::cluster::acts::short;
 use crate::cluster::acts::tasks::TaskWait;
 use crate::cluster::health::Mark;
 use crate::cluster::model::TaskStage;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::settings::{DecidingSetting, NomadReaction};
+use crate::doctor::types::shared_error::SharedError;
+use crate::doctor::types::wording::Wording;
 use crate::types::Index;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

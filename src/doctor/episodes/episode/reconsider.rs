@@ -9,11 +9,11 @@ use crate::cluster::acts::operations::Operation;
 use crate::cluster::health::thresholds::{REPORT_DELAY, TIME_TO_PLACE};
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::causes::explanation::CauseExplanation;
-use crate::doctor::checks::support::inquiry::Inquiry;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::episodes::description::Description;
+use crate::doctor::types::inquiry::Inquiry;
 use crate::types::Index;
 
 impl Episode {

@@ -10,13 +10,13 @@ use super::{Episode, OutageReading, Stage};
 use crate::cluster::health::Mark;
 use crate::cluster::health::timeline::Supply;
 use crate::doctor::causes::handover::CauseHandover;
-use crate::doctor::checks::support::finding::{CheckFinding, FindingClues};
-use crate::doctor::checks::support::terms::ProblemSeverity;
+use crate::doctor::checks::answer::finding::{CheckFinding, FindingClues};
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::episodes::description::Description;
 use crate::doctor::problems::facts::{ProblemFacts, StageFacts};
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::terms::ProblemSeverity;
 use crate::types::Index;
 
 /// An older release can have recorded several problems for one outage. Each keeps its ID and start until the end.

@@ -1,11 +1,11 @@
 use super::*;
 use crate::doctor::causes::decision::tests::candidate;
 use crate::doctor::causes::evidence::CauseEvidence::{NamedInError, NotWorkedSince};
-use crate::doctor::checks::support::places::{NodeTrait, Place};
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::incidents::members;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::samples::{EXIT, OTHER_EXIT, RARE_EXIT, deployed, failure, moment};
+use crate::doctor::types::places::{NodeTrait, Place};
+use crate::doctor::types::terms::ProblemObject;
 use crate::fsm::table::global;
 
 const FAILED_CHECK: &str = "healthcheck: check \"ready\" unhealthy";

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use foldhash::HashSet;
 
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::types::terms::ProblemObject;
 
 /// A job that cannot be placed may wait for any node. Another job misses the node whose loss is its cause or suspect.
 pub fn withdraw_all_clears(problems: &mut [Problem]) {

@@ -3,8 +3,8 @@
 use super::{PlainFact, PlainFactKind};
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::cluster::words::Tense;
-use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::types::wording::{Audience, Wording};
 
 /// `subject` names the allocation and the time of its stop.
 pub fn explain<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, subject: &str) -> Option<PlainFact> {

@@ -9,8 +9,8 @@ use crate::cluster::model::memory::TaskMemory;
 use crate::cluster::model::statuses::{HasJobType, HasStatus, TaskStatus};
 use crate::cluster::model::{JobModel, TaskModel, TaskStage};
 use crate::cluster::words::counted;
-use crate::doctor::checks::support::excerpt::excerpt;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::types::excerpt::excerpt;
 use crate::entry::body::task_events::{AllocTasks, TaskState};
 use crate::types::Index;
 

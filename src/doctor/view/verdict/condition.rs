@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
-use super::{HealthStanding, IdleReason, VersionTrial, WorkingChecks};
 use crate::cluster::health::runs::RunOutcome;
 use crate::doctor::checks::CheckId;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::standing::{HealthStanding, IdleReason, VersionTrial, WorkingChecks};
 use crate::doctor::view::report::DoctorReport;
 
 /// The state of one job in a word, for programs such as the gate of a deploy pipeline.

@@ -2,10 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::{
-    DisconnectedCopies, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, NoLaunch, ParentStanding, Verdict,
-    Working, WorkingChecks,
-};
+use super::Verdict;
 use crate::cluster::acts::senders::sender_words;
 use crate::cluster::acts::{Subject, job_name, short};
 use crate::cluster::health::Mark;
@@ -15,7 +12,11 @@ use crate::cluster::health::runs::{RunEnd, RunOutcome};
 use crate::cluster::health::timeline::Supply;
 use crate::cluster::words::{Tense, counted, first_few, time_span, times};
 use crate::doctor::checks::Symptom;
-use crate::doctor::checks::support::wording::{Audience, Wording};
+use crate::doctor::standing::{
+    DisconnectedCopies, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, NoLaunch, ParentStanding, Working,
+    WorkingChecks,
+};
+use crate::doctor::types::wording::{Audience, Wording};
 use crate::doctor::view::incident::ViewClock;
 
 impl Verdict {

@@ -7,11 +7,11 @@ use crate::cluster::acts::placement::UnplacedGroup;
 use crate::cluster::health::acts::{ActTarget, RecentAct};
 use crate::cluster::health::nodes::NodeTurnKind;
 use crate::cluster::model::needs::GroupNeeds;
-use crate::doctor::checks::support::wording::Wording;
 use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
 use crate::doctor::cluster::placement::NextAlloc;
 use crate::doctor::cluster::refusal::Blocker;
 use crate::doctor::cluster::view::CheckedNode;
+use crate::doctor::types::wording::Wording;
 use crate::fsm::table::TableName;
 use crate::types::Index;
 

@@ -8,10 +8,6 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use one_node::UnfitNode;
 
-use super::name_list::NameList;
-use super::shared_error::SharedError;
-use super::terms::{NeededObject, ProblemObject};
-use super::wording::Wording;
 use crate::cluster::acts::job_name;
 use crate::cluster::acts::placement::{Obstacle, UnplacedGroup};
 use crate::cluster::health::Mark;
@@ -22,6 +18,10 @@ use crate::cluster::placement::request::NodeFit;
 use crate::cluster::words::Tense;
 use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
 use crate::doctor::cluster::refusal::Blocker;
+use crate::doctor::types::name_list::NameList;
+use crate::doctor::types::shared_error::SharedError;
+use crate::doctor::types::terms::{NeededObject, ProblemObject};
+use crate::doctor::types::wording::Wording;
 use crate::fsm::row::Origin;
 use crate::fsm::table::{TableName, global};
 use later_acts::LaterAct;

@@ -6,8 +6,8 @@ use crate::cluster::acts::placement::Obstacle;
 use crate::cluster::model::needs::GroupNeeds;
 use crate::cluster::model::resources::{Resource, ResourceAmounts};
 use crate::cluster::words::Tense;
-use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::cluster::refusal::Blocker;
+use crate::doctor::types::name_list::NameList;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct QuotedReason {

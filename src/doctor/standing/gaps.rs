@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use jiff::SignedDuration;
 
-use super::verdict::{HealthStanding, IdleReason};
+use super::{HealthStanding, IdleReason};
 use crate::cluster::health::Mark;
 use crate::cluster::health::runs::RunOutcome;
 use crate::cluster::health::thresholds::{STEADY_RUN, UNRELATED_FAILURES};

@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::commands::NextCommand;
-use super::places::Place;
-use super::shared_error::SharedError;
-use super::terms::{NeededObject, ProblemEvidence};
 use crate::cluster::health::Mark;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::errors::{ErrorKind, ExternalSystem};
 use crate::doctor::settings::DecidingSetting;
+use crate::doctor::types::commands::NextCommand;
+use crate::doctor::types::places::Place;
+use crate::doctor::types::shared_error::SharedError;
+use crate::doctor::types::terms::{NeededObject, ProblemEvidence};
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct CheckFinding {

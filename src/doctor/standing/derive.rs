@@ -15,14 +15,14 @@ use crate::cluster::model::schedule::PeriodicModel;
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, NodeStatus};
 use crate::doctor::checks::deployment_reverted::{self, DeploymentReverted};
 use crate::doctor::checks::launches_missed::due_launches;
-use crate::doctor::checks::support::commands::NomadCommand;
-use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::schedule::WrittenSchedule;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
 use crate::doctor::cluster::versions::VersionHistory;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
 use crate::doctor::settings::NomadReaction;
+use crate::doctor::types::commands::NomadCommand;
+use crate::doctor::types::name_list::NameList;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::table::TableName;
@@ -156,7 +156,7 @@ fn next_launch(job: &CheckedJob<'_>, periodic: PeriodicModel<'_>) -> Option<Time
     }
 }
 
-pub(super) fn next_in_schedule(key: &JobKey, cluster: &ClusterView<'_>) -> Option<Timestamp> {
+pub(in crate::doctor) fn next_in_schedule(key: &JobKey, cluster: &ClusterView<'_>) -> Option<Timestamp> {
     let job = Some(CheckedJob::new(cluster, cluster.state.job(key)?)).filter(CheckedJob::is_scheduled)?;
     job.model()?.periodic().launches_after(cluster.now.time?).next()
 }
@@ -351,7 +351,7 @@ pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStanding {
 }
 
 /// The allocations that use a volume; `None` if the object is not a volume that exists.
-pub(super) fn holders(volume: &ClusterObject, cluster: &ClusterView<'_>) -> Option<Vec<VolumeHolder>> {
+pub(in crate::doctor) fn holders(volume: &ClusterObject, cluster: &ClusterView<'_>) -> Option<Vec<VolumeHolder>> {
     let row = cluster.state.row(volume.kind.table(), &volume.key)?;
     let mut holders = match volume.kind {
         ObjectKind::CsiVolume => {

@@ -2,13 +2,7 @@
 
 use std::rc::Rc;
 
-use super::commands::{NextCommand, NomadCommand};
-use super::effect::SymptomEffect;
 use super::finding::CheckFinding;
-use super::inquiry::{Inquiry, JobInquiry};
-use super::places::Place;
-use super::shared_error::SharedError;
-use super::terms::{NeededObject, ProblemObject};
 use crate::cluster::acts::short;
 use crate::cluster::health::Mark;
 use crate::cluster::health::runs::RunEnd;
@@ -17,6 +11,12 @@ use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::errors::ClientError;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::settings::DecidingSetting;
+use crate::doctor::types::commands::{NextCommand, NomadCommand};
+use crate::doctor::types::effect::SymptomEffect;
+use crate::doctor::types::inquiry::{Inquiry, JobInquiry};
+use crate::doctor::types::places::Place;
+use crate::doctor::types::shared_error::SharedError;
+use crate::doctor::types::terms::{NeededObject, ProblemObject};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment};
 use crate::types::JobKey;

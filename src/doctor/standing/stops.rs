@@ -4,7 +4,7 @@
 
 use foldhash::HashMap;
 
-use super::{HealthStanding, IdleAct, IdleReason, standing};
+use super::{HealthStanding, IdleAct, IdleReason, derive};
 use crate::cluster::acts::operations::StopMethod;
 use crate::cluster::acts::parent_by_name;
 use crate::cluster::health::Mark;
@@ -35,12 +35,12 @@ pub(crate) struct StopLog {
 impl StopLog {
     pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let CheckTarget::Job(key) = target else { return };
-        match cluster.state.job(key).filter(|job| !job.stop && !standing::has_only_zeros(job)) {
+        match cluster.state.job(key).filter(|job| !job.stop && !derive::has_only_zeros(job)) {
             Some(_) => {
                 let capacity = cluster.health.job(key).timeline.capacity();
                 self.note_active(key, cluster.by_now(), capacity.map(|capacity| capacity.wanted));
             }
-            None => self.note_idle(key, standing::of_job(key, cluster)),
+            None => self.note_idle(key, derive::of_job(key, cluster)),
         }
     }
 

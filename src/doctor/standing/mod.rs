@@ -1,0 +1,438 @@
+//! How a job, a node or a volume is doing, apart from its problems.
+//!
+//! A [`HealthStanding`] is a function of the record of health, and `derive.rs` computes it. The doctor notes it whenever
+//! it changes, and a ledger stores these notes, so a log and its ledger give the same verdict.
+
+pub mod derive;
+pub mod gaps;
+pub mod stops;
+
+use std::collections::BTreeSet;
+
+use foldhash::HashMap;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::acts::Subject;
+use crate::cluster::health::evals::StatusHold;
+use crate::cluster::health::restart_history::RestartTrigger;
+use crate::cluster::health::restores::{RevivedChildren, RevivedRun};
+use crate::cluster::health::runs::{RunEnd, RunOutcome};
+use crate::cluster::health::thresholds::UNRELATED_FAILURES;
+use crate::cluster::health::timeline::{JobAvailability, StateSince, Supply};
+use crate::cluster::health::{HealthRecord, Mark};
+use crate::doctor::checks::deployment_reverted::DeploymentReverted;
+use crate::doctor::checks::support::schedule::WrittenSchedule;
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::doctor::settings::DecidingSetting;
+use crate::doctor::types::commands::NomadCommand;
+use crate::doctor::types::name_list::NameList;
+use crate::fsm::state::State;
+use crate::types::Index;
+
+/// How an object stands. Ledgers store this type, so a new field needs a default.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum HealthStanding {
+    /// Everything that a service or a system job wants works.
+    Working(Box<Working>),
+    Deploying {
+        version: u64,
+        submitted: Index,
+        supply: Option<Supply>,
+        /// The setting that makes the deployment slow.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        setting: Option<DecidingSetting>,
+    },
+    /// The job lacks allocations that it has only just asked for, and nothing has gone wrong with them.
+    Starting(Option<Supply>),
+    /// The job lacks allocations because its tasks have exited with 0, and wait for their next run.
+    BetweenRuns(Option<Supply>),
+    /// The job lacks allocations for another reason. A batch job waits for another attempt.
+    Degraded {
+        since: Mark,
+        supply: Option<Supply>,
+    },
+    /// A batch job is under way.
+    Running {
+        since: Mark,
+        /// The restore that brought the job back after it had ended.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        revived: Option<Mark>,
+    },
+    /// A batch job has ended. The end is `None` if its allocations are gone.
+    Ended(Option<Box<RunEnd>>),
+    /// A batch job has ended without ever getting an allocation.
+    NeverPlaced,
+    /// A batch job looks unfinished only because of a restore, and nothing has happened to its allocations since.
+    Revived(Box<RevivedRun>),
+    Parent(Box<ParentStanding>),
+    Idle(Box<Idle>),
+    ReadyNode {
+        since: Mark,
+        /// The node was ready before the first state that was examined, and may have had other problems until then.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_backdated: bool,
+    },
+    UnreadyNode {
+        status: String,
+        is_retired: bool,
+    },
+    /// A ledger of an older schema shows only that the object has had no problem since then.
+    Unrecorded {
+        since: Mark,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Working {
+    pub since: Mark,
+    /// When the tasks will have run long enough since they last failed, if they have failed.
+    pub steady: Option<Mark>,
+    pub supply: Option<Supply>,
+    pub rollback: Option<DeploymentReverted>,
+    /// Somebody has submitted the version that the rollback restored, so it is the wanted one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_resubmitted: bool,
+    pub restart: Option<LastRestart>,
+    #[serde(default)]
+    pub checks: WorkingChecks,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disconnected: Option<DisconnectedCopies>,
+}
+
+/// The allocations that Nomad has replaced, although they may still run on disconnected nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct DisconnectedCopies {
+    pub count: usize,
+    pub nodes: NameList,
+    pub setting: Option<DecidingSetting>,
+}
+
+/// The health checks of a job whose tasks all run. A log does not hold their results, but a running cluster does.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum WorkingChecks {
+    None,
+    /// The command prints the results for one allocation.
+    InNomad {
+        command: NomadCommand,
+        in_consul: bool,
+    },
+    InConsul,
+    Passing,
+    /// Every allocation works, but a check warns, or fails and is ignored by deployments.
+    PartlyPassing,
+    /// Some have no result yet, or fail in an allocation that still has time to become healthy.
+    Starting,
+    /// The cluster was asked, but some results could not be read.
+    Unread,
+    /// A ledger of schema 12 or older does not say whether the job has any.
+    #[default]
+    Unrecorded,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct LastRestart {
+    pub task: String,
+    pub alloc: String,
+    /// Nomad's count for this task in this allocation.
+    pub restarts: u64,
+    pub trigger: RestartTrigger,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ParentStanding {
+    pub since: Mark,
+    pub live_runs: usize,
+    pub schedules: NameList,
+    pub has_succeeded: bool,
+    /// The newest run that did not succeed.
+    pub failed: Option<FailedChild>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revived: Option<RevivedChildren>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held: Option<HeldRun>,
+    /// How many seconds after its time the last launch came, if it was late.
+    pub late_by: Option<i64>,
+    /// `None` if a run of the current version has ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trial: Option<VersionTrial>,
+    /// When a run last succeeded. A parameterized job has this only while no run is under way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_success: Option<Mark>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schedule: Option<WrittenSchedule>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_launch: Option<Timestamp>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub no_launch: Option<NoLaunch>,
+}
+
+/// A run that has stopped or finished, and that Nomad still calls pending.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct HeldRun {
+    pub id: String,
+    pub hold: StatusHold,
+}
+
+/// Why a job with a `periodic` block has no next launch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NoLaunch {
+    Disabled,
+    NeverDue,
+    /// The job is parameterized too, and no dispatched child has its schedule.
+    NotDispatched,
+}
+
+/// How far the current version of a parent is from its first finished run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum VersionTrial {
+    NotLaunched,
+    Launched,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct FailedChild {
+    pub id: String,
+    pub end: RunEnd,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Idle {
+    pub reason: IdleReason,
+    /// `None` if the entry that did it is unknown.
+    pub act: Option<IdleAct>,
+    /// How many allocations run on although they were told to stop.
+    pub stopping: usize,
+    /// How many children of a stopped parent have not ended.
+    pub live_children: usize,
+    /// How a batch job had ended before it was removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub end: Option<Box<RunEnd>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<StatusHold>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct IdleAct {
+    pub at: Mark,
+    pub by: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum IdleReason {
+    Stopped,
+    RegisteredWithZero,
+    ScaledToZero,
+    /// The evidence shows that every count is 0, but not whether one has ever been higher.
+    HasZero,
+    /// An older ledger shows that one group was scaled to 0, but not the counts of the others.
+    GroupScaledToZero,
+    /// No ready and eligible node is known to fit a system job.
+    WithoutNodes,
+    Purged,
+    Collected,
+    /// The job was purged, collected or removed by a restore; the evidence does not show which.
+    Gone,
+}
+
+/// The standing that a job or a node has had since an entry.
+pub(crate) struct StandingChange {
+    pub at: Mark,
+    pub object: Subject,
+    pub standing: HealthStanding,
+    pub availability: Option<JobAvailability>,
+    /// If the entry has corrected the past, these are the job's states from the first corrected moment on.
+    pub correction: Vec<StateSince>,
+}
+
+/// Notes the standing of jobs and nodes whenever it changes.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct StandingLog {
+    /// The one object to follow; `None` for all.
+    only: Option<CheckTarget>,
+    #[serde(with = "crate::cluster::acts::pairs")]
+    latest: HashMap<CheckTarget, (HealthStanding, Option<JobAvailability>)>,
+    #[serde(skip)]
+    pub changes: Vec<StandingChange>,
+    /// The entries before the last snapshot were not seen.
+    pub is_after_gap: bool,
+}
+
+impl HealthStanding {
+    pub fn idle(reason: IdleReason, act: Option<IdleAct>) -> Self {
+        HealthStanding::Idle(Box::new(Idle { reason, act, stopping: 0, live_children: 0, end: None, hold: None }))
+    }
+
+    pub fn is_idle(&self) -> bool {
+        matches!(self, HealthStanding::Idle(_))
+    }
+
+    /// Returns true if somebody has stopped the job, purged it or scaled it to 0. Garbage collection does not count.
+    pub fn is_taken_down(&self) -> bool {
+        use IdleReason::{HasZero, Purged, ScaledToZero, Stopped};
+        matches!(self, HealthStanding::Idle(idle) if matches!(idle.reason, Stopped | Purged | ScaledToZero | HasZero))
+    }
+
+    /// Says whether a job has health checks. Only the standing of one whose tasks all run can show that.
+    pub fn has_checks(&self) -> Option<bool> {
+        let HealthStanding::Working(working) = self else { return None };
+        (working.checks != WorkingChecks::Unrecorded).then_some(working.checks != WorkingChecks::None)
+    }
+
+    /// The word for the column `condition` of a ledger.
+    pub fn name(&self) -> &'static str {
+        match self {
+            HealthStanding::Working(_) => "working",
+            HealthStanding::Deploying { .. } => "deploying",
+            HealthStanding::Starting(_) | HealthStanding::BetweenRuns(_) => "starting",
+            HealthStanding::Degraded { .. } => "degraded",
+            HealthStanding::Running { .. } | HealthStanding::Revived(_) => "running",
+            HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => "succeeded",
+            HealthStanding::Ended(Some(_)) => "failed",
+            HealthStanding::Ended(None) | HealthStanding::NeverPlaced => "ended",
+            HealthStanding::Parent(_) => "parent",
+            HealthStanding::Idle(_) => "idle",
+            HealthStanding::ReadyNode { .. } => "ready",
+            HealthStanding::UnreadyNode { .. } => "unready",
+            HealthStanding::Unrecorded { .. } => "unrecorded",
+        }
+    }
+
+    /// Adds what an earlier standing of the same object knew, and what garbage collection or a snapshot has lost since.
+    /// `is_unbroken` is false if entries between the two are missing.
+    pub fn after(self, earlier: &HealthStanding, is_unbroken: bool) -> HealthStanding {
+        let older = |own: Mark, earlier: Mark| if own.or_earlier && earlier.index <= own.index { earlier } else { own };
+        match (self, earlier) {
+            (HealthStanding::Idle(own), HealthStanding::Idle(known)) if own.reason.follows(known.reason) => {
+                let entry = |idle: &Idle| idle.act.as_ref().map(|act| act.at.index);
+                if !is_unbroken && entry(&own) != entry(known) {
+                    return HealthStanding::Idle(own);
+                }
+                let act = known.act.clone().or(own.act.filter(|_| own.reason == known.reason));
+                HealthStanding::Idle(Box::new(Idle { reason: known.reason, act, end: known.end.clone(), ..*own }))
+            }
+            (own, _) if !is_unbroken => own,
+            (HealthStanding::Idle(own), HealthStanding::Ended(end)) => {
+                HealthStanding::Idle(Box::new(Idle { end: end.clone(), ..*own }))
+            }
+            (HealthStanding::Ended(None), HealthStanding::Ended(Some(_)) | HealthStanding::NeverPlaced) => {
+                earlier.clone()
+            }
+            (HealthStanding::Working(own), HealthStanding::Working(known)) => {
+                HealthStanding::Working(Box::new(Working { since: older(own.since, known.since), ..*own }))
+            }
+            (HealthStanding::Parent(own), HealthStanding::Parent(known)) => {
+                HealthStanding::Parent(Box::new(ParentStanding {
+                    since: older(own.since, known.since),
+                    has_succeeded: own.has_succeeded || (own.since.or_earlier && known.has_succeeded),
+                    last_success: if own.schedule.is_none() && own.live_runs > 0 {
+                        None
+                    } else {
+                        own.last_success.or(known.last_success)
+                    },
+                    ..*own
+                }))
+            }
+            (HealthStanding::Running { .. }, HealthStanding::Running { .. }) => earlier.clone(),
+            (
+                HealthStanding::ReadyNode { since, is_backdated: true },
+                HealthStanding::ReadyNode { since: known, .. },
+            ) if since == *known => earlier.clone(),
+            (own, _) => own,
+        }
+    }
+
+    /// Whether [`HealthStanding::after`] can learn anything from an earlier standing.
+    pub fn may_continue(&self) -> bool {
+        match self {
+            HealthStanding::Working(own) => own.since.or_earlier,
+            HealthStanding::Parent(own) => own.since.or_earlier,
+            HealthStanding::ReadyNode { is_backdated, .. } => *is_backdated,
+            other => {
+                matches!(other, HealthStanding::Ended(None) | HealthStanding::Idle(_) | HealthStanding::Running { .. })
+            }
+        }
+    }
+}
+
+impl IdleReason {
+    /// Whether this reason adds nothing to an earlier one. Who stopped a job says more than that it was collected later.
+    fn follows(self, earlier: IdleReason) -> bool {
+        use IdleReason::{Collected, Gone, HasZero, Purged, RegisteredWithZero, ScaledToZero, Stopped};
+        self == earlier
+            || matches!(
+                (self, earlier),
+                (Collected | Gone, Stopped) | (Gone, Purged | Collected) | (HasZero, ScaledToZero | RegisteredWithZero)
+            )
+    }
+}
+
+impl StandingLog {
+    pub fn of(only: CheckTarget) -> Self {
+        StandingLog { only: Some(only), ..StandingLog::default() }
+    }
+
+    /// At a snapshot, this also repeats a standing that has not changed, because a ledger may lack the time before it.
+    pub fn note(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+        let is_snapshot = matches!(cluster.occasion, Occasion::Snapshot | Occasion::Restore);
+        let (object, standing, timeline) = match target {
+            _ if self.only.as_ref().is_some_and(|only| only != target) => return,
+            CheckTarget::Job(key) => {
+                (Subject::Job(key.clone()), derive::of_job(key, cluster), Some(&cluster.health.job(key).timeline))
+            }
+            CheckTarget::Node(id) => (Subject::Node(id.clone(), String::new()), derive::of_node(id, cluster), None),
+            _ => return,
+        };
+        let availability = timeline.and_then(JobAvailability::of);
+        let corrected = timeline.and_then(|own| Some(own.states_from(own.corrected_by(cluster.now.index)?)));
+        let exists = exists(target, cluster.state.untraced());
+        let earlier = self.latest.remove(target);
+        // The evaluations of a job can outlive it.
+        if !exists && earlier.is_none() && !is_snapshot {
+            return;
+        }
+        let standing =
+            earlier.iter().fold(standing, |own, (earlier, _)| own.after(earlier, !(is_snapshot && self.is_after_gap)));
+        let has_changed = earlier.is_none_or(|earlier| (&earlier.0, earlier.1) != (&standing, availability));
+        if is_snapshot || has_changed || corrected.is_some() {
+            if self.only.is_some() {
+                self.changes.clear();
+            }
+            let (at, standing, correction) = (cluster.now, standing.clone(), corrected.unwrap_or_default());
+            self.changes.push(StandingChange { at, object, standing, availability, correction });
+        }
+        self.latest.extend(exists.then(|| (target.clone(), (standing, availability))));
+    }
+
+    /// The jobs and nodes that the record or this log knows, and that the state of a snapshot lacks.
+    pub fn removed_targets(&self, state: &State, health: &HealthRecord) -> BTreeSet<CheckTarget> {
+        let known = self.latest.keys().cloned().chain(health.acts.jobs().cloned().map(CheckTarget::Job));
+        known.filter(|target| !exists(target, state)).collect()
+    }
+}
+
+fn exists(target: &CheckTarget, state: &State) -> bool {
+    match target {
+        CheckTarget::Job(key) => state.job(key).is_some(),
+        CheckTarget::Node(id) => state.node(id).is_some(),
+        _ => false,
+    }
+}
+
+impl Working {
+    /// Returns how long everything has worked, unless a task has failed or restarted too recently to tell.
+    pub(crate) fn steady_time(&self, now: Mark) -> Option<jiff::SignedDuration> {
+        let may_restart_again = self.restart.is_some() && now.is_within(UNRELATED_FAILURES, self.since);
+        if self.is_steady(now) && !may_restart_again { now.elapsed(self.since) } else { None }
+    }
+
+    pub fn is_steady(&self, now: Mark) -> bool {
+        self.steady.and_then(|steady| now.elapsed(steady)).is_none_or(|elapsed| !elapsed.is_negative())
+    }
+}

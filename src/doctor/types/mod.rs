@@ -1,0 +1,11 @@
+//! The types in which the checks and all later stages describe a symptom.
+
+pub mod commands;
+pub mod effect;
+pub mod excerpt;
+pub mod inquiry;
+pub mod name_list;
+pub mod places;
+pub mod shared_error;
+pub mod terms;
+pub mod wording;
