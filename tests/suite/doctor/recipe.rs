@@ -87,7 +87,10 @@ fn every_table_that_a_check_names_has_a_topic() {
     let known = BTreeSet::from_iter(lists.flat_map(identifiers).chain(["TaskGroupHostVolumeClaims"]));
     for CheckFile { name, code } in check_files() {
         for table in code.split("TableName::").skip(1).filter_map(|rest| identifiers(rest).next()) {
-            assert!(known.contains(table), "{name} reads {table}, which needs a topic in src/cluster/coverage/topics.rs");
+            assert!(
+                known.contains(table),
+                "{name} reads {table}, which needs a topic in src/cluster/coverage/topics.rs"
+            );
         }
     }
 }

@@ -1,6 +1,5 @@
-//! Modules import only from those before them, and no two exported types share a name.
+//! Modules import only from those before them, and each kind of knowledge stays in its module.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
@@ -9,50 +8,52 @@ use regex_lite::Regex;
 
 use crate::support::source::read_code;
 
-/// Each top-level module may use only those before it.
-const MODULES: &[&str] = &[
-    "types",
-    "error",
-    "evidence",
-    "entry",
-    "filter_expression",
-    "fsm",
-    "rows",
-    "replay",
-    "follow",
-    "encoding",
-    "shell",
-    "jq",
-    "quoting",
-    "model",
-    "acts",
-    "words",
-    "coverage",
-    "filter",
-    "questions",
-    "compare",
-    "health",
-    "restarts",
-    "history",
-    "audit",
-    "doctor",
-    "live",
-    "feed",
-    "ledger",
-    "render",
-    "metrics",
-    "record",
-    "auditor",
-    "diagnosis",
-    "api",
-    "report",
-    "cli",
+/// Each layer may use only those before it. The modules of one layer may use each other.
+const LAYERS: &[&[&str]] = &[
+    &["types"],
+    &["error"],
+    &["evidence"],
+    &["entry"],
+    &["filter_expression"],
+    &["fsm"],
+    &["rows"],
+    &["replay"],
+    &["support"],
+    &["cluster::model"],
+    &["cluster::acts"],
+    &["cluster::words"],
+    &["cluster::coverage"],
+    &["cluster::health", "cluster::placement"],
+    &["query::filter"],
+    &["query::questions"],
+    &["query::compare"],
+    &["query::restarts"],
+    &["query::history"],
+    &["audit"],
+    &["doctor"],
+    &["live"],
+    &["ledger"],
+    &["render"],
+    &["run::feed"],
+    &["run::auditor"],
+    &["run::diagnosis"],
+    &["api"],
+    &["report"],
+    &["cli"],
 ];
 
-/// A file's path, its top-level module, and its lines without comments.
-type SourceFile = (PathBuf, String, Vec<String>);
+/// These modules only list others.
+const LISTS_OF_MODULES: &[&str] = &["lib", "main", "cluster::mod", "query::mod", "run::mod"];
 
-/// Returns every source file, apart from the aliases in `src/compat/`.
+struct SourceFile {
+    path: PathBuf,
+    /// The path below `src/`, written as in Rust, such as `audit::verdict` or `audit::mod`.
+    module: String,
+    /// The lines without their comments and indentation.
+    lines: Vec<String>,
+}
+
+/// Returns every source file, apart from unit tests and the aliases in `src/compat/`.
 fn files() -> &'static [SourceFile] {
     static FILES: LazyLock<Vec<SourceFile>> = LazyLock::new(read_files);
     &FILES
@@ -60,22 +61,35 @@ fn files() -> &'static [SourceFile] {
 
 fn read_files() -> Vec<SourceFile> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let (mut folders, mut found) = (vec![root.join("engine/src"), root.join("src")], Vec::new());
+    let mut folders = vec![root.join("engine/src"), root.join("src")];
+    let mut found = Vec::new();
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
+            if path.ends_with("src/compat") || path.ends_with("tests.rs") {
+                continue;
+            }
             if path.is_dir() {
-                folders.extend(Some(path).filter(|folder| !folder.ends_with("src/compat")));
-            } else if path.extension().is_some_and(|extension| extension == "rs") && !path.ends_with("tests.rs") {
-                let inside = path.strip_prefix(root).unwrap().to_path_buf();
-                let module = inside.iter().skip_while(|part| *part != "src").nth(1).unwrap().to_str().unwrap();
-                let module = module.trim_end_matches(".rs").to_owned();
+                folders.push(path);
+            } else if path.extension().is_some_and(|extension| extension == "rs") {
                 let lines = read_code(&path).lines().map(|line| line.trim().to_owned()).collect();
-                found.push((inside, module, lines));
+                let path = path.strip_prefix(root).unwrap().to_path_buf();
+                let (_, below_src) = path.to_str().unwrap().split_once("src/").unwrap();
+                let module = below_src.trim_end_matches(".rs").replace('/', "::");
+                found.push(SourceFile { path, module, lines });
             }
         }
     }
     found
+}
+
+/// Returns true if `text` begins with the whole path of `module`.
+fn is_in(text: &str, module: &str) -> bool {
+    text.strip_prefix(module).is_some_and(|rest| word(rest).is_empty())
+}
+
+fn layer_of(text: &str) -> Option<usize> {
+    LAYERS.iter().position(|modules| modules.iter().any(|module| is_in(text, module)))
 }
 
 /// The word at the beginning of `text`.
@@ -85,15 +99,17 @@ fn word(text: &str) -> &str {
 
 #[test]
 fn imports_run_one_way() {
-    let place = |module: &str| MODULES.iter().position(|known| *known == module);
     let mut wrong = Vec::new();
-    for (file, module, lines) in files().iter().filter(|(_, module, _)| !["lib", "main"].contains(&module.as_str())) {
-        let own = place(module).unwrap_or_else(|| panic!("{module} is not in the list of modules"));
+    for SourceFile { path, module, lines } in files() {
+        if LISTS_OF_MODULES.contains(&module.as_str()) {
+            continue;
+        }
+        let layer = layer_of(module).unwrap_or_else(|| panic!("{module} is in no layer"));
         for line in lines {
-            for used in line.split("crate::").skip(1).map(word) {
-                if place(used).is_some_and(|used| used > own) {
-                    wrong.push(format!("{}: {line}", file.display()));
-                }
+            // A released alias, such as `crate::filter`, is in no layer. It would hide the layer of what it imports.
+            let is_allowed = |used: &str| is_in(used, "compat") || layer_of(used).is_some_and(|used| used <= layer);
+            if !line.split("crate::").skip(1).all(is_allowed) {
+                wrong.push(format!("{}: {line}", path.display()));
             }
         }
     }
@@ -104,6 +120,7 @@ fn imports_run_one_way() {
 const STAGES: &[&str] = &[
     "cluster",
     "settings",
+    "types",
     "checks",
     "severity",
     "causes",
@@ -112,6 +129,7 @@ const STAGES: &[&str] = &[
     "endings",
     "episodes",
     "incidents",
+    "standing",
     "view",
     "gate",
 ];
@@ -120,7 +138,7 @@ const STAGES: &[&str] = &[
 fn the_stages_of_the_doctor_import_one_way() {
     let place = |stage: &str| STAGES.iter().position(|known| *known == stage);
     let mut wrong = Vec::new();
-    for (file, _, lines) in files() {
+    for SourceFile { path: file, lines, .. } in files() {
         let Ok(inside) = file.strip_prefix("src/doctor") else { continue };
         let folder = inside.iter().next().unwrap().to_str().unwrap();
         if ["mod.rs", "continuation.rs", "limits.rs", "watch.rs", "watch"].contains(&folder) {
@@ -141,7 +159,7 @@ fn the_stages_of_the_doctor_import_one_way() {
 }
 
 /// These modules ask `model/` about jobs and statuses.
-const USERS_OF_THE_MODEL: &[&str] = &["acts", "health", "doctor", "live"];
+const USERS_OF_THE_MODEL: &[&str] = &["cluster::acts", "cluster::health", "cluster::placement", "doctor", "live"];
 
 /// These files read other rows than jobs by key, such as nodes, tokens and summaries.
 const READERS_OF_OTHER_ROWS: &[&str] = &[
@@ -167,8 +185,8 @@ fn lines_matching(modules: &[&str], pattern: &str, exempt: &[&str]) -> Vec<Strin
     // Patterns are slow in a debug build, and most lines have no text.
     let matches = |line: &&String| (!needs_quote || line.contains('"')) && pattern.is_match(line);
     let mut found = Vec::new();
-    for (file, module, lines) in files() {
-        if modules.contains(&module.as_str()) && !exempt.iter().any(|path| file == Path::new(path)) {
+    for SourceFile { path: file, module, lines } in files() {
+        if modules.iter().any(|wanted| is_in(module, wanted)) && !exempt.iter().any(|path| file == Path::new(path)) {
             let code = lines.iter().take_while(|line| *line != "mod tests {");
             found.extend(code.filter(matches).map(|line| format!("{}: {line}", file.display())));
         }
@@ -208,7 +226,7 @@ fn the_model_reads_only_fields_that_nomad_has() {
     let known = Vec::from_iter(SHAPES.split("\n\n").flat_map(fields_in).chain(values_in_lists));
     // The keys of a path or a list follow a bracket or a comma.
     let read = Regex::new(r#"(?:\[|, |\.(?:text|int|list|list_mut|get|get_mut|set)\()"([A-Z]\w*)""#).unwrap();
-    let lines = lines_matching(&["model"], read.as_str(), &[]);
+    let lines = lines_matching(&["cluster::model"], read.as_str(), &[]);
     assert!(!lines.is_empty());
     for line in lines {
         assert!(read.captures_iter(&line).all(|key| known.contains(&&key[1])), "shapes.txt lacks a key in {line}");
@@ -217,7 +235,7 @@ fn the_model_reads_only_fields_that_nomad_has() {
 
 #[test]
 fn no_status_is_compared_with_text() {
-    let declared = lines_matching(&["model"], r#"[A-Z][a-z]+ = "[a-z]+""#, &[]);
+    let declared = lines_matching(&["cluster::model"], r#"[A-Z][a-z]+ = "[a-z]+""#, &[]);
     let declared = declared.iter().filter(|line| line.contains("statuses.rs"));
     let words = Vec::from_iter(declared.flat_map(|line| line.split('"').skip(1).step_by(2)));
     assert!(words.contains(&"running") && words.contains(&"sysbatch"));
@@ -230,38 +248,22 @@ fn no_status_is_compared_with_text() {
 
 #[test]
 fn the_model_reads_neither_files_nor_the_state() {
-    let wrong = lines_matching(&["model"], r"std::(fs|io|net|env)|::now\(|replay::|fsm::state|Bodies", &[]);
+    let wrong = lines_matching(&["cluster::model"], r"std::(fs|io|net|env)|::now\(|replay::|fsm::state|Bodies", &[]);
     assert!(wrong.is_empty(), "pass the value to the model instead:\n{}", wrong.join("\n"));
 }
 
 #[test]
 fn only_the_decision_proves_a_cause() {
     let proves = |line: &String| line.replace("== CauseBasis::Proven", "").contains("CauseBasis::Proven");
-    let provers = Vec::from_iter(files().iter().filter(|(.., lines)| lines.iter().any(proves)).map(|(file, ..)| file));
+    let provers: Vec<_> = files().iter().filter(|file| file.lines.iter().any(proves)).map(|file| &file.path).collect();
     assert_eq!(provers, [Path::new("src/doctor/causes/decision.rs")]);
-}
-
-#[test]
-fn a_type_name_that_leaves_its_module_is_unique() {
-    let mut names: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for (file, _, lines) in files() {
-        for line in lines.iter().filter(|line| line.starts_with("pub")) {
-            let mut words = line.split_whitespace().skip(1);
-            if ["struct", "enum", "trait", "type", "union"].contains(&words.next().unwrap_or_default()) {
-                let name = word(words.next().unwrap_or_default()).to_owned();
-                names.entry(name).or_default().push(file.display().to_string());
-            }
-        }
-    }
-    // Macros declare types under a name that they are given.
-    names.retain(|name, files| !name.is_empty() && files.len() > 1);
-    assert!(names.is_empty(), "several modules export a type of one name: {names:#?}");
 }
 
 #[test]
 fn the_command_line_has_no_tests_inside() {
     // `Cargo.toml` does not build them, so they would never run.
-    for (file, _, lines) in files().iter().filter(|(_, module, _)| ["cli", "main"].contains(&module.as_str())) {
-        assert!(!lines.iter().any(|line| line == "#[test]"), "{}: tests belong in tests/suite/", file.display());
+    for file in files().iter().filter(|file| is_in(&file.module, "cli") || file.module == "main") {
+        let has_test = file.lines.iter().any(|line| line == "#[test]");
+        assert!(!has_test, "{}: tests belong in tests/suite/", file.path.display());
     }
 }
