@@ -70,7 +70,9 @@ fn compare(nomad: &Path, log: &Path, runs: u32) -> io::Result<()> {
     let baseline = contenders[0].fastest().wall.as_secs_f64();
     for contender in &contenders {
         let best = contender.fastest();
-        let (wall, cpu, peak) = (best.wall.as_secs_f64(), best.cpu(), best.peak_megabytes());
+        let wall = best.wall.as_secs_f64();
+        let cpu = best.cpu();
+        let peak = best.peak_megabytes();
         println!("{:<32} {wall:>8.2} {:>9.1} {cpu:>8} {peak:>8}", contender.name, baseline / wall);
     }
     Ok(())

@@ -67,7 +67,8 @@ impl Follower {
         let program = std::env::var_os("RAFTSCOPE_PROGRAM");
         let mut command = Command::new(program.unwrap_or_else(|| env!("CARGO_BIN_EXE_raftscope").into()));
         command.args(name.split(' ')).args(flags).args(["--quiet", "--format", "ndjson", "raft"]).current_dir(dir);
-        let (process, (sender, sightings)) = (command.stdout(Stdio::piped()).spawn().unwrap(), channel());
+        let process = command.stdout(Stdio::piped()).spawn().unwrap();
+        let (sender, sightings) = channel();
         (Follower { name, process, sightings, last: Sighting::now(0) }, sender)
     }
 
@@ -81,7 +82,7 @@ impl Follower {
 
     fn recorder(dir: &Path) -> Self {
         let address = std::env::var("RAFTSCOPE_BENCH_METRICS").ok().map(|port| format!("127.0.0.1:{port}"));
-        let flags = Vec::from_iter(address.iter().map(|address| format!("--metrics-listen={address}")));
+        let flags: Vec<_> = address.iter().map(|address| format!("--metrics-listen={address}")).collect();
         let (mut follower, sender) = Follower::start("record ledger", &flags, dir);
         // The recorder prints each finding, and would wait at a full pipe.
         let mut findings = follower.process.stdout.take().unwrap();
@@ -129,7 +130,10 @@ impl Follower {
         let files = fs::read_dir(format!("/proc/{}/fd", self.process.id())).unwrap().flatten().map(|fd| fd.path());
         let deleted = files.filter(|fd| fd.read_link().is_ok_and(|file| file.to_string_lossy().ends_with("(deleted)")));
         let disk = deleted.filter_map(|fd| fd.metadata().ok()).map(|file| file.len()).sum::<u64>() / 1_000_000;
-        let (name, now, peak, cpu) = (self.name, megabytes("VmRSS:"), megabytes("VmHWM:"), self.cpu_seconds());
+        let name = self.name;
+        let now = megabytes("VmRSS:");
+        let peak = megabytes("VmHWM:");
+        let cpu = self.cpu_seconds();
         println!(
             "{name:<27} {entries:>7} entries: memory {now} MB, peak {peak} MB, temporary disk {disk} MB, CPU {cpu:.1} s"
         );
@@ -160,7 +164,9 @@ struct Cluster {
 
 impl Cluster {
     fn dispatch(&mut self, count: usize) {
-        self.log.take(count).chunks(256).for_each(|batch| self.server.append(batch));
+        for batch in self.log.take(count).chunks(256) {
+            self.server.append(batch);
+        }
     }
 
     /// Returns the size of the snapshot.
@@ -178,7 +184,8 @@ impl Cluster {
 
     fn measure_steady_load(&mut self, followers: &mut [Follower]) {
         let cpu_before: Vec<f64> = followers.iter().map(Follower::cpu_seconds).collect();
-        let (began, mut written) = (Instant::now(), Vec::new());
+        let began = Instant::now();
+        let mut written = Vec::new();
         for tick in 0..10 * number("RAFTSCOPE_BENCH_SECONDS", 120) {
             sleep((TICK * tick as u32).saturating_sub(began.elapsed()));
             if tick % TICKS_BETWEEN_SNAPSHOTS == 0 {
@@ -214,7 +221,9 @@ fn measure_recording(recording: &Path, dir: &Path) {
     let start = time(entries.last().unwrap()) - Duration::from_secs(number("RAFTSCOPE_BENCH_SECONDS", 120));
     let (earlier, played) = entries.split_at(entries.partition_point(|entry| time(entry) < start));
     let mut server = StandInServer::new(&dir.join("raft"), Backend::Bolt);
-    earlier.chunks(256).for_each(|batch| server.append(batch));
+    for batch in earlier.chunks(256) {
+        server.append(batch);
+    }
     std::os::unix::fs::symlink(recording.join("snapshots").canonicalize().unwrap(), dir.join("raft/snapshots"))
         .unwrap();
 
@@ -222,7 +231,9 @@ fn measure_recording(recording: &Path, dir: &Path) {
     followers[0].wait_for(earlier.last().unwrap().index);
     // The recorder makes its first diagnosis after its first commit.
     sleep(Duration::from_secs(3));
-    let (cpu_before, began, mut written) = (vec![followers[0].cpu_seconds()], Instant::now(), Vec::new());
+    let cpu_before = vec![followers[0].cpu_seconds()];
+    let began = Instant::now();
+    let mut written = Vec::new();
     for batch in played.chunk_by(|a, b| a.appended_at == b.appended_at) {
         sleep(time(&batch[0]).saturating_sub(start).saturating_sub(began.elapsed()));
         server.append(batch);
@@ -261,7 +272,8 @@ fn measure_ageing(days: usize, dir: &Path) {
 
 fn main() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let (raft, jobs) = (dir.path().join("raft"), number("RAFTSCOPE_BENCH_JOBS", 25_000) as usize);
+    let raft = dir.path().join("raft");
+    let jobs = number("RAFTSCOPE_BENCH_JOBS", 25_000) as usize;
     let backend =
         if number("RAFTSCOPE_BENCH_WAL", 0) == 0 { Backend::Bolt } else { Backend::Wal { segment_bytes: 64 << 20 } };
     fs::create_dir(&raft).unwrap();
@@ -286,6 +298,8 @@ fn main() {
             cluster.compact();
             cluster.burst(&mut followers);
         }
-        followers.iter().for_each(|follower| follower.print_size(cluster.log.index));
+        for follower in &followers {
+            follower.print_size(cluster.log.index);
+        }
     }
 }

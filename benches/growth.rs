@@ -54,7 +54,7 @@ const DIMENSIONS: [Dimension; 11] = [
 
 fn main() {
     // `cargo bench` also passes flags of the standard harness, which mean nothing here.
-    let selected = Vec::from_iter(std::env::args().skip(1).filter(|argument| !argument.starts_with('-')));
+    let selected: Vec<_> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
     let names = DIMENSIONS.map(|dimension| dimension.name);
     for name in &selected {
         assert!(names.contains(&name.as_str()), "unknown dimension {name}; try one of {}", names.join(", "));

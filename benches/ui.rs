@@ -69,7 +69,7 @@ fn main() {
         wait_until(&mut browser, &format!("{has_jobs} && {has_marks}"));
         start.elapsed()
     };
-    let mut steps = Vec::from_iter((0..STEPS).map(step));
+    let mut steps: Vec<_> = (0..STEPS).map(step).collect();
     steps.sort();
     println!("a step: median {:.1?}, longest {:.1?}", steps[STEPS / 2], steps[STEPS - 1]);
 

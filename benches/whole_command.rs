@@ -62,7 +62,8 @@ fn main() {
         });
         let best = measured.min_by_key(|measure| measure.wall).unwrap();
         let ratio = best.wall.as_secs_f64() / reading.as_secs_f64();
-        let (cpu, peak) = (best.cpu(), best.peak_megabytes());
+        let cpu = best.cpu();
+        let peak = best.peak_megabytes();
         let exit = if best.exit == 0 { String::new() } else { format!("  ended with {}", best.exit) };
         let kept = match ledger {
             Ledger::None => "",

@@ -14,7 +14,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let evidence = replay::open(Path::new(&path))?;
     println!("opened in {:?}: {:#?}", start.elapsed(), evidence.window);
     let start = Instant::now();
-    let (mut entries, mut bytes) = (0_u64, 0_u64);
+    let mut entries = 0_u64;
+    let mut bytes = 0_u64;
     evidence.log.scan(Index(0)..=Index(u64::MAX), &mut |met| {
         match met {
             Scanned::Entry(record) => {

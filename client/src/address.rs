@@ -56,7 +56,7 @@ pub(crate) fn api_prefix(path: &str) -> &str {
 }
 
 fn is_ui_page(path: &str) -> bool {
-    let segments = Vec::from_iter(path.split('/').skip(1));
+    let segments: Vec<_> = path.split('/').skip(1).collect();
     match segments.as_slice() {
         ["ui"] => true,
         ["ui", page, ..] if NOMAD_PAGES.contains(page) => true,

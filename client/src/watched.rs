@@ -81,7 +81,8 @@ mod tests {
 
     #[test]
     fn a_body_arrives_whole_unless_it_is_too_long_or_stalls() {
-        let (content, mut read) = (vec![7; 3 * CHUNK + 1], Vec::new());
+        let content = vec![7; 3 * CHUNK + 1];
+        let mut read = Vec::new();
         let watched = with_longest_pause(Cursor::new(content.clone()), Duration::from_secs(60)).unwrap();
         BoundedBody::new(watched, content.len() as u64).read_to_end(&mut read).unwrap();
         assert_eq!(read, content);

@@ -74,7 +74,8 @@ fn try_it(code: &str) {
     }
     let row = Value::parse(ROW).unwrap();
     for input in [row.clone(), Value::array(vec![row]), Value::array(Vec::new())] {
-        let (mut outputs, mut out) = (0, Vec::new());
+        let mut outputs = 0;
+        let mut out = Vec::new();
         let _ = program.run(input, |value| {
             out.clear();
             value.write_json(&mut out);

@@ -17,7 +17,8 @@ const COMMIT: u8 = 3;
 /// a log. The segment follows; its header is taken for that of the segment that is asked for.
 pub fn run(data: &[u8]) {
     let Some((how, bytes)) = look::mended(data, mend) else { return };
-    let (base, id) = (word(&bytes, 1), word(&bytes, 2));
+    let base = word(&bytes, 1);
+    let id = word(&bytes, 2);
     if how & 2 != 0 {
         return in_directory(base, id, bytes);
     }
@@ -50,7 +51,8 @@ fn word(bytes: &[u8], n: usize) -> u64 {
 
 /// Puts the sum of each batch right, as far as its frames can be followed.
 pub fn mend(bytes: &mut [u8]) {
-    let (mut start, mut at) = (0, HEADER);
+    let mut start = 0;
+    let mut at = HEADER;
     while let Some(&[kind, 0, 0, 0, a, b, c, d]) = bytes.get(at..).and_then(|rest| rest.first_chunk()) {
         match kind {
             0 => break,

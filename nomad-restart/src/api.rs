@@ -331,7 +331,7 @@ impl Source for Api {
         }
         let mut filter = r#"SchedulingEligibility == "ineligible""#.to_owned();
         if !ids.is_empty() {
-            let ids = Vec::from_iter(ids.iter().copied()).join("|");
+            let ids = ids.iter().copied().collect::<Vec<_>>().join("|");
             filter += &format!(" or ID matches {}", json!(ids));
         }
         self.get(&with_query("nodes", "filter", Some(&filter)))

@@ -197,7 +197,7 @@ impl Decider {
 
     /// Returns a group's budget, in which an owed slot counts as wanted and as down.
     pub fn budget<'a>(&'a self, group: &'a Group, reading: &'a Reading) -> GroupNow<'a> {
-        let unproven = BTreeSet::from_iter(self.batch.values().chain(self.owed.values()).flat_map(Watch::unproven));
+        let unproven: BTreeSet<_> = self.batch.values().chain(self.owed.values()).flat_map(Watch::unproven).collect();
         GroupNow::new(group, reading, &self.record, &unproven)
     }
 

@@ -33,7 +33,9 @@ fn next_attempt(task: &TaskState) -> Option<Timestamp> {
 
 impl fmt::Display for RestartDelay<'_> {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        let (task, alloc, remaining) = (self.task, self.alloc.short(), Period(self.remaining));
+        let task = self.task;
+        let alloc = self.alloc.short();
+        let remaining = Period(self.remaining);
         write!(f, "task {task} of {alloc} waits out a restart delay for another {remaining}, ")?;
         write!(f, "which a restart in place does not shorten")
     }

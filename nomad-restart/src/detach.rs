@@ -25,7 +25,7 @@ pub fn launch(job: &str) -> io::Result<ExitCode> {
     if !cfg!(unix) {
         return Err(io::ErrorKind::Unsupported.into());
     }
-    let arguments = Vec::from_iter(env::args_os().map(|argument| argument.to_string_lossy().into_owned()));
+    let arguments: Vec<_> = env::args_os().map(|argument| argument.to_string_lossy().into_owned()).collect();
     let mut driver = Command::new(env::current_exe()?)
         .args(["--detach", job])
         .env(ARGUMENTS, serde_json::to_string(&arguments)?)

@@ -169,8 +169,8 @@ impl EventLog {
     fn within(&self, mut bytes: usize) -> Vec<&NumberedEvent> {
         let last_old = self.last_number().saturating_sub(FRESH);
         let reasons = self.0.iter().rev().filter(|stored| stored.event.kind.explains_failure()).take(REASONS);
-        let essential = Vec::from_iter(reasons.chain(self.0.last()).map(|stored| stored.number));
-        let mut kept = Vec::from_iter(&self.0);
+        let essential: Vec<_> = reasons.chain(self.0.last()).map(|stored| stored.number).collect();
+        let mut kept: Vec<_> = self.0.iter().collect();
         kept.sort_by_key(|stored| {
             let is_old_routine = stored.number <= last_old && stored.event.kind.is_routine();
             (!essential.contains(&stored.number), is_old_routine, Reverse(stored.number))
@@ -207,7 +207,7 @@ mod tests {
         let mut log = EventLog::default();
         log.append(reasons.map(|kind| Event::new(kind, &["a"], "its tasks failed")).into());
         log.append(vec![Event::new(EventKind::Warning, &[], "again"); 1000]);
-        assert_eq!(Vec::from_iter(log.after(0).take(3).map(|stored| stored.event.kind)), reasons);
+        assert_eq!(log.after(0).take(3).map(|stored| stored.event.kind).collect::<Vec<_>>(), reasons);
     }
 
     #[test]
@@ -222,6 +222,6 @@ mod tests {
     fn damaged_lines_and_unknown_kinds_are_tolerated() {
         let later = r#"{"number":2,"time":"2027-01-01T00:00:00Z","event":"new","allocs":[],"text":"a","more":1}"#;
         let log = EventLog::read(&format!("{{\n{later}"));
-        assert_eq!(Vec::from_iter(log.after(0).map(|stored| stored.event.kind)), [EventKind::Note]);
+        assert_eq!(log.after(0).map(|stored| stored.event.kind).collect::<Vec<_>>(), [EventKind::Note]);
     }
 }

@@ -307,14 +307,16 @@ mod tests {
 
     #[test]
     fn a_readiness_check_counts_unless_it_is_excused() {
-        let (unready, excused) = (observation("readiness", "failure", 1), ["g/alive".into()].into());
+        let unready = observation("readiness", "failure", 1);
+        let excused = ["g/alive".into()].into();
         assert_eq!(unready.health(&CheckKeys::new()), Health::Degraded("alive is failure".into()));
         assert_eq!((unready.health(&excused), unready.is_checked(&excused)), (Health::Up, false));
     }
 
     #[test]
     fn a_task_is_old_until_it_starts_again() {
-        let (seen, scope) = (observation("healthiness", "success", 1), Scope::default());
+        let seen = observation("healthiness", "success", 1);
+        let scope = Scope::default();
         let old = |before| seen.old_tasks(&scope, Timestamp::from_second(before).ok()).count();
         assert_eq!((old(STARTED), old(STARTED - 1)), (1, 0));
     }

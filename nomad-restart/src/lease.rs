@@ -92,7 +92,8 @@ impl<'a> Lease<'a> {
         let asked = Instant::now();
         let stamped = Record { updated: Timestamp::now(), ..record.clone() };
         let Write::Done(index) = self.api.put_record(self.index, &stamped)? else { return Ok(false) };
-        (self.index, self.written) = (index, Some((record.clone(), asked)));
+        self.index = index;
+        self.written = Some((record.clone(), asked));
         Ok(true)
     }
 }

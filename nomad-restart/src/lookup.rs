@@ -57,7 +57,7 @@ pub fn record_of(api: &Api, job: &str) -> Result<Option<StoredRecord>, Error> {
     loop {
         match StoredRecord::read(api, &record::path(job), None) {
             Err(Error::Refused { status: 500.., .. } | Error::TokenNotLoaded) if since.elapsed() < PATIENCE => {
-                thread::sleep(TICK)
+                thread::sleep(TICK);
             }
             stored => return stored,
         }
@@ -87,7 +87,7 @@ pub fn job(api: &Api, name: &str) -> Result<JobName, Error> {
         Err(e) if e.is_denied() && !api.is_everywhere() => {
             return Err(Error::Other(format!("{none}; a prefix needs the capability list-jobs")));
         }
-        jobs => Vec::from_iter(jobs?.into_iter().map(|job| job.name)),
+        jobs => jobs?.into_iter().map(|job| job.name).collect::<Vec<_>>(),
     };
     only(name, jobs, |job| job.id == name, |job| format!("{} in namespace {}", job.id, job.namespace))?
         .ok_or(Error::Other(none))
@@ -106,9 +106,10 @@ pub fn restart(api: &Api, name: &str) -> Result<StoredRecord, Error> {
         }
     }
     // A job's whole name never stands for the restart of another job.
-    let is_job = match api.is_everywhere() {
-        true => api.jobs(name).map(|jobs| jobs.iter().any(|job| job.name.id == name)),
-        false => api.job(name).map(|job| job.is_some()),
+    let is_job = if api.is_everywhere() {
+        api.jobs(name).map(|jobs| jobs.iter().any(|job| job.name.id == name))
+    } else {
+        api.job(name).map(|job| job.is_some())
     };
     let is_job = is_job.or_else(|e| if e.is_denied() { Ok(false) } else { Err(e) })?;
     let is_exact = |stored: &StoredRecord| stored.record.job == name || stored.record.id == name;

@@ -112,7 +112,8 @@ fn run(args: &Args, launcher: Option<Launcher>) -> Result<End, Error> {
         Some(stored) => JobName { id: stored.record.job.clone(), namespace: stored.namespace.clone() },
         None => lookup::job(&api, &args.job)?,
     };
-    let (api, say) = (api.in_namespace(&job.namespace), Say::new(args, job, launcher));
+    let api = api.in_namespace(&job.namespace);
+    let say = Say::new(args, job, launcher);
     if args.force_color && !args.no_color {
         say.aside(EventKind::Warning, &[], "--force-color has no effect: the output has no colour");
     }

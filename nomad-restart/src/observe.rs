@@ -92,7 +92,7 @@ impl<'a> Observer<'a> {
 
     /// Completes a reading with the budgets of all groups to restart.
     pub fn read_all(&mut self, now: JobNow, record: &Record) -> Result<Reading, Error> {
-        let groups = Vec::from_iter(record.groups(&now).map(|group| group.name.clone()));
+        let groups: Vec<_> = record.groups(&now).map(|group| group.name.clone()).collect();
         let mut reading = self.read_slots(now, record, Purpose::Budget)?;
         for group in groups {
             reading = self.with_health(reading, &group)?;
@@ -214,7 +214,8 @@ impl<'a> Observer<'a> {
 
 /// Returns the IDs of the nodes whose state decides whether a system job still wants them.
 fn nodes_in_question<'a>(now: &'a JobNow, record: &'a Record) -> BTreeSet<&'a str> {
-    let mut nodes = BTreeSet::from_iter(record.owed_slots().filter(|slot| slot.is_vacant(now)).filter_map(Slot::node));
+    let mut nodes: BTreeSet<_> =
+        record.owed_slots().filter(|slot| slot.is_vacant(now)).filter_map(Slot::node).collect();
     if now.job.is_system() {
         nodes.extend(now.job.task_groups.iter().flat_map(|group| wanted::vacant_nodes(&group.name, now, record)));
         nodes.extend(now.allocs.iter().filter(|alloc| alloc.awaits_replacement()).map(|alloc| &*alloc.node_id));

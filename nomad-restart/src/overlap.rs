@@ -39,8 +39,8 @@ impl Bystanders {
     }
 
     pub fn remember(&mut self, now: &JobNow, record: &Record) {
-        let in_batch =
-            BTreeSet::from_iter(record.restarting.iter().flat_map(|slot| slot.history(now)).map(|alloc| &alloc.id));
+        let in_batch: BTreeSet<_> =
+            record.restarting.iter().flat_map(|slot| slot.history(now)).map(|alloc| &alloc.id).collect();
         let others = now.live(&self.group).filter(|alloc| !in_batch.contains(&alloc.id));
         let running = others.filter(|alloc| alloc.create_index <= self.last_index && is_steady(alloc));
         self.running = running.map(|alloc| (alloc.id.clone(), alloc.started())).collect();

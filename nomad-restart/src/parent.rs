@@ -31,7 +31,7 @@ pub fn explain(api: &Api, say: &Say) -> String {
 fn running_runs(api: &Api, parent: &str) -> Result<Vec<String>, Error> {
     let jobs = api.jobs(&format!("{parent}/"))?;
     let periodic_children = jobs.iter().filter(|job| job.periodic && job.parent == parent);
-    let parents = Vec::from_iter(periodic_children.map(|job| &*job.name.id).chain([parent]));
+    let parents: Vec<_> = periodic_children.map(|job| &*job.name.id).chain([parent]).collect();
     let is_run = |job: &&ListedJob| !job.periodic && parents.contains(&&*job.parent);
     Ok(jobs.iter().filter(is_run).filter(|job| job.status == "running").map(|job| job.name.id.clone()).collect())
 }

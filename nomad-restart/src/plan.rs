@@ -66,7 +66,7 @@ impl<'a> GroupNow<'a> {
     /// `unproven` has the IDs of the allocations that hold an owed slot, and have yet to stay healthy.
     pub fn new(group: &'a Group, reading: &'a Reading, record: &'a Record, unproven: &BTreeSet<&str>) -> GroupNow<'a> {
         let observations = reading.observations_of(&group.name);
-        let mut allocs = Vec::from_iter(observations.map(|seen| Candidate::new(seen, reading, record, unproven)));
+        let mut allocs: Vec<_> = observations.map(|seen| Candidate::new(seen, reading, record, unproven)).collect();
         allocs.sort_by_key(|Candidate { seen, .. }| (number(&seen.alloc.name), &seen.alloc.id));
         GroupNow {
             name: &group.name,
@@ -92,7 +92,7 @@ impl<'a> GroupNow<'a> {
     /// others are proven, so a batch can be smaller than its limit. One without results has to wait.
     pub fn next(&self) -> NextBatch<'a> {
         let floor = self.floor();
-        let mut due = Vec::from_iter(self.allocs.iter().filter(|alloc| alloc.is_due && !alloc.is_irreplaceable));
+        let mut due: Vec<_> = self.allocs.iter().filter(|alloc| alloc.is_due && !alloc.is_irreplaceable).collect();
         due.retain(|alloc| self.settings.scope.can_restart(&alloc.seen.alloc));
         due.sort_by_key(|alloc| (alloc.is_up(), !matches!(alloc.health, Health::Down(_))));
         let mut up = self.up();
@@ -174,7 +174,7 @@ impl<'a> GroupNow<'a> {
     }
 
     fn reasons(&self) -> String {
-        let mut reasons = Vec::from_iter(self.irreplaceable());
+        let mut reasons: Vec<_> = self.irreplaceable().into_iter().collect();
         for Candidate { seen, health, .. } in &self.allocs {
             if let Some(problem) = health.problem() {
                 reasons.push(format!("{}: {problem}", seen.alloc.short()));

@@ -53,7 +53,9 @@ mod tests {
 
     /// With a `shutdown_delay` of 10 s, and a look at each of these seconds.
     fn seen<const N: usize>(looks: [(u64, bool); N]) -> [Registration; N] {
-        let (mut absence, start, seconds) = (Absence::default(), Instant::now(), Duration::from_secs);
+        let mut absence = Absence::default();
+        let start = Instant::now();
+        let seconds = Duration::from_secs;
         looks.map(|(second, is_registered)| absence.observe(is_registered, seconds(10), start + seconds(second)))
     }
 

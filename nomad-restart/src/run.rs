@@ -222,7 +222,7 @@ impl<'a> Driver<'a> {
             Step::SlotFailed(failure) => self.skip_or_stop(reading, &failure)?,
             Step::Fail(why) => return Err(self.fail(reading, &why)),
             Step::FailForSkipped(allocs) => {
-                let ids = Vec::from_iter(allocs.iter().map(|alloc| self.say.id(alloc))).join(", ");
+                let ids = allocs.iter().map(|alloc| self.say.id(alloc)).collect::<Vec<_>>().join(", ");
                 return Err(self.fail(reading, &format!("{ids} failed or did not come back")));
             }
             Step::Complete(warnings) => return Err(self.complete(reading, warnings)),

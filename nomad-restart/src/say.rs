@@ -178,8 +178,8 @@ impl Say {
         let now = &reading.now;
         let advise = |text: &str| self.fact(EventKind::Advice, &[], text);
         let job = format!("{}{}", self.location_options(), quoted(&self.job));
-        let mut nodes =
-            BTreeSet::from_iter(record.groups(now).flat_map(|group| wanted::vacant_nodes(&group.name, now, record)));
+        let mut nodes: BTreeSet<_> =
+            record.groups(now).flat_map(|group| wanted::vacant_nodes(&group.name, now, record)).collect();
         if now.job.is_system() && !nodes.is_empty() {
             advise(&format!("To place the job again after the repair: nomad job eval {job}"));
             if reading.nodes.is_none() {
@@ -187,7 +187,7 @@ impl Say {
             }
         }
         nodes.retain(|node| record.owed_slots().all(|slot| slot.node() != Some(node)));
-        let mut names = BTreeSet::from_iter(record.owed_slots().map(Slot::to_string));
+        let mut names: BTreeSet<_> = record.owed_slots().map(Slot::to_string).collect();
         names.extend(nodes.iter().map(|node| format!("node {}", self.id(node))));
         if !names.is_empty() {
             advise(&format!(
@@ -198,7 +198,7 @@ impl Say {
     }
 
     pub fn given_up(&self, record: &Record) {
-        let names = BTreeSet::from_iter(record.owed_slots().map(Slot::to_string));
+        let names: BTreeSet<_> = record.owed_slots().map(Slot::to_string).collect();
         if !names.is_empty() {
             self.aside(EventKind::Note, &[], &format!("further restarts will not wait for {}", short_list(names)));
         }
@@ -228,7 +228,7 @@ impl Say {
 /// Joins the first names with commas, and counts the rest.
 pub fn short_list(names: impl IntoIterator<Item = String>) -> String {
     let mut names = names.into_iter();
-    let text = Vec::from_iter(names.by_ref().take(MOST_NAMED)).join(", ");
+    let text = names.by_ref().take(MOST_NAMED).collect::<Vec<_>>().join(", ");
     match names.count() {
         0 => text,
         rest => format!("{text} and {rest} more"),

@@ -105,8 +105,9 @@ impl Scope {
 
     /// An option of this scope that contradicts a restart under way.
     pub fn conflict(&self, begun: &Scope) -> Option<&'static str> {
-        let differs =
-            |new: &[String], old: &[String]| !new.is_empty() && BTreeSet::from_iter(new) != BTreeSet::from_iter(old);
+        let differs = |new: &[String], old: &[String]| {
+            !new.is_empty() && new.iter().collect::<BTreeSet<_>>() != old.iter().collect::<BTreeSet<_>>()
+        };
         let options = [
             ("--group", differs(&self.groups, &begun.groups)),
             ("--task", differs(&self.tasks, &begun.tasks)),

@@ -176,8 +176,8 @@ impl Slot {
 
     /// Returns the disturbed allocation and its replacements, oldest first, as far as Nomad still has them.
     pub fn history<'a>(&self, now: &'a JobNow) -> Vec<&'a Alloc> {
-        let mut history = Vec::from_iter(now.alloc(&self.alloc));
-        let linked = Vec::from_iter(history.iter().flat_map(|own| now.linked_to(own)).map(|alloc| &alloc.id));
+        let mut history: Vec<_> = now.alloc(&self.alloc).into_iter().collect();
+        let linked: Vec<_> = history.iter().flat_map(|own| now.linked_to(own)).map(|alloc| &alloc.id).collect();
         let later = now.allocs.iter().filter(|alloc| self.is_older_than(alloc) && !alloc.is_canary());
         history.extend(later.filter(|alloc| linked.contains(&&alloc.id) || self.note.position.has(alloc)));
         history.sort_by_key(|alloc| alloc.create_index);
@@ -208,7 +208,7 @@ impl Slot {
 
     fn occupancy_by_count<'a>(&self, now: &'a JobNow) -> Occupancy<'a> {
         let allocs = now.allocs.iter().filter(|alloc| self.may_be_in(&alloc.task_group) && !alloc.is_canary());
-        let mut holders = Vec::from_iter(allocs.filter(|alloc| holds_a_slot(alloc, now)));
+        let mut holders: Vec<_> = allocs.filter(|alloc| holds_a_slot(alloc, now)).collect();
         // What an earlier version of a batch job has finished does not count for the present one.
         holders.retain(|alloc| !alloc.has_finished() || alloc.job_version == now.job.version);
         let candidates = self.candidates_among(&holders, now);

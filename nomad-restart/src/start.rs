@@ -115,7 +115,8 @@ fn make_plan(api: &Api, say: &Say, observer: &mut Observer, decider: &mut Decide
 
 /// Why an earlier restart has to end first.
 fn obstacle(earlier: &StoredRecord, job: &Job) -> Option<String> {
-    let (Record { job: id, driver, status, .. }, progress) = (&earlier.record, earlier.record.progress());
+    let Record { job: id, driver, status, .. } = &earlier.record;
+    let progress = earlier.record.progress();
     let expired = expiry::clause_about_driver(earlier);
     match status {
         _ if !earlier.record.is_of(job) => None,
@@ -131,7 +132,8 @@ fn obstacle(earlier: &StoredRecord, job: &Job) -> Option<String> {
 }
 
 fn check_settings(say: &Say, settings: &Settings) -> Result<(), Error> {
-    let (scope, asks_between) = (&settings.scope, settings.batch_wait == BatchWait::Ask);
+    let scope = &settings.scope;
+    let asks_between = settings.batch_wait == BatchWait::Ask;
     for (asks, option) in [(asks_between, "--batch-wait"), (settings.on_error == OnError::Ask, "--on-error")] {
         if asks && say.detach {
             return Err(Error::Other(format!(

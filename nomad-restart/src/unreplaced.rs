@@ -35,13 +35,16 @@ pub fn candidates<'a>(now: &'a JobNow, scope: &Scope) -> Vec<&'a Alloc> {
     }
     let lacks_allocs =
         |group: &&Group| group.count > 0 && (job.is_system() || now.live(&group.name).count() < group.count);
-    let short_groups = Vec::from_iter(job.task_groups.iter().filter(lacks_allocs));
-    Vec::from_iter(now.allocs.iter().filter(|alloc| {
-        alloc.awaits_replacement()
-            && scope.covers(alloc)
-            && short_groups.iter().any(|group| group.name == alloc.task_group)
-            && now.successor(alloc).is_none()
-    }))
+    let short_groups: Vec<_> = job.task_groups.iter().filter(lacks_allocs).collect();
+    now.allocs
+        .iter()
+        .filter(|alloc| {
+            alloc.awaits_replacement()
+                && scope.covers(alloc)
+                && short_groups.iter().any(|group| group.name == alloc.task_group)
+                && now.successor(alloc).is_none()
+        })
+        .collect()
 }
 
 /// Returns one entry for each group in which some of the [`candidates`] have failed for good.
@@ -67,7 +70,7 @@ pub fn find(
             && (held_back.contains(&alloc.id) || !may_be_replaced(alloc, &later, evaluations, deployment))
     });
     let groups = job.task_groups.iter().map(|group| {
-        let allocs = Vec::from_iter(failed.iter().copied().filter(|alloc| alloc.task_group == group.name).cloned());
+        let allocs: Vec<_> = failed.iter().copied().filter(|alloc| alloc.task_group == group.name).cloned().collect();
         let repair = if job.is_system() {
             Repair::Evaluate
         } else if group.forbids_rescheduling() || allocs.iter().any(|alloc| held_back.contains(&alloc.id)) {
@@ -113,7 +116,7 @@ fn may_replace(evaluation: &Evaluation, alloc: &Alloc, now: &JobNow) -> bool {
 
 impl Unreplaced {
     pub fn print(&self, job: &Job, say: &Say) {
-        let ids = Vec::from_iter(self.allocs.iter().map(|alloc| &*alloc.id));
+        let ids: Vec<_> = self.allocs.iter().map(|alloc| &*alloc.id).collect();
         say.fact(EventKind::Unreplaced, &ids, &self.text(job, say));
     }
 

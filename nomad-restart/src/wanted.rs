@@ -32,7 +32,7 @@ pub fn count(group: &Group, now: &JobNow, record: &Record) -> usize {
 pub fn vacant_nodes<'r>(group: &str, now: &JobNow, record: &'r Record) -> BTreeSet<&'r str> {
     let owed = record.owed_slots().filter(|slot| slot.may_be_in(group)).filter_map(|slot| slot.node());
     let remembered = record.nodes.0.get(group).into_iter().flat_map(BTreeMap::keys).map(String::as_str);
-    let mut nodes = BTreeSet::from_iter(owed.chain(remembered));
+    let mut nodes: BTreeSet<_> = owed.chain(remembered).collect();
     for alloc in now.live(group) {
         nodes.remove(&*alloc.node_id);
     }
@@ -53,7 +53,7 @@ impl WantedNodes {
         }
         for group in now.job.task_groups.iter().filter(|group| group.count > 0) {
             let mut wanted = earlier.remove(&group.name).unwrap_or_default();
-            let mut allocs = Vec::from_iter(now.of_group(&group.name));
+            let mut allocs: Vec<_> = now.of_group(&group.name).collect();
             allocs.sort_by_key(|alloc| alloc.create_index);
             for alloc in allocs {
                 if alloc.is_live() || alloc.awaits_replacement() {

@@ -48,13 +48,18 @@ impl Matches {
     }
 
     fn offer_job(&mut self, job: &Row) {
-        let (namespace, id) = (job.text("Namespace"), job.text("ID"));
+        let namespace = job.text("Namespace");
+        let id = job.text("ID");
         self.offer("jobs", job.text("Name"), &[namespace, id]);
         for group in job.list("TaskGroups") {
             let scope = [namespace, id, group.text("Name")];
             self.offer("groups", group.text("Name"), &[namespace, id]);
-            group.list("Services").iter().for_each(|service| self.offer("services", service.text("Name"), &scope));
-            group.list("Tasks").iter().for_each(|task| self.offer("tasks", task.text("Name"), &scope));
+            for service in group.list("Services") {
+                self.offer("services", service.text("Name"), &scope);
+            }
+            for task in group.list("Tasks") {
+                self.offer("tasks", task.text("Name"), &scope);
+            }
         }
     }
 }
@@ -69,7 +74,8 @@ pub(super) fn by_name(call: &ApiCall<'_>) -> ApiResult {
     for context in if context == "all" { CONTEXTS.to_vec() } else { vec![&*context] } {
         search(call, context, &mut found)?;
     }
-    let (mut matches, mut truncations) = (Map::new(), Map::new());
+    let mut matches = Map::new();
+    let mut truncations = Map::new();
     for (kind, mut list) in found.by_kind {
         list.sort();
         truncations.insert(kind.into(), (list.len() > MATCH_LIMIT).into());
@@ -80,7 +86,8 @@ pub(super) fn by_name(call: &ApiCall<'_>) -> ApiResult {
 }
 
 fn search(call: &ApiCall<'_>, context: &str, found: &mut Matches) -> ApiResult<()> {
-    let (state, request) = (call.state, call.request);
+    let state = call.state;
+    let request = call.request;
     let names = |table| state.rows(table).map(|(key, _)| key);
     match context {
         "jobs" => {
@@ -106,12 +113,26 @@ fn search(call: &ApiCall<'_>, context: &str, found: &mut Matches) -> ApiResult<(
                 found.offer("nodes", row.text("Name"), &[row.text("ID")]);
             }
         }
-        "node_pools" => names(TableName::NodePools).for_each(|key| found.offer("node_pools", &key.id, &[&key.id])),
-        "namespaces" => names(TableName::Namespaces).for_each(|key| found.offer("namespaces", &key.id, &[])),
-        "plugins" => names(TableName::CsiPlugins).for_each(|key| found.offer("plugins", &key.id, &[])),
-        "vars" => names(TableName::Variables)
-            .filter(|key| request.matches_namespace(key))
-            .for_each(|key| found.offer("vars", &key.id, &[&key.namespace, &key.id])),
+        "node_pools" => {
+            for key in names(TableName::NodePools) {
+                found.offer("node_pools", &key.id, &[&key.id]);
+            }
+        }
+        "namespaces" => {
+            for key in names(TableName::Namespaces) {
+                found.offer("namespaces", &key.id, &[]);
+            }
+        }
+        "plugins" => {
+            for key in names(TableName::CsiPlugins) {
+                found.offer("plugins", &key.id, &[]);
+            }
+        }
+        "vars" => {
+            for key in names(TableName::Variables).filter(|key| request.matches_namespace(key)) {
+                found.offer("vars", &key.id, &[&key.namespace, &key.id]);
+            }
+        }
         other => return Err(invalid("search context", other, &format!("{} or all", CONTEXTS.join(", ")))),
     }
     Ok(())

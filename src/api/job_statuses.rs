@@ -68,7 +68,7 @@ fn status(call: &ApiCall<'_>, job: &Job, row: &Row) -> ApiResult<Row> {
     status.set("IsPack", row["Meta"].get("pack.name").is_some());
     let mut children: Vec<_> = call.state.children(&job.key).collect();
     children.sort_by_key(|child| &child.key);
-    let children = job.is_parent().then(|| Vec::from_iter(children.iter().map(|child| child.status.as_str())));
+    let children = job.is_parent().then(|| children.iter().map(|child| child.status.as_str()).collect::<Vec<_>>());
     status.set("ChildStatuses", children);
     let mut allocs: Vec<_> = call.state.allocs_of(&job.key).collect();
     allocs.sort_by_key(|alloc| &alloc.id);

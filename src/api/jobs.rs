@@ -75,7 +75,8 @@ pub(super) fn versions(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let rows = jobs.iter().map(|job| call.build(StateRow::Job(Arc::clone(job)))).collect::<ApiResult<Vec<_>>>()?;
     let mut diffs = Row::Null;
     if call.request.flag("diffs")? {
-        let (base, differ) = (diff_base(call, &rows)?, JobDiffer::new(call, &jobs)?);
+        let base = diff_base(call, &rows)?;
+        let differ = JobDiffer::new(call, &jobs)?;
         diffs =
             rows.iter().enumerate().filter_map(|(i, new)| Some(differ.job(base.or(rows.get(i + 1))?, new))).collect();
     }

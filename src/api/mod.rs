@@ -139,7 +139,11 @@ fn unset_zeros(row: &mut Row) {
         }
     }
     match row {
-        Row::Object(fields) => fields.iter_mut().for_each(|(_, value)| unset_zeros(value)),
+        Row::Object(fields) => {
+            for (_, value) in fields.iter_mut() {
+                unset_zeros(value);
+            }
+        }
         Row::List(items) => items.iter_mut().for_each(unset_zeros),
         _ => {}
     }

@@ -54,7 +54,8 @@ impl ApiPort {
     fn serve(self, api: Rc<ReadApi>, work: server::Work) -> io::Result<()> {
         let token = self.token.clone();
         let respond = move |request: Request<Incoming>, caller| {
-            let (api, has_token) = (api.clone(), token.is_in(request.headers()));
+            let api = api.clone();
+            let has_token = token.is_in(request.headers());
             async move {
                 if !has_token {
                     let text = "the token is missing or wrong; send $NOMAD_TOKEN in the X-Nomad-Token header";
@@ -75,7 +76,8 @@ impl ApiPort {
         R: Fn(Request<Incoming>, Caller) -> F + Clone + 'static,
         F: Future<Output = HttpResponse> + 'static,
     {
-        let (listener, number) = (tokio::net::TcpListener::from_std(self.listener)?, self.number);
+        let listener = tokio::net::TcpListener::from_std(self.listener)?;
+        let number = self.number;
         Ok(async move {
             for caller in (0..).map(Caller::Connection) {
                 let Ok((stream, _)) = listener.accept().await else {

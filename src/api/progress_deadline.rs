@@ -29,7 +29,8 @@ pub(super) fn filled_in(call: &ApiCall<'_>, deployment: &Deployment) -> Deployme
 
 /// `None` if the entry cannot be read, or has no time.
 fn promoted_at(call: &ApiCall<'_>, deployment: &Deployment, group: &str) -> Option<GoTime> {
-    let (replay, mut time) = (&call.api.replay, None);
+    let replay = &call.api.replay;
+    let mut time = None;
     let first = deployment.indexes.create.max(replay.base.index().next());
     let scanned = replay.evidence.log.scan(first..=deployment.indexes.modify, &mut |scanned| {
         if let Scanned::Entry(record) = scanned

@@ -43,7 +43,8 @@ pub(super) fn status(call: &ApiCall<'_>, id: &str) -> ApiResult {
 }
 
 pub(super) fn policies(call: &ApiCall<'_>) -> ApiResult {
-    let (request, table) = (call.request, TableName::ScalingPolicies);
+    let request = call.request;
+    let table = TableName::ScalingPolicies;
     let wanted = call.state.rows(table).filter(|(key, row)| {
         row.scaling_policy().is_some_and(|policy| {
             request.matches_name(&key.id)

@@ -35,7 +35,8 @@ struct Search {
 pub(super) fn by_prefix(call: &ApiCall<'_>) -> ApiResult {
     let Search { prefix, context } = serde_json::from_slice(&call.request.body)
         .map_err(|error| ApiError::BadRequest(format!("invalid search: {error}")))?;
-    let (mut matches, mut truncations) = (BTreeMap::new(), BTreeMap::new());
+    let mut matches = BTreeMap::new();
+    let mut truncations = BTreeMap::new();
     for context in if context == "all" { CONTEXTS.to_vec() } else { vec![&*context] } {
         let mut ids = ids(call, context)?;
         ids.retain(|id| id.starts_with(&prefix));

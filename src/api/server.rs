@@ -55,7 +55,8 @@ pub(super) async fn infallible(response: impl Future<Output = HttpResponse>) -> 
 
 /// Answers from the state that the replay has reached.
 pub(super) async fn respond(api: Rc<ReadApi>, request: Request<Incoming>, caller: Caller) -> HttpResponse {
-    let (request, index) = (read(request, caller).await, api.replay.reached.index);
+    let request = read(request, caller).await;
+    let index = api.replay.reached.index;
     response(&request, api.answer(&request, api.replay.state(), index), index).await
 }
 

@@ -60,12 +60,13 @@ fn reply(call: &ApiCall<'_>, value: Value) -> ApiResult {
 }
 
 pub(super) fn regions(call: &ApiCall<'_>) -> ApiResult {
-    reply(call, json!(Vec::from_iter(jobs::region(call)?)))
+    reply(call, json!(jobs::region(call)?.into_iter().collect::<Vec<_>>()))
 }
 
 /// A server is named after its ID.
 pub(super) fn members(call: &ApiCall<'_>) -> ApiResult {
-    let (servers, region) = (servers(call)?, jobs::region(call)?.unwrap_or_else(|| UNKNOWN.into()));
+    let servers = servers(call)?;
+    let region = jobs::region(call)?.unwrap_or_else(|| UNKNOWN.into());
     let member = |server: &Server| {
         let (host, port) = server.address.rsplit_once(':').unwrap_or((&server.address, ""));
         let host = host.trim_matches(['[', ']']);
@@ -77,7 +78,7 @@ pub(super) fn members(call: &ApiCall<'_>) -> ApiResult {
     };
     let caveat =
         if servers.is_empty() { "the evidence does not list the servers of this moment" } else { ONLY_ADDRESSES };
-    let members = json!({"ServerRegion": region, "Members": Vec::from_iter(servers.iter().map(member))});
+    let members = json!({"ServerRegion": region, "Members": servers.iter().map(member).collect::<Vec<_>>()});
     Ok(ApiReply { caveat: Some(caveat), ..reply(call, members)? })
 }
 
@@ -104,5 +105,5 @@ pub(super) fn raft_configuration(call: &ApiCall<'_>) -> ApiResult {
             "Leader": only_voter(servers).map(|leader| leader == server), "RaftProtocol": UNKNOWN,
         })
     };
-    reply(call, json!({"Servers": Vec::from_iter(servers.iter().map(listed))}))
+    reply(call, json!({"Servers": servers.iter().map(listed).collect::<Vec<_>>()}))
 }

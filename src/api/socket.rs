@@ -70,7 +70,8 @@ async fn accept(listener: tokio::net::UnixListener, api: Rc<ReadApi>) {
         };
         // A process in another PID namespace shows as 0.
         let pid = stream.peer_cred().ok().and_then(|peer| peer.pid()).filter(|pid| *pid > 0);
-        let (api, caller) = (api.clone(), pid.map_or(Caller::Unknown, Caller::Process));
+        let api = api.clone();
+        let caller = pid.map_or(Caller::Unknown, Caller::Process);
         let service = service_fn(move |request| server::infallible(server::respond(api.clone(), request, caller)));
         task::spawn_local(http1::Builder::new().half_close(true).serve_connection(TokioIo::new(stream), service));
     }

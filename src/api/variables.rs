@@ -42,7 +42,8 @@ fn stub(call: &ApiCall<'_>, key: &RowKey) -> ApiResult<Row> {
 /// `1h0m0s`, `1m30s` or `15s`.
 fn go_duration(nanoseconds: i64) -> String {
     const MINUTE: i64 = 60_000_000_000;
-    let (minutes, seconds) = (nanoseconds / MINUTE, (nanoseconds % MINUTE) as f64 / 1e9);
+    let minutes = nanoseconds / MINUTE;
+    let seconds = (nanoseconds % MINUTE) as f64 / 1e9;
     match minutes {
         0 => format!("{seconds}s"),
         ..60 => format!("{minutes}m{seconds}s"),

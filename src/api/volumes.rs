@@ -92,7 +92,8 @@ fn build_csi(call: &ApiCall<'_>, key: &RowKey) -> ApiResult<Row> {
         row.set("Schedulable", false);
         return Ok(row);
     };
-    let (controllers, nodes) = (&plugin.controllers, &plugin.nodes);
+    let controllers = &plugin.controllers;
+    let nodes = &plugin.nodes;
     row.set("Provider", &*plugin.provider);
     row.set("ProviderVersion", &*plugin.version);
     row.set("ControllerRequired", plugin.controller_required);
@@ -122,7 +123,7 @@ pub(super) fn read_host(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let volume = call.state.row(TableName::HostVolumes, &key).and_then(|row| row.host_volume());
     let volume = volume.ok_or(ApiError::NotFound("volume"))?;
     let users = call.state.allocs().filter(|alloc| alloc.job_key.namespace == key.namespace && mounts(alloc, volume));
-    let allocs = allocs::stubs_by_id(call, BTreeSet::from_iter(users.map(|alloc| &alloc.id)))?;
+    let allocs = allocs::stubs_by_id(call, users.map(|alloc| &alloc.id).collect::<BTreeSet<_>>())?;
     let mut row = call.stored(TableName::HostVolumes, &key, "volume")?;
     if !allocs.is_empty() {
         row.set("Allocations", allocs);

@@ -263,7 +263,8 @@ impl Finding {
 
     /// About a counter that is below zero or differs from our own count.
     pub(super) fn of_count(kind: FindingKind, at: &EntryRef, counter: &'static str, stored: i64, recount: i64) -> Self {
-        let (counter, count) = (Some(counter), Some(WrongCount::new(stored, recount)));
+        let counter = Some(counter);
+        let count = Some(WrongCount::new(stored, recount));
         let finding = Finding { counter, count, ..Finding::new(kind, at.clone()) };
         match kind {
             FindingKind::Negative => Finding { value: Some(stored), min_value: Some(stored), ..finding },
@@ -280,7 +281,9 @@ impl Finding {
             FindingKind::Negative => self.min_value = self.min_value.min(Some(stored)),
             _ => self.final_value = Some(if is_wrong { stored.saturating_sub(recount) } else { 0 }),
         }
-        self.count.iter_mut().filter(|_| is_wrong).for_each(|count| count.becomes(stored, recount));
+        for count in self.count.iter_mut().filter(|_| is_wrong) {
+            count.becomes(stored, recount);
+        }
     }
 
     /// Returns true for a total that only lacks the children which had ended before their parent was registered again.

@@ -111,7 +111,8 @@ struct CauseJson {
 
 impl Serialize for Cause {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let (rule, status) = (self.mechanism(), self.child_status().cloned());
+        let rule = self.mechanism();
+        let status = self.child_status().cloned();
         let Cause { at, namespace, job, by, detail, proof, .. } = self.clone();
         CauseJson { rule, at, namespace, job, status, by, detail, proof }.serialize(serializer)
     }

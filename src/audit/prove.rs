@@ -106,7 +106,9 @@ impl Audited {
             |from| Ok(replay.again(from)?),
             findings,
         )?;
-        self.faults.iter_mut().for_each(|fault| fault.causes = causes(&fault.findings));
+        for fault in &mut self.faults {
+            fault.causes = causes(&fault.findings);
+        }
         Ok(())
     }
 }
@@ -141,7 +143,9 @@ fn prove_with_snapshots<'f>(
         let (mut fsm, base) = start(from)?;
         replay(&altered, &mut fsm, base, last, &mut UncomparedSnapshots(snapshots), &mut [&mut answers])?;
         for (position, is_right) in answers.is_right {
-            findings.get_mut(position).into_iter().for_each(|finding| conclude(finding, is_right));
+            if let Some(finding) = findings.get_mut(position) {
+                conclude(finding, is_right);
+            }
         }
     }
     Ok(())

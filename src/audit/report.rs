@@ -93,7 +93,8 @@ impl EvidenceSummary {
         let holes = holes.map(|hole| missing(hole.first, hole.last));
         let mut gaps: Vec<MissingEntries> = holes.chain(stopped).collect();
         gaps.dedup();
-        let (base, chosen) = (replay.base, &replay.chosen);
+        let base = replay.base;
+        let chosen = &replay.chosen;
         let mut of_window = EvidenceSummary::of_nothing(&replay.evidence.window);
         if let Some(coverage) = replay.evidence.coverage() {
             of_window.store = coverage.source.name().to_owned();

@@ -12,7 +12,8 @@ use crate::replay::clock::EntryRef;
 pub(crate) fn finding(restart: &Restart, types: &MessageTypes) -> Option<Finding> {
     let below = restart.below.as_ref()?;
     let name = |at: &Moment| -> Arc<str> { at.command.map_or_else(|| "".into(), |n| types.name(n).as_ref().into()) };
-    let (index, term) = (below.first.index, below.first.term);
+    let index = below.first.index;
+    let term = below.first.term;
     let at = EntryRef { index, term, entry: name(&below.first), ..EntryRef::default() };
     let longest = match below.longest {
         Some(nanos) => format!(", for up to {:.1} seconds at a time", nanos as f64 / 1e9),

@@ -33,7 +33,9 @@ pub(super) fn times(replay: &Replay) -> BTreeMap<Index, Option<EntryTime>> {
 pub(super) fn date<'f>(findings: impl Iterator<Item = &'f mut Finding>, index: Index, time: Option<EntryTime>) {
     for finding in findings {
         let cause = finding.cause.as_mut().map(|cause| &mut cause.at);
-        cause.into_iter().chain([&mut finding.at]).filter(|at| at.index == index).for_each(|at| at.time = time);
+        for at in cause.into_iter().chain([&mut finding.at]).filter(|at| at.index == index) {
+            at.time = time;
+        }
         if let Some(FaultEnd::Entry(end)) = finding.ended.as_mut().filter(|end| end.index() == index) {
             end.time = time;
         }

@@ -167,7 +167,8 @@ impl Audit<'_> {
             if self.findings.is_excerpt && !is_first_of_term {
                 self.findings.leader_change = None;
             } else if self.first_term.is_some() && follows_known_term {
-                let (index, term) = (record.index, record.term);
+                let index = record.index;
+                let term = record.term;
                 self.findings.leader_change = Some(EntryRef { index, term, time: self.time, ..EntryRef::default() });
             }
         }
@@ -198,7 +199,7 @@ impl Audit<'_> {
             }
         }
         if self.forecast.update(entry) {
-            for job in Vec::from_iter(self.findings.faults.keys().cloned()) {
+            for job in self.findings.faults.keys().cloned().collect::<Vec<_>>() {
                 self.findings.describe_again(&job);
             }
         }

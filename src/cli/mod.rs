@@ -257,7 +257,9 @@ fn finished(reporter: &Reporter, result: Result<Exit, Error>) -> Exit {
     let is_answer = |exit| matches!(exit, Exit::Success | Exit::Findings);
     let result = result.map(|exit| if reporter.is_unsure() && is_answer(exit) { Exit::Incomplete } else { exit });
     let exit = ended(reporter, result.and_then(|exit| pager::finish().map_err(Error::Output).map(|()| exit)));
-    json_out::note().into_iter().for_each(|note| reporter.note(note));
+    if let Some(note) = json_out::note() {
+        reporter.note(note);
+    }
     exit
 }
 

@@ -44,7 +44,8 @@ impl Doctor<'_> {
         question: DoctorQuestion<'_>,
         path: &Path,
     ) -> DoctorReport {
-        let (state, complete) = (replay.state(), verdict::is_complete(&audit.doubts) && self.is_complete());
+        let state = replay.state();
+        let complete = verdict::is_complete(&audit.doubts) && self.is_complete();
         let problems = self.problems_after(Duration::ZERO, state, DescriptionSource::Checks);
         let mut report = DoctorReport::new(problems, &audit.faults, self.now, complete, path);
         report.taken_down =
@@ -107,7 +108,7 @@ impl Doctor<'_> {
         }
         let is_asked =
             |job: &Job| scope.job() == Some(&job.key) || (scope.includes(&job.key) && job.parent_id.is_empty());
-        let jobs = Vec::from_iter(state.jobs().filter(|job| !job.stop && is_asked(job)));
+        let jobs: Vec<_> = state.jobs().filter(|job| !job.stop && is_asked(job)).collect();
         if jobs.iter().any(|job| job.periodic == Some(true)) {
             tables.insert(TableName::PeriodicLaunches);
         }
@@ -152,7 +153,7 @@ impl Doctor<'_> {
             (health.alloc(id).check_verdict == CheckVerdict::Starting && scope.includes(job) && !is_listed())
                 .then(|| format!("{} in job {}", health_check(&check.name, None), job_name(job)))
         });
-        let names = Vec::from_iter(BTreeSet::from_iter(names));
+        let names: Vec<_> = names.into_iter().collect::<BTreeSet<_>>().into_iter().collect();
         let verb = if names.len() == 1 { "fails" } else { "fail" };
         (!names.is_empty()).then(|| {
             format!(

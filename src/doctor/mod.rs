@@ -160,7 +160,8 @@ impl<'b> Doctor<'b> {
     /// For a replay that has not run yet.
     pub fn new(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         // The entries before the base can use tokens that are older than the log.
-        let (mut stored, mut tracker) = (StoredValues::new(bodies), Tracker::default());
+        let mut stored = StoredValues::new(bodies);
+        let mut tracker = Tracker::default();
         stored.scheduler = SchedulerRules::of(replay.chosen.rules.version);
         stored.learn_variables(replay.state());
         tracker.load_tokens(replay.state(), &stored);
@@ -326,11 +327,15 @@ impl<'b> Doctor<'b> {
         for target in std::mem::take(&mut self.episodes.unjudged) {
             self.schedule.recheck_soon(&target, self.now);
         }
-        let postponed = Vec::from_iter(postponed.into_iter().map(CheckTarget::Job));
-        postponed.iter().for_each(|target| self.episodes.count(target, &cluster));
+        let postponed: Vec<_> = postponed.into_iter().map(CheckTarget::Job).collect();
+        for target in &postponed {
+            self.episodes.count(target, &cluster);
+        }
         self.episodes.release_nodes(&cluster);
         if let Some(stops) = &mut self.stops {
-            due.iter().chain(&postponed).for_each(|target| stops.examine(target, &cluster));
+            for target in due.iter().chain(&postponed) {
+                stops.examine(target, &cluster);
+            }
         }
         if let Some(standings) = &mut self.standings {
             for target in due.iter().chain(&postponed) {

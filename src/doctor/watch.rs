@@ -99,9 +99,10 @@ impl IncidentWatch {
     ) -> DoctorReport {
         // After a hole that no snapshot bridges, the state is not that of the last entry.
         let is_current = replay.reached.index == replay.range.1;
-        let quiet = match is_current {
-            true => QuietClock::read(&mut self.clock, doctor.now(), Instant::now()),
-            false => QuietTime::default(),
+        let quiet = if is_current {
+            QuietClock::read(&mut self.clock, doctor.now(), Instant::now())
+        } else {
+            QuietTime::default()
         };
         let now = doctor.now().after(quiet.passed);
         problems.extend(doctor.problems_after(quiet.known, replay.state(), DescriptionSource::Revisions));

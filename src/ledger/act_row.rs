@@ -104,7 +104,9 @@ pub(super) enum ActTable {
 
 /// Returns the ID of the row.
 pub(super) fn insert(conn: &Connection, table: ActTable, act: &Act) -> Result<i64> {
-    let (event, target, VerbFacts { verb, facts }) = (Event::from(act), act.target(), VerbFacts::of(act));
+    let event = Event::from(act);
+    let target = act.target();
+    let VerbFacts { verb, facts } = VerbFacts::of(act);
     let scope = match event.scope {
         _ if event.kind == kind::OLDER || matches!(act.action, Action::Summary(..)) => "job",
         Scope::Cluster => "cluster",
@@ -233,10 +235,13 @@ pub(super) fn read(row: &Row<'_>) -> Result<ActRow> {
         time: time_at(row, Column::time as usize)?.map(|time| EntryTime { time, time_from }),
     };
     let kind = kind_of(&text(Column::object_kind)?);
-    let (namespace, job, object, name) =
-        (text(Column::namespace)?, text(Column::job)?, text(Column::object)?, text(Column::object_name)?);
+    let namespace = text(Column::namespace)?;
+    let job = text(Column::job)?;
+    let object = text(Column::object)?;
+    let name = text(Column::object_name)?;
     let target = Target { kind: kind.unwrap_or_default(), namespace, job, object, name };
-    let (by, accessor) = (text(Column::done_by)?, text(Column::accessor)?);
+    let by = text(Column::done_by)?;
+    let accessor = text(Column::accessor)?;
     let verb = text(Column::verb)?;
     let act = match facts.and_then(|mut facts| Some((action(&target, verb, facts.details.take())?, facts))) {
         Some((action, StoredFacts { effect, related, workload, node, repeated_values, .. })) => {

@@ -84,7 +84,7 @@ impl OpenAlarms {
         let failing_kinds = [FAULT, RestartBelowThreshold.name(), StatusMismatch.name(), SummaryShape.name()];
         let mut unreported = read_unreported(conn)?;
         let earlier = unreported.extract_if(.., |alarm| jobs.includes(alarm.subject.job.as_deref()));
-        let earlier = BTreeSet::from_iter(earlier.map(|alarm| alarm.subject));
+        let earlier: BTreeSet<_> = earlier.map(|alarm| alarm.subject).collect();
         for (subject, since) in OpenAlarms::read(conn, jobs)?.0 {
             let is_newer = self.0.get(&subject).is_none_or(|known| *known < since);
             let is_listed = earlier.contains(&subject);
@@ -158,7 +158,7 @@ impl ReportedFindings<'_> {
 
     pub(super) fn remove_from_unreported(&self, conn: &Connection) -> Sqlite<()> {
         let open = self.findings.iter().filter(|finding| finding.end().is_none());
-        let reported = BTreeSet::from_iter(open.map(|finding| AlarmSubject::from(*finding)));
+        let reported: BTreeSet<_> = open.map(|finding| AlarmSubject::from(*finding)).collect();
         let mut unreported = read_unreported(conn)?;
         unreported.retain(|alarm| alarm.since > self.last || !reported.contains(&alarm.subject));
         write_unreported(conn, &unreported)

@@ -42,7 +42,8 @@ impl LedgerGap {
 
 impl fmt::Display for LedgerGap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (first, last) = (self.first_index, self.last_index);
+        let first = self.first_index;
+        let last = self.last_index;
         if first == last { write!(f, "entry {first}") } else { write!(f, "entries {first} to {last}") }?;
         let Some((after, before)) = self.after.zip(self.before) else { return Ok(()) };
         write!(f, " ({})", times::span(after, before))
@@ -52,7 +53,8 @@ impl fmt::Display for LedgerGap {
 /// In order.
 pub(super) fn gaps(conn: &Connection) -> Result<Vec<LedgerGap>> {
     conn.rows("SELECT first_idx, last_idx, after_time, before_time FROM gap ORDER BY 1", [], |row| {
-        let (first_index, last_index) = (index(row.get(0)?), index(row.get(1)?));
+        let first_index = index(row.get(0)?);
+        let last_index = index(row.get(1)?);
         Ok(LedgerGap { first_index, last_index, after: time_at(row, 2)?, before: time_at(row, 3)? })
     })
 }

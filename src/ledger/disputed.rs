@@ -42,7 +42,7 @@ mod tests {
     #[test]
     fn the_clause_names_five_entries_and_counts_the_others() {
         for (last, list) in [(1, "entry 1"), (5, "entries 1, 2, 3, 4, 5"), (7, "entries 1, 2, 3, 4, 5 and 2 more")] {
-            let clause = clause(&Vec::from_iter((1..=last).map(Index))).unwrap();
+            let clause = clause(&(1..=last).map(Index).collect::<Vec<_>>()).unwrap();
             assert!(clause.starts_with(&format!("two copies of the log disagreed on {list};")), "{clause}");
         }
     }

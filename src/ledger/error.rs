@@ -68,9 +68,10 @@ fn is_full(folder: &Path) -> bool {
 /// SQLite does not say which of its files could not grow.
 fn cannot_grow(reason: &str) -> LedgerProblem {
     let folder = temporary_folder();
-    let place = match is_full(&folder) {
-        true => format!("the temporary folder {} has no space left (set TMPDIR to move it)", folder.display()),
-        false => format!("check the ledger's folder and the temporary folder {}", folder.display()),
+    let place = if is_full(&folder) {
+        format!("the temporary folder {} has no space left (set TMPDIR to move it)", folder.display())
+    } else {
+        format!("check the ledger's folder and the temporary folder {}", folder.display())
     };
     let text = format!("{reason}: {place}; everything saved earlier is intact, so free some space and run again");
     io::Error::new(io::ErrorKind::StorageFull, text).into()

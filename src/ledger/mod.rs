@@ -130,9 +130,10 @@ impl Ledger {
         let files = Some(LedgerFiles::reserve(path));
         let lock = if is_recording { Some(RecorderLock::take(path)?) } else { RecorderLock::take_existing(path)? };
         let page_bytes = if is_recording { RECORDER_PAGE_BYTES } else { PAGE_BYTES };
-        let (conn, new) = match is_new {
-            true => NewLedger::create(path, page_bytes).map(|(conn, new)| (conn, Some(new)))?,
-            false => (file::open(path)?, None),
+        let (conn, new) = if is_new {
+            NewLedger::create(path, page_bytes).map(|(conn, new)| (conn, Some(new)))?
+        } else {
+            (file::open(path)?, None)
         };
         // A recorder can have started while this run waited for the file.
         let lock = if lock.is_none() { RecorderLock::take_existing(path)? } else { lock };
@@ -192,7 +193,8 @@ impl Ledger {
             LedgerProblem::Busy if !self.is_recording => error::blocked_by_reader(),
             other => other,
         })?;
-        (self.is_migrating, self.has_unflushed) = (false, false);
+        self.is_migrating = false;
+        self.has_unflushed = false;
         let was_new = self.new.is_some();
         if let Some(new) = self.new.take() {
             self.old_companions = new.finish()?;

@@ -131,7 +131,8 @@ impl Rows<'_> {
         let sql = format!("SELECT {} FROM temp.export WHERE rowid BETWEEN ? AND ?", self.column);
         let mut rows = self.conn.prepare(&sql)?;
         let mut rows = rows.query([self.first, self.last])?;
-        let (mut values, mut levels) = (Vec::new(), Vec::new());
+        let mut values = Vec::new();
+        let mut levels = Vec::new();
         while let Some(row) = rows.next()? {
             let value = row.get::<_, Option<S>>(0)?.and_then(&convert);
             levels.push(i16::from(value.is_some()));

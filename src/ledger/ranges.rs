@@ -31,7 +31,7 @@ fn touches(ranges: &[RangeInclusive<Index>], first: Index, last: Index) -> bool 
 impl FromIterator<RangeInclusive<Index>> for EntryRanges {
     /// The ranges can come in any order, overlap, and be empty.
     fn from_iter<T: IntoIterator<Item = RangeInclusive<Index>>>(ranges: T) -> Self {
-        let mut ranges = Vec::from_iter(ranges.into_iter().filter(|range| !range.is_empty()));
+        let mut ranges: Vec<_> = ranges.into_iter().filter(|range| !range.is_empty()).collect();
         ranges.sort_by_key(|range| *range.start());
         let mut joined: Vec<RangeInclusive<Index>> = Vec::new();
         for range in ranges {
@@ -51,8 +51,8 @@ mod tests {
     #[test]
     fn a_set_has_the_entries_of_all_its_ranges() {
         let ranges = [(8, 9), (1, 5), (2, 3), (7, 6), (9, 11)];
-        let set = EntryRanges::from_iter(ranges.map(|(first, last)| Index(first)..=Index(last)));
-        let entries = Vec::from_iter((0..13).filter(|entry| set.contains(Index(*entry))));
+        let set: EntryRanges = ranges.map(|(first, last)| Index(first)..=Index(last)).into_iter().collect();
+        let entries: Vec<_> = (0..13).filter(|entry| set.contains(Index(*entry))).collect();
         assert_eq!(entries, [1, 2, 3, 4, 5, 8, 9, 10, 11]);
         assert!(set.touches(Index(6), Index(8)) && !set.touches(Index(6), Index(7)));
     }

@@ -58,9 +58,11 @@ pub(super) fn add(
     revisions: impl IntoIterator<Item = ProblemRevision>,
     fills_blocks: bool,
 ) -> Result<()> {
-    let revisions = Vec::from_iter(revisions);
+    let revisions: Vec<_> = revisions.into_iter().collect();
     let mut by_problem: BTreeMap<BlockKey<'_>, Vec<ProblemRevision>> = BTreeMap::new();
-    revisions.iter().for_each(|one| by_problem.entry(BlockKey::of(&one.description)).or_default().push(one.clone()));
+    for one in &revisions {
+        by_problem.entry(BlockKey::of(&one.description)).or_default().push(one.clone());
+    }
     for (key, mut list) in by_problem {
         let take_last = "DELETE FROM problem_revision WHERE revisions < ?5 AND since_idx = ?4 AND id = (
                              SELECT id FROM problem_revision
@@ -102,7 +104,8 @@ pub(super) fn of(conn: &Connection, problem: &Problem, at: Index) -> Result<Opti
                 ORDER BY check_name IN (?2, ?6) DESC, idx DESC, id DESC LIMIT 1";
     let Problem { check, namespace, object, since, links, .. } = problem;
     let checks = serde_json::Value::from(problem.checks_of_topic()).to_string();
-    let (at_idx, since_idx) = (int(at.0), int(since.index.0));
+    let at_idx = int(at.0);
+    let since_idx = int(since.index.0);
     let values = params![object, check, namespace, at_idx, since_idx, problem.topic(), checks, links.facts.is_some()];
     let blocks = conn.rows(sql, values, block)?;
     let then = blocks.into_iter().flatten().rfind(|revision| revision.at <= at).map(|revision| revision.problem());

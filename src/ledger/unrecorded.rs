@@ -48,7 +48,7 @@ impl Unrecorded {
     /// thing that this schema did not record.
     pub(super) fn meta_rows(version: i64, stored: &str) -> String {
         let missing = Self::ALL.into_iter().filter(|what| what.is_missing_in(version));
-        let keys = serde_json::Value::from_iter(missing.map(Self::key));
+        let keys: serde_json::Value = missing.map(Self::key).collect();
         // Without the inner query, SQLite adds a caller's condition to the maximum, and then reads every entry.
         format!(
             "SELECT key, value FROM {stored} WHERE key NOT IN (SELECT value FROM json_each('{keys}'))

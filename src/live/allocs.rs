@@ -58,10 +58,9 @@ struct AllocContext<'l> {
 impl<'l> AllocContext<'l> {
     fn new(lists: &'l JobLists, specs: &'l JobSpecs) -> Self {
         let mut deployments: HashMap<_, Vec<&ListedDeployment>> = HashMap::new();
-        lists
-            .deployments
-            .iter()
-            .for_each(|deployment| deployments.entry(deployment.job()).or_default().push(deployment));
+        for deployment in &lists.deployments {
+            deployments.entry(deployment.job()).or_default().push(deployment);
+        }
         AllocContext {
             specs,
             has_outlines: !lists.unread.is_empty(),
@@ -99,7 +98,9 @@ impl<'l> AllocContext<'l> {
     fn choose(&self, lists: &'l JobLists, plan: &ReadPlan<'_>) -> Vec<&'l ListedAlloc> {
         let purpose = plan.purpose;
         let node_counter = node_counter(lists, plan);
-        let (mut chosen, mut lost_versions, mut of_job) = (Vec::new(), HashSet::new(), HashMap::new());
+        let mut chosen = Vec::new();
+        let mut lost_versions = HashSet::new();
+        let mut of_job = HashMap::new();
         for alloc in lists.allocs.iter().filter(|alloc| !lists.unread.contains(&alloc.job())) {
             let is_older = self.job_created(alloc).is_none();
             let lacks_spec = self.spec(alloc).is_none()
@@ -185,7 +186,8 @@ pub(super) fn add(
             lost_specs.insert(context.spec_key(alloc), VersionSpec::of(&whole.job)?);
         }
     }
-    let (mut running, mut changed) = (Vec::new(), lists.changed.clone());
+    let mut running = Vec::new();
+    let mut changed = lists.changed.clone();
     for alloc in &lists.allocs {
         let spec = context.spec(alloc).or_else(|| lost_specs.get(&context.spec_key(alloc)));
         if let Some(whole) = whole.get(&*alloc.id) {
@@ -194,7 +196,7 @@ pub(super) fn add(
         } else {
             let stub = EncodedFields::of_text(TableName::Allocs, alloc.text())?;
             let inferred = EncodedFields::new(TableName::Allocs, context.inferred_fields(alloc, spec))?;
-            let parts = Vec::from_iter([&stub, &inferred].into_iter().chain(spec.map(|spec| &spec.in_alloc)));
+            let parts: Vec<_> = [&stub, &inferred].into_iter().chain(spec.map(|spec| &spec.in_alloc)).collect();
             state.add_parts(TableName::Allocs, &parts)?;
         }
         if alloc.is_running() && plan.extent.is_asked_about(&alloc.job()) {

@@ -218,7 +218,7 @@ impl ApiEndpoint {
         // A part of the reason is better than none.
         let _ = reply.body.take(8192).read_to_end(&mut body);
         let text = self.without_own_secrets(&String::from_utf8_lossy(&body));
-        let line = Vec::from_iter(text.split_whitespace()).join(" ");
+        let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
         let text = match line.chars().next() {
             None => "it gives no reason".to_owned(),
             Some('<') if reply.status >= 500 => "it sends an error page".to_owned(),
@@ -260,7 +260,8 @@ fn object_of<T: DeserializeOwned>(reply: Reply) -> Result<T, RequestFailure> {
 
 /// Reads a list as a stream, and stops at the first sign that it will not end.
 fn rows_of<T: DeserializeOwned>(body: impl Read) -> Result<Vec<ListedRow<T>>, RequestFailure> {
-    let (room, is_repeating) = (Cell::new(SMALL.bytes), Cell::new(false));
+    let room = Cell::new(SMALL.bytes);
+    let is_repeating = Cell::new(false);
     let reader = BufReader::with_capacity(64 << 10, RowLimit { body, room: &room });
     let mut json = serde_json::Deserializer::from_reader(reader);
     let rows = json.deserialize_any(RowCollector { rows: Vec::new(), room: &room, is_repeating: &is_repeating });
@@ -303,7 +304,8 @@ impl<'de, T: DeserializeOwned> Visitor<'de> for RowCollector<'_, T> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<Self::Value, A::Error> {
-        let (hasher, mut seen) = (RandomState::new(), HashSet::new());
+        let hasher = RandomState::new();
+        let mut seen = HashSet::new();
         while let Some(row) = items.next_element::<ListedRow<T>>()? {
             if !seen.insert(hasher.hash_one(row.text())) {
                 self.is_repeating.set(true);

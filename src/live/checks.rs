@@ -106,7 +106,7 @@ pub(super) fn read(
         let own = results.get(&*alloc.id);
         own.is_some_and(|own| own.unsound().next().is_some() || own.unread == Some(UnreadChecks::HiddenInConsul))
     };
-    let failing = Vec::from_iter(allocs.iter().filter(fails).take(MOST_CHECKED_ALLOCS));
+    let failing: Vec<_> = allocs.iter().filter(fails).take(MOST_CHECKED_ALLOCS).collect();
     let stopped = api.each("allocations", &failing, |alloc| {
         let now =
             plan.tolerate(unless(api.get::<AllocStatuses>(&alloc.path("allocation", "")), LiveError::is_missing))?;
@@ -138,12 +138,11 @@ fn of_clients<'a>(
     allocs: &'a [RunningAlloc],
 ) -> Result<Vec<(&'a RunningAlloc, AllocChecks)>, LiveError> {
     let mut turns: HashMap<(&JobKey, &str), usize> = HashMap::new();
-    let mut queue = Vec::from_iter(
-        allocs
-            .iter()
-            .filter(|alloc| alloc.has_checks_in(ServiceRegistry::Nomad))
-            .map(|alloc| (*turns.entry((&alloc.job, &alloc.group)).and_modify(|turn| *turn += 1).or_default(), alloc)),
-    );
+    let mut queue: Vec<_> = allocs
+        .iter()
+        .filter(|alloc| alloc.has_checks_in(ServiceRegistry::Nomad))
+        .map(|alloc| (*turns.entry((&alloc.job, &alloc.group)).and_modify(|turn| *turn += 1).or_default(), alloc))
+        .collect();
     queue.sort_by_key(|(turn, _)| *turn);
     let left_out = queue.split_off(queue.len().min(MOST_CHECKED_ALLOCS));
     let ask = |alloc: &RunningAlloc| {

@@ -56,14 +56,14 @@ impl JobChoice<'_> {
         if !next.is_empty() {
             return Ok(next);
         }
-        let open = Vec::from_iter(needs.iter().filter(|need| !services.are_all || !self.is_settled(need, known)));
+        let open: Vec<_> = needs.iter().filter(|need| !services.are_all || !self.is_settled(need, known)).collect();
         Ok(self.take(self.jobs_where(|job| open.iter().any(|need| can_provide(job, need)))))
     }
 
     /// Returns the wanted jobs that have not been chosen yet. A run is judged together with its parent.
     fn take(&mut self, mut wanted: Jobs) -> Jobs {
         let runs = self.lists.jobs.iter().filter(|job| wanted.contains(&job.key()));
-        wanted.extend(Vec::from_iter(runs.filter_map(|job| job.parent())));
+        wanted.extend(runs.filter_map(|job| job.parent()).collect::<Vec<_>>());
         wanted.retain(|job| self.chosen.insert(job.clone()));
         wanted
     }
@@ -106,7 +106,7 @@ impl JobChoice<'_> {
     /// The list of allocations shows what each job holds. The versions are needed only to say which act took it.
     fn holders_of_room(&self, ports: &BTreeSet<i64>) -> Jobs {
         let own = self.lists.allocs.iter().filter(|alloc| self.is_own(&alloc.job()));
-        let preempted = Vec::from_iter(own.filter(|alloc| !alloc.preempted_by_allocation.is_empty()));
+        let preempted: Vec<_> = own.filter(|alloc| !alloc.preempted_by_allocation.is_empty()).collect();
         let winners: HashSet<&str> = preempted.iter().map(|alloc| &*alloc.preempted_by_allocation).collect();
         let mut holders = self.jobs_with(|alloc| winners.contains(&*alloc.id));
 
@@ -185,7 +185,7 @@ fn can_provide(job: &ListedJob, need: &FacilityNeed) -> bool {
 }
 
 fn highest<R: Ord + Copy>(ranked: impl Iterator<Item = (JobKey, R)>) -> Jobs {
-    let mut ranked = Vec::from_iter(ranked);
+    let mut ranked: Vec<_> = ranked.into_iter().collect();
     ranked.sort_by_key(|(_, rank)| Reverse(*rank));
     ranked.into_iter().take(MOST_RANKED).map(|(job, _)| job).collect()
 }

@@ -41,7 +41,7 @@ pub(super) fn read<'a>(
     warnings: &mut Vec<String>,
 ) -> Vec<(&'a RunningAlloc, AllocChecks)> {
     let allocs = allocs.iter().filter(|alloc| alloc.services_in(ServiceRegistry::Consul).next().is_some());
-    let allocs = Vec::from_iter(allocs);
+    let allocs: Vec<_> = allocs.into_iter().collect();
     if allocs.is_empty() || !is_configured() {
         let checked = allocs.into_iter().filter(|alloc| alloc.has_checks_in(ServiceRegistry::Consul));
         return checked.map(|alloc| (alloc, AllocChecks::unread(UnreadChecks::ConsulNotSet))).collect();
@@ -65,12 +65,12 @@ fn ask<'a>(
 ) -> Result<Vec<(&'a RunningAlloc, AllocChecks)>, LiveError> {
     let consul = ApiEndpoint::from_environment(ApiOwner::Consul)?.sharing_budget_of(&plan.api.endpoint);
     let options = ReadOptions { allows_stale: plan.api.may_be_stale, searches_datacenters: true };
-    let mut reader = ConsulReader::read(&consul, &Vec::from_iter(allocs.iter().map(|alloc| &*alloc.id)), options)?;
+    let mut reader = ConsulReader::read(&consul, &allocs.iter().map(|alloc| &*alloc.id).collect::<Vec<_>>(), options)?;
     let mut results = Vec::new();
     let mut requests_left = MOST_CHECKED_ALLOCS;
     for alloc in allocs {
         let ports;
-        let services = Vec::from_iter(alloc.services_in(ServiceRegistry::Consul));
+        let services: Vec<_> = alloc.services_in(ServiceRegistry::Consul).collect();
         let mut health = reader.health_of(&alloc.id, &services);
         if health.is_ambiguous() && requests_left > 0 {
             let answer = read_ports(plan, alloc);
@@ -78,13 +78,13 @@ fn ask<'a>(
             requests_left = if answer.is_ok() { requests_left - 1 } else { 0 };
             ports = answer.unwrap_or_default();
             let with_ports = services.into_iter().map(|service| PlacedService { ports: &ports, ..service });
-            health = reader.health_of(&alloc.id, &Vec::from_iter(with_ports));
+            health = reader.health_of(&alloc.id, &with_ports.into_iter().collect::<Vec<_>>());
         }
         if health.seen.is_empty() && health.unseen.is_empty() {
             results.extend(health.has_unseen_node.then(|| (*alloc, AllocChecks::unread(UnreadChecks::UnseenNode))));
             continue;
         }
-        let reports = Vec::from_iter(health.seen.iter().map(|check| report(check, &health, &consul)));
+        let reports: Vec<_> = health.seen.iter().map(|check| report(check, &health, &consul)).collect();
         let unread = if health.unseen.is_empty() {
             health.is_ambiguous().then_some(UnreadChecks::Ambiguous)
         } else if alloc.is_settled {

@@ -37,7 +37,7 @@ impl ReadPlan<'_> {
 
     pub(super) fn csi_plugins(&self) -> Result<ReadTable, LiveError> {
         let listed = self.api.list::<RowAddress>("plugins", &ApiPath::new("plugins").with("type", "csi"))?;
-        let paths = Vec::from_iter(listed.iter().map(|plugin| ApiPath::of("plugin/csi", &plugin.id, "")));
+        let paths: Vec<_> = listed.iter().map(|plugin| ApiPath::of("plugin/csi", &plugin.id, "")).collect();
         let CsiAnswers { answers, are_all } = self.csi_answers("plugins", &paths)?;
         Ok(ReadTable {
             rows: answers.into_iter().map(|answer| Value::Object(answer.row).to_string()).collect(),
@@ -60,10 +60,10 @@ impl ReadPlan<'_> {
         let (detailed, stubs): (Vec<&ListedRow<_>>, Vec<_>) =
             listed.iter().partition(|volume| self.needs_claims(volume, specs));
         let paths = detailed.iter().map(|one| ApiPath::of("volume/csi", &one.id, "").in_namespace(&*one.namespace));
-        let CsiAnswers { answers, are_all } = self.csi_answers("volumes", &Vec::from_iter(paths))?;
+        let CsiAnswers { answers, are_all } = self.csi_answers("volumes", &paths.into_iter().collect::<Vec<_>>())?;
 
-        let listed_allocs = HashSet::from_iter(lists.allocs.iter().map(|alloc| &*alloc.id));
-        let mut rows = Vec::from_iter(answers.into_iter().map(|answer| self.volume_row(answer, &listed_allocs)));
+        let listed_allocs: HashSet<_> = lists.allocs.iter().map(|alloc| &*alloc.id).collect();
+        let mut rows: Vec<_> = answers.into_iter().map(|answer| self.volume_row(answer, &listed_allocs)).collect();
         rows.extend(stubs.iter().map(|volume| volume.text().to_owned()));
         // A diagnosis judges no volume without the allocations of its namespace, so the stubs need no mark there.
         let stubs = !stubs.is_empty() && *self.purpose != LivePurpose::Diagnosis;

@@ -55,7 +55,7 @@ impl ReadExtent {
         let job = match (name, named.jobs.as_slice()) {
             (_, [job]) => job,
             (Some(name), several @ [_, ..]) => {
-                let names = first_few(&Vec::from_iter(several.iter().map(|job| job.key().to_string())));
+                let names = first_few(&several.iter().map(|job| job.key().to_string()).collect::<Vec<_>>());
                 return Err(Error::Usage(format!("`{name}` can mean several jobs: {names}; name one of them")));
             }
             _ => {
@@ -220,7 +220,7 @@ fn coverage_with(right: NamespaceRight, list: &'static str, plan: &ReadPlan<'_>)
     if asked.is_none() && rights.has_everywhere(right) {
         return Ok(ProbedRight { coverage: TableCoverage::of(CoveredRows::All), has_unknown_namespace: false });
     }
-    let wanted = Vec::from_iter(rights.namespaces.iter().filter(|name| asked.is_none_or(|asked| asked == *name)));
+    let wanted: Vec<_> = rights.namespaces.iter().filter(|name| asked.is_none_or(|asked| asked == *name)).collect();
     let answers = api.each("namespaces", &wanted, |namespace| {
         if rights.has_in(namespace, right) {
             return Ok(Some(true));

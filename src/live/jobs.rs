@@ -97,7 +97,9 @@ pub(super) fn add(
     state: &mut AnsweredState,
 ) -> Result<JobSpecs, LiveError> {
     let mut allocs = AllocsByJob::new();
-    lists.allocs.iter().for_each(|alloc| allocs.entry(alloc.job()).or_default().push(alloc));
+    for alloc in &lists.allocs {
+        allocs.entry(alloc.job()).or_default().push(alloc);
+    }
     let allocs_of = |job: &ListedJob| allocs.get(&job.key()).map_or(&[][..], Vec::as_slice);
     let skipped = older_finished_runs(plan, &lists.jobs, &allocs);
     let (detailed, stubs): (Vec<_>, Vec<_>) = lists.jobs.iter().partition(|job| {
@@ -110,7 +112,7 @@ pub(super) fn add(
     }
     let mut specs = JobSpecs { dependencies: plan.may_widen().then(ReadDependencies::default), ..JobSpecs::default() };
     let mut changed = Vec::new();
-    let mut unread = BTreeSet::from_iter(detailed.iter().map(|job| job.key()));
+    let mut unread: BTreeSet<_> = detailed.iter().map(|job| job.key()).collect();
     let mut read_all = |jobs: &[&ListedRow<ListedJob>], specs: &mut JobSpecs| {
         for (batch, done) in jobs.chunks(BATCH).zip((0..).step_by(BATCH)) {
             let read = |job: &&ListedRow<ListedJob>| plan.tolerate(read_versions(plan, job));
@@ -121,7 +123,7 @@ pub(super) fn add(
                     changed.push(job.key());
                 }
                 if versions.is_empty() {
-                    specs.add_stub(job, Map::from_iter([("Stop".into(), true.into())]), state)?;
+                    specs.add_stub(job, [("Stop".into(), true.into())].into_iter().collect::<Map<_, _>>(), state)?;
                 }
                 specs.add(job, &versions, allocs_of(job), state)?;
             }
@@ -135,7 +137,10 @@ pub(super) fn add(
             if next.is_empty() {
                 break;
             }
-            read_all(&Vec::from_iter(detailed.iter().copied().filter(|job| next.contains(&job.key()))), &mut specs)?;
+            read_all(
+                &detailed.iter().copied().filter(|job| next.contains(&job.key())).collect::<Vec<_>>(),
+                &mut specs,
+            )?;
         }
     } else {
         read_all(&detailed, &mut specs)?;
@@ -149,7 +154,7 @@ pub(super) fn add(
         let newest = allocs_of(job).iter().filter(|alloc| alloc.is_live() && groups.insert(&alloc.task_group));
         specs.add_stub(
             job,
-            GroupOutline::job_fields(&Vec::from_iter(newest.filter_map(|alloc| alloc.outline()))),
+            GroupOutline::job_fields(&newest.filter_map(|alloc| alloc.outline()).collect::<Vec<_>>()),
             state,
         )?;
     }
@@ -267,7 +272,7 @@ fn older_finished_runs(
             && plan.extent.job != Some(job.key())
             && allocs.get(&job.key()).into_iter().flatten().all(|alloc| alloc.has_succeeded())
     };
-    let mut runs = Vec::from_iter(jobs.iter().filter(has_succeeded));
+    let mut runs: Vec<_> = jobs.iter().filter(has_succeeded).collect();
     runs.sort_by_key(|job| (&job.namespace, &job.parent_id, std::cmp::Reverse(job.create_index)));
     let by_parent = runs.chunk_by(|a, b| (&a.namespace, &a.parent_id) == (&b.namespace, &b.parent_id));
     by_parent.flat_map(|runs| runs.iter().skip(FINISHED_RUNS)).map(|job| job.key()).collect()
@@ -277,11 +282,11 @@ fn older_finished_runs(
 fn fields_of_finished_run(job: &ListedJob, allocs: &[&ListedRow<ListedAlloc>]) -> Map<String, Value> {
     let names = job.job_summary["Summary"].as_object().into_iter().flat_map(Map::keys);
     let groups = names.map(|name| {
-        let slots =
-            BTreeSet::from_iter(allocs.iter().filter(|alloc| alloc.task_group == *name).map(|alloc| &alloc.name));
+        let slots: BTreeSet<_> =
+            allocs.iter().filter(|alloc| alloc.task_group == *name).map(|alloc| &alloc.name).collect();
         json!({"Name": name, "Count": slots.len().max(1)})
     });
-    let mut fields = Map::from_iter([("TaskGroups".to_owned(), groups.collect())]);
+    let mut fields: Map<_, _> = [("TaskGroups".to_owned(), groups.collect())].into_iter().collect();
     if ChildId::with_parent(&job.id, &job.parent_id).is_some_and(|child| child.kind == LaunchKind::Dispatch) {
         fields.extend([("Dispatched".to_owned(), true.into()), ("ParameterizedJob".to_owned(), json!({}))]);
     }

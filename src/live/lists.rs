@@ -288,7 +288,7 @@ impl JobLists {
             if let Some(later) = plan.tolerate(plan.jobs())? {
                 lists.compare_with(&later);
             } else {
-                let known = BTreeSet::from_iter(lists.jobs.iter().map(|job| job.key()));
+                let known: BTreeSet<_> = lists.jobs.iter().map(|job| job.key()).collect();
                 lists.retain_rows(|job| known.contains(&job));
                 lists.changed = known;
             }
@@ -352,8 +352,8 @@ impl JobLists {
             self.evals.iter().filter(|eval| eval.status == EvalStatus::Blocked || eval.status == EvalStatus::Pending);
         let unfinished: HashSet<&str> = unfinished.map(|eval| &*eval.id).collect();
         let placed = self.allocs.iter().filter(|alloc| unfinished.contains(&*alloc.eval_id)).map(|alloc| alloc.job());
-        let jobs = BTreeSet::from_iter(placed.filter(|job| self.changed.contains(job)));
-        let jobs = Vec::from_iter(jobs.into_iter().take(MOST_RENEWED));
+        let jobs: BTreeSet<_> = placed.filter(|job| self.changed.contains(job)).collect();
+        let jobs: Vec<_> = jobs.into_iter().take(MOST_RENEWED).collect();
         let read = |job: &JobKey| plan.tolerate(plan.api.list("evaluations", &path_of_rows(job, "/evaluations")));
         for (job, evals) in jobs.iter().zip(plan.api.each("evaluations", &jobs, read)?) {
             if let Some(evals) = evals {
@@ -366,7 +366,7 @@ impl JobLists {
 
     /// Returns the jobs for which other jobs or the nodes must explain why allocations are missing.
     pub fn jobs_without_room(&self) -> BTreeSet<JobKey> {
-        let mut evals = Vec::from_iter(&self.evals);
+        let mut evals: Vec<_> = self.evals.iter().collect();
         evals.sort_by_key(|eval| eval.create_index);
         let newest: HashMap<_, _> = evals.into_iter().map(|eval| (eval.job(), eval)).collect();
         let blocked = self.evals.iter().filter(|eval| eval.status == EvalStatus::Blocked);
@@ -449,7 +449,7 @@ impl ReadPlan<'_> {
         let mut path = ApiPath::new("jobs").in_namespace(self.extent.listed_namespace());
         if let Some(root) = self.extent.family() {
             if self.extent.is_unlisted {
-                return Ok(Vec::from_iter(unlisted_job(self.api, root)?));
+                return Ok(unlisted_job(self.api, root)?.into_iter().collect());
             }
             path = path.with("prefix", &root.id);
         }

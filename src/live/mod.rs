@@ -178,7 +178,7 @@ fn read_in_mode(
     let asked = asked.filter(|namespace| namespace != "*");
     let name = request.name.map(|text| TypedName { text, namespace: asked.as_deref() });
     let Opening { first, rights, mut named, regions } = Opening::read(&api, name, mode)?;
-    let failures = &Mutex::new(BTreeSet::from_iter(rights.warning.clone()));
+    let failures = &Mutex::new(rights.warning.clone().into_iter().collect::<BTreeSet<_>>());
     let mut regions = regions.unwrap_or_else(|error| {
         locked(failures).insert(format!("the cluster may have other regions, which were not read: {error}"));
         None
@@ -228,7 +228,9 @@ fn read_in_mode(
             NameMeaning::Nothing(error) => {
                 api.report(LiveProgress::Done);
                 let doubts = [api.stale_read().map(stale_read_in_words), regions.as_ref().map(regions_in_words)];
-                doubts.into_iter().flatten().chain(plan.failures_in_words()).for_each(|doubt| notes.warn(doubt));
+                for doubt in doubts.into_iter().flatten().chain(plan.failures_in_words()) {
+                    notes.warn(doubt);
+                }
                 return Err(error);
             }
             NameMeaning::Undecided => {}
@@ -250,7 +252,9 @@ fn read_in_mode(
     let other_regions = regions.as_ref().map(regions_in_words);
     let origin = format!("{extent_in_words} from {}", api.address());
     state.coverage.regions = regions;
-    plan.failures_in_words().into_iter().chain(warnings).for_each(|warning| notes.warn(warning));
+    for warning in plan.failures_in_words().into_iter().chain(warnings) {
+        notes.warn(warning);
+    }
     let age = state.coverage.stale.and_then(|stale| stale.age_seconds).unwrap_or(0);
     let time = first.time.saturating_sub(SignedDuration::from_secs(age.into())).unwrap_or(first.time);
     let evidence = state.finish(api.address(), time).map_err(LiveError::from)?;
@@ -272,7 +276,7 @@ impl Opening {
         let look_up = || {
             let first =
                 api.greet().map_err(|error| if is_once { servers::explain_denial(api, error) } else { error })?;
-            let namespaces = BTreeSet::from_iter(first.namespaces.iter().map(|namespace| namespace.name.clone()));
+            let namespaces: BTreeSet<_> = first.namespaces.iter().map(|namespace| namespace.name.clone()).collect();
             let named = name.map(|name| name.among_listed(api, &namespaces)).transpose()?;
             Ok::<_, LiveError>((first, namespaces, named.unwrap_or_default()))
         };
@@ -317,8 +321,14 @@ impl ReadPlan<'_> {
         if !self.may_widen() {
             return self.clone().read_details(JobLists::read(self, known)?, first);
         }
-        let (lists, ()) =
-            together(|| JobLists::read(self, known), || named.jobs.iter().for_each(|job| jobs::read_ahead(self, job)));
+        let (lists, ()) = together(
+            || JobLists::read(self, known),
+            || {
+                for job in &named.jobs {
+                    jobs::read_ahead(self, job);
+                }
+            },
+        );
         let lists = lists?;
         let lists_show_failure = lists.show_present_failure(first.time);
         let wider = self.extent.widened_for(&lists, self.api);
@@ -385,7 +395,7 @@ impl ReadPlan<'_> {
     }
 
     fn failures_in_words(&self) -> Vec<String> {
-        let mut lines = Vec::from_iter(locked(self.failures).iter().cloned());
+        let mut lines: Vec<_> = locked(self.failures).iter().cloned().collect();
         if lines.len() > MOST_WARNINGS {
             let more = counted(lines.split_off(MOST_WARNINGS).len(), "further request");
             lines.push(format!("at least {more} failed"));

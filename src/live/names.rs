@@ -54,7 +54,7 @@ impl<'n> TypedName<'n> {
         for TypedName { text, namespace } in self.readings(namespaces) {
             let path = ApiPath::new("jobs").in_namespace(namespace).with("prefix", text);
             let answer = unless(api.list::<ListedJob>("jobs", &path), LiveError::is_denied)?.unwrap_or_default();
-            let jobs = Vec::from_iter(answer.iter().filter(|job| job.id == text).map(|job| ListedJob::clone(job)));
+            let jobs: Vec<_> = answer.iter().filter(|job| job.id == text).map(|job| ListedJob::clone(job)).collect();
             if !jobs.is_empty() {
                 return Ok(NamedJobs { jobs, answer, are_unlisted: false });
             }
@@ -69,9 +69,9 @@ impl<'n> TypedName<'n> {
         for TypedName { text, namespace } in self.readings(&rights.namespaces) {
             let places = rights.namespaces.iter().filter(|own| namespace.is_none_or(|asked| asked == *own));
             let places = places.filter(|own| !rights.has_in(own, NamespaceRight::ListJobs));
-            let keys = Vec::from_iter(places.map(|own| JobKey::new(&**own, text)));
+            let keys: Vec<_> = places.map(|own| JobKey::new(&**own, text)).collect();
             let found = api.each("jobs", &keys, |key| unless(unlisted_job(api, key), LiveError::is_denied))?;
-            let answer = Vec::from_iter(found.into_iter().flatten().flatten());
+            let answer: Vec<_> = found.into_iter().flatten().flatten().collect();
             if !answer.is_empty() {
                 let jobs = answer.iter().map(|job| ListedJob::clone(job)).collect();
                 return Ok(NamedJobs { jobs, answer, are_unlisted: true });
@@ -128,7 +128,9 @@ impl ReadPlan<'_> {
         }
         let Ok(ClusterNames { targets, has_nodes }) = self.all_names() else { return NameMeaning::Undecided };
         let mut search = Search::new(text, self.extent.namespace.as_deref());
-        targets.iter().for_each(|target| search.target(target));
+        for target in &targets {
+            search.target(target);
+        }
         match search.best(|_| true) {
             Ok(Subject::Job(job)) => return NameMeaning::Job(job),
             Ok(_) => return NameMeaning::Undecided,
@@ -141,10 +143,13 @@ impl ReadPlan<'_> {
             coverage.set(TableName::Nodes, TableCoverage::of(CoveredRows::All));
         }
         let is_qualified = text.contains(['/', '@']);
-        let names = BTreeSet::from_iter(targets.into_iter().map(|target| match target.kind {
-            TargetKind::Job if is_qualified => format!("{}/{}", target.namespace, target.job),
-            _ => target.name,
-        }));
+        let names: BTreeSet<_> = targets
+            .into_iter()
+            .map(|target| match target.kind {
+                TargetKind::Job if is_qualified => format!("{}/{}", target.namespace, target.job),
+                _ => target.name,
+            })
+            .collect();
         let hint = suggest::hint(text, names.iter().map(String::as_str));
         let complaint = format!("nothing has the name or ID `{text}`{hint}");
         let error = of_unknown_name(complaint, &search.likely_tables(), &coverage);
@@ -175,12 +180,16 @@ impl ReadPlan<'_> {
         let mut names = ClusterNames::default();
         for ((kind, _), rows) in lists.iter().zip(answers?) {
             names.has_nodes |= *kind == Node && rows.is_some();
-            rows.iter().flatten().for_each(|row| names.add(*kind, &row.namespace, &row.id, &row.name));
+            for row in rows.iter().flatten() {
+                names.add(*kind, &row.namespace, &row.id, &row.name);
+            }
         }
         for service in services?.iter().flatten() {
             names.add(Object(ObjectKind::Service), &service.namespace, &service.id, "");
         }
-        self.rights.namespaces.iter().for_each(|name| names.add(Object(ObjectKind::Namespace), "", name, ""));
+        for name in &self.rights.namespaces {
+            names.add(Object(ObjectKind::Namespace), "", name, "");
+        }
         names.add(Object(ObjectKind::SchedulerConfig), "", "scheduler", "");
         Ok(names)
     }

@@ -49,7 +49,7 @@ impl ReadTable {
 
     fn has_each<'i>(&self, mut ids: impl Iterator<Item = &'i String>) -> bool {
         let rows = self.rows.iter().filter_map(|row| serde_json::from_str::<RowAddress>(row).ok());
-        let read = BTreeSet::from_iter(rows.map(|row| row.id));
+        let read: BTreeSet<_> = rows.map(|row| row.id).collect();
         ids.all(|id| read.contains(id))
     }
 
@@ -189,11 +189,11 @@ impl ReadPlan<'_> {
             .allocs
             .iter()
             .filter(|alloc| is_alone || alloc.shows_trouble() || self.extent.is_asked_about(&alloc.job()));
-        let ids = BTreeSet::from_iter(allocs.map(|alloc| &alloc.node_id));
+        let ids: BTreeSet<_> = allocs.map(|alloc| &alloc.node_id).collect();
         if needs_all || !is_alone {
             let listed = self.api.list::<RowAddress>("nodes", &ApiPath::new("nodes"))?;
             if needs_all || listed.len() <= FEW_NODES {
-                let paths = Vec::from_iter(listed.iter().map(|node| path(&node.id)));
+                let paths: Vec<_> = listed.iter().map(|node| path(&node.id)).collect();
                 let mut table = self.each_whole("nodes", &paths, whole())?;
                 // If only unrelated nodes have failed, as much is known as would be read of a larger cluster.
                 let needed = listed.iter().map(|node| &node.id).filter(|id| ids.contains(id));
@@ -205,7 +205,7 @@ impl ReadPlan<'_> {
         }
         self.each_whole(
             "nodes",
-            &Vec::from_iter(ids.into_iter().map(path)),
+            &ids.into_iter().map(path).collect::<Vec<_>>(),
             self.coverage_of_asked(&self.access.details, lists),
         )
     }
@@ -267,8 +267,8 @@ impl ReadPlan<'_> {
         };
         // This list can include namespaces that the token may not read.
         let readable = listed.iter().filter(|row| self.rights.has_in(&row.namespace, NamespaceRight::ReadHostVolumes));
-        let paths =
-            Vec::from_iter(readable.map(|row| ApiPath::of("volume/host", &row.id, "").in_namespace(&*row.namespace)));
+        let paths: Vec<_> =
+            readable.map(|row| ApiPath::of("volume/host", &row.id, "").in_namespace(&*row.namespace)).collect();
         let coverage = self.coverage_by(NamespaceRight::ReadHostVolumes, !paths.is_empty());
         self.each_whole("volumes", &paths, coverage)
     }

@@ -35,7 +35,7 @@ pub fn job_behind_id(text: &str, namespace: Option<&str>) -> Result<Option<JobKe
         Ok(api.list::<RowOwner>(list, &path))
     })?;
     let rows = lists.iter().flatten().flatten().filter(|row| row.id.starts_with(&text.to_lowercase()));
-    let mut jobs = BTreeSet::from_iter(rows.map(|row| JobKey::new(&*row.namespace, &*row.job)));
+    let mut jobs: BTreeSet<_> = rows.map(|row| JobKey::new(&*row.namespace, &*row.job)).collect();
     if jobs.len() == 1 {
         return Ok(jobs.pop_first());
     }

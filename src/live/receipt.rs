@@ -43,7 +43,7 @@ fn parse(text: &str) -> Option<SubmissionReceipt> {
             eval: Index(answer.eval_create_index),
         });
     }
-    match Vec::from_iter(text.lines().filter_map(|line| line.strip_prefix("Evaluation ID: ")))[..] {
+    match text.lines().filter_map(|line| line.strip_prefix("Evaluation ID: ")).collect::<Vec<_>>()[..] {
         [id] => Some(SubmissionReceipt::Eval(Id::new(id.trim()))),
         _ => None,
     }

@@ -90,13 +90,16 @@ mod tests {
     fn only_successes_renew_the_budget() {
         let mut budget = RetryBudget::default();
         assert!((0..FIRST_RETRIES).all(|_| budget.take_retry()) && !budget.take_retry());
-        (0..SUCCESSES_PER_RETRY).for_each(|_| budget.note_success());
+        for _ in 0..SUCCESSES_PER_RETRY {
+            budget.note_success();
+        }
         assert!(budget.take_retry() && !budget.take_retry());
     }
 
     #[test]
     fn only_an_unbroken_outage_ends_the_reading() {
-        let (mut budget, start) = (RetryBudget::default(), Instant::now());
+        let mut budget = RetryBudget::default();
+        let start = Instant::now();
         budget.note_failure(false, start);
         budget.note_success();
         budget.note_failure(false, start + LONGEST_OUTAGE);

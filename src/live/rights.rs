@@ -196,7 +196,9 @@ fn read_rules(api: &NomadApi, names: &[NamedRow]) -> Result<NamespaceRules, Live
     // A policy without parsed rules could deny what the others grant.
     let policies: Option<Vec<_>> = api.each("policies", names, read)?.into_iter().collect();
     let mut rules = NamespaceRules::default();
-    policies.into_iter().flatten().for_each(|policy| rules.add(policy));
+    for policy in policies.into_iter().flatten() {
+        rules.add(policy);
+    }
     Ok(rules)
 }
 
@@ -210,7 +212,9 @@ mod tests {
     /// Each rule is a policy of its own.
     fn rules(namespaces: &[&Value]) -> NamespaceRules {
         let mut rules = NamespaceRules::default();
-        namespaces.iter().for_each(|rule| rules.add(ParsedPolicy::deserialize(json!({"Namespaces": [rule]})).unwrap()));
+        for rule in namespaces {
+            rules.add(ParsedPolicy::deserialize(json!({"Namespaces": [rule]})).unwrap());
+        }
         rules
     }
 
@@ -235,7 +239,9 @@ mod tests {
     fn variables_are_whole_only_if_every_path_may_be_listed() {
         let with_paths = |paths: &[(&str, &str)]| {
             let paths = paths.iter().map(|(path, right)| json!({"PathSpec": path, "Capabilities": [right]}));
-            rules(&[&json!({"Name": "*", "Policy": "read", "Variables": {"Paths": Vec::from_iter(paths)}})])
+            rules(&[
+                &json!({"Name": "*", "Policy": "read", "Variables": {"Paths": paths.into_iter().collect::<Vec<_>>()}}),
+            ])
         };
         assert!(with_paths(&[("*", "list")]).grant_in("shop", ListVariables));
         for paths in [&[][..], &[("app/*", "list")], &[("*", "list"), ("keys/*", "deny")]] {

@@ -68,15 +68,15 @@ pub(super) fn in_words(api: &NomadApi) -> Option<String> {
     let mut peers = peers.unwrap_or_default();
     peers.sort();
     let expected =
-        format!("raft expects servers at {}", first_few(&Vec::from_iter(peers.iter().map(ToString::to_string))));
+        format!("raft expects servers at {}", first_few(&peers.iter().map(ToString::to_string).collect::<Vec<_>>()));
     let Some(Gossip { server_region, mut members }) = gossip else {
         return (!peers.is_empty()).then(|| format!("{expected}, and `nomad server members` shows which are alive"));
     };
     let region = api.region().unwrap_or(&server_region);
     members.retain(|member| member.tags.get("region").is_some_and(|own| own == region));
     members.sort_by_key(|member| (!member.is_alive(), member.name.clone()));
-    let listed = Vec::from_iter(members.iter().map(|one| format!("{} at {} ({})", one.name, one.addr, one.status)));
-    let alive = Vec::from_iter(members.iter().filter(|member| member.is_alive()));
+    let listed: Vec<_> = members.iter().map(|one| format!("{} at {} ({})", one.name, one.addr, one.status)).collect();
+    let alive: Vec<_> = members.iter().filter(|member| member.is_alive()).collect();
     let mut words = format!("the last known states of the servers are {}", first_few(&listed));
     let present = peers.iter().filter(|peer| alive.iter().any(|member| member.is_at(peer))).count();
     if !peers.is_empty() && present <= peers.len() / 2 {

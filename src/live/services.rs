@@ -106,7 +106,7 @@ impl ReadPlan<'_> {
             return Ok(ReadServices { rows: Vec::new(), are_all: true });
         }
         let Some(names) = self.tolerate(self.service_names())? else { return Ok(ReadServices::default()) };
-        let paths = Vec::from_iter(names.iter().filter(|name| wanted.contains(name)).map(path_of));
+        let paths: Vec<_> = names.iter().filter(|name| wanted.contains(name)).map(path_of).collect();
         self.registrations(&paths, |path| self.get_once(path, 0))
     }
 }

@@ -37,7 +37,7 @@ pub(super) fn each_together<I: Sync, T: Send, E: Send>(
     items: &[I],
     read: impl Fn(&I) -> Result<T, E> + Sync,
 ) -> Result<Vec<T>, E> {
-    let results = Mutex::new(Vec::from_iter(items.iter().map(|_| None)));
+    let results = Mutex::new(items.iter().map(|_| None).collect::<Vec<_>>());
     visit_positions(items.len(), &|position| {
         let result = read(&items[position]);
         let flow = if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) };
@@ -62,7 +62,7 @@ fn visit_positions(count: usize, visit: &(dyn Fn(usize) -> ControlFlow<()> + Syn
         }
     };
     thread::scope(|scope| {
-        let workers = Vec::from_iter((1..count.min(MOST_CONNECTIONS)).map(|_| scope.spawn(work)));
+        let workers: Vec<_> = (1..count.min(MOST_CONNECTIONS)).map(|_| scope.spawn(work)).collect();
         work();
         workers.into_iter().for_each(result_of);
     });
@@ -164,18 +164,26 @@ mod tests {
     fn overload_takes_connections_and_then_adds_pauses_and_successes_undo_that() {
         let throttle = Throttle::default();
         let connections = || locked(&throttle.pace).connections();
-        let at_once = Vec::from_iter((0..MOST_CONNECTIONS).map(|_| throttle.acquire()));
-        at_once.into_iter().for_each(|permit| permit.note_overload());
+        let at_once: Vec<_> = (0..MOST_CONNECTIONS).map(|_| throttle.acquire()).collect();
+        for permit in at_once {
+            permit.note_overload();
+        }
         assert_eq!(connections(), MOST_CONNECTIONS / 2);
-        (0..5).for_each(|_| throttle.acquire().note_overload());
+        for _ in 0..5 {
+            throttle.acquire().note_overload();
+        }
         assert_eq!((connections(), throttle.acquire().spacing), (1, 2 * SHORTEST_SPACING));
-        (0..100).for_each(|_| throttle.acquire().note_success());
+        for _ in 0..100 {
+            throttle.acquire().note_success();
+        }
         assert_eq!((connections(), throttle.acquire().spacing), (MOST_CONNECTIONS, Duration::ZERO));
     }
 
     #[test]
     fn nested_work_keeps_its_order_and_the_limit() {
-        let (throttle, items, active) = (Throttle::default(), Vec::from_iter(0..100), AtomicUsize::new(0));
+        let throttle = Throttle::default();
+        let items: Vec<_> = (0..100).collect();
+        let active = AtomicUsize::new(0);
         let read = |item: &i32| {
             let _permit = throttle.acquire();
             let others = active.fetch_add(1, Ordering::SeqCst);

@@ -106,7 +106,9 @@ pub fn wait_for_deploy(request: &DeployRequest<'_>, mut notes: impl Notes) -> Re
                     }
                 }
                 if let Some(verdict) = step.verdict(&name) {
-                    reading.notes.0.into_iter().for_each(|(level, text)| notes.add(level, text));
+                    for (level, text) in reading.notes.0 {
+                        notes.add(level, text);
+                    }
                     return Ok(JudgedDeploy { verdict, evidence: reading.evidence, cluster: reading.cluster });
                 }
                 let line = step.progress(&name);

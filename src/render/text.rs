@@ -47,7 +47,8 @@ pub fn brief(text: &str) -> String {
                 _ => c == like,
             })
     };
-    let (mut out, mut rest) = (String::new(), text);
+    let mut out = String::new();
+    let mut rest = text;
     while let Some(c) = rest.chars().next() {
         let is_start = !out.ends_with(|before: char| before.is_ascii_alphanumeric());
         let mut skipped = c.len_utf8();
@@ -100,7 +101,9 @@ pub fn wrapped(text: &str, width: Option<usize>) -> Vec<String> {
 pub fn hanging(text: &str, width: Option<usize>) -> Vec<String> {
     const INDENT: usize = 4;
     let mut lines = wrapped(text, width.map(|width| width.saturating_sub(INDENT).max(20)));
-    lines.iter_mut().skip(1).for_each(|line| line.insert_str(0, &" ".repeat(INDENT)));
+    for line in lines.iter_mut().skip(1) {
+        line.insert_str(0, &" ".repeat(INDENT));
+    }
     lines
 }
 

@@ -125,7 +125,7 @@ impl PersonActs {
             Some(PersonAct { at, by, text, verb, is_registration, is_asked, target, role })
         };
         let acts = std::mem::take(&mut self.acts).into_iter().filter(|act| act.at.index <= last);
-        let mut acts = Vec::from_iter(acts.filter_map(signed));
+        let mut acts: Vec<_> = acts.filter_map(signed).collect();
         acts.extend(
             self.operations
                 .all()
@@ -200,7 +200,9 @@ impl<'b> PersonActReader<'b> {
         for act in self.possible_steps.iter().chain(&self.history.acts).filter(|act| !runs.stand_for(act)) {
             self.acts.add(act);
         }
-        runs.acts.iter().for_each(|run| self.acts.add(run));
+        for run in &runs.acts {
+            self.acts.add(run);
+        }
         self.acts.operations = self.history.operations.unwrap_or_default();
         self.acts
     }
@@ -227,7 +229,9 @@ impl<'b> PersonActReader<'b> {
             if has_runs && of_entry.iter().any(can_be_step) {
                 self.possible_steps.extend_from_slice(of_entry);
             } else {
-                of_entry.iter().for_each(|act| self.acts.add(act));
+                for act in of_entry {
+                    self.acts.add(act);
+                }
             }
         }
         self.runs.extend(self.history.drain_stretches(state).settled.into_iter().map(|run| run.act));

@@ -75,7 +75,7 @@ pub(super) fn checks_in_words(checks: &LiveChecks) -> String {
         0 => "No results of health checks were read.".to_owned(),
         count => format!("The latest results of health checks were read for {}.", counted(count, "allocation")),
     };
-    let mut unseen = Vec::from_iter(checks.jobs_with_unread().map(job_name));
+    let mut unseen: Vec<_> = checks.jobs_with_unread().map(job_name).collect();
     unseen.sort();
     if !unseen.is_empty() {
         text += &format!(" Checks of {} were not seen.", first_of(&unseen, 20));

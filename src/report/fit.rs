@@ -17,7 +17,8 @@ pub(super) const SIMPLIFIED: &str = "Charts with more changes, elections or mark
 /// The page with at most so much of everything as a page has room for, divided by `parts`. It says what it leaves out.
 pub fn fitted(full: &ReportPage, parts: usize) -> ReportPage {
     let room = |most: usize| (most / parts).max(1);
-    let (log, mut left_out) = (&full.log, Vec::new());
+    let log = &full.log;
+    let mut left_out = Vec::new();
     let missing = "more faults; `raftscope audit --all` lists them.";
     let faults = first(&full.report.faults, room(250), missing, &mut left_out);
     let missing = "more findings; `raftscope audit --all` lists them.";

@@ -62,7 +62,8 @@ impl<'p> JobImpact<'p> {
         for job in by_name.values_mut() {
             job.problems.sort_by_key(|problem| (problem.since.time, problem.since.index));
         }
-        let (mut jobs, now) = (Vec::from_iter(by_name), clock.today);
+        let mut jobs: Vec<_> = by_name.into_iter().collect();
+        let now = clock.today;
         jobs.sort_by_cached_key(|(_, job)| {
             let count = job.lowest_counts(now).into_iter().map(|count| count.least.nanos).max();
             let nanos = count.unwrap_or_else(|| job.length(now).nanos);
@@ -109,7 +110,7 @@ impl<'p> JobImpact<'p> {
     /// `None` if no job was affected.
     pub fn table(&self, parts: usize) -> Option<ImpactTable> {
         let is_listed = |job: &AffectedJob<'_>| job.incidents.iter().any(|number| *number <= self.last_listed_incident);
-        let listed = Vec::from_iter(self.jobs.iter().filter(|(_, job)| is_listed(job)));
+        let listed: Vec<_> = self.jobs.iter().filter(|(_, job)| is_listed(job)).collect();
         let stops = &self.mortem.stops;
         if listed.is_empty() && stops.is_empty() {
             return None;
@@ -119,7 +120,7 @@ impl<'p> JobImpact<'p> {
             let is_folded = listed.len() > FEW_JOBS && jobs.len() > WORST_JOBS + 1;
             let (own, folded) = jobs.split_at(if is_folded { WORST_JOBS } else { jobs.len() });
             rows.extend(own.iter().map(|(name, job)| job.row(name, self.clock)));
-            rows.extend(is_folded.then(|| self.shared_row(&Vec::from_iter(folded.iter().map(|(_, job)| job)))));
+            rows.extend(is_folded.then(|| self.shared_row(&folded.iter().map(|(_, job)| job).collect::<Vec<_>>())));
         }
         rows.extend(stops.iter().map(|stop| stop.impact_row(self.clock)));
         let (shown, rest) = Allowance::new(ROWS, parts).take(&rows);
@@ -165,7 +166,7 @@ impl<'p> JobImpact<'p> {
             down if jobs.iter().any(|job| job.may_have_been_lower()) => format!("0 in at least {down} of them"),
             down => format!("0 in {down} of them"),
         };
-        let lengths = Vec::from_iter(jobs.iter().map(|job| job.length(self.clock.today)));
+        let lengths: Vec<_> = jobs.iter().map(|job| job.length(self.clock.today)).collect();
         let longest = lengths.iter().max_by_key(|length| length.nanos);
         let longest = longest.filter(|_| lengths.iter().all(|length| !length.is_partial));
         let lasted =
@@ -176,7 +177,7 @@ impl<'p> JobImpact<'p> {
             0 => jobs.iter().filter_map(|job| job.end()).max_by_key(|end| end.index).map(|end| self.clock.time(end)),
             open => Some(format!("{open} still open")),
         };
-        let incidents = numbers(BTreeSet::from_iter(jobs.iter().flat_map(|job| &job.incidents).copied()));
+        let incidents = numbers(jobs.iter().flat_map(|job| &job.incidents).copied().collect::<BTreeSet<_>>());
         let name = counted(jobs.len(), "more job");
         [
             name,
@@ -258,8 +259,8 @@ impl AffectedJob<'_> {
     fn lowest_counts(&self, now: Mark) -> Vec<LowestCount<'_>> {
         let Some(job) = self.lowest_count(None, now) else { return Vec::new() };
         let measures = self.problems.iter().filter_map(|problem| problem.links.lowest.as_ref());
-        let names = BTreeSet::from_iter(measures.flat_map(|measure| measure.groups.keys()));
-        let mut counts = Vec::from_iter(names.into_iter().filter_map(|name| self.lowest_count(Some(name), now)));
+        let names: BTreeSet<_> = measures.flat_map(|measure| measure.groups.keys()).collect();
+        let mut counts: Vec<_> = names.into_iter().filter_map(|name| self.lowest_count(Some(name), now)).collect();
         counts.retain(|group| group.is_hidden_by(&job));
         counts.sort_by_key(|group| Reverse(group.most.nanos));
         counts.truncate(WORST_GROUPS);
@@ -315,7 +316,7 @@ impl AffectedJob<'_> {
         if self.problems.iter().any(|problem| problem.until.is_none_or(|until| until.or_earlier)) {
             return None;
         }
-        let outages = Vec::from_iter(self.problems.iter().copied().filter(|problem| problem.links.lowest.is_some()));
+        let outages: Vec<_> = self.problems.iter().copied().filter(|problem| problem.links.lowest.is_some()).collect();
         let is_first_start = outages.iter().all(|outage| outage.never_worked);
         let mut rivals =
             self.problems.iter().filter(|problem| is_first_start || problem.severity == ProblemSeverity::Error);
@@ -326,7 +327,7 @@ impl AffectedJob<'_> {
         let whole = outages.length(now);
         let down = outages.downtime(now);
         let count = outages.periods(now, |_| true).len();
-        let place = match Vec::from_iter(self.lowest_counts(now).iter().filter_map(|count| count.group))[..] {
+        let place = match self.lowest_counts(now).iter().filter_map(|count| count.group).collect::<Vec<_>>()[..] {
             [] if !self.had_only_groups_down() => String::new(),
             [group] => format!(" in group {group}"),
             _ => " in some group".to_owned(),
@@ -381,15 +382,21 @@ impl AffectedJob<'_> {
     fn row(&self, name: &str, clock: ReportClock) -> [String; 8] {
         let now = clock.today;
         let counts = self.lowest_counts(now);
-        let mut fewest = Vec::from_iter(counts.iter().map(|count| count.words(self.may_have_been_lower()))).join("; ");
-        let mut length = Vec::from_iter(counts.iter().map(LowestCount::time)).join("; ");
+        let mut fewest =
+            counts.iter().map(|count| count.words(self.may_have_been_lower())).collect::<Vec<_>>().join("; ");
+        let mut length = counts.iter().map(LowestCount::time).collect::<Vec<_>>().join("; ");
         // An older ledger does not have the counts of the groups.
         if self.had_only_groups_down() && counts.iter().all(|count| count.group.is_none()) {
             fewest = "0 in some group".to_owned();
             length = self.downtime(now).words();
         }
-        let symptoms =
-            Vec::from_iter(BTreeSet::from_iter(self.problems.iter().map(|problem| check_words(&problem.check))));
+        let symptoms: Vec<_> = self
+            .problems
+            .iter()
+            .map(|problem| check_words(&problem.check))
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .collect();
         let from = self.problems.first().map(|problem| clock.time(problem.since)).unwrap_or_default();
         let to = self.end().map_or_else(|| "still open".to_owned(), |until| clock.time(until));
         let incidents = numbers(self.incidents.iter().copied());

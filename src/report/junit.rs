@@ -38,7 +38,8 @@ pub fn write_with_verdict(
     let failures = cases.iter().filter(|(_, case)| !case.failures.is_empty()).count();
     let mut xml = Writer::new_with_indent(&mut out, b' ', 2);
     xml.write_event(quick_xml::events::Event::Decl(quick_xml::events::BytesDecl::new("1.0", Some("UTF-8"), None)))?;
-    let (tests, failures) = (cases.len().to_string(), failures.to_string());
+    let tests = cases.len().to_string();
+    let failures = failures.to_string();
     let errors = cases.iter().filter(|(_, case)| case.error.is_some()).count().to_string();
     let totals = [("tests", tests.as_str()), ("failures", failures.as_str()), ("errors", errors.as_str())];
     let suite = clean(&format!("raftscope audit {}", report.evidence.path));
@@ -76,10 +77,7 @@ fn cases(report: &AuditReport, verdict: ScopedVerdict<'_>, fail_on: FailOn) -> V
     }
     for finding in &report.findings {
         let text = words::finding(finding);
-        match fail_on.fails(finding) {
-            true => log.failures.push((text.clone(), text)),
-            false => log.mentioned.push(text),
-        }
+        if fail_on.fails(finding) { log.failures.push((text.clone(), text)) } else { log.mentioned.push(text) }
     }
     cases.into_iter().chain([(JobKey::new("log", "entries"), log)]).collect()
 }

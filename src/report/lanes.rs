@@ -25,7 +25,8 @@ pub(super) struct ActMark<'p> {
 
 /// One lane for each object, most urgent first. A lane has the acts on its object, and the causes of its problems.
 pub(super) fn of<'p>(mortem: &'p PostMortem, outline: &ReportOutline<'p>) -> Vec<TimelineLane<'p>> {
-    let (mut lanes, mut positions) = (Vec::new(), HashMap::new());
+    let mut lanes = Vec::new();
+    let mut positions = HashMap::new();
     let numbered = outline.incidents.iter().map(|one| (Some(one.number), one.incident.problems.clone()));
     for (incident, mut problems) in
         numbered.chain(outline.routine_drains.iter().map(|drain| (None, drain.problems.clone())))
@@ -50,8 +51,8 @@ pub(super) fn of<'p>(mortem: &'p PostMortem, outline: &ReportOutline<'p>) -> Vec
         let is_own = |index: Index| acts.binary_search_by_key(&index, |act| act.at.index).is_ok();
         let line_of = |index| if is_own(index) { index } else { mortem.line_of_cause(index) };
         let all = lane.problems.iter().flat_map(|problem| problem.all_causes());
-        let lines = Vec::from_iter(all.map(|cause| (line_of(cause.index), cause.is_proven())));
-        let causes = BTreeSet::from_iter(lines.iter().filter(|(_, is_proven)| *is_proven).map(|(line, _)| *line));
+        let lines: Vec<_> = all.map(|cause| (line_of(cause.index), cause.is_proven())).collect();
+        let causes: BTreeSet<_> = lines.iter().filter(|(_, is_proven)| *is_proven).map(|(line, _)| *line).collect();
         acts.extend(lines.iter().filter_map(|(line, _)| mortem.act_at(*line)));
         acts.sort_by_key(|act| act.at.index);
         acts.dedup_by_key(|act| act.at.index);

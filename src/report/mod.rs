@@ -57,7 +57,8 @@ pub struct ReportPage {
 
 impl ReportPage {
     pub fn new(report: AuditReport, log: LogView) -> Self {
-        let (totals, left_out) = (words::totals(&report), Vec::new());
+        let totals = words::totals(&report);
+        let left_out = Vec::new();
         ReportPage { totals, report, log, left_out, is_filtered: false, secrets_shown: false }
     }
 }

@@ -87,7 +87,7 @@ impl<'p> ReportOutline<'p> {
 
     /// Returns the sentence about the problems that a reader of this report could miss.
     pub fn omission(&self, mortem: &PostMortem) -> Option<String> {
-        let cut = Vec::from_iter(self.beyond_limit.iter().flat_map(|one| &one.incident.problems));
+        let cut: Vec<_> = self.beyond_limit.iter().flat_map(|one| &one.incident.problems).collect();
         let ended = cut.iter().filter(|problem| !problem.open).count();
         let filtered = if mortem.subject == ReportSubject::Cluster { mortem.unlisted } else { 0 };
         let problems = open_and_ended(filtered + cut.len() - ended, ended)?;
@@ -223,5 +223,5 @@ impl ReportClock {
 
 /// The numbers of incidents, for a cell of a table.
 pub(super) fn numbers(incidents: impl IntoIterator<Item = usize>) -> String {
-    first_of(&Vec::from_iter(incidents.into_iter().map(|number| number.to_string())), 4)
+    first_of(&incidents.into_iter().map(|number| number.to_string()).collect::<Vec<_>>(), 4)
 }

@@ -137,7 +137,7 @@ impl PostMortem {
     /// `unlisted` counts the open problems that were removed from `doctor`. `events` are the cluster's history, and
     /// `start` is the first entry of the log or of the range that was asked for.
     pub fn new(doctor: DoctorReport, unlisted: usize, events: Vec<Event>, start: Option<Mark>) -> Self {
-        PostMortem::of_acts(doctor, unlisted, &Vec::from_iter(events.into_iter().map(Act::of_event)), start)
+        PostMortem::of_acts(doctor, unlisted, &events.into_iter().map(Act::of_event).collect::<Vec<_>>(), start)
     }
 
     #[doc(hidden)]
@@ -157,9 +157,8 @@ impl PostMortem {
         let shared = shared.filter_map(|incident| Some(all.operations.of_entry(incident.cause?.index)?.id())).collect();
         let mut acts = all.finish(doctor.at.index, &shared);
         let causes = doctor.problems.iter().flat_map(Problem::all_causes);
-        let operations_of_causes = HashMap::from_iter(
-            causes.filter_map(|cause| Some((cause.index, all.operations.of_entry(cause.index)?.id()))),
-        );
+        let operations_of_causes: HashMap<_, _> =
+            causes.filter_map(|cause| Some((cause.index, all.operations.of_entry(cause.index)?.id()))).collect();
         // A snapshot can show a cause that the history lacks.
         let mut known: HashSet<Index> = acts.iter().map(|act| act.at.index).collect();
         known.extend(operations_of_causes.keys());
@@ -216,8 +215,8 @@ impl PostMortem {
     pub(super) fn add_stops(&mut self, mut found: Vec<ReportStop>) {
         let start = |stop: &ReportStop| (stop.job.clone(), stop.method, stop.at.index);
         let end = |stop: &ReportStop| (stop.job.clone(), stop.method, stop.until().map(|until| until.index));
-        let starts = BTreeSet::from_iter(self.stops.iter().map(start));
-        let ends = BTreeSet::from_iter(self.stops.iter().map(end));
+        let starts: BTreeSet<_> = self.stops.iter().map(start).collect();
+        let ends: BTreeSet<_> = self.stops.iter().map(end).collect();
         found.retain(|stop| !starts.contains(&start(stop)) && !ends.contains(&end(stop)));
         for stop in &mut found {
             // The report knows the cluster only up to its last state.
@@ -337,7 +336,7 @@ impl PostMortem {
     /// `2026-11-30`, or `2026-11-23 to 2026-11-30`. A log without times has no days to name.
     pub(super) fn days(&self) -> Option<String> {
         let ends = self.start.iter().chain([&self.doctor.at]);
-        let mut days = Vec::from_iter(ends.filter_map(|end| Some(TimeStyle::Date.of(end.time?))));
+        let mut days: Vec<_> = ends.filter_map(|end| Some(TimeStyle::Date.of(end.time?))).collect();
         days.dedup();
         (!days.is_empty()).then(|| days.join(" to "))
     }

@@ -95,7 +95,8 @@ mod tests {
 
     #[test]
     fn a_long_track_keeps_its_ends_its_extremes_and_the_marked_entries() {
-        let (mut thinning, mut track) = (thinning(33_333, 20_001), Vec::new());
+        let mut thinning = thinning(33_333, 20_001);
+        let mut track = Vec::new();
         for index in 1..=100_000 {
             let running = if index == 44_444 { -7 } else { index as i64 % 5 };
             track.push(CountChange {
@@ -116,11 +117,12 @@ mod tests {
 
     #[test]
     fn many_times_are_spaced_evenly_from_the_first_to_the_last() {
-        let (mut thinning, mut times) = (thinning(0, 100), Vec::new());
+        let mut thinning = thinning(0, 100);
+        let mut times = Vec::new();
         for second in 1..=300_001 {
             thinning.add_time(&mut times, (Index(second), Timestamp::from_second(second as i64).unwrap()));
         }
-        let indexes = Vec::from_iter(times.iter().map(|(index, _)| index.0));
-        assert_eq!(indexes, Vec::from_iter((100..300_001).step_by(8).chain([300_001])));
+        let indexes: Vec<_> = times.iter().map(|(index, _)| index.0).collect();
+        assert_eq!(indexes, (100..300_001).step_by(8).chain([300_001]).collect::<Vec<_>>());
     }
 }

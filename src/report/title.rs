@@ -8,7 +8,7 @@ use crate::cluster::words::counted;
 
 /// Returns a sentence without its full stop. It is not escaped.
 pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
-    let mut clauses = Vec::from_iter(incidents(&mortem.subject, outline).into_iter().chain(stops(mortem, outline)));
+    let mut clauses: Vec<_> = incidents(&mortem.subject, outline).into_iter().chain(stops(mortem, outline)).collect();
     // The headline of an open incident is about the present, so it claims nothing about the rest of the period.
     if let [only] = &clauses[..]
         && outline.incidents.iter().any(|one| one.view.is_open && one.view.headline.to_string() == *only)

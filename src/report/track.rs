@@ -165,7 +165,9 @@ impl Tracks {
     #[doc(hidden)]
     pub fn finish_thinning(&mut self) -> Option<String> {
         let thinning = self.thinning.as_mut()?;
-        self.parents.iter_mut().for_each(|(key, track)| thinning.even_out(Some(key), track));
+        for (key, track) in &mut self.parents {
+            thinning.even_out(Some(key), track);
+        }
         thinning.even_out(None, &mut self.cluster);
         thinning.has_dropped_changes().then(|| SIMPLIFIED.to_owned())
     }
@@ -189,7 +191,7 @@ impl Tracks {
     /// A parent that first appears after entries without a state can have had any counts in them.
     fn add_change(&mut self, parent: &JobKey, change: CountChange) {
         let earlier = self.stateless_from.filter(|first| *first < change.index).map(CountChange::unknown_from);
-        let track = self.parents.entry(parent.clone()).or_insert_with(|| Vec::from_iter(earlier));
+        let track = self.parents.entry(parent.clone()).or_insert_with(|| earlier.into_iter().collect::<Vec<_>>());
         note(track, change, Some(parent), &mut self.thinning);
     }
 
@@ -276,7 +278,9 @@ impl Tracks {
         }
         let change = |counts| CountChange { index, entry: entry.clone(), child: None, counts };
         let gone: Vec<JobKey> = self.parents.keys().filter(|key| state.summary(key).is_none()).cloned().collect();
-        gone.iter().for_each(|key| self.note_parent(key, change(None), state));
+        for key in &gone {
+            self.note_parent(key, change(None), state);
+        }
         for (key, summary) in state.summaries() {
             self.note_parent(key, change(summary.children.map(|children| children.as_array())), state);
         }
@@ -304,7 +308,9 @@ impl Tracks {
             tally.entries += 1;
             tally.bytes += entry.record.data.len() as u64;
         };
-        jobs.into_iter().for_each(|job| add(self.jobs.entry(job).or_default()));
+        for job in jobs {
+            add(self.jobs.entry(job).or_default());
+        }
         add(self.types.entry(name.clone()).or_default());
     }
 }

@@ -88,8 +88,8 @@ impl<'j> AllocHealth<'j> {
 
 /// An agent that has come back under another name leaves its old results behind, on a node that is dead.
 fn without_former_nodes(results: &[ConsulCheck]) -> Vec<&ConsulCheck> {
-    let dead = Vec::from_iter(results.iter().filter(|check| check.shows_dead_agent()).map(|check| &check.node));
-    let current = Vec::from_iter(results.iter().filter(|check| !dead.contains(&&check.node)));
+    let dead: Vec<_> = results.iter().filter(|check| check.shows_dead_agent()).map(|check| &check.node).collect();
+    let current: Vec<_> = results.iter().filter(|check| !dead.contains(&&check.node)).collect();
     if current.is_empty() { results.iter().collect() } else { current }
 }
 

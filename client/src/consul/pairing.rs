@@ -86,7 +86,7 @@ impl Pairing {
     pub fn new(results: &[&ConsulCheck], expected: &[ExpectedCheck<'_>]) -> Self {
         let rows = results.iter().map(|result| expected.iter().map(|check| Closeness::of(result, check)).collect());
         let mut pairing = Pairing { closeness: rows.collect(), partners: vec![None; expected.len()] };
-        let mut order = Vec::from_iter(0..results.len());
+        let mut order: Vec<_> = (0..results.len()).collect();
         order.sort_by_key(|result| Reverse(pairing.closeness[*result].iter().flatten().max()));
         for result in order {
             pairing.place(result, &mut vec![false; expected.len()]);
@@ -100,7 +100,7 @@ impl Pairing {
         let row = &self.closeness[result];
         let is_id_known = row.iter().flatten().any(|fit| fit.has_service_id);
         let is_possible = |check: &usize| row[*check].is_some_and(|fit| fit.has_service_id == is_id_known);
-        let mut checks = Vec::from_iter((0..row.len()).filter(is_possible));
+        let mut checks: Vec<_> = (0..row.len()).filter(is_possible).collect();
         checks.sort_by_key(|check| Reverse(row[*check]));
         checks
     }

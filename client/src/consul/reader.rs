@@ -78,7 +78,7 @@ impl ScopeResults {
     /// The checks of the node come first, because the others stay as they were if its agent is dead.
     fn of(&self, alloc: &str) -> Vec<ConsulCheck> {
         let own = self.by_alloc.get(alloc).map_or(&[][..], Vec::as_slice);
-        let nodes = BTreeSet::from_iter(own.iter().map(|check| &check.node));
+        let nodes: BTreeSet<_> = own.iter().map(|check| &check.node).collect();
         nodes.into_iter().filter_map(|node| self.by_node.get(node)).flatten().chain(own).cloned().collect()
     }
 }
@@ -113,8 +113,8 @@ impl<T: ConsulTransport> ConsulReader<T> {
     /// `allocs` has the IDs of all allocations that the reader will be asked about.
     pub fn read(transport: T, allocs: &[&str], options: ReadOptions) -> Result<Self, T::Error> {
         let named = if allocs.len() <= MOST_NAMED_ALLOCS { allocs } else { &[] };
-        let prefixes = named.iter().map(|id| String::from_iter(id.chars().take_while(char::is_ascii_hexdigit)));
-        let prefixes = Vec::from_iter(prefixes).join("|");
+        let prefixes = named.iter().map(|id| id.chars().take_while(char::is_ascii_hexdigit).collect::<String>());
+        let prefixes = prefixes.into_iter().collect::<Vec<_>>().join("|");
         let of_nodes = r#"ServiceID == "" and Status != "passing""#;
         let mut reader = ConsulReader {
             transport,
@@ -179,7 +179,7 @@ impl<T: ConsulTransport> ConsulReader<T> {
     ) -> Vec<ConsulCheck> {
         let named = services.iter().filter_map(|service| service.namespace).map(unless_default);
         let mut found: Vec<ConsulCheck> = Vec::new();
-        for namespace in BTreeSet::from_iter(named.chain([self.home.namespace.clone()])) {
+        for namespace in named.chain([self.home.namespace.clone()]).collect::<BTreeSet<_>>() {
             let scope = Scope { datacenter: datacenter.map(str::to_owned), namespace };
             if !self.results.contains_key(&scope) && (datacenter.is_none() || self.has_time()) {
                 let results = self.fetch(&scope).unwrap_or_else(|error| {
@@ -224,9 +224,10 @@ impl<T: ConsulTransport> ConsulReader<T> {
     }
 
     fn read_node_trouble(&self) -> NodeTrouble {
-        let mut nodes = Vec::from_iter(self.results.get(&self.home).into_iter().flat_map(|results| &results.by_node));
+        let mut nodes: Vec<_> = self.results.get(&self.home).into_iter().flat_map(|results| &results.by_node).collect();
         nodes.sort_by_key(|(_, checks)| checks.iter().any(ConsulCheck::shows_dead_agent));
-        let (mut by_alloc, mut read) = (HashMap::new(), 0);
+        let mut by_alloc = HashMap::new();
+        let mut read = 0;
         for &(node, checks) in nodes.iter().take(MOST_SEARCHED_NODES) {
             if !self.has_time() {
                 break;

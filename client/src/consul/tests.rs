@@ -52,7 +52,7 @@ fn read<'j>(services: &[PlacedService<'j>], answer: impl Fn(&str) -> Value) -> A
 }
 
 fn health<'j>(specs: &'j [ServiceSpec], results: &[Value]) -> AllocHealth<'j> {
-    read(&Vec::from_iter(specs.iter().map(placed)), |_| json!(results))
+    read(&specs.iter().map(placed).collect::<Vec<_>>(), |_| json!(results))
 }
 
 fn required(health: &AllocHealth<'_>) -> Vec<Option<bool>> {
@@ -68,7 +68,7 @@ fn one_result_vouches_for_only_one_check() {
     let specs = ["${JOB}", "${JOB}-metrics"].map(|name| service(name, json!([{"Name": "up"}])));
     let results = ["a-metrics", "a-metrics-metrics"].map(|name| result(name, "up", "passing"));
     assert!(health(&specs, &results).unseen.is_empty());
-    assert_eq!(Vec::from_iter(health(&specs, &results[..1]).unseen.iter().map(|check| &check.service)), ["${JOB}"]);
+    assert_eq!(health(&specs, &results[..1]).unseen.iter().map(|check| &check.service).collect::<Vec<_>>(), ["${JOB}"]);
 }
 
 #[test]
@@ -164,7 +164,7 @@ fn a_service_is_found_in_its_namespace_and_past_a_datacenter_that_fails() {
         _ if path.contains("dc=broken") => Value::Null,
         _ if path.ends_with("dc=far&ns=shop") => json!([result("web", "up", "passing")]),
         // A node with the same name in another datacenter is another node.
-        _ => json!(Vec::from_iter((!path.contains("dc=far")).then(|| critical_node("oak", "disk")))),
+        _ => json!((!path.contains("dc=far")).then(|| critical_node("oak", "disk")).into_iter().collect::<Vec<_>>()),
     });
     assert_eq!((origins(&health), health.unseen.len()), (vec![CheckOrigin::Job], 0));
 }
@@ -177,14 +177,14 @@ fn a_service_without_checks_has_those_of_its_node() {
         Some("catalog/node/elm") => json!({"Services": {"consul": {}}}),
         _ => json!([critical_node("elm", "disk"), critical_node("oak", "_node_maintenance")]),
     });
-    assert_eq!(Vec::from_iter(health.seen.iter().map(|check| &check.result.node)), ["oak"]);
+    assert_eq!(health.seen.iter().map(|check| &check.result.node).collect::<Vec<_>>(), ["oak"]);
 }
 
 #[test]
 fn a_service_without_checks_is_unknown_if_its_agent_is_dead_or_a_node_is_unread() {
     let spec = service("web", Value::Null);
     let is_unknown = |nodes: usize, check: &str, services: Value| {
-        let checks = Value::from_iter((0..nodes).map(|node| critical_node(&node.to_string(), check)));
+        let checks: Value = (0..nodes).map(|node| critical_node(&node.to_string(), check)).collect();
         let answer =
             |path: &str| if path.starts_with("catalog/") { json!({"Services": services}) } else { checks.clone() };
         read(&[placed(&spec)], answer).has_unseen_node

@@ -96,7 +96,8 @@ impl KnownSecrets {
 
     /// Returns the secrets that share the longest start with a text, and the longest secret with which it begins.
     fn candidates(&self, text: &[u8]) -> Vec<(&Vec<u8>, &KnownSecret)> {
-        let mut found = Vec::from_iter(self.secrets.range::<[u8], _>((Bound::Excluded(text), Bound::Unbounded)).next());
+        let mut found: Vec<_> =
+            self.secrets.range::<[u8], _>((Bound::Excluded(text), Bound::Unbounded)).next().into_iter().collect();
         let mut start = text;
         while let Some(entry) = self.secrets.range::<[u8], _>((Bound::Unbounded, Bound::Included(start))).next_back() {
             found.push(entry);

@@ -66,7 +66,7 @@ type PhraseIndex = HashMap<&'static str, Vec<(Vec<&'static str>, WordSign)>>;
 static INDEX: LazyLock<PhraseIndex> = LazyLock::new(|| {
     let mut index = PhraseIndex::default();
     for (sign, phrases) in PHRASES {
-        for words in phrases.split(' ').map(|phrase| Vec::from_iter(phrase.split('_'))) {
+        for words in phrases.split(' ').map(|phrase| phrase.split('_').collect::<Vec<_>>()) {
             let alike = index.entry(words.first().copied().unwrap_or_default()).or_default();
             alike.push((words, *sign));
             alike.sort_by_key(|(words, _)| std::cmp::Reverse(words.len()));
@@ -90,7 +90,7 @@ impl TextSigns {
         // A path, a dotted name and a key each stay one word, so that `/error.log` and `failed=0` are no signs.
         let words = text.split(|c: char| !c.is_alphanumeric() && !"'_./=-".contains(c));
         let words = words.flat_map(|word| word.splitn(if word.contains('/') { 1 } else { usize::MAX }, '-'));
-        let words = Vec::from_iter(words.map(|word| word.trim_matches(['\'', '.'])).filter(|word| !word.is_empty()));
+        let words: Vec<_> = words.map(|word| word.trim_matches(['\'', '.'])).filter(|word| !word.is_empty()).collect();
         let mut signs = TextSigns::default();
         let mut rest = words.as_slice();
         while let Some((first, others)) = rest.split_first() {

@@ -103,7 +103,9 @@ pub fn quotation(text: &str) -> Option<EnclosedText<'_>> {
 /// Takes a text that begins with a quote apart: what is between the quotes, and what follows them.
 pub fn quoted(text: &str) -> (&str, &str) {
     let mut letters = text.chars();
-    let (quote, inner, mut is_escaped) = (letters.next(), letters.as_str(), false);
+    let quote = letters.next();
+    let inner = letters.as_str();
+    let mut is_escaped = false;
     let closes = |c: char| {
         let closes = Some(c) == quote && !is_escaped;
         is_escaped = c == '\\' && !is_escaped && quote == Some('"');

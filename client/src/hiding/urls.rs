@@ -66,9 +66,9 @@ pub fn repeats_of_login<'t>(login: &str, text: &'t str) -> Vec<&'t str> {
         Some((_, password)) if !login.contains(['/', '?', '#']) => password,
         _ => login,
     };
-    let secret_words =
-        Vec::from_iter(words(secret).filter(|word| word.len() >= SHORTEST_REPEATED_WORD).take(MAX_LOGIN_WORDS));
-    let mut repeats = Vec::from_iter(words(text).filter(|word| secret_words.contains(word)));
+    let secret_words: Vec<_> =
+        words(secret).filter(|word| word.len() >= SHORTEST_REPEATED_WORD).take(MAX_LOGIN_WORDS).collect();
+    let mut repeats: Vec<_> = words(text).filter(|word| secret_words.contains(word)).collect();
     let mut rest = text;
     for _ in 0..MAX_LOGIN_WORDS {
         let Some(at) = rest.find('"') else { break };

@@ -166,10 +166,12 @@ pub fn members(json: &[u8]) -> HashMap<String, &RawValue> {
 /// Appends compact JSON with line breaks and two spaces for each level, as jq does; `level` is the
 /// depth at which the value stands.
 pub fn indent(json: &[u8], out: &mut Vec<u8>, level: usize) {
-    let (mut depth, mut before) = (level, b' ');
+    let mut depth = level;
+    let mut before = b' ';
     let mut rest = json;
     while let Some(&b) = rest.first() {
-        let (opened, closes) = (matches!(before, b'{' | b'['), matches!(b, b'}' | b']'));
+        let opened = matches!(before, b'{' | b'[');
+        let closes = matches!(b, b'}' | b']');
         depth = (depth + usize::from(opened)).saturating_sub(usize::from(closes));
         // Empty containers stay on one line.
         if before == b',' || opened != closes {
@@ -182,7 +184,8 @@ pub fn indent(json: &[u8], out: &mut Vec<u8>, level: usize) {
             b':' => out.extend_from_slice(b": "),
             _ => out.push(b),
         }
-        (before, rest) = (b, after);
+        before = b;
+        rest = after;
     }
 }
 

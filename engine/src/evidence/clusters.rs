@@ -52,7 +52,7 @@ pub(super) fn remove_other_clusters<T>(
         return Vec::new();
     };
     let is_other = |candidate: &T| as_copy(candidate).is_some_and(|copy| !copy.has_cluster_of(&preferred));
-    let mut verdicts = Vec::from_iter(candidates.iter().map(is_other)).into_iter();
+    let mut verdicts = candidates.iter().map(is_other).collect::<Vec<_>>().into_iter();
     candidates.extract_if(.., |_| verdicts.next() == Some(true)).collect()
 }
 

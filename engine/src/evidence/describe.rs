@@ -74,7 +74,7 @@ fn short_message(head: &[u8]) -> Option<String> {
         word.contains(['=', '@']) || parts.any(|part| part.len() > LONGEST_WORD)
     };
     let words = line.split(' ').map(|word| if may_be_secret(word) { "…" } else { word });
-    (is_message && !json::looks_like(head)).then(|| Vec::from_iter(words).join(" "))
+    (is_message && !json::looks_like(head)).then(|| words.into_iter().collect::<Vec<_>>().join(" "))
 }
 
 fn is_text(head: &[u8]) -> bool {
@@ -91,7 +91,7 @@ fn is_text(head: &[u8]) -> bool {
 pub(super) fn first_paths(paths: impl ExactSizeIterator<Item = impl ToString>) -> String {
     const MOST_NAMED: usize = 5;
     let more = paths.len().saturating_sub(MOST_NAMED);
-    let named = Vec::from_iter(paths.take(MOST_NAMED).map(|path| path.to_string())).join(", ");
+    let named = paths.take(MOST_NAMED).map(|path| path.to_string()).collect::<Vec<_>>().join(", ");
     if more == 0 { named } else { format!("{named} and {more} more") }
 }
 

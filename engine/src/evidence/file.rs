@@ -248,7 +248,8 @@ mod tests {
         let bytes: Vec<u8> = (0..3 * PIECE as usize).map(|i| (i * 7 % 251) as u8).collect();
         let file = File::from_memory("bytes", bytes.clone());
         let mut pieces = Pieces::new(file);
-        let (end, piece) = (bytes.len(), PIECE as usize);
+        let end = bytes.len();
+        let piece = PIECE as usize;
         for (offset, len) in [(0, 10), (piece - 5, 10), (0, end), (end - 1, 1), (5, 0), (end, 0), (7, 2 * piece)] {
             assert_eq!(pieces.read(offset as u64, len).unwrap(), &bytes[offset..offset + len], "{offset} {len}");
         }

@@ -30,7 +30,7 @@ impl GapFill {
     /// In order. Entries before the live log's first one count as a gap.
     pub fn all(live: &dyn Log, retired: &dyn Log, snapshots: &[Snapshot]) -> Vec<GapFill> {
         let Some(((live_first, _), (first, last))) = live.bounds().zip(retired.bounds()) else { return Vec::new() };
-        let mut gaps = Vec::from_iter((first < live_first).then(|| Index(0)..=live_first.prev()));
+        let mut gaps: Vec<_> = (first < live_first).then(|| Index(0)..=live_first.prev()).into_iter().collect();
         // A log that cannot be read gets no fill, and the next scan reports the error.
         let scanned = live.scan(Index(0)..=last.next(), &mut |scanned| {
             match scanned {
@@ -52,7 +52,8 @@ impl GapFill {
             }
             extend_terms(&mut terms, record.index, record.term);
         });
-        let (first, last) = (terms.first()?.first_index, terms.last()?.last_index);
+        let first = terms.first()?.first_index;
+        let last = terms.last()?.last_index;
         (read.is_ok() && last == *gap.end()).then_some(GapFill { first, last, terms })
     }
 
@@ -90,7 +91,8 @@ impl GapFill {
 
     /// Clusters that run the same jobs have snapshots at the same indexes, but no random ID in common.
     fn shares_an_id(&self, retired: &dyn Log, snapshot: &Snapshot) -> bool {
-        let (mut ids, mut is_shared) = (HashSet::new(), false);
+        let mut ids = HashSet::new();
+        let mut is_shared = false;
         let from = self.first.max(Index(self.last.0.saturating_sub(SEARCHED)));
         let _ = retired.entries(from..=self.last, &mut |record| ids.extend(uuids(record.data)));
         let _ = snapshot.records(&mut |record| {
@@ -102,7 +104,8 @@ impl GapFill {
 
     /// Adds these entries to what is known of the live log.
     pub fn add_to(&self, window: &mut Window, source: &str) {
-        let (first, last) = (self.first, self.last);
+        let first = self.first;
+        let last = self.last;
         window.notes.push(format!("entries {first} to {last} come from {source}"));
         window.first_index = window.first_index.min(Some(first));
         window.terms.extend(&self.terms);

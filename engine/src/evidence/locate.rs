@@ -84,7 +84,9 @@ impl Located {
     pub(super) fn window(&self, fills: &[GapFill]) -> (Window, Vec<String>) {
         let (mut window, doubts) = window::of(&self.store, self.remarks.clone());
         if let Some(retired) = &self.retired {
-            fills.iter().for_each(|fill| fill.add_to(&mut window, retired.path()));
+            for fill in fills {
+                fill.add_to(&mut window, retired.path());
+            }
         }
         (window, doubts)
     }
@@ -117,7 +119,8 @@ impl Located {
         let Some(index) = later.map(|snapshot| snapshot.info().index) else { return };
         let text = format!("the log ends at entry {last}, before its snapshot at {index}");
         if matches!(self.store, Store::Wal(_)) {
-            let (first, count) = (last.next(), index.0 - last.0);
+            let first = last.next();
+            let count = index.0 - last.0;
             self.remarks
                 .doubts
                 .push(format!("{text}: entries {first} to {index} ({count}) and any later ones are lost"));
@@ -272,7 +275,7 @@ pub fn in_dir(dir: &Dir, layer: usize, numbers: TypeNumber, mut remarks: Remarks
         let is_of_one_server = dir.name() == "snapshots" && dir.parent().is_some_and(|parent| parent.name() == "raft");
         let warning = if is_of_one_server { None } else { clusters::keep_one_cluster(&mut snapshots) };
         let located = Located::new(Store::None(dir.shown()), snapshots, remarks);
-        return Ok(Located { warnings: Vec::from_iter(warning), ..located });
+        return Ok(Located { warnings: warning.into_iter().collect(), ..located });
     }
     match search(dir, remarks)? {
         SearchResult::Opened(located) => Ok(*located),

@@ -90,7 +90,7 @@ pub(super) fn choose(
     warnings: &mut Vec<String>,
 ) -> Result<Option<LooseFile>, EvidenceError> {
     let is_alone = files.len() == 1;
-    let mut found = Vec::from_iter(files.into_iter().filter_map(Candidate::recognise));
+    let mut found: Vec<_> = files.into_iter().filter_map(Candidate::recognise).collect();
     found.retain(|candidate| !has_snapshots || candidate.content >= Content::JsonLog);
     let foreign = clusters::remove_other_clusters(&mut found, |candidate| candidate.backup.as_ref().map(Into::into));
     found.sort_by_key(|candidate| std::cmp::Reverse(candidate.content));

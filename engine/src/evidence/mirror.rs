@@ -91,13 +91,17 @@ impl Mirror {
     }
 
     pub fn hold_snapshots_from(&mut self, first: Index) {
-        self.snapshots.iter_mut().for_each(|mirrored| mirrored.is_held |= mirrored.snapshot.info().index >= first);
+        for mirrored in &mut self.snapshots {
+            mirrored.is_held |= mirrored.snapshot.info().index >= first;
+        }
     }
 
     /// Releases older entries and snapshots.
     pub fn release_before(&mut self, first: Index) {
         self.spool.retain(first..=Index(u64::MAX));
-        self.snapshots.iter_mut().for_each(|mirrored| mirrored.is_held &= mirrored.snapshot.info().index >= first);
+        for mirrored in &mut self.snapshots {
+            mirrored.is_held &= mirrored.snapshot.info().index >= first;
+        }
     }
 
     /// After an error, the next refresh continues where this one ended.
@@ -121,7 +125,8 @@ impl Mirror {
         self.merge_snapshots(std::mem::take(&mut found.snapshots));
         self.doubts.extend_from_slice(found.store.doubts());
         self.files.remember(found, self.window.store);
-        (self.files.last_read, self.refreshed_bytes) = (modified, self.spool.bytes());
+        self.files.last_read = modified;
+        self.refreshed_bytes = self.spool.bytes();
         Ok(())
     }
 
@@ -179,10 +184,13 @@ impl Mirror {
     fn compare(&self, found: &Located, ours: Position, theirs: Position) -> Result<Option<Departure>, EvidenceError> {
         let log = found.store.log().unwrap_or(&NoLog);
         let first_of = |bounds: IndexSpan| bounds.unwrap_or_default().0;
-        let (our_first, their_first) = (first_of(self.spool.bounds()), first_of(log.bounds()));
+        let our_first = first_of(self.spool.bounds());
+        let their_first = first_of(log.bounds());
         // Each store keeps its own term, so the terms of two stores can fall, or repeat with other entries.
         let is_other_store = self.has_changed_store(found) || found.retired.is_some();
-        let (mut next, mut overwritten, mut shares_entry) = (theirs.0, None, None);
+        let mut next = theirs.0;
+        let mut overwritten = None;
+        let mut shares_entry = None;
         while let Some(own) = self.spool.at_or_before(next).filter(|own| own.index >= their_first.max(Index(1))) {
             let mut other = None;
             log.entries(own.index..=own.index, &mut |record| other = Some(EntryMark::of(&record)))?;
@@ -220,11 +228,13 @@ impl Mirror {
 
     fn copy_all(&mut self, found: &mut Located) -> Result<(), EvidenceError> {
         found.check_log_reaches_snapshots();
-        let (spool, fills) = (Spool::default(), found.fills());
+        let spool = Spool::default();
+        let fills = found.fills();
         let (window, doubts) = found.window(&fills);
         spool.extend(&found.joined(fills), Index(u64::MAX), None)?;
         spool.doubt(doubts);
-        (self.spool, self.window) = (Arc::new(spool), window);
+        self.spool = Arc::new(spool);
+        self.window = window;
         Ok(())
     }
 
@@ -243,7 +253,8 @@ impl Mirror {
             (self.window, _) = window::of(&found.store, Remarks::default());
             self.new_store = Some(self.window.path.clone());
         }
-        let (end, mut lost) = (self.last(), None);
+        let end = self.last();
+        let mut lost = None;
         if let Some(snapshot) = found.snapshots.iter().find(|s| first > end && s.info().index.next() == first) {
             let info = snapshot.info();
             let is_new_term = at_or_after(log, first).is_some_and(|(_, term)| term > info.term);
@@ -254,7 +265,8 @@ impl Mirror {
             if info.index > end.next() && snapshot.last_write() <= end {
                 let detail =
                     format!("the server deleted entries {} to {} before they were read", end.next(), info.index);
-                let (first, last) = (Some(end.next()), Some(info.index));
+                let first = Some(end.next());
+                let last = Some(info.index);
                 lost = Some(Damage { first, last, offset: Some(0), ..Damage::somewhere(detail) });
             }
         }

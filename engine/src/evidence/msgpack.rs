@@ -217,7 +217,9 @@ impl<'a> Reader<'a> {
     /// distinguish most type bytes, because a predicted branch is faster than a table lookup.
     fn pass(&mut self, values: u64) -> Result<usize> {
         let early = DecodeError::Eof { at: self.buf.len() };
-        let (mut pos, mut left, mut containers) = (self.pos, values, 0);
+        let mut pos = self.pos;
+        let mut left = values;
+        let mut containers = 0;
         while left > 0 {
             left -= 1;
             match *self.buf.get(pos).ok_or(early)? {
@@ -226,7 +228,9 @@ impl<'a> Reader<'a> {
                 // Small containers and numbers are common enough to avoid a call for them.
                 head @ 0x80..=0x9f => {
                     let items = u64::from(head & 0x0f) << u8::from(head < 0x90);
-                    (pos, left, containers) = (pos + 1, left + items, containers + 1);
+                    pos += 1;
+                    left += items;
+                    containers += 1;
                     if items > (self.buf.len() - pos) as u64 {
                         return Err(early);
                     }

@@ -297,7 +297,8 @@ pub fn open_tar(file: &File, remarks: &mut Remarks) -> io::Result<Parcel> {
         };
         let Some(path) = path else { continue };
         let name = format!("{}/{path}", file.path());
-        let (start, len) = (entry.raw_file_position(), entry.size());
+        let start = entry.raw_file_position();
+        let len = entry.size();
         // Files with holes claim a size that nothing stands for; what is as large as it says is read in place.
         if holes.is_some() || kind.is_gnu_sparse() {
             claimed = holes.as_ref().map_or(len, |holes| holes.size).saturating_add(claimed);
@@ -344,7 +345,9 @@ struct Holes {
 
 impl Holes {
     fn of<R: Read>(entry: &mut tar::Entry<'_, R>) -> Option<Self> {
-        let (mut major, mut name, mut size) = (false, None, None);
+        let mut major = false;
+        let mut name = None;
+        let mut size = None;
         for field in entry.pax_extensions().ok()??.flatten() {
             match (field.key(), field.value()) {
                 (Ok("GNU.sparse.major"), Ok(value)) => major = value == "1",
@@ -368,7 +371,8 @@ impl Holes {
         let (count, mut at) = number()?;
         let mut runs = Vec::new();
         for _ in 0..count {
-            let (offset, (len, behind)) = (number()?.0, number()?);
+            let offset = number()?.0;
+            let (len, behind) = number()?;
             runs.push((offset, len));
             at = behind;
         }

@@ -139,7 +139,8 @@ fn join(path: &str, name: &str) -> String {
 fn list_disk(path: &std::path::Path) -> Vec<(String, DirEntry)> {
     let Ok(entries) = fs::read_dir(path) else { return Vec::new() };
     let entry = |entry: fs::DirEntry| {
-        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+        let path = entry.path();
+        let name = entry.file_name().to_string_lossy().into_owned();
         if fs::symlink_metadata(&path).ok()?.is_dir() {
             return Some((name, DirEntry::Dir(Dir::Disk(path))));
         }

@@ -41,7 +41,9 @@ impl Product {
     /// One request of Nomad outweighs all other signs.
     pub fn of_log(log: &dyn Log) -> Option<Self> {
         let (first, last) = log.bounds()?;
-        let (mut found, mut commands, mut like_vault) = (None, 0, 0);
+        let mut found = None;
+        let mut commands = 0;
+        let mut like_vault = 0;
         // The next scan reports a log that cannot be read.
         let _ = log.scan(first..=last, &mut |scanned| {
             if let Scanned::Entry(record) = scanned

@@ -53,7 +53,8 @@ impl View {
         if let Some(name) = mend_name(&mut buckets) {
             doubts.push(format!("the name of a bucket is damaged: {name:?} is read as {LOGS:?}"));
         }
-        let (logs, conf) = (buckets.root(LOGS), buckets.root(CONF));
+        let logs = buckets.root(LOGS);
+        let conf = buckets.root(CONF);
         if is_foreign(&buckets) {
             return Err(foreign(bolt, &buckets));
         }
@@ -80,7 +81,8 @@ impl View {
     /// What `take` makes of an entry, if the log holds it; or why it cannot be read.
     fn find<T>(&self, index: Index, take: impl Fn(Record<'_>) -> T) -> Result<Result<Option<T>, String>, WalkError> {
         let Some(root) = self.logs else { return Ok(Ok(None)) };
-        let (key, mut found) = (index.0.to_be_bytes(), Ok(None));
+        let key = index.0.to_be_bytes();
+        let mut found = Ok(None);
         self.walk(root, Some(&key), &mut |met| {
             match met {
                 TreeEvent::Lost(lost) => found = Err(lost.reason),
@@ -104,7 +106,9 @@ impl View {
     /// damage was met.
     fn extent(&self, from: Option<&[u8]>, one_page: bool) -> Result<(IndexSpan, bool), WalkError> {
         let Some(root) = self.logs else { return Ok((None, false)) };
-        let (mut found, mut page, mut damaged) = (None, 0, false);
+        let mut found = None;
+        let mut page = 0;
+        let mut damaged = false;
         self.walk(root, from, &mut |met| {
             match met {
                 TreeEvent::Item(item) if one_page && found.is_some() && item.page != page => {
@@ -172,7 +176,8 @@ impl RaftDb {
     /// The leaf pages of which every element is an entry of the log. What such a page holds needs no
     /// carving; a page with something else on it may hold more than the log tells.
     pub fn whole_pages(&self) -> PageSet {
-        let (mut whole, mut others) = (PageSet::default(), PageSet::default());
+        let mut whole = PageSet::default();
+        let mut others = PageSet::default();
         let view = &self.opened;
         let Some(root) = view.logs else { return whole };
         // Beside a writing server or past damage the set is smaller, and more is carved and compared.
@@ -241,7 +246,8 @@ impl Log for RaftDb {
         if range.is_empty() {
             return Ok(());
         }
-        let (start, end) = (*range.start(), *range.end());
+        let start = *range.start();
+        let end = *range.end();
         let inside = self.bounds.is_some_and(|(first, _)| start > first);
         let mut view = self.newest();
         let sequence = Sequence::new(inside.then_some(start), end, sink);
@@ -251,7 +257,8 @@ impl Log for RaftDb {
         }
         for _ in 0..ATTEMPTS {
             let Some(root) = view.logs else { return Ok(()) };
-            let (mut broken, before) = (false, pass.start);
+            let mut broken = false;
+            let before = pass.start;
             let from = before.0.to_be_bytes();
             let walked = view.walk(root, Some(&from), &mut |met| {
                 // The page on which the start lies may begin before it.
@@ -404,9 +411,10 @@ fn meta_remarks(bolt: &Bolt) -> Remarks {
     for (n, page) in bolt.metas().pages.iter().enumerate() {
         let Err(error) = page else { continue };
         let text = format!("meta page {n} is not valid: {error}; the other one is used");
-        match bolt.is_older(n) {
-            true => remarks.notes.push(text),
-            false => remarks.doubts.push(format!("{text}, and the newest entries may be missing")),
+        if bolt.is_older(n) {
+            remarks.notes.push(text);
+        } else {
+            remarks.doubts.push(format!("{text}, and the newest entries may be missing"));
         }
     }
     remarks

@@ -61,7 +61,8 @@ impl Relocator {
         let Some(earlier) = self.wal.as_deref().filter(|earlier| wal::is_wal(&earlier.dir)) else {
             return Ok(locate(&target, self.numbers)?);
         };
-        let (mut remarks, parent) = (Remarks::default(), earlier.dir.parent());
+        let mut remarks = Remarks::default();
+        let parent = earlier.dir.parent();
         // Nomad's own places come first, in case the earlier log was found where somebody had moved it.
         let above = parent.clone().filter(|_| earlier.dir.shown() != self.path.display().to_string());
         for raft in raft_dirs(&Dir::Disk(target)).chain(above) {

@@ -43,7 +43,7 @@ pub struct FileReservation(Arc<[PathBuf]>);
 
 impl FileReservation {
     pub fn new(paths: impl IntoIterator<Item = PathBuf>) -> Self {
-        let paths = Arc::from_iter(paths);
+        let paths: Arc<[_]> = paths.into_iter().collect();
         let mut reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner);
         reserved.retain(|paths| paths.strong_count() > 0);
         reserved.push(Arc::downgrade(&paths));
@@ -56,8 +56,8 @@ impl FileReservation {
 }
 
 pub fn is_reserved(path: &Path) -> bool {
-    let reserved =
-        Vec::from_iter(RESERVED.lock().unwrap_or_else(PoisonError::into_inner).iter().filter_map(Weak::upgrade));
+    let reserved: Vec<_> =
+        RESERVED.lock().unwrap_or_else(PoisonError::into_inner).iter().filter_map(Weak::upgrade).collect();
     if reserved.is_empty() {
         return false;
     }

@@ -56,7 +56,8 @@ impl Evidence {
     /// Whether the empty entry at `index` is that of a restore, rather than that of an election.
     #[doc(hidden)]
     pub fn ends_restore(&self, index: Index) -> bool {
-        let (mut run_start, mut expected) = (index, None);
+        let mut run_start = index;
+        let mut expected = None;
         let _ = self.log.entries(Index(index.0.saturating_sub(MOST_WAITING))..=index, &mut |record| {
             if expected.replace(record.index.next()) != Some(record.index) {
                 run_start = record.index;
@@ -109,7 +110,9 @@ impl Evidence {
         if !self.log.facts().may_have_noop_in(&range) {
             return None;
         }
-        let (mut expected, mut first_term, mut found) = (index.next(), None, None);
+        let mut expected = index.next();
+        let mut first_term = None;
+        let mut found = None;
         // A log that cannot be read proves no restore, and the next scan reports the error.
         let _ = self.log.scan(range, &mut |scanned| {
             let Scanned::Entry(record) = scanned else { return ControlFlow::Continue(()) };
@@ -127,7 +130,8 @@ impl Evidence {
     }
 
     fn is_election(&self, empty: &EmptyEntry) -> bool {
-        let (next, mut found) = (empty.index.next(), false);
+        let next = empty.index.next();
+        let mut found = false;
         let _ = self.log.entries(next..=next, &mut |record| {
             let delay = record.appended_at.zip(empty.appended_at).map(|(later, first)| later.duration_since(first));
             found = record.kind == LogType::Barrier && delay.is_none_or(|delay| delay < BARRIER_DELAY);
@@ -159,7 +163,8 @@ impl Evidence {
 fn entry_before(log: &dyn Log, index: Index) -> Option<Position> {
     let at_or_after = |from: Index| at_or_after(log, from).filter(|(found, _)| *found < index);
     // Most restores skip one index.
-    let (mut found, mut end) = (at_or_after(index.prev()).or_else(|| at_or_after(Index(0)))?, index);
+    let mut found = at_or_after(index.prev()).or_else(|| at_or_after(Index(0)))?;
+    let mut end = index;
     while found.0.next() < end {
         let middle = Index(found.0.0.midpoint(end.0));
         match at_or_after(middle) {

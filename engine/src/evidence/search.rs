@@ -219,7 +219,7 @@ impl Findings {
                 })
             }
             several => {
-                let names = Vec::from_iter(several.iter().map(Dir::shown)).join(", ");
+                let names = several.iter().map(Dir::shown).collect::<Vec<_>>().join(", ");
                 let detail = format!("it holds several debug bundles; give one of {names}");
                 Err(EvidenceError::NotEvidence { path: root.shown(), detail })
             }

@@ -138,7 +138,8 @@ impl<'s> Sequence<'s> {
 
     /// Tells all that is missing up to and including `upto`.
     fn flush(&mut self, upto: Index) -> ControlFlow<()> {
-        let (bad, holes) = (std::mem::take(&mut self.bad), std::mem::take(&mut self.holes));
+        let bad = std::mem::take(&mut self.bad);
+        let holes = std::mem::take(&mut self.holes);
         if bad.is_empty() && holes.is_empty() && self.next.is_none_or(|next| next > upto) {
             return ControlFlow::Continue(());
         }
@@ -173,7 +174,8 @@ impl<'s> Sequence<'s> {
 
     /// Tells what is left where no later entry says how far it reaches.
     fn flush_tail(&mut self) -> ControlFlow<()> {
-        let (mut bad, holes) = (std::mem::take(&mut self.bad), std::mem::take(&mut self.holes));
+        let mut bad = std::mem::take(&mut self.bad);
+        let holes = std::mem::take(&mut self.holes);
         bad.sort_by_key(|bad| bad.key);
         for bad in bad {
             let expected = |index: &Index| self.next.is_none_or(|next| *index == next);
@@ -230,15 +232,19 @@ mod tests {
         let mut sequence = Sequence::new(next.map(Index), Index(end), sink);
         let flow = met.iter().try_for_each(|met| match *met {
             Entry(index) => {
-                let (index, kind) = (Index(index), LogType::Noop);
+                let index = Index(index);
+                let kind = LogType::Noop;
                 sequence.entry(Record { index, term: Term(1), kind, data: &[], appended_at: None })
             }
             Bad(key, inner) => {
-                let (kind, key, inner) = (DamageKind::KeyMismatch, Some(Index(key)), inner.map(Index));
+                let kind = DamageKind::KeyMismatch;
+                let key = Some(Index(key));
+                let inner = inner.map(Index);
                 sequence.bad(BadEntry { kind, key, inner, offset: 0, detail: String::new() })
             }
             Hole(first, last) => {
-                let (first, last) = (first.map(Index), last.map(Index));
+                let first = first.map(Index);
+                let last = last.map(Index);
                 sequence.hole(Damage { first, last, ..Damage::somewhere("page 7 is gone".into()) });
                 ControlFlow::Continue(())
             }

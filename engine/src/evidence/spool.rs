@@ -124,8 +124,9 @@ impl Spool {
         if first > last {
             return Ok(());
         }
-        let (mut content, mut written) = (self.content_mut(), Ok(()));
-        content.doubts = Vec::from_iter(lost);
+        let mut content = self.content_mut();
+        let mut written = Ok(());
+        content.doubts = lost.into_iter().collect();
         log.scan(first..=last, &mut |scanned| {
             match scanned {
                 Scanned::Entry(record) => written = content.push(&record),
@@ -149,7 +150,9 @@ impl Spool {
         let Content { entries, bytes, terms, .. } = &mut *content;
         *bytes = entries.iter().map(|entry| entry.len as u64).sum();
         terms.clear();
-        entries.iter().for_each(|entry| extend_terms(terms, entry.mark.index, entry.mark.term));
+        for entry in entries.iter() {
+            extend_terms(terms, entry.mark.index, entry.mark.term);
+        }
     }
 
     pub fn bytes(&self) -> u64 {

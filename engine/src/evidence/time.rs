@@ -142,7 +142,8 @@ impl fmt::Display for GoTime {
         if self.zone == 0 {
             return f.write_str("Z");
         }
-        let (sign, minutes) = (if self.zone < 0 { '-' } else { '+' }, self.zone.unsigned_abs() / 60);
+        let sign = if self.zone < 0 { '-' } else { '+' };
+        let minutes = self.zone.unsigned_abs() / 60;
         write!(f, "{sign}{:02}:{:02}", minutes / 60, minutes % 60)
     }
 }
@@ -205,7 +206,8 @@ mod tests {
     #[test]
     fn msgpacks_own_timestamps_are_read_by_their_length() {
         let want = "2026-02-03T03:45:00.113Z";
-        let (seconds, nanos) = (1_770_090_300u64, 113_000_000u64);
+        let seconds = 1_770_090_300u64;
+        let nanos = 113_000_000u64;
         let eight = (nanos << 34 | seconds).to_be_bytes();
         let twelve = [&(nanos as u32).to_be_bytes()[..], &(seconds as i64).to_be_bytes()].concat();
         assert_eq!(GoTime::from_raw(&eight).unwrap().to_string(), want);

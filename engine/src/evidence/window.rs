@@ -134,7 +134,8 @@ fn term_spans(log: &dyn Log, notes: &mut Vec<String>) -> Vec<TermSpan> {
             break;
         }
         // Invariant: `low` is of this term, and the first entry at or after `high` is of a later one.
-        let (mut low, mut high) = (first_index, last);
+        let mut low = first_index;
+        let mut high = last;
         let mut next = (last, last_term);
         while low.next() < high {
             let middle = Index(low.0 + (high.0 - low.0) / 2);

@@ -200,7 +200,8 @@ impl Volume {
 
     /// Takes a claim, or moves one on its way out. The error says why it cannot.
     pub(super) fn claim(&mut self, alloc: &Id, alloc_exists: bool, claim: &CsiVolumeClaim<'_>) -> Result<(), String> {
-        let (ours, asked) = (&*self.attachment_mode, &*claim.attachment_mode);
+        let ours = &*self.attachment_mode;
+        let asked = &*claim.attachment_mode;
         if self.capabilities.is_empty() && !self.access_mode.is_empty() && !ours.is_empty() {
             self.capabilities.push((self.attachment_mode.clone(), self.access_mode.clone()));
         }

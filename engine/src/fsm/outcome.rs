@@ -77,9 +77,10 @@ impl Outcome {
         let reason = self.reason()?;
         let advice =
             if matches!(self, Outcome::UnknownType { .. }) { ": run a version that knows the type" } else { "" };
-        Some(match self.crashes() {
-            true => format!("{reason}; a Nomad {} server crashes on it{advice}", rules.version),
-            false => reason,
+        Some(if self.crashes() {
+            format!("{reason}; a Nomad {} server crashes on it{advice}", rules.version)
+        } else {
+            reason
         })
     }
 

@@ -215,7 +215,8 @@ impl Txn<'_> {
     /// A record of the tables that share [`TableRow`].
     fn restore_row(&mut self, kind: u8, value: &[u8]) -> Decoded<()> {
         let head: RecordBody<'_> = read(value)?;
-        let (in_namespace, named) = (|id: &str| RowKey::new(&*head.namespace, id), global(&head.name));
+        let in_namespace = |id: &str| RowKey::new(&*head.namespace, id);
+        let named = global(&head.name);
         let (table, key) = match kind {
             6 => (TableName::PeriodicLaunches, in_namespace(&head.id)),
             8 => (TableName::VaultAccessors, global(&head.accessor)),
@@ -281,7 +282,8 @@ impl Txn<'_> {
                 let body: SubmissionBody<'_> = read(value)?;
                 let before = self.state.row(table, key).and_then(|row| row.submissions());
                 let mut rows = before.cloned().unwrap_or_default();
-                let (job_modify_index, origin) = (Index(body.job_modify_index), self.origin(body.at));
+                let job_modify_index = Index(body.job_modify_index);
+                let origin = self.origin(body.at);
                 rows.push(Submission { version: body.version, job_modify_index, origin });
                 rows.sort_by_key(|s| Reverse((s.job_modify_index, s.version)));
                 Detail::Submissions(rows)

@@ -44,7 +44,7 @@ impl Fsm {
 
     /// Returns the versions that it stands for, oldest first.
     pub(crate) fn versions(&self) -> Vec<Version> {
-        let mut versions = Vec::from_iter(self.rivals.iter().map(|rival| rival.rules.version));
+        let mut versions: Vec<_> = self.rivals.iter().map(|rival| rival.rules.version).collect();
         versions.push(self.rules.version);
         versions.sort();
         versions

@@ -43,7 +43,9 @@ impl Txn<'_> {
         let Some(parent) = child.parent() else { return };
         let Some(summary) = self.state.summary(&parent) else { return };
         self.write_summary(&parent, Summary { children: Some(after), ..Summary::clone(summary) });
-        let (child, old, new) = (child.key.clone(), old.clone(), new.clone());
+        let child = child.key.clone();
+        let old = old.clone();
+        let new = new.clone();
         self.state.moves.push(CountMove { parent, child, old, new, purged, after });
     }
 

@@ -431,7 +431,8 @@ fn before_1_9_a_child_shares_the_scaling_policy_of_its_parent() {
 #[test]
 fn before_1_8_a_purge_moves_the_index_of_allocations_only_if_it_deletes_some() {
     for (allocs, index) in [(vec![], 11), (vec![alloc("a", "shop", "g")], 12)] {
-        let (mut server, job) = (Server::new("1.7.7"), job(json!({"Name": "g", "Count": 1})));
+        let mut server = Server::new("1.7.7");
+        let job = job(json!({"Name": "g", "Count": 1}));
         server.register(&job);
         server.place(&job, &allocs);
         server.apply(5, deregister(true));
@@ -787,7 +788,7 @@ fn a_filter_is_in_doubt_unless_it_matches_as_many_as_the_leader_counted() {
 fn matches_that_a_page_token_skips_raise_no_doubt() {
     for (last_limit, doubt) in [(2, None), (1, Some(ReplayDoubt::MoreMatches { limit: 1 }))] {
         let mut server = Server::new("2.0.5");
-        let evals = Vec::from_iter((0..2 * 728 + 2).map(|i| json!({"ID": format!("{i:04}"), "JobID": "web"})));
+        let evals: Vec<_> = (0..2 * 728 + 2).map(|i| json!({"ID": format!("{i:04}"), "JobID": "web"})).collect();
         let page = |limit: i64, token: &str| json!({"Filter": "JobID == web", "PerPage": limit, "NextToken": token});
         server.apply(6, json!({"Evals": evals}));
         server.apply(30, json!({"Config": {"PauseEvalBroker": true}}));

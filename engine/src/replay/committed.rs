@@ -51,7 +51,8 @@ pub fn by_snapshots(evidence: &Evidence) -> Index {
 
 /// The last entry that is proven to be committed: `known` from elsewhere, or by the log's own entries; 0 if none is.
 pub fn proven(evidence: &Evidence, known: Index) -> Result<Index, EvidenceError> {
-    let (mut found, terms) = (known, &evidence.window.terms);
+    let mut found = known;
+    let terms = &evidence.window.terms;
     evidence.log.entries(Index(0)..=Index(u64::MAX), &mut |record| {
         let message = (record.kind == LogType::Command).then(|| Message::read(record.data)).flatten();
         let term = || terms.iter().find(|span| span.term == record.term).map(|span| span.first_index);
@@ -129,7 +130,8 @@ pub(super) fn unproven_up_to(evidence: &Evidence, end: Index, known: Index) -> R
 }
 
 pub(super) fn left_out(path: &str, range: &RangeInclusive<Index>) -> String {
-    let (first, last) = (range.start(), range.end());
+    let first = range.start();
+    let last = range.end();
     let count = last.0 - first.0 + 1;
     format!("{path}: entries {first} to {last} ({count}) are left out: nothing proves that they were committed")
 }

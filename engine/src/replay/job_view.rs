@@ -49,12 +49,18 @@ type WrittenRows<'n> = (Option<&'n NetRow<'n, JobKey, Job>>, Option<&'n NetRow<'
 /// The jobs that an entry changed, in order, each with its view after it; `None` where it is gone.
 pub fn changed_jobs(entry: &Replayed<'_>) -> Vec<(JobKey, Option<JobView>)> {
     let mut touched: BTreeMap<&JobKey, WrittenRows<'_>> = BTreeMap::new();
-    entry.net.jobs.iter().for_each(|row| touched.entry(row.key).or_default().0 = Some(row));
-    entry.net.summaries.iter().for_each(|row| touched.entry(row.key).or_default().1 = Some(row));
+    for row in &entry.net.jobs {
+        touched.entry(row.key).or_default().0 = Some(row);
+    }
+    for row in &entry.net.summaries {
+        touched.entry(row.key).or_default().1 = Some(row);
+    }
     let changed = touched.into_iter().filter_map(|(key, (job_row, summary_row))| {
-        let (job, summary) = (entry.state.job(key), entry.state.summary(key));
+        let job = entry.state.job(key);
+        let summary = entry.state.summary(key);
         let after = JobView::of(job.map(|j| &**j), summary.map(|s| &**s));
-        let (job, summary) = (job_row.map_or(job, |row| row.before), summary_row.map_or(summary, |row| row.before));
+        let job = job_row.map_or(job, |row| row.before);
+        let summary = summary_row.map_or(summary, |row| row.before);
         let before = JobView::of(job.map(|j| &**j), summary.map(|s| &**s));
         (before != after).then(|| (key.clone(), after))
     });

@@ -161,7 +161,9 @@ impl ReplaySource {
     #[doc(hidden)]
     pub fn open_unverified(path: &Path, mut notes: impl Notes) -> Result<Self, EvidenceError> {
         let evidence = open(path)?;
-        evidence.window.notes.iter().for_each(|n| notes.note(n.as_str()));
+        for n in &evidence.window.notes {
+            notes.note(n.as_str());
+        }
         Ok(ReplaySource { proven: Index(0), evidence, altered: Vec::new() })
     }
 
@@ -170,7 +172,9 @@ impl ReplaySource {
         let evidence = &mut self.evidence;
         let proven = committed::proven(evidence, self.proven.max(committed::by_snapshots(evidence)))?;
         let unproven = committed::unproven_before_gaps(evidence);
-        unproven.iter().for_each(|range| notes.note(committed::left_out(&evidence.window.path, range)));
+        for range in &unproven {
+            notes.note(committed::left_out(&evidence.window.path, range));
+        }
         evidence.omit(unproven);
         let Some((first, last)) = evidence.log.bounds() else { return Ok(()) };
         let path = &evidence.window.path;
@@ -275,11 +279,15 @@ impl Replay {
     pub fn run(&mut self, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), EvidenceError> {
         self.run_to(self.range.1, subscribers)?;
         for damage in self.snapshots.damage().cloned().map(Damage::somewhere) {
-            subscribers.iter_mut().for_each(|subscriber| subscriber.damage(&damage));
+            for subscriber in subscribers.iter_mut() {
+                subscriber.damage(&damage);
+            }
         }
         for why in self.evidence.snapshots.iter().filter_map(|snapshot| snapshot.damage()) {
             let damage = Damage::somewhere(format!("a snapshot cannot be compared with the replay: {why}"));
-            subscribers.iter_mut().for_each(|subscriber| subscriber.damage(&damage));
+            for subscriber in subscribers.iter_mut() {
+                subscriber.damage(&damage);
+            }
             self.reached.passed.push(damage);
         }
         let log = &*self.evidence.log;
@@ -288,7 +296,9 @@ impl Replay {
             return Ok(());
         }
         for damage in evidence::damage_outside(log, self.base.index().next())? {
-            subscribers.iter_mut().for_each(|subscriber| subscriber.damage(&damage));
+            for subscriber in subscribers.iter_mut() {
+                subscriber.damage(&damage);
+            }
             match (damage.kind, damage.first) {
                 // Before the base: no state that was replayed depends on it.
                 (_, Some(index)) if index <= self.base.index() => {}
@@ -388,7 +398,7 @@ impl Replay {
             None => self.again(None)?.0,
         };
         self.reached =
-            Reached { index, term, passed: Vec::from_iter(self.missing_at_end.clone()), ..Reached::default() };
+            Reached { index, term, passed: self.missing_at_end.clone().into_iter().collect(), ..Reached::default() };
         Ok(())
     }
 

@@ -134,7 +134,8 @@ impl LogMoment {
     }
 
     fn last(self, times: &LogTimes, bounds: EntryBounds, notes: impl Notes) -> Result<Index, Error> {
-        let (EntryBounds { first, oldest, .. }, last) = (bounds, times.last);
+        let EntryBounds { first, oldest, .. } = bounds;
+        let last = times.last;
         let found = match self {
             LogMoment::At(n) if n > last.0 => {
                 return Err(Error::Usage(format!("there is no entry {n}; the last one is {last}{}", unix_hint(n))));
@@ -180,7 +181,8 @@ impl LogMoment {
     /// The first entry of a range that starts at this moment. It can be before `bounds`. `None` if all entries are
     /// older.
     fn first(self, times: &LogTimes, bounds: EntryBounds, mut notes: impl Notes) -> Result<Option<Index>, Error> {
-        let (EntryBounds { first, oldest, .. }, last) = (bounds, times.last);
+        let EntryBounds { first, oldest, .. } = bounds;
+        let last = times.last;
         let from = match self {
             LogMoment::At(n) if n <= last.0 => Index(n),
             LogMoment::At(_) => self.last(times, bounds, ())?,
@@ -319,7 +321,8 @@ impl Range {
         bounds: EntryBounds,
         mut notes: impl Notes,
     ) -> Result<IndexSpan, Error> {
-        let (oldest, last) = (bounds.oldest, times.last);
+        let oldest = bounds.oldest;
+        let last = times.last;
         for day in self.ends().filter(|end| matches!(end, LogMoment::Day { .. })) {
             notes.note(format!("{day} is {}, counted from the last entry", times.of(day)?));
         }

@@ -188,8 +188,8 @@ impl VersionStretch {
         let matters = |dissent: &&Dissent| {
             self.is_guess || dissent.entries.iter().any(|(_, kind)| *kind != DissentKind::JobStatus)
         };
-        let rivals = BTreeSet::from_iter(self.dissents.iter().filter(matters).flat_map(|dissent| &dissent.versions));
-        (!rivals.is_empty()).then(|| ranges(&Vec::from_iter(rivals.into_iter().copied())))
+        let rivals: BTreeSet<_> = self.dissents.iter().filter(matters).flat_map(|dissent| &dissent.versions).collect();
+        (!rivals.is_empty()).then(|| ranges(&rivals.into_iter().copied().collect::<Vec<_>>()))
     }
 
     fn differs_only_in_job_status(&self) -> bool {
@@ -310,7 +310,8 @@ pub struct Chosen {
 impl Chosen {
     pub fn new(rules: Rules, from: RulesFrom) -> Self {
         let version = rules.version;
-        let (fitting, dissents) = (vec![version], Vec::new());
+        let fitting = vec![version];
+        let dissents = Vec::new();
         let terms = Vec::new();
         let all = VersionStretch {
             first_index: Index(0),
@@ -355,7 +356,7 @@ impl Chosen {
     /// If the version is a guess, returns those that would answer differently, separated by spaces.
     #[doc(hidden)]
     pub fn rivals_of_guess(&self) -> Option<String> {
-        let rivals = Vec::from_iter(self.also_possible.iter().map(ToString::to_string));
+        let rivals: Vec<_> = self.also_possible.iter().map(ToString::to_string).collect();
         (self.is_guess() && !rivals.is_empty()).then(|| rivals.join(" "))
     }
 
@@ -406,7 +407,8 @@ impl Chosen {
         if self.stretches.len() > 1 {
             notes.note(format!("the servers changed their version: Nomad {}", self.versions()));
         }
-        let doubts = if notes.wants_details() { self.doubts() } else { Vec::from_iter(self.brief_doubt()) };
+        let doubts =
+            if notes.wants_details() { self.doubts() } else { self.brief_doubt().into_iter().collect::<Vec<_>>() };
         for (stretch, doubt) in doubts {
             if stretch.differs_only_in_job_status() {
                 notes.note_on_job_status(doubt);
@@ -447,7 +449,7 @@ impl Chosen {
 /// The rules in use, and which others would answer differently.
 impl fmt::Display for Chosen {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let doubts = Vec::from_iter(self.doubts().into_iter().map(|(_, doubt)| doubt));
+        let doubts: Vec<_> = self.doubts().into_iter().map(|(_, doubt)| doubt).collect();
         match doubts.as_slice() {
             [] => write!(f, "replaying as Nomad {}", self.versions()),
             _ => f.write_str(&doubts.join("; ")),

@@ -72,7 +72,12 @@ impl ReplaySource {
             submissions: SubmissionTrail::at_base(fsm.state(), index),
             unused: UnusedEntries::new(evidence.log.facts().json.is_some(), !matches!(base, Base::Nothing(_))),
             fsm,
-            reached: Reached { index, term, passed: Vec::from_iter(missing_at_end.clone()), ..Reached::default() },
+            reached: Reached {
+                index,
+                term,
+                passed: missing_at_end.clone().into_iter().collect(),
+                ..Reached::default()
+            },
             evidence: Arc::new(evidence),
             proven,
             altered,

@@ -97,7 +97,9 @@ pub fn at(
 ) -> Result<(Fsm, Position), EvidenceError> {
     let mut cache = SnapshotCache::default();
     let started = under(&Chosen::new(rules.clone(), RulesFrom::Flag), evidence, base, &mut cache, &mut notes)?;
-    cache.damage().for_each(|damage| notes.warn(damage));
+    for damage in cache.damage() {
+        notes.warn(damage);
+    }
     Ok(started)
 }
 

@@ -211,7 +211,8 @@ impl Reached {
     }
 
     pub(super) fn add_entry(&mut self, record: &Record<'_>, outcome: &Outcome) {
-        (self.index, self.term) = (record.index, record.term);
+        self.index = record.index;
+        self.term = record.term;
         match outcome {
             Outcome::Undecodable(_) | Outcome::Empty => self.undecodable.push(record.index),
             Outcome::UnknownType { ignored: false } => {
@@ -225,7 +226,9 @@ impl Reached {
     /// Adds what a further run came to.
     pub(super) fn go_on_to(&mut self, next: Reached) {
         let Reached { index, term, stopped_by, passed, undecodable, unknown_type, enterprise } = next;
-        (self.index, self.term, self.stopped_by) = (index, term, stopped_by);
+        self.index = index;
+        self.term = term;
+        self.stopped_by = stopped_by;
         self.passed.extend(passed);
         self.undecodable.extend(undecodable);
         self.unknown_type.extend(unknown_type);
@@ -267,7 +270,9 @@ pub fn replay(
     checkpoints: &mut dyn Checkpoints,
     subscribers: &mut [&mut dyn Subscriber],
 ) -> Result<Reached, EvidenceError> {
-    subscribers.iter_mut().for_each(|s| s.base(fsm.state(), base.0, base.1));
+    for s in subscribers.iter_mut() {
+        s.base(fsm.state(), base.0, base.1);
+    }
     resume(log, fsm, base, last, checkpoints, subscribers)
 }
 
@@ -293,14 +298,18 @@ pub(super) fn resume(
             Some((state, index, term)) if is_restore && hole.last == Some(index) => {
                 let before = fsm.go_on_from(state);
                 let restored = Rebased { before: &before, state: fsm.state(), index, term, differences: &[] };
-                subscribers.iter_mut().for_each(|s| s.restore(restored));
-                (reached.index, reached.term) = (index, term);
+                for s in subscribers.iter_mut() {
+                    s.restore(restored);
+                }
+                reached.index = index;
+                reached.term = term;
                 continue;
             }
             Some((state, index, term)) if checkpoints.is_harmless(&hole) => {
                 reached.passed.extend(unreplayed::scan(log, reached.index.next()..=index, subscribers)?);
                 go_on_from((state, index, term), &[], fsm, subscribers);
-                (reached.index, reached.term) = (index, term);
+                reached.index = index;
+                reached.term = term;
                 continue;
             }
             snapshot => snapshot,
@@ -314,7 +323,9 @@ pub(super) fn resume(
             hole.detail +=
                 &format!("; what {lost} did is unknown, and the replay goes on from the snapshot at {index}");
         }
-        subscribers.iter_mut().for_each(|s| s.damage(&hole));
+        for s in subscribers.iter_mut() {
+            s.damage(&hole);
+        }
         let end = snapshot.as_ref().map_or(last, |(_, index, _)| *index);
         unreplayed::scan(log, reached.index.next()..=end, subscribers)?;
         let Some((state, index, term)) = snapshot else {
@@ -322,7 +333,8 @@ pub(super) fn resume(
             return Ok(reached);
         };
         go_on_from((state, index, term), &[], fsm, subscribers);
-        (reached.index, reached.term) = (index, term);
+        reached.index = index;
+        reached.term = term;
         reached.passed.push(hole);
     }
     Ok(reached)
@@ -330,7 +342,8 @@ pub(super) fn resume(
 
 /// The entries between a state and a log that begins later. A scan of the log does not miss them.
 pub(super) fn missing_front(log: &dyn Log, state: Index, last: Index) -> Option<Damage> {
-    let (from, (first, _)) = (state.next(), log.bounds()?);
+    let from = state.next();
+    let (first, _) = log.bounds()?;
     if first <= from || last < from || log.facts().excerpt.is_some() {
         return None;
     }
@@ -362,7 +375,9 @@ fn run(
         }
         // The entry is there, whatever it was: the answer is unsure from here on, but there is no hole.
         Scanned::Damaged(damage) if damage.kind == DamageKind::UndecodableEntry => {
-            subscribers.iter_mut().for_each(|s| s.damage(&damage));
+            for s in subscribers.iter_mut() {
+                s.damage(&damage);
+            }
             reached.undecodable.extend(damage.first);
             ControlFlow::Continue(())
         }
@@ -407,7 +422,9 @@ pub(super) fn publish<'a>(
 ) {
     let net = Net::of(step, fsm.state());
     let entry = Replayed { record, message, step, net: &net, state: fsm.state(), rules: fsm.rules() };
-    subscribers.iter_mut().for_each(|s| s.entry(entry));
+    for s in subscribers.iter_mut() {
+        s.entry(entry);
+    }
 }
 
 pub(super) fn stop_if_done(subscribers: &[&mut dyn Subscriber]) -> ControlFlow<()> {
@@ -462,5 +479,7 @@ fn go_on_from(
 ) {
     let before = fsm.go_on_from(state);
     let rebased = Rebased { before: &before, state: fsm.state(), index, term, differences };
-    subscribers.iter_mut().for_each(|s| s.rebase(rebased));
+    for s in subscribers.iter_mut() {
+        s.rebase(rebased);
+    }
 }

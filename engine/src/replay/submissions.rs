@@ -52,7 +52,8 @@ impl Subscriber for SubmissionTrail {
 impl CredentialVariables {
     /// Learns from the snapshots that a replay has used, and from all entries up to the one that it has reached.
     pub fn learn_replay(&mut self, replay: &Replay) {
-        let (trail, log) = (&replay.submissions, &*replay.evidence.log);
+        let trail = &replay.submissions;
+        let log = &*replay.evidence.log;
         self.learn_submissions(trail.origins.iter().copied(), &LogBodies::of(&replay.evidence));
         self.learn_log(log, Index(1)..=replay.base.index());
         self.learn_log(log, trail.complete_to.next()..=replay.reached.index);

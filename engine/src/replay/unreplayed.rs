@@ -22,7 +22,11 @@ pub(super) fn scan(
     }
     log.scan(range, &mut |scanned| {
         match scanned {
-            Scanned::Entry(record) => subscribers.iter_mut().for_each(|subscriber| subscriber.unreplayed(&record)),
+            Scanned::Entry(record) => {
+                for subscriber in subscribers.iter_mut() {
+                    subscriber.unreplayed(&record);
+                }
+            }
             Scanned::Damaged(damage) => unreadable.extend(Some(damage).filter(|damage| damage.offset.is_some())),
         }
         if subscribers.iter().any(|s| s.is_done()) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

@@ -108,7 +108,8 @@ impl<L: Log> Altered<L> {
                 Err(error) => Err(fault(format!("the entry's body cannot be decoded: {error}"))),
             }
         };
-        let (stored, hidden) = (body(Redactor::showing())?, body(Redactor::hiding())?);
+        let stored = body(Redactor::showing())?;
+        let hidden = body(Redactor::hiding())?;
         let patched = patch.apply(&stored, &hidden).map_err(fault)?;
         let patched = serde_json::from_slice(&patched).map_err(|error| fault(error.to_string()))?;
         let payload = encode::with_body(kind, &data, &patched).map_err(|error| fault(error.to_string()))?;

@@ -12,8 +12,12 @@ pub fn policy(row: &TableRow, bodies: &dyn Bodies) -> Result<Row, RowError> {
     let mut policy = object(bodies, "ACLPolicy", row.origin)?;
     policy.set("RulesJSON", Row::Null);
     let mut hash = Blake2b256::new();
-    ["Name", "Description", "Rules"].iter().for_each(|key| hash.update(policy.text(key)));
-    ["Namespace", "JobID", "Group", "Task"].iter().for_each(|key| hash.update(policy["JobACL"].text(key)));
+    for key in &["Name", "Description", "Rules"] {
+        hash.update(policy.text(key));
+    }
+    for key in &["Namespace", "JobID", "Group", "Task"] {
+        hash.update(policy["JobACL"].text(key));
+    }
     default_hash(&mut policy, hash);
     Ok(policy)
 }
@@ -24,10 +28,16 @@ pub fn token(row: &TableRow, bodies: &dyn Bodies) -> Result<Row, RowError> {
         token.set(key, field(bodies, "ACLToken", key, row.first)?);
     }
     let mut hash = Blake2b256::new();
-    ["Name", "Type"].iter().for_each(|key| hash.update(token.text(key)));
-    token.list("Policies").iter().filter_map(Row::as_text).for_each(|name| hash.update(name));
+    for key in &["Name", "Type"] {
+        hash.update(token.text(key));
+    }
+    for name in token.list("Policies").iter().filter_map(Row::as_text) {
+        hash.update(name);
+    }
     hash.update(if token["Global"] == Row::Bool(true) { "global" } else { "local" });
-    token.list("Roles").iter().for_each(|role| hash.update(role.text("ID")));
+    for role in token.list("Roles") {
+        hash.update(role.text("ID"));
+    }
     default_hash(&mut token, hash);
     Ok(token)
 }

@@ -93,7 +93,9 @@ fn merge(sum: &mut Row, part: &Row, key: &'static str, id: &str, lists: &[&'stat
         };
         add(known, number, new.int(number));
         for list in lists {
-            new.list(list).iter().for_each(|one| push(known, list, one.clone()));
+            for one in new.list(list) {
+                push(known, list, one.clone());
+            }
         }
     }
 }

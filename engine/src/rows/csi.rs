@@ -58,7 +58,9 @@ pub fn volume(row: &Volume, origin: Option<Origin>, bodies: &dyn Bodies) -> Resu
             volume.set(key, names(allocs));
         }
     }
-    json!(row.plugin).fields().for_each(|(key, value)| volume.set(key.clone(), value.clone()));
+    for (key, value) in json!(row.plugin).fields() {
+        volume.set(key.clone(), value.clone());
+    }
     volume.set("ModifyTime", row.modify_time);
     Ok(volume)
 }

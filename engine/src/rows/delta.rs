@@ -101,21 +101,24 @@ fn equal_items(before: &[Row], after: &[Row]) -> Vec<(usize, usize)> {
     let at = |lengths: &[u16], i: usize, j: usize| lengths.get(i * width + j).copied().unwrap_or(0);
     for (i, old) in before.iter().enumerate().rev() {
         for (j, new) in after.iter().enumerate().rev() {
-            let longest = match old == new {
-                true => at(&lengths, i + 1, j + 1) + 1,
-                false => at(&lengths, i + 1, j).max(at(&lengths, i, j + 1)),
+            let longest = if old == new {
+                at(&lengths, i + 1, j + 1) + 1
+            } else {
+                at(&lengths, i + 1, j).max(at(&lengths, i, j + 1))
             };
             if let Some(length) = lengths.get_mut(i * width + j) {
                 *length = longest;
             }
         }
     }
-    let (mut i, mut j) = (0, 0);
+    let mut i = 0;
+    let mut j = 0;
     let mut pairs = Vec::new();
     while let (Some(old), Some(new)) = (before.get(i), after.get(j)) {
         if old == new {
             pairs.push((i, j));
-            (i, j) = (i + 1, j + 1);
+            i += 1;
+            j += 1;
         } else if at(&lengths, i + 1, j) >= at(&lengths, i, j + 1) {
             i += 1;
         } else {

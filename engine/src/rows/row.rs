@@ -41,7 +41,8 @@ impl Row {
     /// Puts a value under `key`: in its place if it is there, else at the end.
     pub fn set(&mut self, key: impl Into<Name>, value: impl Into<Row>) {
         let Row::Object(fields) = self else { return };
-        let (key, value) = (key.into(), value.into());
+        let key = key.into();
+        let value = value.into();
         match fields.iter_mut().find(|(known, _)| *known == key) {
             Some((_, known)) => *known = value,
             None => fields.push((key, value)),
@@ -207,7 +208,8 @@ mod tests {
     #[test]
     fn a_copy_of_a_secret_is_hidden_except_in_names() {
         let row = json!({"Notes": "<opensesame>", "Name": "opensesame", "Meta": {"k": "opensesame"}});
-        let (mut redactor, mut out) = (Redactor::hiding(), Vec::new());
+        let mut redactor = Redactor::hiding();
+        let mut out = Vec::new();
         row.write(Secrecy::ROW, &mut redactor, &mut out);
         let want = serde_json::json!({"Notes": "<[Meta#1]>", "Name": "opensesame", "Meta": {"k": "[Meta#1]"}});
         assert_eq!(serde_json::from_slice::<Value>(&out).unwrap(), want);

@@ -8,7 +8,9 @@ impl Row {
     #[doc(hidden)]
     pub fn secrets_of<'r>(rows: impl IntoIterator<Item = &'r Row>, secrecy: Secrecy) -> RecordSecrets {
         let mut secrets = SecretCollector::default();
-        rows.into_iter().for_each(|row| row.collect_secrets(secrecy, &mut secrets));
+        for row in rows {
+            row.collect_secrets(secrecy, &mut secrets);
+        }
         secrets.finish()
     }
 
@@ -19,9 +21,15 @@ impl Row {
             Row::Number(number) if secrecy.hides_number().is_some() => {
                 secrets.add(secrecy, number.to_string().as_bytes());
             }
-            Row::List(items) => items.iter().for_each(|item| item.collect_secrets(secrecy.item(), secrets)),
+            Row::List(items) => {
+                for item in items {
+                    item.collect_secrets(secrecy.item(), secrets);
+                }
+            }
             Row::Object(fields) => {
-                fields.iter().for_each(|(key, value)| value.collect_secrets(value.secrecy_in(secrecy, key), secrets));
+                for (key, value) in fields {
+                    value.collect_secrets(value.secrecy_in(secrecy, key), secrets);
+                }
             }
             Row::Null | Row::Bool(_) | Row::Number(_) => {}
         }

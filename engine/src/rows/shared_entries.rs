@@ -51,7 +51,7 @@ impl<'e> SharedEntries<'e> {
         uses.sort_unstable();
         let shared = uses.chunk_by(|a, b| a.entry == b.entry).filter_map(|uses| {
             let last = uses.iter().max_by_key(|one| one.row)?;
-            let mut offsets = Vec::from_iter(uses.iter().map(|one| one.offset));
+            let mut offsets: Vec<_> = uses.iter().map(|one| one.offset).collect();
             offsets.dedup();
             let entry = SharedEntry { offsets, last_row: last.row, values: OnceLock::new() };
             (entry.offsets.len() > FEW_VALUES).then_some((last.entry, entry))

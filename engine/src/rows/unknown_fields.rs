@@ -22,8 +22,16 @@ fn kind_of<'s>(shape: &'s StructShape, field: &str) -> Option<&'s FieldKind> {
 fn collect<'r>(row: &'r Row, kind: &FieldKind, found: &mut Vec<(&'r str, &'r Row)>) {
     match (kind, row) {
         (FieldKind::Nullable(inner), _) => collect(row, inner, found),
-        (FieldKind::List(inner), Row::List(items)) => items.iter().for_each(|item| collect(item, inner, found)),
-        (FieldKind::Map(inner), _) => row.fields().for_each(|(_, value)| collect(value, inner, found)),
+        (FieldKind::List(inner), Row::List(items)) => {
+            for item in items {
+                collect(item, inner, found);
+            }
+        }
+        (FieldKind::Map(inner), _) => {
+            for (_, value) in row.fields() {
+                collect(value, inner, found);
+            }
+        }
         (FieldKind::Struct(position), _) => {
             for (name, value) in row.fields() {
                 match shapes::at(*position).and_then(|shape| kind_of(shape, name)) {

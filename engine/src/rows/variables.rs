@@ -115,8 +115,16 @@ impl CredentialVariables {
                     used.extend(known_words.chain([copy]).map(Row::from));
                 }
             }
-            Row::List(items) => items.iter().for_each(|item| self.find_in(item, used)),
-            Row::Object(fields) => fields.iter().for_each(|(_, field)| self.find_in(field, used)),
+            Row::List(items) => {
+                for item in items {
+                    self.find_in(item, used);
+                }
+            }
+            Row::Object(fields) => {
+                for (_, field) in fields {
+                    self.find_in(field, used);
+                }
+            }
             Row::Null | Row::Bool(_) | Row::Number(_) => {}
         }
     }

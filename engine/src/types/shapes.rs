@@ -100,7 +100,7 @@ fn parse(source: &'static str) -> Table {
         }
     }
     let by_name: HashMap<_, _> = paragraphs.iter().enumerate().map(|(i, (name, _))| (*name, i)).collect();
-    let mut structs = Vec::from_iter(paragraphs.into_iter().map(|(_, words)| parse_fields(&words, &by_name)));
+    let mut structs: Vec<_> = paragraphs.into_iter().map(|(_, words)| parse_fields(&words, &by_name)).collect();
     for (number, field) in structs.iter_mut().flat_map(|shape| &mut shape.fields).enumerate() {
         field.number = number;
     }

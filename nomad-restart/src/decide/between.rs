@@ -106,7 +106,7 @@ impl Decider {
             }
             NextBatch::Restart(batch) => {
                 let allocs = batch.iter().map(|seen| seen.alloc.clone()).collect();
-                let slots = Vec::from_iter(batch.iter().map(|seen| Slot::new(seen, now, self.record.excused())));
+                let slots: Vec<_> = batch.iter().map(|seen| Slot::new(seen, now, self.record.excused())).collect();
                 for slot in slots {
                     self.record.add_to_batch(slot);
                 }
@@ -185,8 +185,8 @@ impl Decider {
     /// Describes what is wrong with slots that the restart does not owe.
     fn last_warnings(&self, reading: &Reading) -> Vec<String> {
         let now = &reading.now;
-        let mut warnings =
-            Vec::from_iter(self.record.groups(now).filter_map(|group| self.budget(group, reading).shortfall()));
+        let mut warnings: Vec<_> =
+            self.record.groups(now).filter_map(|group| self.budget(group, reading).shortfall()).collect();
         for alloc in now.allocs.iter().filter(|alloc| now.is_displaced(alloc) && self.record.is_due(alloc)) {
             warnings.push(format!(
                 "{} was replaced while node {} is disconnected; if the node returns, its old tasks may run on",

@@ -25,7 +25,7 @@ pub fn judge(slot: &Slot, reading: &Reading, scope: &Scope) -> Progress {
     };
     let reasons =
         [Some(format!("{end} and has no replacement yet")), shortage(slot, reading), node_obstacle(slot, reading)];
-    Progress::Waiting(Vec::from_iter(reasons.into_iter().flatten()).join("; "))
+    Progress::Waiting(reasons.into_iter().flatten().collect::<Vec<_>>().join("; "))
 }
 
 fn why_node_is_unwanted(slot: &Slot, last: Option<&Alloc>, reading: &Reading) -> Option<String> {

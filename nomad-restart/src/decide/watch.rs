@@ -278,7 +278,7 @@ impl Watch {
 
     /// Succeeds once the old processes of the disturbed allocation are gone.
     fn await_request(&mut self, slot: &Slot, seen: &Observation, time: Instant, scope: &Scope) -> Result<(), Progress> {
-        let old = Vec::from_iter(seen.old_tasks(scope, slot.started));
+        let old: Vec<_> = seen.old_tasks(scope, slot.started).collect();
         let has_effect = !scope.replace && old.iter().all(|(_, task)| task.is_signalled());
         match &mut self.request {
             Request::None => Ok(()),

@@ -239,7 +239,7 @@ impl<'a> HealthReader<'a> {
     /// Every restart deregisters services for a while, so other datacenters are not searched for them.
     fn read_consul(&mut self) -> Result<ConsulReader<&'a dyn Source>, Error> {
         self.uses_consul = true;
-        let allocs = Vec::from_iter(self.consul_allocs.iter().map(String::as_str));
+        let allocs: Vec<_> = self.consul_allocs.iter().map(String::as_str).collect();
         ConsulReader::read(self.source, &allocs, ReadOptions::default())
     }
 }

@@ -64,7 +64,8 @@ impl Report {
         let (status, age) = if self.consul == "stale" { ("passing", 0) } else { (self.consul, 60) };
         let consul = json!({ "CheckID": "_nomad-check-c", "Node": "oak", "ServiceID": "web", "ServiceName": "web",
                              "Name": "alive", "Status": status });
-        let (consul, age) = ((status != "missing").then(|| from_value(consul).unwrap()), Duration::from_secs(age));
+        let consul = (status != "missing").then(|| from_value(consul).unwrap());
+        let age = Duration::from_secs(age);
         let mut checks = checks::of_nomad(&group, &nomad.collect::<Vec<_>>(), started);
         let health = AllocHealth::of(&group.consul_services(), consul.as_slice());
         checks.extend(checks::of_consul(&group, &health, age, &[].into()));
@@ -96,7 +97,7 @@ impl Report {
 
 /// The numbers of the next batch, or the reason why there is none. The first `done` allocations are not due.
 fn next(reports: &[Report], want: usize, settings: &Settings, done: usize) -> Result<Vec<usize>, String> {
-    let seen = Vec::from_iter(reports.iter().enumerate().map(|(number, report)| report.observe(number)));
+    let seen: Vec<_> = reports.iter().enumerate().map(|(number, report)| report.observe(number)).collect();
     let now = JobNow {
         job: from_value(json!({ "Type": "service", "TaskGroups": [{ "Name": "front", "Count": want }] })).unwrap(),
         allocs: seen.iter().map(|seen| seen.alloc.clone()).collect(),
@@ -142,7 +143,8 @@ fn those_that_are_down_come_first() {
 
 #[test]
 fn one_that_may_serve_needs_enough_others() {
-    let (degraded, settings) = (Report { sidecar: "pending", ..UP }, settings("3", Some("2")));
+    let degraded = Report { sidecar: "pending", ..UP };
+    let settings = settings("3", Some("2"));
     assert_eq!(next(&[UP, UP, degraded], 3, &settings, 0), Ok(vec![2]));
     assert!(next(&[UP, degraded, degraded], 3, &settings, 0).unwrap_err().contains("task logs is pending"));
 }

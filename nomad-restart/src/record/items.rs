@@ -39,9 +39,9 @@ impl Record {
             &self.settings;
         // If an allocation is in several lists, the last list has its newest note.
         let slots = [&self.unconfirmed, &self.owed, &self.skipped, &self.restarting].into_iter().flatten();
-        let notes = BTreeMap::from_iter(slots.clone().map(|slot| (&slot.alloc, &slot.note)));
+        let notes: BTreeMap<_, _> = slots.clone().map(|slot| (&slot.alloc, &slot.note)).collect();
         let unready = slots.filter(|slot| !slot.unready.is_empty());
-        let unready = BTreeMap::from_iter(unready.map(|slot| (&slot.alloc, &slot.unready)));
+        let unready: BTreeMap<_, _> = unready.map(|slot| (&slot.alloc, &slot.unready)).collect();
         // The next driver can do without these lists.
         let if_short = |list: Value| Some(list.to_string()).filter(|text| text.len() <= ITEM_BYTES).unwrap_or_default();
         let items = [
@@ -146,7 +146,7 @@ fn slots_text(slots: &[Slot]) -> String {
         Some(started) => format!("{}@{started}", slot.alloc),
         None => slot.alloc.clone(),
     });
-    Vec::from_iter(texts).join(" ")
+    texts.into_iter().collect::<Vec<_>>().join(" ")
 }
 
 /// Returns a list in JSON with as many of the last slots as fit into `bytes`.

@@ -36,7 +36,7 @@ impl Driver<'_> {
         self.sync()?;
         self.sleep(Duration::ZERO)?;
         if !planned.elapsed().is_ok_and(|age| age < HEARTBEAT) {
-            let ids = Vec::from_iter(batch.iter().map(|alloc| &*alloc.id));
+            let ids: Vec<_> = batch.iter().map(|alloc| &*alloc.id).collect();
             self.say.fact(EventKind::Repeated, &ids, "did not restart (the plan is out of date); trying again");
             return Ok(());
         }

@@ -102,7 +102,7 @@ impl Driver<'_> {
     pub(super) fn close(&mut self, status: Status, note: &str) -> Halt {
         self.decider.withdraw_unsent();
         let notes = [note].into_iter().chain(self.warnings.iter().map(String::as_str));
-        self.decider.record.note = Vec::from_iter(notes.filter(|note| !note.is_empty())).join("; ");
+        self.decider.record.note = notes.filter(|note| !note.is_empty()).collect::<Vec<_>>().join("; ");
         self.decider.record.status = status;
         Halt::Closed
     }

@@ -60,7 +60,7 @@ impl Requests {
                 Ok(Ok(())) => {}
                 // Nomad also answers 404 while it cannot reach the client.
                 Ok(Err(e)) if e.may_pass() || e.is_missing() => {
-                    decider.lost_answer(&alloc, e.to_string(), Instant::now())
+                    decider.lost_answer(&alloc, e.to_string(), Instant::now());
                 }
                 Ok(Err(e)) => {
                     decider.refused(&alloc);

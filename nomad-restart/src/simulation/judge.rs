@@ -109,7 +109,7 @@ impl Judge {
             let group = alloc.slot.group;
             let others = cluster.allocs.iter().filter(|other| other.slot.group == group && !batch.contains(&other.id));
             let proven = others.filter(|other| self.is_proven(other, cluster, settings));
-            let proven = BTreeSet::from_iter(proven.map(|other| other.slot)).len();
+            let proven = proven.map(|other| other.slot).collect::<BTreeSet<_>>().len();
             let floor = self.floor(group, cluster, settings);
             if !may_serve(alloc, cluster) {
                 continue;
@@ -189,7 +189,7 @@ impl Judge {
         let mut wanted = cluster.spec.counts[group];
         if cluster.spec.is_system {
             let slots = self.seen_filled.iter().chain(self.owed.keys());
-            wanted = BTreeSet::from_iter(slots.filter(|slot| slot.group == group)).len();
+            wanted = slots.filter(|slot| slot.group == group).collect::<BTreeSet<_>>().len();
         }
         match (settings.min_running, settings.batch_size) {
             (Some(Amount::Number(floor)), _) => floor,

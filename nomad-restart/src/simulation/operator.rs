@@ -135,7 +135,7 @@ impl Operator<'_> {
                 decider.evaluated();
             }
             Step::Disturb(batch, disturbance) => {
-                let batch = Vec::from_iter(batch.iter().map(|alloc| alloc.id.parse().unwrap()));
+                let batch: Vec<_> = batch.iter().map(|alloc| alloc.id.parse().unwrap()).collect();
                 return self.disturb(&batch, disturbance, decider);
             }
             Step::SlotFailed(failure) => {
@@ -242,6 +242,6 @@ impl Operator<'_> {
         let live = live.map(|alloc| {
             format!("{}={}.{}[{}]@{}", alloc.id, alloc.slot.group, alloc.slot.number, alloc.name, alloc.node)
         });
-        self.log.push(format!("{} {text} | {}", cluster.time, Vec::from_iter(live).join(" ")));
+        self.log.push(format!("{} {text} | {}", cluster.time, live.into_iter().collect::<Vec<_>>().join(" ")));
     }
 }

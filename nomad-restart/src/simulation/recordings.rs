@@ -45,7 +45,7 @@ impl Answers {
                 alloc.job_version,
                 alloc.desired_status,
                 alloc.client_status,
-                Vec::from_iter(alloc.tasks().map(|(_, task)| (&task.state, task.failed))),
+                alloc.tasks().map(|(_, task)| (&task.state, task.failed)).collect::<Vec<_>>(),
                 alloc.is_migrating(),
                 alloc.is_canary(),
             ));

@@ -79,7 +79,7 @@ impl Story {
             self.disturb(cluster, owed);
         }
         let due = self.planned.extract_if(.., |planned| planned.time <= cluster.time);
-        let mut events = Vec::from_iter(due.map(|planned| planned.event));
+        let mut events: Vec<_> = due.map(|planned| planned.event).collect();
         if self.collection.is_some_and(|interval| cluster.time.is_multiple_of(interval)) {
             events.push(Event::Collect);
         }
@@ -104,7 +104,7 @@ impl Story {
     }
 
     fn disturb(&mut self, cluster: &Cluster, owed: Option<SlotId>) {
-        let mut live = Vec::from_iter(cluster.allocs.iter().filter(|alloc| alloc.is_live()));
+        let mut live: Vec<_> = cluster.allocs.iter().filter(|alloc| alloc.is_live()).collect();
         if self.rng.bool() && live.iter().any(|alloc| Some(alloc.slot) == owed) {
             live.retain(|alloc| Some(alloc.slot) == owed);
         }

@@ -8,7 +8,7 @@ use crate::source::Moment;
 /// Reads `ID/NUMBER` or `ID/NUMBER/STATE`. The ID is also its index, and the number is in its name or is its node.
 /// Allocation 0 has an earlier version of the job.
 fn alloc(text: &str, kind: &str) -> Alloc {
-    let parts = Vec::from_iter(text.split('/'));
+    let parts: Vec<_> = text.split('/').collect();
     let state = parts.get(2).copied().unwrap_or("running");
     from_value(json!({
         "ID": parts[0], "CreateIndex": parts[0].parse::<u64>().unwrap(), "TaskGroup": "g", "NodeID": parts[1],

@@ -85,7 +85,7 @@ pub fn print(
 /// Returns `None` if the group has nothing to restart.
 fn print_group(say: &Say, decider: &Decider, reading: &Reading, group: &Group) -> Result<Option<GroupPlan>, Error> {
     let name = &group.name;
-    let ids = Vec::from_iter(decider.record.still_ahead(&reading.now, name).map(|alloc| &*alloc.id));
+    let ids: Vec<_> = decider.record.still_ahead(&reading.now, name).map(|alloc| &*alloc.id).collect();
     if ids.is_empty() || decider.record.groups(&reading.now).all(|other| other.name != *name) {
         return Ok(None);
     }

@@ -72,7 +72,7 @@ fn the_text_is_the_same_after_a_pause_and_goes_on_with_the_next_driver() {
     }
 
     let mut items = cluster.record();
-    items.insert("events".into(), Vec::from_iter(items["events"].lines().skip(2)).join("\n"));
+    items.insert("events".into(), items["events"].lines().skip(2).collect::<Vec<_>>().join("\n"));
     cluster.state().put("nomad-restart/web", items);
     has(&run(&cluster, "--attach web").exits(0), "the record omits 2 lines here");
 }

@@ -89,7 +89,8 @@ fn socks(client: &mut TcpStream) -> String {
     client.write_all(&[5, 2]).unwrap();
 
     assert_eq!(read_bytes(client, 1), [1]);
-    let (user, password) = (read_field(client), read_field(client));
+    let user = read_field(client);
+    let password = read_field(client);
     client.write_all(&[1, 0]).unwrap();
 
     assert_eq!(read_bytes(client, 4), [5, 1, 0, 3], "the client must ask for a host by its name");

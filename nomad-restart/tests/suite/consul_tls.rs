@@ -18,7 +18,8 @@ const HANDSHAKE: char = '\x16';
 fn first_message<S: Read>(address: &str, ssl: &str, accept: impl FnOnce() -> S + Send + 'static) -> String {
     let (sender, messages) = channel();
     thread::spawn(move || {
-        let (mut stream, mut bytes) = (accept(), [0; 8192]);
+        let mut stream = accept();
+        let mut bytes = [0; 8192];
         let length = stream.read(&mut bytes).unwrap();
         sender.send(String::from_utf8_lossy(&bytes[..length]).into_owned()).unwrap();
     });

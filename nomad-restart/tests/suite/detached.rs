@@ -100,7 +100,7 @@ fn the_driver_keeps_no_pipe_open_and_shows_no_secret() {
     assert_eq!(cluster.record()["status"], "running");
     if cfg!(target_os = "linux") {
         let words = std::fs::read_to_string(format!("/proc/{}/cmdline", driver.pid)).unwrap();
-        assert_eq!(Vec::from_iter(words.split_terminator('\0').skip(1)), ["--detach", "web"]);
+        assert_eq!(words.split_terminator('\0').skip(1).collect::<Vec<_>>(), ["--detach", "web"]);
     }
     driver.kill();
 }

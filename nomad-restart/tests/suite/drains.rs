@@ -7,7 +7,9 @@ use crate::stand_in::{Cluster, Drain, Stop};
 /// A job whose last `on_second_node` allocations run on the node that can be drained.
 fn cluster(kind: &'static str, count: usize, on_second_node: usize) -> Cluster {
     let cluster = Cluster::new(kind, count);
-    cluster.state().allocs.iter_mut().rev().take(on_second_node).for_each(|alloc| alloc.node = "n2");
+    for alloc in cluster.state().allocs.iter_mut().rev().take(on_second_node) {
+        alloc.node = "n2";
+    }
     cluster
 }
 

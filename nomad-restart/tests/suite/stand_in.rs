@@ -259,9 +259,10 @@ impl Alloc {
         let is_ready = |started: &Timestamp| then.duration_since(*started).as_secs_f64() >= SLOW_START.as_secs_f64();
         let process = self.starts.iter().rposition(|started| *started <= then).unwrap_or(0);
         let is_broken = self.is_down || (self.is_broken && process > 0);
-        let (status, output) = match !is_broken && is_ready(&self.starts[process]) {
-            true => ("success", "nomad: http ok"),
-            false => ("failure", "nomad: connection refused"),
+        let (status, output) = if !is_broken && is_ready(&self.starts[process]) {
+            ("success", "nomad: http ok")
+        } else {
+            ("failure", "nomad: connection refused")
         };
         json!({ "0f": {
             "Check": "service: \"web\" check", "Mode": mode, "Status": status, "Output": output,
@@ -295,7 +296,9 @@ impl State {
             is_called_unhealthy: old.is_called_unhealthy,
             ..Alloc::new(i, self.index, Timestamp::now())
         };
-        (old.is_stopped, old.is_migrating, old.next) = (true, why == Stop::Migration, Some(new.id.clone()));
+        old.is_stopped = true;
+        old.is_migrating = why == Stop::Migration;
+        old.next = Some(new.id.clone());
         self.allocs.push(new);
         self.measure();
     }
@@ -524,7 +527,9 @@ impl Cluster {
     fn serve(&self, input: impl Read, mut output: impl Write) {
         let mut input = BufReader::new(input);
         loop {
-            let (mut first, mut length, mut token) = (String::new(), 0, String::new());
+            let mut first = String::new();
+            let mut length = 0;
+            let mut token = String::new();
             if input.read_line(&mut first).unwrap_or(0) == 0 {
                 return;
             }
@@ -548,7 +553,8 @@ impl Cluster {
             let mut body = vec![0; length];
             input.read_exact(&mut body).unwrap();
             let mut words = first.split(' ');
-            let (method, target) = (words.next().unwrap(), words.next().unwrap());
+            let method = words.next().unwrap();
+            let target = words.next().unwrap();
             let Some((status, text)) = self.answer(method, target, &token, &body) else { return };
             let now = Timestamp::now() + self.state().clock_ahead;
             let date = jiff::fmt::rfc2822::to_string(&now.to_zoned(jiff::tz::TimeZone::UTC)).unwrap();

@@ -10,7 +10,9 @@ use crate::stand_in::{Cluster, State, Stop};
 fn with_failed(kind: &'static str, failed: usize) -> Cluster {
     let cluster = Cluster::new(kind, 2);
     cluster.state().allocs[1].node = "n2";
-    cluster.state().allocs[..failed].iter_mut().for_each(|alloc| alloc.has_failed = true);
+    for alloc in cluster.state().allocs[..failed].iter_mut() {
+        alloc.has_failed = true;
+    }
     cluster
 }
 

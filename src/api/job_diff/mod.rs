@@ -132,7 +132,9 @@ impl<'a> JobDiffer<'a> {
         });
         let mut fields = old.diff(&new, &mut self.redactor.borrow_mut());
         fields.sort_by_key(|field| field.kind != DiffType::Added);
-        fields.iter_mut().for_each(|field| field.name = block.name.into());
+        for field in &mut fields {
+            field.name = block.name.into();
+        }
         let kind = match [DiffType::Added, DiffType::Deleted].map(|kind| fields.iter().any(|field| field.kind == kind))
         {
             [true, true] => DiffType::Edited,

@@ -90,7 +90,8 @@ impl DiagnosisWorker {
     }
 
     fn diagnose(&self, question: &PageQuestion) -> Result<PageDiagnosis, Error> {
-        let (everything, filter) = (Filter::default(), Filter::default());
+        let everything = Filter::default();
+        let filter = Filter::default();
         if let Some(subject) = &question.subject {
             filter.require_subject(subject.clone())?;
         }

@@ -135,7 +135,7 @@ impl PageDiagnosis {
 }
 
 fn worst_problems(problems: &[Problem]) -> BTreeMap<String, WorstProblem> {
-    let mut open = Vec::from_iter(problems.iter().filter(|problem| problem.open));
+    let mut open: Vec<_> = problems.iter().filter(|problem| problem.open).collect();
     open.sort_by_key(|problem| !problem.is_open_error());
     let mut worst = BTreeMap::new();
     for problem in open {
@@ -220,13 +220,13 @@ impl PageLayout<'_> {
             let kind = if problem.object_kind == ProblemObject::Node { "node " } else { "" };
             Some(PageLink { name: format!("{kind}{}", problem.object_name()), page: page_of(problem)? })
         });
-        let nodes = BTreeSet::from_iter(problems.iter().flat_map(|problem| &problem.evidence.nodes));
+        let nodes: BTreeSet<_> = problems.iter().flat_map(|problem| &problem.evidence.nodes).collect();
         let nodes = nodes.into_iter().filter_map(|id| {
             let name = node_name(&Id::new(id), self.state, &self.bodies)?;
             Some(PageLink { name: format!("node {name}"), page: node_page(id) })
         });
         let mut pages = BTreeSet::new();
-        let links = Vec::from_iter(owners.chain(nodes).filter(|link| pages.insert(link.page.clone())));
+        let links: Vec<_> = owners.chain(nodes).filter(|link| pages.insert(link.page.clone())).collect();
         Shortened::of(links.into_iter(), |link| PageLink { name: shown(&link.name), ..link })
     }
 }

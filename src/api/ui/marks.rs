@@ -126,7 +126,7 @@ impl TimeMarks {
 
     /// Acts without a state are left out: no page could show their moment.
     fn new(report: &DoctorReport, history: &[Act], writers: VariableWriters, range: &MomentRange) -> Self {
-        let namesakes = Namesakes::among(&Vec::from_iter(history.iter().map(Event::from)));
+        let namesakes = Namesakes::among(&history.iter().map(Event::from).collect::<Vec<_>>());
         let is_marked = |act: &&Act| {
             !matches!(act.sender, Sender::Server | Sender::Client)
                 && !act.is_gap()
@@ -174,7 +174,8 @@ fn incident_mark(incident: &Incident<'_>, clock: ViewClock, range: &MomentRange)
 
 /// Keeps every incident that is open at `index`.
 fn thinned(marks: &[TimeMark], index: Index, slot: u64) -> impl Iterator<Item = &TimeMark> {
-    let (here, mut slots) = (marks.partition_point(|mark| mark.index < index), HashSet::new());
+    let here = marks.partition_point(|mark| mark.index < index);
+    let mut slots = HashSet::new();
     let is_kept = move |(i, mark): &(usize, &TimeMark)| {
         slots.insert(mark.index.0 / slot) || i.abs_diff(here) <= NEARBY || mark.is_open_at(index)
     };

@@ -63,7 +63,8 @@ impl MomentRange {
     /// The entry that a URL or the time bar names. A moment after the log is refused.
     pub(super) fn typed(&self, text: &str, replay: &Replay) -> Result<Index, Error> {
         let moment: LogMoment = text.parse().map_err(Error::Usage)?;
-        let (log, last) = (&*replay.evidence.log, replay.last());
+        let log = &*replay.evidence.log;
+        let last = replay.last();
         let index = moment.resolve(log, self.first(), last).map_err(|error| replay.explain_refusal(moment, error))?;
         if moment.is_past_end(log, last)? {
             return Err(Error::OutOfEvidence("the log ends before that time; type -1 for the last entry".into()));

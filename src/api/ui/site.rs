@@ -159,7 +159,8 @@ impl UiSite {
     }
 
     async fn route(&self, request: Request<Incoming>, caller: Caller) -> ApiResult<HttpResponse> {
-        let (path, headers) = (request.uri().path(), request.headers());
+        let path = request.uri().path();
+        let headers = request.headers();
         let has_token = self.token.is_in(headers);
         let is_data = path.starts_with("/v1/") || [BAR_PATH, MARKS_PATH, DIAGNOSIS_PATH, WRITER_PATH].contains(&path);
         let mut query = form_urlencoded::parse(request.uri().query().unwrap_or_default().as_bytes());
@@ -201,7 +202,8 @@ impl UiSite {
                 Ok(response)
             }
             (_, Some(media_type)) => {
-                let (files, path) = (self.files.clone(), path.to_owned());
+                let files = self.files.clone();
+                let path = path.to_owned();
                 let fetched = task::spawn_blocking(move || files.get(&path)).await.map_err(internal)?;
                 let mut response =
                     server::content(media_type, fetched.map_err(internal)?.ok_or(ApiError::NotFound("file"))?);

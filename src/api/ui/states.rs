@@ -68,7 +68,8 @@ impl SavedStates {
         }
         replay.run_to(index, &mut [])?;
         if let Some(hole) = &replay.reached.stopped_by {
-            let (reached, why) = (replay.reached.index, &hole.detail);
+            let reached = replay.reached.index;
+            let why = &hole.detail;
             return Err(Error::OutOfEvidence(format!("the replay stops at entry {reached}, before {index}: {why}")));
         }
         // An entry that cannot be decoded leaves the state as it was.
@@ -89,7 +90,8 @@ impl Subscriber for SavedStates {
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
-        let (index, term) = (entry.record.index, entry.record.term);
+        let index = entry.record.index;
+        let term = entry.record.term;
         self.work += ENTRY_WORK + entry.record.data.len();
         if self.snapshots.contains(&index) {
             // The snapshot may still correct this state.

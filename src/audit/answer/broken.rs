@@ -46,7 +46,7 @@ impl BrokenCount {
         // The explanation of an entry has the counts after the move of each known child.
         let lacks_child = |finding: &Finding| finding.detail.is_some() && children.of(finding).is_empty();
         let news = findings.into_iter().filter(|finding| finding.kind != FindingKind::Negative || lacks_child(finding));
-        let mut counts = Vec::from_iter(news.filter_map(|finding| BrokenCount::new(entry, finding)));
+        let mut counts: Vec<_> = news.filter_map(|finding| BrokenCount::new(entry, finding)).collect();
         counts.sort_by_key(|count| (count.since, count.counter == Counter::Dead.name()));
         counts
     }

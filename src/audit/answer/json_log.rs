@@ -69,13 +69,15 @@ impl JsonLogScope {
 /// A fault names the election before it only if its entry is known. This places the others.
 fn elections_before_faults(excerpt: &Excerpt, report: &AuditReport) -> Vec<String> {
     let causes = report.faults.iter().flat_map(|fault| &fault.causes).map(|cause| &cause.first);
-    let terms =
-        Vec::from_iter(causes.filter(|cause| cause.rule == Rule::RegisterWithStatus).map(|cause| cause.at.term));
+    let terms: Vec<_> =
+        causes.filter(|cause| cause.rule == Rule::RegisterWithStatus).map(|cause| cause.at.term).collect();
     let elections = excerpt.elections.iter().filter(|election| terms.contains(&election.term));
-    Vec::from_iter(elections.map(|election| {
-        format!(
-            "this bug usually follows a leader election; that of term {} was between entries {} and {}",
-            election.term, election.after_index, election.before_index
-        )
-    }))
+    elections
+        .map(|election| {
+            format!(
+                "this bug usually follows a leader election; that of term {} was between entries {} and {}",
+                election.term, election.after_index, election.before_index
+            )
+        })
+        .collect()
 }

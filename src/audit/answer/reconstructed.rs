@@ -55,7 +55,7 @@ impl ReconstructedRanges {
 
     /// Returns a clause for a note.
     pub fn clause(&self) -> Option<String> {
-        let ranges = Vec::from_iter(self.0.iter().map(ReconstructedRange::indexes));
+        let ranges: Vec<_> = self.0.iter().map(ReconstructedRange::indexes).collect();
         let noun = match self.0.as_slice() {
             [only] if only.first_index == only.last_index => "entry",
             _ => "entries",

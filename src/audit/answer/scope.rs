@@ -103,7 +103,7 @@ impl CheckedJobs {
         report: &AuditReport,
         filter: &Filter,
     ) -> Self {
-        let faulty = BTreeSet::from_iter(report.faults.iter().map(Fault::key));
+        let faulty: BTreeSet<_> = report.faults.iter().map(Fault::key).collect();
         let mut checked = CheckedJobs {
             jobs: faulty.len(),
             unchecked_queued: Vec::new(),

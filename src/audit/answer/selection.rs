@@ -50,14 +50,14 @@ impl AuditPlan<'_> {
         }
         let DraftReport { faults, findings, parents, .. } = draft;
         let is_hidden = |fault: &mut Fault| !fault.findings.iter().any(|f| f.reaches(from) && self.wants(f, evidence));
-        let hidden = Vec::from_iter(faults.extract_if(.., is_hidden));
+        let hidden: Vec<_> = faults.extract_if(.., is_hidden).collect();
         findings.retain(|finding| finding.is_about_evidence() || self.wants(finding, evidence));
         let has_match = !faults.is_empty()
             || findings.iter().any(|finding| self.wants(finding, evidence))
             || evidence.matches_job_or_entry(self.filter)?;
         // A parent without a listed fault reads as a parent that has passed.
-        let failed =
-            BTreeSet::from_iter(hidden.iter().filter(|f| f.wrong_now || self.fail_on.fails_by(f)).map(Fault::key));
+        let failed: BTreeSet<_> =
+            hidden.iter().filter(|f| f.wrong_now || self.fail_on.fails_by(f)).map(Fault::key).collect();
         parents.retain(|parent| has_match && !failed.contains(parent));
         draft.wrong_outside_filter = hidden.iter().filter(|fault| fault.wrong_now).map(Fault::key).collect();
         if !has_match {

@@ -80,7 +80,8 @@ pub(crate) fn collected(at: &EntryRef, counter: &str, allocs: &[&Arc<Alloc>]) ->
 }
 
 pub(crate) fn of(mechanism: impl Into<Mechanism>, at: &EntryRef, job: Option<&JobKey>, detail: String) -> Cause {
-    let (namespace, job) = (job.map(|job| job.namespace.clone()), job.map(|job| job.id.clone()));
+    let namespace = job.map(|job| job.namespace.clone());
+    let job = job.map(|job| job.id.clone());
     Cause { at: at.clone(), namespace, job, detail, ..Cause::default() }.with_mechanism(mechanism.into())
 }
 

@@ -188,7 +188,9 @@ impl GroupDetector {
 
 impl Detector for GroupDetector {
     fn base(&mut self, state: &State, at: &EntryRef, findings: &mut FindingList) {
-        state.allocs().for_each(|alloc| self.count(alloc, 1));
+        for alloc in state.allocs() {
+            self.count(alloc, 1);
+        }
         let reason = findings.base_reason(at, state);
         let was_right = matches!(reason, BaseReason::ReplayDisagrees);
         let cause = cause::base(at, reason);
@@ -198,7 +200,9 @@ impl Detector for GroupDetector {
                 .or_else(|| Some(cause.clone()))
         };
         // Snapshots from before 1.3 have no Unknown and no such allocation either.
-        state.summaries().for_each(|(key, _)| self.judge(key, state, true, at, findings, explain));
+        for (key, _) in state.summaries() {
+            self.judge(key, state, true, at, findings, explain);
+        }
     }
 
     fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {

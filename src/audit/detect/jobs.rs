@@ -37,7 +37,8 @@ pub(crate) struct JobDetector {
 impl JobDetector {
     /// A job together with its summary.
     fn judge(&mut self, key: &JobKey, state: &State, at: &EntryRef, findings: &mut FindingList) {
-        let (job, summary) = (state.job(key), state.summary(key));
+        let job = state.job(key);
+        let summary = state.summary(key);
         let parent = job.filter(|job| job.status != "dead").and_then(|job| job.parent());
         let lost = parent.filter(|parent| state.job(parent).is_none());
         let orphaned = "the parent job no longer exists, so this child is not counted anywhere";
@@ -88,7 +89,7 @@ impl JobDetector {
 
     fn report_overdue(&mut self, now: Index, state: &State, findings: &mut FindingList) {
         let count = self.queue.iter().take_while(|(_, at)| at.index.0.saturating_add(PATIENCE) <= now.0).count();
-        let mut due = Vec::from_iter(self.queue.drain(..count));
+        let mut due: Vec<_> = self.queue.drain(..count).collect();
         // The state lists its rows in no order, so those that began to wait at one entry were queued in any order.
         due.sort_by(|(a, a_since), (b, b_since)| (a_since.index, a).cmp(&(b_since.index, b)));
         for (what, at) in due {
@@ -127,7 +128,9 @@ impl Detector for JobDetector {
             self.judge(&job.key, state, at, findings);
             self.judge_wait(&job.key, state, at, findings);
         }
-        state.evals().for_each(|eval| self.judge_eval(&eval.id, state, at, findings));
+        for eval in state.evals() {
+            self.judge_eval(&eval.id, state, at, findings);
+        }
     }
 
     fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
@@ -140,8 +143,12 @@ impl Detector for JobDetector {
             self.judge_wait(row.key, state, at, findings);
             // A parent or a job came or went.
             if row.before.is_none() != row.after.is_none() {
-                state.children(row.key).for_each(|child| self.judge(&child.key, state, at, findings));
-                state.evals_of(row.key).for_each(|eval| self.judge_eval(&eval.id, state, at, findings));
+                for child in state.children(row.key) {
+                    self.judge(&child.key, state, at, findings);
+                }
+                for eval in state.evals_of(row.key) {
+                    self.judge_eval(&eval.id, state, at, findings);
+                }
             }
         }
         for row in &entry.net.evals {

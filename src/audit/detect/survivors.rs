@@ -83,7 +83,9 @@ impl Survivors {
         if !(1..=moved.len() as i64).contains(&missed) {
             return None;
         }
-        let (index, allocs, name) = (at.index, named(&moved), counter.name);
+        let index = at.index;
+        let allocs = named(&moved);
+        let name = counter.name;
         let reason = format!(
             "Nomad raises {name} only when it creates an allocation or its client status changes, so {name} stayed too \
              low."

@@ -71,9 +71,8 @@ impl KeptFault {
     fn is_repeat(&self, kept: &KeptFinding) -> bool {
         let KeptFinding { number, finding, .. } = kept;
         let worst = |finding: &Finding| finding.count.map_or(0, |count| count.worst);
-        let alike = Vec::from_iter(
-            self.outline.iter().filter(|other| other.number != *number && are_alike(&other.finding, finding)),
-        );
+        let alike: Vec<_> =
+            self.outline.iter().filter(|other| other.number != *number && are_alike(&other.finding, finding)).collect();
         alike.iter().any(|other| other.number < *number)
             && alike.iter().any(|other| other.number > *number)
             && alike.iter().any(|other| worst(&other.finding) <= worst(finding))

@@ -181,7 +181,8 @@ fn counted_job(finding: &Finding, state: &dyn FinalJobs) -> Option<JobKey> {
 /// Joins findings of one job that overlap or touch. Those that are not about counts are left over. Both are in order of
 /// index; `state` is that at the end of the replay.
 pub(super) fn join(findings: Vec<Finding>, state: &dyn FinalJobs) -> (Vec<Fault>, Vec<Finding>) {
-    let (mut stretches, mut others): (Vec<(JobKey, Vec<Finding>)>, _) = (Vec::new(), Vec::new());
+    let mut stretches: Vec<(JobKey, Vec<Finding>)> = Vec::new();
+    let mut others = Vec::new();
     // For each job its last stretch, and the first entry after it; `None` if it lasts.
     let mut last: BTreeMap<JobKey, (usize, Option<Index>)> = BTreeMap::new();
     for finding in findings {
@@ -219,7 +220,8 @@ impl Fault {
         let first = findings.first()?;
         let wrong_now = findings.iter().any(|finding| finding.until == Some(Until::Never));
         let ended = last_to_end(&findings).and_then(|finding| finding.ended.as_ref());
-        let (mut counters, mut groups) = (BTreeMap::new(), BTreeMap::<_, BTreeMap<_, _>>::new());
+        let mut counters = BTreeMap::new();
+        let mut groups = BTreeMap::<_, BTreeMap<_, _>>::new();
         // Of several findings about a counter, the last to end has its value.
         let mut by_end: Vec<&Finding> = findings.iter().collect();
         by_end.sort_by_key(|finding| (finding.end().unwrap_or(Index(u64::MAX)), finding.count.is_some()));
@@ -233,7 +235,8 @@ impl Fault {
             };
             if has_healed_early {
                 let stored = state.counter(&key, finding).unwrap_or_default();
-                (count.now, count.should_be) = (stored, stored);
+                count.now = stored;
+                count.should_be = stored;
             }
             let known = match &finding.group {
                 Some(group) => groups.entry(group.clone()).or_default().entry(counter),

@@ -94,9 +94,12 @@ pub(crate) fn clause(finding: &Finding, children: &[SubtractedChild]) -> Option<
     for child in children.iter().take(NAMED_CHILDREN) {
         by_change.entry(child.change()).or_default().push(child_name(parent, &child.job));
     }
-    let mut parts = Vec::from_iter(by_change.iter().map(|(change, names)| {
-        format!("the {} {} {change}", if names.len() == 1 { "child" } else { "children" }, joined(names))
-    }));
+    let mut parts: Vec<_> = by_change
+        .iter()
+        .map(|(change, names)| {
+            format!("the {} {} {change}", if names.len() == 1 { "child" } else { "children" }, joined(names))
+        })
+        .collect();
     if let more @ 1.. = children.len().saturating_sub(NAMED_CHILDREN) {
         parts.push(format!("it also subtracted {}", counted(more, "other")));
     }

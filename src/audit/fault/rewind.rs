@@ -109,7 +109,7 @@ impl CountHistory {
             step.change_job(change);
         }
         let jobs = change.before.iter().chain(&change.after);
-        for parent in BTreeSet::from_iter(jobs.filter_map(|job| job.parent.clone())) {
+        for parent in jobs.filter_map(|job| job.parent.clone()).collect::<BTreeSet<_>>() {
             let parent = JobKey::new(change.job.namespace.clone(), parent);
             if let Some(step) = self.step_at(&parent, change.index) {
                 step.change_child(&parent, change);

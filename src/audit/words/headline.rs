@@ -74,7 +74,7 @@ fn known_wrong_counts(fault: &Fault) -> Vec<KnownCount<'_>> {
 fn counters_without_value(fault: &Fault) -> impl Iterator<Item = SummaryCounter<'_>> {
     let of_children = Counter::ALL.iter().map(|counter| SummaryCounter { group: None, name: counter.name() });
     let of_groups = fault.findings.iter().filter_map(SummaryCounter::of).filter(|counter| counter.group.is_some());
-    of_children.chain(BTreeSet::from_iter(of_groups)).filter(|counter| !counter.has_value_in(fault))
+    of_children.chain(of_groups.into_iter().collect::<BTreeSet<_>>()).filter(|counter| !counter.has_value_in(fault))
 }
 
 /// Describes a counter whose value is unknown, as in `2 too low`. Returns `None` if it is not part of the fault.

@@ -56,7 +56,8 @@ impl FaultWords {
     }
 
     fn with_negatives(fault: &Fault, like: Option<&str>, negatives: &NegativeChildren) -> Self {
-        let (headline, since) = (headline(fault), since(fault).to_string());
+        let headline = headline(fault);
+        let since = since(fault).to_string();
         let mut explanation = explanation(fault, like, negatives);
         if like.is_some() {
             return FaultWords { headline, since, explanation, remedy: Vec::new() };
@@ -76,7 +77,7 @@ impl FaultWords {
         for paragraph in &mut self.explanation {
             let sentences = paragraph.split_inclusive(". ").map(str::trim_end);
             let kept = sentences.filter(|sentence| said.insert((*sentence).to_owned()) || like.is_none());
-            *paragraph = Vec::from_iter(kept).join(" ");
+            *paragraph = kept.into_iter().collect::<Vec<_>>().join(" ");
         }
         if let Some(like) = like {
             let advice = if self.remedy.is_empty() {

@@ -25,8 +25,8 @@ pub fn repeated_negatives(fault: &Fault, may_lack_some: bool) -> Option<String> 
     let mut details = HashSet::new();
     let negatives = negatives.filter(|f| f.detail.as_ref().map_or(!f.at.is_state(), |detail| details.insert(detail)));
     let mut seen = NegativeCounters::default();
-    let repeats = Vec::from_iter(negatives.filter(|finding| !seen.is_first(finding)));
-    let counters = list(BTreeSet::from_iter(repeats.iter().filter_map(|finding| finding.counter)), "and");
+    let repeats: Vec<_> = negatives.filter(|finding| !seen.is_first(finding)).collect();
+    let counters = list(repeats.iter().filter_map(|finding| finding.counter).collect::<BTreeSet<_>>(), "and");
     match repeats[..] {
         [] => None,
         [only] if only.detail.is_some() => negative_sentence(only),

@@ -189,7 +189,7 @@ impl ScopedVerdict<'_> {
                 self.queued(),
             ],
         };
-        Vec::from_iter(sentences.into_iter().flatten()).join(" ")
+        sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
     }
 
     fn earlier_faults(&self) -> Option<String> {
@@ -282,7 +282,7 @@ impl ScopedVerdict<'_> {
             let named = counts
                 .iter()
                 .map(|count| format!("{} in group {} of {}", count.queued, count.group, job_name(&count.key())));
-            let named = first_of(&Vec::from_iter(named), NAMED_GROUPS);
+            let named = first_of(&named.into_iter().collect::<Vec<_>>(), NAMED_GROUPS);
             sentences.push(if counts.iter().any(|count| count.stale) {
                 format!("Queued is stale where a group was removed: it is still {named}.")
             } else {

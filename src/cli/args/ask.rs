@@ -128,7 +128,7 @@ impl AskedName {
         let is_in_scope = |job: &&JobKey| namespace.is_none_or(|wanted| wanted == "*" || *job.namespace == *wanted);
         let jobs = roster.submitted.iter().filter(is_in_scope);
         let is_begun = |job: &&JobKey| job.id.starts_with(&self.text) || job_name(job).starts_with(&self.text);
-        let mut similar = Vec::from_iter(jobs.clone().filter(is_begun));
+        let mut similar: Vec<_> = jobs.clone().filter(is_begun).collect();
         if similar.is_empty() {
             let nearest = suggest::nearest(&self.text, jobs.clone().map(|job| &*job.id));
             similar.extend(jobs.filter(|job| Some(&*job.id) == nearest));
@@ -137,7 +137,7 @@ impl AskedName {
             [] => mistake,
             [only] => mistake.suggesting(&self.text, job_name(only)),
             _ => {
-                let names = Vec::from_iter(similar.into_iter().map(unambiguous_name));
+                let names: Vec<_> = similar.into_iter().map(unambiguous_name).collect();
                 mistake.with_advice(format!("give one of {}", first_of(&names, LISTED)))
             }
         }

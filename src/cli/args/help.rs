@@ -111,7 +111,7 @@ fn command_group(command: &Command, heading: &str, names: &[&str]) -> String {
         let text = format!("  {name:<width$} {}", sentence(command.find_subcommand(name)?.get_about()?));
         Some(textwrap::fill(&text, textwrap::Options::new(NARROW).subsequent_indent(&indent)) + "\n")
     };
-    format!("{heading}:\n{}\n", String::from_iter(names.iter().filter_map(line)))
+    format!("{heading}:\n{}\n", names.iter().filter_map(line).collect::<String>())
 }
 
 fn overview(command: Command) -> String {
@@ -167,7 +167,7 @@ fn described(arg: Arg) -> Arg {
         return arg;
     };
     let values = arg.get_possible_values();
-    let names = Vec::from_iter(values.iter().filter(|value| !value.is_hide_set()).map(PossibleValue::get_name));
+    let names: Vec<_> = values.iter().filter(|value| !value.is_hide_set()).map(PossibleValue::get_name).collect();
     if names.is_empty() || arg.is_hide_possible_values_set() || !arg.get_action().takes_values() {
         return arg.help(help);
     }

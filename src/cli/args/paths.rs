@@ -66,7 +66,7 @@ pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, OperandMist
 /// Checks that no path of several is another one once more.
 pub fn all_different(command: &str, paths: &[PathBuf]) -> Result<(), Error> {
     let mut known = std::collections::BTreeSet::new();
-    match paths.iter().find(|path| !known.insert(path.canonicalize().unwrap_or_else(|_| path.to_path_buf()))) {
+    match paths.iter().find(|path| !known.insert(path.canonicalize().unwrap_or_else(|_| (*path).clone()))) {
         Some(path) => {
             Err(Error::Usage(format!("{} is given twice; {command} takes one PATH for each server", path.display())))
         }

@@ -161,7 +161,8 @@ impl Selection {
             return Ok(());
         }
         // A job that is registered after the range is not a typo.
-        let (last, end) = (replay.last(), replay.range.1);
+        let last = replay.last();
+        let end = replay.range.1;
         replay.range.1 = last;
         let found = name.find_in_log(self.namespace(), replay);
         replay.range.1 = end;
@@ -171,7 +172,9 @@ impl Selection {
     /// Looks up the name before PATH, the sender, and the names of nodes in the filter.
     pub(super) fn look_up_in_ledger(&self, ledger: &LedgerFile) -> Result<(), Error> {
         if !self.filter.node_names().is_empty() {
-            ledger.nodes()?.iter().for_each(|node| self.filter.learn_subject(node));
+            for node in &ledger.nodes()? {
+                self.filter.learn_subject(node);
+            }
         }
         if self.is_history {
             return Ok(());

@@ -33,8 +33,10 @@ pub fn message(error: &clap::Error, command: &clap::Command, typed: &[OsString])
             }
         }
         ErrorKind::ArgumentConflict => {
-            let (one, other) = (invalid(error, ContextKind::InvalidArg), invalid(error, ContextKind::PriorArg));
-            let (one, other) = (option_name(&one), option_name(&other));
+            let one = invalid(error, ContextKind::InvalidArg);
+            let other = invalid(error, ContextKind::PriorArg);
+            let one = option_name(&one);
+            let other = option_name(&other);
             if one == other {
                 format!("{one} is given twice; give it once")
             } else {
@@ -128,13 +130,13 @@ fn no_such_command(typed: &str, command: &clap::Command) -> String {
 /// Rewrites a command line in which `option` is a key of `--filter`, as in `--parent web`, so that it works.
 fn with_selection(option: &str, subcommand: &clap::Command, line: &[OsString]) -> Option<String> {
     let key = option.strip_prefix("--")?;
-    let words = Vec::from_iter(line.iter().skip(1).map(|word| word.to_string_lossy()));
+    let words: Vec<_> = line.iter().skip(1).map(|word| word.to_string_lossy()).collect();
     let at = words.iter().position(|word| word.split('=').next() == Some(option))?;
     let (value, end) = match words.get(at)?.split_once('=') {
         Some((_, value)) => (value, at + 1),
         None => (&**words.get(at + 1).filter(|value| !value.starts_with('-'))?, at + 2),
     };
-    let mut quoted = Vec::from_iter(words.iter().map(|word| quote(word).into_owned()));
+    let mut quoted: Vec<_> = words.iter().map(|word| quote(word).into_owned()).collect();
     quoted.drain(at..end);
     let operands = subcommand.get_positionals().next().and_then(|operands| operands.get_value_names()?.first());
     let has_filter = subcommand.get_arguments().any(|arg| arg.get_long() == Some("filter"));

@@ -234,7 +234,8 @@ fn server(server: &ServerSummary) -> String {
             Why::Snapshot => "covered by a snapshot",
             Why::Hole => "missing",
         };
-        let (first, last) = (missing.first_index, missing.last_index);
+        let first = missing.first_index;
+        let last = missing.last_index;
         let range = if first == last { first.to_string() } else { format!("{first} to {last}") };
         ranges.push(format!("; {why}: {range}"));
     }

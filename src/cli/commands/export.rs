@@ -89,8 +89,8 @@ impl ExportCommand {
             }
             let info = file.info()?;
             let all = file.event_span(&Range::default(), ())?;
-            let (owner, last) =
-                (owner(info.cluster_id.and_then(|id| id.parse().ok())), info.last_index.unwrap_or_default());
+            let owner = owner(info.cluster_id.and_then(|id| id.parse().ok()));
+            let last = info.last_index.unwrap_or_default();
             file.export(|ledger| self.write(ledger, format, owner, last, reporter))??;
             return Ok(judge(&all, &self.replay, reporter));
         }

@@ -107,7 +107,7 @@ impl FindCommand {
             out.write_all([])?;
             return Ok(source.exit_without_entries(Exit::Findings, reporter));
         };
-        let named = Vec::from_iter(TableName::ALL.iter().copied().filter(|table| program.mentions(table.name())));
+        let named: Vec<_> = TableName::ALL.iter().copied().filter(|table| program.mentions(table.name())).collect();
         partial::require_tables(replay.state(), &named, "find")?;
         let scope = self.selection.filter.scope();
         let has_tables = partial::check_tables(replay.state(), &named, &named, scope, reporter);

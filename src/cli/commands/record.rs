@@ -101,7 +101,7 @@ impl RecordCommand {
         let path = server(&self.paths).map_err(|mistake| Error::Usage(format!("record: {mistake}")))?.to_owned();
         let replay = ReplayFlags {
             backups: self.backups,
-            rules: Vec::from_iter(self.rules),
+            rules: self.rules.into_iter().collect(),
             committed_only: self.committed_only,
             allow_incomplete: self.allow_incomplete,
             ..ReplayFlags::default()

@@ -192,10 +192,13 @@ impl TimelineCommand {
             // Damage after the last row cannot have changed the rows.
             damage.retain(|finding| rows.last().is_some_and(|last| finding.at.index <= last.index));
         }
-        let rows = Vec::from_iter(rows.into_iter().map(|row| {
-            let reconstructed = row.entry != "snapshot" && counts.reconstructed.contains(row.index);
-            ListedRow { row, reconstructed }
-        }));
+        let rows: Vec<_> = rows
+            .into_iter()
+            .map(|row| {
+                let reconstructed = row.entry != "snapshot" && counts.reconstructed.contains(row.index);
+                ListedRow { row, reconstructed }
+            })
+            .collect();
         for omission in counts.omissions()?.into_iter().chain(counts.reconstructed.clause()) {
             reporter.note(omission);
         }
@@ -352,7 +355,8 @@ impl Subscriber for FoundRows<'_> {
             return;
         }
         let facts = self.facts(record);
-        let (name, time) = (EntryRef::of(record, &self.wanted.types).entry.to_string(), EntryTime::of(&entry));
+        let name = EntryRef::of(record, &self.wanted.types).entry.to_string();
+        let time = EntryTime::of(&entry);
         for job in changed {
             let parent = parent(&job.0, &entry);
             let row = TimelineRow { time, entry: name.clone(), ..TimelineRow::new(record.index, record.term, job) };

@@ -44,7 +44,8 @@ impl AppendFlag {
         types: &MessageTypes,
         reporter: &Reporter,
     ) -> Result<Vec<String>, Error> {
-        let (mut added, mut phrases) = (Vec::<AddedEntry>::new(), Vec::new());
+        let mut added = Vec::<AddedEntry>::new();
+        let mut phrases = Vec::new();
         for path in &self.append {
             let end = added.last().map_or_else(|| end_of(evidence), |last| Ok(last.position()))?;
             let entries =

@@ -82,7 +82,8 @@ impl Fingerprint {
 
     /// Returns true if the selection can have hidden no finding that needs this line.
     fn is_within(&self, selection: &Selection, fail_on: FailOn) -> bool {
-        let (filter, range) = (&selection.filter, selection.range);
+        let filter = &selection.filter;
+        let range = selection.range;
         if range.until.is_some() || (range.since.is_some() && !matches!(fail_on, FailOn::Now | FailOn::New)) {
             return false;
         }
@@ -127,12 +128,12 @@ impl Baseline {
         let others = report.findings.iter().filter(|f| f.until == Some(Until::Never) || fail_on.objects_to(f));
         let needed: BTreeSet<_> = faults.flat_map(|fault| &fault.findings).chain(others).map(Fingerprint::of).collect();
         let unneeded = self.findings.iter().filter(|line| !needed.iter().any(|found| line.accepts(found)));
-        let stale =
-            Vec::from_iter(unneeded.filter(|line| line.can_excuse(fail_on) && line.is_within(selection, fail_on)));
+        let stale: Vec<_> =
+            unneeded.filter(|line| line.can_excuse(fail_on) && line.is_within(selection, fail_on)).collect();
         if stale.is_empty() {
             return;
         }
-        let names = first_of(&Vec::from_iter(stale.iter().map(|line| line.words())), NAMED_LINES);
+        let names = first_of(&stale.iter().map(|line| line.words()).collect::<Vec<_>>(), NAMED_LINES);
         let (noun, verb, pronoun) =
             if stale.len() == 1 { ("entry", "matches", "it") } else { ("entries", "match", "them") };
         reporter.note(format!(
@@ -175,7 +176,7 @@ pub fn write(report: &AuditReport, path: &Path, reporter: &Reporter) -> Result<(
 
 /// Returns a paragraph with the jobs that the baseline excuses, and the counts that fail because it lacks them.
 pub fn comparison(faults: &[&Fault], fail_on: FailOn) -> String {
-    let mut known = BTreeSet::from_iter(faults.iter().filter(|fault| fault.known).map(|fault| fault.key()));
+    let mut known: BTreeSet<_> = faults.iter().filter(|fault| fault.known).map(|fault| fault.key()).collect();
     let mut new = BTreeSet::new();
     for fault in faults.iter().filter(|fault| fail_on.fails_by(fault)) {
         known.remove(&fault.key());
@@ -183,8 +184,8 @@ pub fn comparison(faults: &[&Fault], fail_on: FailOn) -> String {
     }
     let mut text = String::new();
     for (label, names) in [
-        ("In the baseline", Vec::from_iter(known.iter().map(job_name))),
-        ("New since the baseline", Vec::from_iter(new.iter().map(Fingerprint::words))),
+        ("In the baseline", known.iter().map(job_name).collect::<Vec<_>>()),
+        ("New since the baseline", new.iter().map(Fingerprint::words).collect::<Vec<_>>()),
     ] {
         if !names.is_empty() {
             text += &format!("{label}: {}\n", visible(&names.join(", ")));

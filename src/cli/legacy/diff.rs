@@ -41,7 +41,8 @@ pub fn jobs_apart(replays: &mut [Replay; 2], rows: &Selection) -> Result<Vec<Job
     let jobs = recorder.changes.into_iter().filter_map(|(key, changes)| {
         let apart = compare(&key, changes)?;
         let job = replays.iter().find_map(|replay| replay.state().job(&key))?;
-        let (parent, status) = (Some((&*job.parent_id).into()), Some(job.status.as_str().into()));
+        let parent = Some((&*job.parent_id).into());
+        let status = Some(job.status.as_str().into());
         rows.wants_job(JobFact { parent, status, ..JobFact::of(&key) }, &apart.since, replays[0].last())
             .then_some(apart)
     });
@@ -50,7 +51,8 @@ pub fn jobs_apart(replays: &mut [Replay; 2], rows: &Selection) -> Result<Vec<Job
 
 fn compare(key: &JobKey, mut changes: Vec<JobChange>) -> Option<JobApart> {
     changes.sort_by_key(|change| change.at.index);
-    let (mut views, mut since) = ([None, None], None);
+    let mut views = [None, None];
+    let mut since = None;
     for together in changes.chunk_by(|a, b| a.at.index == b.at.index) {
         for change in together {
             views[change.side] = change.view.as_ref();

@@ -88,7 +88,9 @@ impl PlanFlags {
         if let Some(why) = &plan.refused {
             reporter.warn(format!("nothing would be restarted: {why}"));
         }
-        plan.notes.iter().for_each(|note| reporter.note(note.as_str()));
+        for note in &plan.notes {
+            reporter.note(note.as_str());
+        }
         if self.emit {
             let now = collector.now();
             let term = replay.evidence.window.terms.last().map_or(now.term, |span| span.term);

@@ -68,11 +68,14 @@ impl ReconcilePreview {
 impl Subscriber for ReconcilePreview {
     fn entry(&mut self, entry: Replayed<'_>) {
         self.jobs.extend(entry.net.summaries.iter().filter_map(|row| {
-            let (job, before, after) = (entry.state.job(row.key)?, row.before?, row.after?);
+            let job = entry.state.job(row.key)?;
+            let before = row.before?;
+            let after = row.after?;
             // A reconcile always drops the groups of a parent and the children of any other job.
             let differs =
                 if job.is_parent() { before.children != after.children } else { counted(before).ne(counted(after)) };
-            let (now, then) = (JobView::of(Some(job), Some(before))?, JobView::of(Some(job), Some(after))?);
+            let now = JobView::of(Some(job), Some(before))?;
+            let then = JobView::of(Some(job), Some(after))?;
             differs.then(|| RecountedJob { namespace: row.key.namespace.clone(), job: row.key.id.clone(), now, then })
         }));
     }

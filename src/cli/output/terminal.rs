@@ -212,7 +212,9 @@ impl Reporter {
     /// Prints the warnings that `--quiet` held back: the command did not succeed.
     pub fn release(&self) {
         let held = self.held.as_ref().map(|held| held.take());
-        held.into_iter().flatten().for_each(|text| self.line_of(Level::Warning.word(), "33", &text));
+        for text in held.into_iter().flatten() {
+            self.line_of(Level::Warning.word(), "33", &text);
+        }
     }
 
     /// Prints the error that ends the run, unless it is one that needs no words.

@@ -87,7 +87,9 @@ const MAY_BE_RESTARTS: std::ops::RangeInclusive<u8> = 41..=127;
 /// A job restart of the early design: known by its keys, since its number is not fixed.
 fn job_restart<'a>(r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
     let restart = JobRestart::read(r)?;
-    restart.restarted.into_iter().for_each(|id| push(&mut facts.allocs, id));
+    for id in restart.restarted {
+        push(&mut facts.allocs, id);
+    }
     facts.add_job(JobFact { namespace: Some(restart.namespace), job: Some(restart.job_id), ..JobFact::default() });
     Ok(())
 }

@@ -230,10 +230,10 @@ impl JobDiff<'_> {
         let block = ChangedBlock::of(name);
         match (self.others.last_mut().filter(|last| last.within() == within.as_deref()), block) {
             (Some(JobChange::Block { block: last, settings: known, .. }), Some(block)) if *last == block => {
-                known.append(settings)
+                known.append(settings);
             }
             (Some(JobChange::Field { name: last, settings: known, .. }), None) if last == name => {
-                known.append(settings)
+                known.append(settings);
             }
             (_, Some(block)) => self.others.push(JobChange::Block { within, block, settings }),
             (_, None) => self.others.push(JobChange::Field { within, name: name.to_owned(), settings }),

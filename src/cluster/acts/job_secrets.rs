@@ -48,8 +48,16 @@ impl JobSecretsCache {
 /// Collects each line of each secret, since an error about a template quotes a line.
 fn collect_quotable(value: &Row, secrecy: Secrecy, secrets: &mut SecretCollector) {
     match value {
-        Row::Text(text) => text.lines().for_each(|line| secrets.add_with_parts(secrecy, line.trim())),
-        Row::List(items) => items.iter().for_each(|item| collect_quotable(item, secrecy.item(), secrets)),
+        Row::Text(text) => {
+            for line in text.lines() {
+                secrets.add_with_parts(secrecy, line.trim());
+            }
+        }
+        Row::List(items) => {
+            for item in items {
+                collect_quotable(item, secrecy.item(), secrets);
+            }
+        }
         Row::Object(fields) => {
             for (key, field) in fields.iter().filter(|(_, field)| !field.is_empty() && field.as_int().is_none()) {
                 let secrecy = secrecy.value(key.as_bytes()).0;

@@ -186,7 +186,7 @@ impl<'r> SettingsDiff<'r> {
     }
 
     fn list(&mut self, old: &[Row], new: &[Row], secrecy: Secrecy) {
-        let mut removed = Vec::from_iter(old.iter().filter(|item| !new.iter().any(|other| is_same(item, other))));
+        let mut removed: Vec<_> = old.iter().filter(|item| !new.iter().any(|other| is_same(item, other))).collect();
         let mut added = Vec::new();
         for item in new.iter().filter(|item| !old.iter().any(|other| is_same(item, other))) {
             match removed.iter().position(|other| identity(other) == identity(item)) {
@@ -232,7 +232,7 @@ impl<'r> SettingsDiff<'r> {
 
     /// Compares two lists of tags. Tags with the same key are one setting.
     fn tags(&mut self, old: &[Row], new: &[Row], secrecy: Secrecy) {
-        let mut removed = Vec::from_iter(old.iter().filter(|tag| !new.contains(tag)));
+        let mut removed: Vec<_> = old.iter().filter(|tag| !new.contains(tag)).collect();
         for tag in new.iter().filter(|tag| !old.contains(tag)) {
             match removed.iter().position(|other| Tag::of(other).key == Tag::of(tag).key) {
                 Some(position) => self.tag(removed.remove(position), tag, secrecy),
@@ -266,7 +266,7 @@ impl<'r> SettingsDiff<'r> {
 
     /// Returns what only one of two templates reads.
     fn input_changes(&self, old: &Row, new: &Row) -> Vec<InputChange> {
-        let [old, new] = [old, new].map(|block| BTreeSet::from_iter(TemplateModel::of(block).inputs()));
+        let [old, new] = [old, new].map(|block| TemplateModel::of(block).inputs().collect::<BTreeSet<_>>());
         let inputs = new.symmetric_difference(&old).take(MAX_PAIRED_ITEMS);
         let change = |input: &TemplateInput<'_>| InputChange {
             kind: input.kind,
@@ -356,7 +356,7 @@ pub(super) fn items(value: &Row) -> &[Row] {
 
 /// Returns the label of an item with any secret that it has.
 fn whole_label(item: &Row) -> Row {
-    Vec::from_iter(label_fields(item).iter().map(|key| item.text(key))).join(" ").into()
+    label_fields(item).iter().map(|key| item.text(key)).collect::<Vec<_>>().join(" ").into()
 }
 
 fn is_reordered(old: &[Row], new: &[Row]) -> bool {

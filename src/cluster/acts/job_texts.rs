@@ -41,7 +41,7 @@ impl<'r> PublicTexts<'r> {
             let redacted = self.searched_query(query);
             return format!(
                 "{}…",
-                String::from_iter(start.chars().take(common_length(start.chars(), redacted.chars())))
+                start.chars().take(common_length(start.chars(), redacted.chars())).collect::<String>()
             );
         }
         self.searched_query(query)
@@ -56,10 +56,10 @@ impl<'r> PublicTexts<'r> {
 
     /// Keeps the start and the end that redaction left alone. A marker's number would mean nothing in another output.
     fn elided(&self, text: &str, redacted: &str) -> String {
-        let start = String::from_iter(text.chars().take(common_length(text.chars(), redacted.chars())));
+        let start: String = text.chars().take(common_length(text.chars(), redacted.chars())).collect();
         let rest = text.strip_prefix(&start).unwrap_or_default();
         let hidden_chars = rest.chars().count() - common_length(rest.chars().rev(), redacted.chars().rev());
-        let hidden = String::from_iter(rest.chars().take(hidden_chars));
+        let hidden: String = rest.chars().take(hidden_chars).collect();
         // Names are public, although a job often repeats its own in a secret place, such as its environment.
         if text == redacted || self.jobs.iter().any(|job| declares_name(job, &hidden)) {
             return text.to_owned();
@@ -91,7 +91,7 @@ pub(super) fn excerpts(from: &str, to: &str, max_chars: usize) -> [String; 2] {
     let common = common_length(from.chars(), to.chars());
     [from, to].map(|text| {
         if is_long && common > CONTEXT_CHARS {
-            one_line(&format!("…{}", String::from_iter(text.chars().skip(common - CONTEXT_CHARS))), max_chars)
+            one_line(&format!("…{}", text.chars().skip(common - CONTEXT_CHARS).collect::<String>()), max_chars)
         } else {
             one_line(text, max_chars)
         }
@@ -99,5 +99,5 @@ pub(super) fn excerpts(from: &str, to: &str, max_chars: usize) -> [String; 2] {
 }
 
 pub(super) fn one_line(text: &str, max_chars: usize) -> String {
-    cut(&Vec::from_iter(text.split_whitespace()).join(" "), max_chars).into_owned()
+    cut(&text.split_whitespace().collect::<Vec<_>>().join(" "), max_chars).into_owned()
 }

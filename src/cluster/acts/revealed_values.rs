@@ -50,7 +50,7 @@ fn text_of(value: &Row) -> String {
 /// An ellipsis stands for each run of lines that the other text has too.
 fn lines_not_in(text: &str, other: &str) -> String {
     let shared: HashSet<_> = other.lines().collect();
-    let mut lines = Vec::from_iter(text.lines().map(|line| if shared.contains(line) { "…" } else { line }));
+    let mut lines: Vec<_> = text.lines().map(|line| if shared.contains(line) { "…" } else { line }).collect();
     lines.dedup_by(|line, previous| *line == "…" && *previous == "…");
     lines.join(" ")
 }

@@ -133,9 +133,10 @@ impl Namesakes {
     /// The name, followed by the short accessor if the name alone could mean another sender.
     pub fn distinct(&self, name: &str, accessor: &str) -> String {
         let is_shared = self.accessors.get(name).is_some_and(|accessors| accessors.len() > 1);
-        match !accessor.is_empty() && (is_shared || TOKENLESS_SENDERS.contains(&name) || name.starts_with("job ")) {
-            true => format!("{name} ({})", short(&accessor)),
-            false => sender_words(name),
+        if !accessor.is_empty() && (is_shared || TOKENLESS_SENDERS.contains(&name) || name.starts_with("job ")) {
+            format!("{name} ({})", short(&accessor))
+        } else {
+            sender_words(name)
         }
     }
 }
@@ -199,7 +200,9 @@ impl<'b> Senders<'b> {
         }
         self.secrets.retain(|holder| self.owners.contains_key(&holder.accessor));
         self.namesakes = Namesakes::default();
-        self.owners.values().for_each(|owner| self.namesakes.add(owner.shown(), &owner.accessor));
+        for owner in self.owners.values() {
+            self.namesakes.add(owner.shown(), &owner.accessor);
+        }
     }
 
     /// Moves on to a request that is not replayed, and learns its tokens.

@@ -24,7 +24,9 @@ pub(crate) fn set_by(record: &Record<'_>) -> Option<Vec<Server>> {
 }
 
 pub(super) fn change(before: &[Server], after: &[Server]) -> ClusterAction {
-    let (mut promoted, mut demoted, mut moved) = (Vec::new(), Vec::new(), Vec::new());
+    let mut promoted = Vec::new();
+    let mut demoted = Vec::new();
+    let mut moved = Vec::new();
     for server in after {
         let Some(old) = before.iter().find(|old| old.id == server.id) else { continue };
         match (is_voter(old), is_voter(server)) {
@@ -36,7 +38,8 @@ pub(super) fn change(before: &[Server], after: &[Server]) -> ClusterAction {
             moved.push(ServerMove { from: old.address.clone(), to: server.address.clone() });
         }
     }
-    let (added, removed) = (addresses(after, before), addresses(before, after));
+    let added = addresses(after, before);
+    let removed = addresses(before, after);
     ClusterAction::ServersChanged { added, removed, promoted, demoted, moved }
 }
 

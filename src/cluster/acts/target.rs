@@ -60,7 +60,8 @@ impl ObjectRef {
     }
 
     pub fn of(object: &ClusterObject) -> Self {
-        let (namespace, id) = (object.key.namespace.to_string(), object.key.id.to_string());
+        let namespace = object.key.namespace.to_string();
+        let id = object.key.id.to_string();
         ObjectRef { kind: TargetKind::Object(object.kind), namespace, id }
     }
 }

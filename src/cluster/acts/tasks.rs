@@ -35,9 +35,10 @@ impl TaskFailure {
     pub const CLEAN_EXIT: TaskFailure = TaskFailure::Exit { code: 0, signal: 0 };
 
     pub(crate) fn of_exit(event: &TaskEvent<'_>) -> Self {
-        match event.details.oom_killed == "true" {
-            true => TaskFailure::OutOfMemory,
-            false => TaskFailure::Exit { code: event.exit_code, signal: event.signal },
+        if event.details.oom_killed == "true" {
+            TaskFailure::OutOfMemory
+        } else {
+            TaskFailure::Exit { code: event.exit_code, signal: event.signal }
         }
     }
 
@@ -122,7 +123,7 @@ impl ClientMessage {
     pub fn without_secrets(&self, secrets: &JobSecrets) -> String {
         // The telling part of an error is its end, so only an error that is far longer than usual is cut.
         const LONGEST: usize = 1000;
-        let line = Vec::from_iter(secrets.redactor().without_credentials(&self.text).split_whitespace()).join(" ");
+        let line = secrets.redactor().without_credentials(&self.text).split_whitespace().collect::<Vec<_>>().join(" ");
         cut(&line, LONGEST).into_owned()
     }
 }
@@ -296,7 +297,9 @@ impl TaskReader {
         self.is_cleaning_up |= event.fails_task || event.kind == "Not Restarting";
         match &*event.kind {
             "Started" => {
-                (self.is_asked_to_end, self.doubtful_exit, self.is_cleaning_up) = (Some(false), None, false);
+                self.is_asked_to_end = Some(false);
+                self.doubtful_exit = None;
+                self.is_cleaning_up = false;
                 Some(TaskStep::Started)
             }
             "Restart Signaled" | "Killing" | "Leader Task Dead" | "Sibling Task Failed" | "Main Tasks Dead" => {
@@ -403,7 +406,8 @@ mod tests {
     }
 
     fn failures(events: &[&'static str]) -> Vec<String> {
-        let (task, mut reader) = (task_with(events), TaskReader::default());
+        let task = task_with(events);
+        let mut reader = TaskReader::default();
         let news = reader.read(&task);
         assert_eq!(reader.read(&task), []);
         let words = |news: TaskNews| match news.step {

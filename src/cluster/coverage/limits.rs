@@ -99,8 +99,8 @@ impl CoverageLimits {
     /// Returns `None` for a whole state.
     pub(crate) fn new(state: &State, topics: &[&CheckTopic], scope: QuestionScope<'_>) -> Option<Self> {
         let coverage = state.coverage()?;
-        let topics = Vec::from_iter(topics.iter().copied().filter(|topic| topic.applies(state, scope.job())));
-        let needed = BTreeSet::from_iter(topics.iter().flat_map(|topic| topic.needs).copied());
+        let topics: Vec<_> = topics.iter().copied().filter(|topic| topic.applies(state, scope.job())).collect();
+        let needed: BTreeSet<_> = topics.iter().flat_map(|topic| topic.needs).copied().collect();
         let gaps = TopicGaps::of(coverage, &topics, scope);
         let namespaces = NamespaceGap::of(state, coverage, &needed, scope);
         let changed = needed.iter().flat_map(|table| &coverage.of(*table).changed_jobs);
@@ -109,8 +109,8 @@ impl CoverageLimits {
             let jobs = counted(changed, "job");
             format!("was taken while {jobs} changed, so the counts of those allocations were not checked")
         });
-        let unread = BTreeSet::from_iter(needed.iter().flat_map(|table| &coverage.of(*table).unread_jobs));
-        let unread = Vec::from_iter(unread.into_iter().filter(|job| scope.includes(job)).map(ToString::to_string));
+        let unread: BTreeSet<_> = needed.iter().flat_map(|table| &coverage.of(*table).unread_jobs).collect();
+        let unread: Vec<_> = unread.into_iter().filter(|job| scope.includes(job)).map(ToString::to_string).collect();
         let of_unread = (!unread.is_empty()).then(|| format!("lacks the details of {}", first_few(&unread)));
         let of_namespaces = namespaces.as_ref().map(|gap| gap.clause(coverage.source));
         let clauses = [gaps.clause(coverage), of_namespaces, of_unread, torn];
@@ -127,8 +127,8 @@ impl CoverageLimits {
                 " This answer assumes that its other tables were not filtered."
             };
         }
-        let missing_rights =
-            BTreeSet::from_iter(needed.iter().filter_map(|table| coverage.of(*table).missing_right.clone()));
+        let missing_rights: BTreeSet<_> =
+            needed.iter().filter_map(|table| coverage.of(*table).missing_right.clone()).collect();
         if let Some(advice) = rights_in_words(&missing_rights) {
             text = with_sentence(text, &format!("To see more, {advice}."));
         }
@@ -180,7 +180,7 @@ impl CoverageLimits {
     pub(crate) fn shorten(&mut self, state: &State, topics: &[&CheckTopic], scope: QuestionScope<'_>) {
         let Some(basic) = CoverageLimits::new(state, topics::OF_EVERY_JOB, scope) else { return };
         let topics = topics.iter().filter(|topic| self.is_unchecked(topic) && !basic.is_unchecked(topic));
-        let names = Vec::from_iter(topics.clone().map(|topic| topic.words));
+        let names: Vec<_> = topics.clone().map(|topic| topic.words).collect();
         let tables = topics.flat_map(|topic| topic.needs);
         let rights = tables.filter_map(|table| state.coverage()?.of(*table).missing_right.clone()).collect();
         let advice = rights_in_words(&rights).map(|advice| format!("; {advice}")).unwrap_or_default();
@@ -219,7 +219,7 @@ fn row_unless_whole(coverage: &StateCoverage, table: TableName, scope: QuestionS
 }
 
 pub(crate) fn regions_in_words(regions: &FederatedRegions) -> String {
-    let others = Vec::from_iter(regions.all.iter().filter(|name| regions.read.as_ref() != Some(name)).cloned());
+    let others: Vec<_> = regions.all.iter().filter(|name| regions.read.as_ref() != Some(name)).cloned().collect();
     match &regions.read {
         Some(read) => format!("only the region {read} was read; set NOMAD_REGION to read {}", others.join(" or ")),
         None => format!("only one of the regions {} was read; set NOMAD_REGION to choose it", joined(&others)),
@@ -231,7 +231,7 @@ fn with_sentence(text: String, sentence: &str) -> String {
 }
 
 fn rights_in_words(rights: &BTreeSet<String>) -> Option<String> {
-    let names = Vec::from_iter(rights.iter().map(|right| format!("\"{right}\"")));
+    let names: Vec<_> = rights.iter().map(|right| format!("\"{right}\"")).collect();
     let noun = if names.len() == 1 { "right" } else { "rights" };
     (!names.is_empty()).then(|| format!("the token needs the {noun} {}", joined(&names)))
 }
@@ -254,8 +254,8 @@ impl<'t> TopicGaps<'t> {
     fn of(coverage: &StateCoverage, topics: &[&'t CheckTopic], scope: QuestionScope<'_>) -> Self {
         let mut gaps = TopicGaps { topics: Vec::new(), tables: Vec::new() };
         for topic in topics {
-            let unusable =
-                Vec::from_iter(topic.needs.iter().filter(|table| topic.cannot_use(coverage.of(**table), scope.job())));
+            let unusable: Vec<_> =
+                topic.needs.iter().filter(|table| topic.cannot_use(coverage.of(**table), scope.job())).collect();
             if !unusable.is_empty() {
                 gaps.topics.push(topic);
             }
@@ -272,7 +272,7 @@ impl<'t> TopicGaps<'t> {
     fn clause(&self, coverage: &StateCoverage) -> Option<String> {
         let lack = lack_in_words(coverage, &self.tables, topics::noun)?;
         let is_named = |topic: &&&CheckTopic| self.tables.iter().any(|table| topics::noun(*table) == topic.words);
-        let others = Vec::from_iter(self.topics.iter().filter(|topic| !is_named(topic)).map(|topic| topic.words));
+        let others: Vec<_> = self.topics.iter().filter(|topic| !is_named(topic)).map(|topic| topic.words).collect();
         Some(match others.len() {
             0 => format!("{lack}, so they were not checked"),
             count if count == self.topics.len() => format!("{lack}, so {} were not checked", joined(&others)),
@@ -346,7 +346,7 @@ impl<'c> NamespaceGap<'c> {
 pub(crate) fn namespaces_in_words(names: &BTreeSet<String>) -> String {
     const SHOWN: usize = 6;
     let more = format!("{} more", names.len().saturating_sub(SHOWN));
-    let mut shown = Vec::from_iter(names.iter().take(SHOWN).map(String::as_str));
+    let mut shown: Vec<_> = names.iter().take(SHOWN).map(String::as_str).collect();
     shown.extend((names.len() > SHOWN).then_some(&*more));
     format!("the {} {}", if names.len() == 1 { "namespace" } else { "namespaces" }, joined(&shown))
 }
@@ -373,7 +373,7 @@ pub fn main_lack_in_words(coverage: &StateCoverage) -> Option<String> {
 /// Returns the error for a name that the evidence does not have. It is a wrong name only if the `tables` that could hold
 /// it are whole.
 pub(crate) fn of_unknown_name(complaint: String, tables: &[TableName], coverage: &StateCoverage) -> Error {
-    let lacking = Vec::from_iter(tables.iter().copied().filter(|table| !coverage.of(*table).has_all_rows()));
+    let lacking: Vec<_> = tables.iter().copied().filter(|table| !coverage.of(*table).has_all_rows()).collect();
     match lack_in_words(coverage, &lacking, topics::noun) {
         Some(lack) => {
             let separator = if complaint.ends_with('?') { " Also," } else { ";" };
@@ -389,7 +389,7 @@ pub(crate) fn of_unknown_name(complaint: String, tables: &[TableName], coverage:
 /// left out. Stubs count as rows.
 pub fn has_rows(state: &State, tables: &[TableName], scope: QuestionScope<'_>) -> bool {
     let Some(coverage) = state.coverage() else { return true };
-    let needed = BTreeSet::from_iter(tables.iter().copied().chain([TableName::Jobs]));
+    let needed: BTreeSet<_> = tables.iter().copied().chain([TableName::Jobs]).collect();
     coverage.stale.is_none()
         && !tables.iter().any(|table| coverage.of(*table).lacks_rows(scope.job()))
         && NamespaceGap::of(state, coverage, &needed, scope).is_none_or(|gap| !gap.hides_answer())
@@ -418,6 +418,6 @@ fn lack_in_words(
             None => clauses.push((verb, vec![noun(*table)])),
         }
     }
-    let clauses = Vec::from_iter(clauses.iter().map(|(verb, nouns)| format!("{verb} {}", joined(nouns))));
+    let clauses: Vec<_> = clauses.iter().map(|(verb, nouns)| format!("{verb} {}", joined(nouns))).collect();
     (!clauses.is_empty()).then(|| clauses.join(", and "))
 }

@@ -133,7 +133,8 @@ impl RecentActs {
 
     /// Keeps an act of the entry `at`, if it can cause or end a problem. Returns what the act changed.
     pub fn note(&mut self, act: Act, at: Mark) -> Option<ActTarget> {
-        let (by, is_certain) = (Some(act.sender).filter(Sender::is_user), act.effect != Effect::Unknown);
+        let by = Some(act.sender).filter(Sender::is_user);
+        let is_certain = act.effect != Effect::Unknown;
         let mut recent = RecentAct { by, is_certain, ..RecentAct::anonymous(at) };
         if let Some((job, how)) = Intervention::of(&act.action) {
             let reason = Some(ActReason::Intervention(how));
@@ -141,17 +142,17 @@ impl RecentActs {
         }
         match &act.action {
             Action::Node(_, NodeAction::DrainStarted { message }) => {
-                recent.reason = message.clone().map(ActReason::Message)
+                recent.reason = message.clone().map(ActReason::Message);
             }
             Action::Job(_, JobAction::Changed(JobEdit::Reverted { to }, _)) => {
-                recent.reason = Some(ActReason::RevertedTo(*to))
+                recent.reason = Some(ActReason::RevertedTo(*to));
             }
             Action::Job(_, JobAction::Stopped | JobAction::Changed(JobEdit::Stopped, _)) => {
-                recent.reason = Some(ActReason::JobStopped)
+                recent.reason = Some(ActReason::JobStopped);
             }
             Action::Node(_, NodeAction::PlansRejected) => recent.reason = Some(ActReason::PlansRejected),
             Action::Node(_, NodeAction::Rejoined { changes, .. }) => {
-                recent.reason = Some(ActReason::NodeChanged(changes.clone()))
+                recent.reason = Some(ActReason::NodeChanged(changes.clone()));
             }
             Action::Node(node, NodeAction::Purged) => recent.reason = Some(ActReason::NodePurged(node.name.clone())),
             Action::Object(object, action) => {

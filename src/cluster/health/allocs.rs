@@ -206,8 +206,8 @@ impl TrackedAlloc {
 
     fn describe(&mut self, details: &AllocDetails<'_>) {
         let of_group = details.resources.shared.ports.iter().filter(|port| !port.is_shared);
-        let mut ports =
-            Vec::from_iter(of_group.map(|port| HeldPort { number: port.number, address: (*port.address).into() }));
+        let mut ports: Vec<_> =
+            of_group.map(|port| HeldPort { number: port.number, address: (*port.address).into() }).collect();
         let tasks = details.resources.tasks.0.iter().map(|(_, task)| task);
         // The scheduler counts the ports of tasks only if the group has none.
         if details.resources.shared.ports.is_empty() {
@@ -228,7 +228,9 @@ impl TrackedAlloc {
         for task in &mut self.tasks {
             if let Some(run) = &mut task.run {
                 run.version = self.version;
-                run.first_attempt.iter_mut().for_each(|attempt| attempt.placed = placed.index);
+                if let Some(attempt) = &mut run.first_attempt {
+                    attempt.placed = placed.index;
+                }
             }
             if let Some(good) = &mut task.good {
                 good.placed = placed.index;
@@ -275,7 +277,8 @@ impl TrackedAlloc {
 
     fn set_status(&mut self, status: &str, at: Mark) {
         if !status.is_empty() && self.status != status {
-            (self.status, self.changed) = (Word::new(status), at);
+            self.status = Word::new(status);
+            self.changed = at;
         }
     }
 }
@@ -392,7 +395,8 @@ impl HealthRecord {
             tracked.describe(&details);
             if let Some(job) = body.job.as_ref().or(plan.job.as_ref()) {
                 if !is_new && tracked.version != job.version {
-                    (tracked.updated, tracked.has_verdict) = (Some(now), false);
+                    tracked.updated = Some(now);
+                    tracked.has_verdict = false;
                 }
                 tracked.version = job.version;
                 tracked.job = Some(Origin { source: Source::Entry(now.index), offset: job.at });
@@ -422,7 +426,7 @@ impl HealthRecord {
     /// Gives each allocation the verdict of its checks, if their results are known.
     pub(super) fn judge_live_checks(&mut self, state: &State, stored: &StoredValues<'_>) {
         let Some(results) = &self.live_checks else { return };
-        let checked = Vec::from_iter(results.all().filter_map(|(id, checks)| Some((state.alloc(id)?, checks))));
+        let checked: Vec<_> = results.all().filter_map(|(id, checks)| Some((state.alloc(id)?, checks))).collect();
         let mut failing_groups = HashSet::default();
         for (row, checks) in &checked {
             let Some(tracked) = self.allocs.get_mut(&row.id) else { continue };
@@ -452,9 +456,9 @@ impl HealthRecord {
                 || state.job(&alloc.job_key).is_some_and(|job| !is_finished_run(job))
         };
         let jobs = state.allocs().filter(is_eventful).map(|alloc| &alloc.job_key);
-        let jobs = HashSet::from_iter(jobs.filter(|job| self.covers(job)));
+        let jobs: HashSet<_> = jobs.filter(|job| self.covers(job)).collect();
         let mut last_failed: HashMap<(&JobKey, Arc<str>), &Id> = HashMap::default();
-        let mut allocs = Vec::from_iter(state.allocs().filter(|alloc| jobs.contains(&alloc.job_key)));
+        let mut allocs: Vec<_> = state.allocs().filter(|alloc| jobs.contains(&alloc.job_key)).collect();
         allocs.sort_by_key(|alloc| alloc.indexes.create);
         for alloc in allocs {
             let value = stored.value(alloc.origin);

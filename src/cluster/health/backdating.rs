@@ -43,7 +43,8 @@ impl HealthRecord {
         let allocs = &self.job(&job.key).allocs;
         let rows = state.allocs_of(&job.key).filter(|row| belongs_to(row, job));
         let losses = rows.filter_map(|row| {
-            let (tracked, group) = (self.alloc(&row.id), allocs.group(&row.task_group)?);
+            let tracked = self.alloc(&row.id);
+            let group = allocs.group(&row.task_group)?;
             let count = job.groups.iter().find(|spec| spec.name == row.task_group)?.count;
             let slot = allocs.slot(row, tracked)?;
             let is_newest = slot.placed == row.indexes.create && allocs.unsettled.contains(&row.id);
@@ -64,7 +65,8 @@ impl HealthRecord {
     }
 
     pub(super) fn backdate(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
-        let (now, submitted) = (self.now, self.submission(job, state, stored));
+        let now = self.now;
+        let submitted = self.submission(job, state, stored);
         let first_loss = self.first_loss(job, state);
         let own = || state.allocs_of(&job.key).filter(|alloc| belongs_to(alloc, job));
         for row in own() {

@@ -14,7 +14,9 @@ impl HealthRecord {
     pub fn redact_messages(&mut self, state: &State, stored: &StoredValues<'_>) {
         for (id, alloc) in &mut self.allocs {
             let secrets = || stored.secrets(state.alloc(id)?.job.as_ref()?.origin);
-            alloc.tasks.iter_mut().for_each(|task| task.redact_messages(secrets));
+            for task in &mut alloc.tasks {
+                task.redact_messages(secrets);
+            }
         }
     }
 

@@ -220,9 +220,10 @@ impl JobAllocs {
     }
 
     fn key(&self, row: &Alloc, tracked: &TrackedAlloc) -> SlotKey {
-        match self.is_on_every_node {
-            true => SlotKey::Node { group: row.task_group.clone(), node: row.node_id.clone() },
-            false => SlotKey::Name(tracked.name.clone()),
+        if self.is_on_every_node {
+            SlotKey::Node { group: row.task_group.clone(), node: row.node_id.clone() }
+        } else {
+            SlotKey::Name(tracked.name.clone())
         }
     }
 
@@ -246,14 +247,17 @@ impl JobAllocs {
 
     /// A snapshot reports no event, although counting its allocations looks like many.
     pub(super) fn forget_events(&mut self) {
-        (self.loss, self.has_restarted, self.corrections) = (None, false, Vec::new());
+        self.loss = None;
+        self.has_restarted = false;
+        self.corrections = Vec::new();
     }
 
     /// Returns the numbers of a service or a system job for its timeline. A stopped job has none.
     pub(super) fn group_counts(&self, job: &Job) -> Box<[GroupAllocs]> {
         let groups = self.groups.iter().zip(job.groups.iter()).filter(|_| !job.stop && !job.is_parent());
         let counts = groups.filter_map(|(group, spec)| {
-            let (name, PhaseCounts { working, unknown, running, .. }) = (group.name.clone(), group.count);
+            let name = group.name.clone();
+            let PhaseCounts { working, unknown, running, .. } = group.count;
             match job.job_type() {
                 JobType::Service => Some(GroupAllocs { name, wanted: spec.count, working, unknown, running }),
                 JobType::System => Some(self.count_nodes(group)),
@@ -306,10 +310,14 @@ impl JobAllocs {
     /// Sets all counts to 0 for a new version of the job, and keeps the times.
     pub(super) fn reset(&mut self, job: &Job) {
         let mut old = std::mem::take(&mut self.groups);
-        self.groups = Vec::from_iter(job.groups.iter().map(|group| {
-            let kept = old.iter().position(|old| old.name == group.name).map(|at| old.swap_remove(at));
-            GroupTally { name: group.name.clone(), count: PhaseCounts::default(), ..kept.unwrap_or_default() }
-        }));
+        self.groups = job
+            .groups
+            .iter()
+            .map(|group| {
+                let kept = old.iter().position(|old| old.name == group.name).map(|at| old.swap_remove(at));
+                GroupTally { name: group.name.clone(), count: PhaseCounts::default(), ..kept.unwrap_or_default() }
+            })
+            .collect();
         (self.slots, self.unsettled, self.working_on, self.outdated) = Default::default();
         self.troubled.clear();
         self.without_verdict.clear();
@@ -331,7 +339,9 @@ impl JobAllocs {
         for (phase, step) in [(old, -1), (new, 1)] {
             let Some(phase) = phase else { continue };
             slot.count.add(phase, step);
-            group.iter_mut().for_each(|group| group.count.add(phase, step));
+            if let Some(group) = &mut group {
+                group.count.add(phase, step);
+            }
         }
         let placed = row.indexes.create;
         if new.is_none() {
@@ -390,7 +400,8 @@ impl JobAllocs {
         }
         let restarted = restarts().map(|history| history.started.index).max();
         if let Some(restarted) = restarted.filter(|restarted| *restarted > self.restarted) {
-            (self.restarted, self.last_restarted) = (restarted, Some(row.id.clone()));
+            self.restarted = restarted;
+            self.last_restarted = Some(row.id.clone());
             self.has_restarted = !row.health.is_some_and(|health| health.canary);
         }
     }
@@ -415,7 +426,9 @@ impl JobAllocs {
                 && self.slot(row, tracked).is_some_and(|slot| slot.allocs.contains(&first.alloc))
         };
         if self.first_failure.as_deref().is_none_or(|first| is_newer(first) || has_got_further(first)) {
-            let (deployment, alloc, facts) = (row.deployment_id.clone(), row.id.clone(), run.facts(&task.name));
+            let deployment = row.deployment_id.clone();
+            let alloc = row.id.clone();
+            let facts = run.facts(&task.name);
             self.first_failure = Some(Box::new(DeploymentFailure { deployment, alloc, placed, facts }));
         }
     }

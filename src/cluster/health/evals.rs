@@ -84,7 +84,8 @@ impl TrackedJob {
         if status == EvalStatus::Blocked {
             unplaced.blocked = id.clone();
         }
-        (unplaced.last, unplaced.latest) = (at, id);
+        unplaced.last = at;
+        unplaced.latest = id;
     }
 
     fn note_outcome(&mut self, id: Id, status: EvalStatus, has_failed_groups: bool, at: Mark) {
@@ -92,7 +93,11 @@ impl TrackedJob {
         match status {
             EvalStatus::Failed => self.note_failure(id, at),
             EvalStatus::Blocked | EvalStatus::Complete if has_failed_groups => self.note_placement(id, status, at),
-            EvalStatus::Complete => self.unplaced.iter_mut().for_each(|unplaced| unplaced.is_superseded = true),
+            EvalStatus::Complete => {
+                if let Some(unplaced) = &mut self.unplaced {
+                    unplaced.is_superseded = true;
+                }
+            }
             _ => {}
         }
     }
@@ -139,7 +144,8 @@ impl HealthRecord {
     }
 
     pub(super) fn evaluated(&mut self, eval: &EvalBody<'_>) {
-        let (key, now) = (JobKey::canonical(&eval.namespace, &eval.job_id), self.now);
+        let key = JobKey::canonical(&eval.namespace, &eval.job_id);
+        let now = self.now;
         let is_refusal = eval.failed_groups.0 && matches!(eval.status(), EvalStatus::Blocked | EvalStatus::Complete);
         if self.jobs.contains_key(&key) || (is_refusal && self.covers(&key)) {
             self.job_mut(&key).note_outcome(Id::new(&eval.id), eval.status(), eval.failed_groups.0, now);
@@ -156,15 +162,18 @@ impl HealthRecord {
         {
             let value = stored.value(eval.origin);
             let body: EvalBody<'_> = value.read();
-            let at = match eval.status() == EvalStatus::Blocked {
-                true => Mark::at(eval.indexes.create, value.read::<EvalDetails<'_>>().create_time),
-                false => Mark::at(eval.indexes.modify, body.modify_time),
+            let at = if eval.status() == EvalStatus::Blocked {
+                Mark::at(eval.indexes.create, value.read::<EvalDetails<'_>>().create_time)
+            } else {
+                Mark::at(eval.indexes.modify, body.modify_time)
             };
             tracked.note_outcome(eval.id.clone(), eval.status(), body.failed_groups.0, at);
         }
         // Garbage collection may have removed earlier ones, unless the job's first evaluation is still there.
         let is_partial = evals.iter().all(|eval| eval.indexes.create > job.indexes.create);
-        tracked.failed_evals.iter_mut().for_each(|found| found.since.or_earlier = is_partial);
+        if let Some(found) = &mut tracked.failed_evals {
+            found.since.or_earlier = is_partial;
+        }
         let known = &mut self.job_mut(&job.key).failed_evals;
         *known = tracked.failed_evals.map(|found| known.take().unwrap_or(found));
         if let Some(mut found) = tracked.unplaced {

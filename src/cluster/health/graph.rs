@@ -82,8 +82,8 @@ impl DependencyGraph {
     /// Returns those that meet a need in any datacenter, and those that did until their jobs stopped offering it.
     pub fn providers(&self, need: &FacilityNeed) -> Vec<&Provider> {
         let all = self.providers.get(&need.facility).into_iter().flatten();
-        let mut providers = Vec::from_iter(all.filter(|provider| provider.offer.may_meet(need)));
-        let current = BTreeSet::from_iter(providers.iter().filter(|one| one.withdrawn.is_none()).map(|one| &one.job));
+        let mut providers: Vec<_> = all.filter(|provider| provider.offer.may_meet(need)).collect();
+        let current: BTreeSet<_> = providers.iter().filter(|one| one.withdrawn.is_none()).map(|one| &one.job).collect();
         providers.retain(|provider| provider.withdrawn.is_none() || !current.contains(&provider.job));
         providers
     }

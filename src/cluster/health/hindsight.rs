@@ -133,7 +133,8 @@ impl AllocUpdate<'_> {
 
     /// Returns what remains in doubt after the entry. `is_corrected` is true if it has ended the `earlier` doubt.
     pub fn doubt(&self, earlier: Option<Doubt>, is_corrected: bool) -> Option<Doubt> {
-        let (standing, earlier) = (self.standing(), earlier.filter(|_| !is_corrected));
+        let standing = self.standing();
+        let earlier = earlier.filter(|_| !is_corrected);
         let unchanged = earlier.filter(|earlier| earlier.counted_as == standing);
         let new = || {
             let end_of_trial = if standing == Working { self.tracked.end_of_trial(self.now) } else { None };

@@ -90,7 +90,7 @@ impl HealthRecord {
 
     pub(super) fn job_changes(&mut self, Replayed { net, state, .. }: &Replayed<'_>, stored: &StoredValues<'_>) {
         let now = self.now;
-        let jobs = Vec::from_iter(net.jobs.iter().filter(|row| self.covers(row.key)));
+        let jobs: Vec<_> = net.jobs.iter().filter(|row| self.covers(row.key)).collect();
         let mut recounted = self.changes.jobs.clone();
         for row in &jobs {
             if row.after.is_none() || row.before.is_none() {
@@ -106,7 +106,9 @@ impl HealthRecord {
             }
             if row.before.is_none() && job.is_parent() {
                 // The children of a purged job can outlive it, and belong to the next job of that name.
-                state.children(row.key).filter(|child| is_live(child)).for_each(|c| self.child_changed(c, true, state));
+                for c in state.children(row.key).filter(|child| is_live(child)) {
+                    self.child_changed(c, true, state);
+                }
             }
             if is_live(job) {
                 self.job_mut(row.key).ended = None;
@@ -158,7 +160,9 @@ impl HealthRecord {
         }
         recounted.sort();
         recounted.dedup();
-        recounted.iter().filter_map(|key| state.job(key)).for_each(|job| self.follow_timeline(job, state));
+        for job in recounted.iter().filter_map(|key| state.job(key)) {
+            self.follow_timeline(job, state);
+        }
         for row in &jobs {
             let [before, after] = [row.before, row.after].map(|job| job.filter(|job| is_live(job)));
             // A new version of a live child can have another parent, or none.
@@ -175,7 +179,9 @@ impl HealthRecord {
         }
         may_have_ended.sort();
         may_have_ended.dedup();
-        may_have_ended.into_iter().filter_map(|key| state.job(key)).for_each(|job| self.note_run_end(job, state));
+        for job in may_have_ended.into_iter().filter_map(|key| state.job(key)) {
+            self.note_run_end(job, state);
+        }
         for row in &jobs {
             if row.after.is_some_and(|job| is_finished_run(job)) && self.job(row.key).unplaced.is_none() {
                 self.forget_job(row.key);
@@ -193,7 +199,7 @@ impl HealthRecord {
     }
 
     pub(super) fn load_jobs(&mut self, state: &State, stored: &StoredValues<'_>) {
-        for key in Vec::from_iter(self.jobs.keys().filter(|key| state.job(key).is_none()).cloned()) {
+        for key in self.jobs.keys().filter(|key| state.job(key).is_none()).cloned().collect::<Vec<_>>() {
             self.forget_job(&key);
         }
         let mut overlaps = foldhash::HashMap::default();
@@ -205,7 +211,7 @@ impl HealthRecord {
                 overlaps.extend(runs.overlap_changed.map(|changed| (key.clone(), changed)));
             }
         }
-        let mut jobs = Vec::from_iter(state.jobs().filter(|job| self.covers(&job.key)));
+        let mut jobs: Vec<_> = state.jobs().filter(|job| self.covers(&job.key)).collect();
         jobs.sort_by_key(|job| job.indexes.create);
         let removed_runs = self.take_removed_runs(state);
         if let Some(known_after) = self.stateless.began_after {
@@ -243,7 +249,8 @@ impl HealthRecord {
                 self.job_mut(&job.key).allocs.forget_events();
                 self.follow_timeline(job, state);
                 self.backdate(job, state, stored);
-                let (now, tracked) = (self.now, self.job_mut(&job.key));
+                let now = self.now;
+                let tracked = self.job_mut(&job.key);
                 tracked.rollout.load(state.deployments_of(&job.key).map(|row| &**row), tracked.submitted, now);
                 tracked.rollout.load_resubmission(job, state);
             }

@@ -142,7 +142,7 @@ impl UnreadChecks {
 }
 
 pub(crate) fn silence_in_words(nodes: &BTreeSet<String>) -> String {
-    match Vec::from_iter(nodes.iter().cloned()).as_slice() {
+    match nodes.iter().cloned().collect::<Vec<_>>().as_slice() {
         [] => "a client does not answer".to_owned(),
         [node] => format!("the client on node {node} does not answer"),
         several => format!("the clients on the nodes {} do not answer", first_few(several)),
@@ -235,7 +235,9 @@ impl LiveChecks {
 
     pub(crate) fn unread_counts(&self) -> BTreeMap<UnreadChecks, usize> {
         let mut counts = BTreeMap::new();
-        self.unread.values().flatten().for_each(|(reason, count)| *counts.entry(*reason).or_default() += count);
+        for (reason, count) in self.unread.values().flatten() {
+            *counts.entry(*reason).or_default() += count;
+        }
         counts
     }
 }

@@ -29,7 +29,7 @@ impl LostRuns {
             // A client that has lost its state receives an allocation again.
             return if silence > steady { LostRuns::MaybeSteady } else { LostRuns::None };
         }
-        let restarts = Vec::from_iter(task.events.iter().filter(|event| event.kind == "Restarting"));
+        let restarts: Vec<_> = task.events.iter().filter(|event| event.kind == "Restarting").collect();
         let lost_restarts = task.restarts.saturating_sub(restarts.len() as u64);
         let mut kinds = task.events.iter().map(|event| &*event.kind);
         let first_turn = kinds.find(|kind| ["Started", "Driver Failure", "Terminated", "Restarting"].contains(kind));

@@ -201,7 +201,7 @@ impl HealthRecord {
 
     /// What came before a gap or a restore says nothing of the time after it.
     fn start_over(&mut self) {
-        for job in Vec::from_iter(self.jobs.keys().cloned()) {
+        for job in self.jobs.keys().cloned().collect::<Vec<_>>() {
             self.abandon_shortfall(&job);
         }
         let live_checks = self.live_checks.take();
@@ -221,9 +221,17 @@ impl HealthRecord {
         self.node_contacts.request(request, self.now);
         match request.message {
             Message::ApplyPlanResults(plan) => self.plan(plan, request),
-            Message::AllocClientUpdate(update) => update.allocs.iter().for_each(|alloc| self.report(alloc, request)),
+            Message::AllocClientUpdate(update) => {
+                for alloc in &update.allocs {
+                    self.report(alloc, request);
+                }
+            }
             Message::AllocUpdateDesiredTransition(transitions) => self.transitions(transitions),
-            Message::EvalUpdate(update) => update.evals.iter().for_each(|eval| self.evaluated(eval)),
+            Message::EvalUpdate(update) => {
+                for eval in &update.evals {
+                    self.evaluated(eval);
+                }
+            }
             _ => {}
         }
         if request.state.is_none() {
@@ -232,8 +240,10 @@ impl HealthRecord {
     }
 
     pub fn entry(&mut self, entry: &Replayed<'_>, now: Mark, stored: &StoredValues<'_>) {
-        (self.now, self.changes) = (now, HealthChanges::default());
-        let (state, data) = (entry.state, entry.record.data);
+        self.now = now;
+        self.changes = HealthChanges::default();
+        let state = entry.state;
+        let data = entry.record.data;
         if now.index.0.is_multiple_of(SETTLE_ENTRIES) {
             self.settle_timelines(state);
         }
@@ -312,7 +322,9 @@ impl HealthRecord {
         let new = node.as_ref().map(|node| &node.traits[..]).unwrap_or_default();
         if old != new {
             self.traits_changed = self.now.index;
-            new.iter().for_each(|added| *self.traits.entry(added.clone()).or_default() += 1);
+            for added in new {
+                *self.traits.entry(added.clone()).or_default() += 1;
+            }
             for removed in old {
                 match self.traits.get_mut(&removed) {
                     Some(count @ 2..) => *count -= 1,
@@ -342,11 +354,14 @@ impl HealthRecord {
             self.start_over();
             self.stateless.began_after = Some(now.index);
         }
-        (self.now, self.replayed_from) = (now, now);
+        self.now = now;
+        self.replayed_from = now;
         self.node_classes = NodeClasses::default();
         (self.nodes, self.node_ids, self.traits, self.on_node, self.stopping) = Default::default();
         self.load_nodes(state, stored);
-        state.allocs().for_each(|alloc| self.locate(None, Some(alloc)));
+        for alloc in state.allocs() {
+            self.locate(None, Some(alloc));
+        }
         self.load_allocs(state, stored);
         self.judge_live_checks(state, stored);
         let removed_jobs = self.take_removed_jobs(state);

@@ -146,7 +146,7 @@ impl HealthRecord {
 
     pub(super) fn load_nodes(&mut self, state: &State, stored: &StoredValues<'_>) {
         self.node_contacts.nodes.retain(|id, _| state.node(id).is_some());
-        let nodes = Vec::from_iter(state.nodes().map(|row| (&**row, TrackedNode::read(row, stored))));
+        let nodes: Vec<_> = state.nodes().map(|row| (&**row, TrackedNode::read(row, stored))).collect();
         let mut placements = placements_between_misses(&nodes, state);
         for (row, mut node) in nodes {
             let mut inferred = placements.remove(&row.id).unwrap_or_default();

@@ -102,7 +102,8 @@ impl TrackedNode {
         let value = stored.value(node.origin);
         let details: NodeDetails<'_> = value.read();
         let versions = shown_traits("", &details.attributes.0, is_version);
-        let (version_count, traits) = (versions.len(), traits(node, &details, versions));
+        let version_count = versions.len();
+        let traits = traits(node, &details, versions);
         let drivers = drivers(node.indexes.modify, &details);
         let equipment = NodeEquipment::of(&details);
         let capacity = capacity(&details);
@@ -230,21 +231,27 @@ fn traits(node: &Node, details: &NodeDetails<'_>, versions: Vec<String>) -> Vec<
 
 fn shown_traits(prefix: &str, pairs: &[(Cow<'_, str>, Cow<'_, str>)], is_trait: fn(&str) -> bool) -> Vec<String> {
     let pairs = pairs.iter().filter(|(key, _)| is_trait(key));
-    let mut traits =
-        Vec::from_iter(pairs.filter_map(|(key, value)| Some(format!("{prefix}{key} = {}", shown_meta(key, value)?))));
+    let mut traits: Vec<_> =
+        pairs.filter_map(|(key, value)| Some(format!("{prefix}{key} = {}", shown_meta(key, value)?))).collect();
     traits.sort();
     traits
 }
 
 fn drivers(written: Index, details: &NodeDetails<'_>) -> Vec<NodeDriver> {
-    let mut drivers = Vec::from_iter(details.drivers.0.iter().map(|(name, driver)| NodeDriver {
-        name: name.to_string(),
-        is_detected: driver.is_detected,
-        is_healthy: driver.is_healthy,
-        description:
-            (!driver.is_healthy && !driver.description.is_empty()).then(|| message(&driver.description)).flatten(),
-        updated: Mark::of_go_time(written, driver.updated),
-    }));
+    let mut drivers: Vec<_> = details
+        .drivers
+        .0
+        .iter()
+        .map(|(name, driver)| NodeDriver {
+            name: name.to_string(),
+            is_detected: driver.is_detected,
+            is_healthy: driver.is_healthy,
+            description: (!driver.is_healthy && !driver.description.is_empty())
+                .then(|| message(&driver.description))
+                .flatten(),
+            updated: Mark::of_go_time(written, driver.updated),
+        })
+        .collect();
     drivers.sort_by(|a, b| a.name.cmp(&b.name));
     drivers
 }

@@ -30,9 +30,11 @@ impl HealthRecord {
         let now = self.now;
         let Some(allocs) = self.jobs.get_mut(&job.key).map(|tracked| &mut tracked.allocs) else { return };
         allocs.compare(job, now);
-        let (loss, corrections) = (allocs.loss.take(), take(&mut allocs.corrections));
+        let loss = allocs.loss.take();
+        let corrections = take(&mut allocs.corrections);
         let is_repeat = allocs.recurrence.as_ref().is_some_and(|recurrence| recurrence.is_repeated_at(now));
-        let (groups, is_by_node) = (allocs.group_counts(job), job.job_type() == JobType::System);
+        let groups = allocs.group_counts(job);
+        let is_by_node = job.job_type() == JobType::System;
         let is_registration = job.indexes.create == now.index;
         let mut step = Step { at: now, groups, is_by_node, is_registration, loss, is_repeat, ..Step::default() };
         let has_restarted = take(&mut allocs.has_restarted);
@@ -73,7 +75,8 @@ impl HealthRecord {
     /// How long after its recovery a job that lacks nothing must go on working to end its outage. `is_corrected` is true
     /// if the current entry shows an outage that the timeline does not have yet.
     fn probation(&mut self, job: &Job, is_corrected: bool, state: &State) -> SignedDuration {
-        let (now, tracked) = (self.now, self.job(&job.key));
+        let now = self.now;
+        let tracked = self.job(&job.key);
         let outage = tracked.timeline.ongoing_outage(now);
         if job.stop || (outage.is_none() && !is_corrected) {
             self.job_mut(&job.key).doubted_version = None;
@@ -124,9 +127,10 @@ impl HealthRecord {
 
     /// Measures the job's outage, with the runs that may yet fail a check as unknown. `None` if it has no such run.
     pub fn depth_with_trials(&self, job: &JobKey, from: Index, state: &State) -> Option<OutageDepth> {
-        let (tracked, now) = (self.job(job), self.now);
+        let tracked = self.job(job);
+        let now = self.now;
         let doubts = tracked.allocs.doubts.iter().filter(|(_, doubt)| doubt.is_on_trial(now));
-        let trials = Vec::from_iter(doubts.filter_map(|(id, doubt)| Some(doubt.as_unknown(state.alloc(id)?))));
+        let trials: Vec<_> = doubts.filter_map(|(id, doubt)| Some(doubt.as_unknown(state.alloc(id)?))).collect();
         (!trials.is_empty()).then(|| tracked.timeline.depth_supposing(from, &trials))
     }
 

@@ -116,7 +116,8 @@ impl ParentRuns {
 
     /// Counts a run that has ended. `lasted` is the time since the placement of the allocation that decided it.
     fn count(&mut self, run: ChildRun, lasted: Option<SignedDuration>) {
-        let (launch, at) = (run.launch, run.end.at);
+        let launch = run.launch;
+        let at = run.end.at;
         self.tally.count(launch, run.end.outcome != RunOutcome::Succeeded);
         if run.end.outcome == RunOutcome::Succeeded {
             self.succeeded_at = Some(self.succeeded_at.map_or(at, |earlier| earlier.max_by_entry(at)));
@@ -291,7 +292,8 @@ impl HealthRecord {
                 own.since = recorded.since;
                 own.first_launch = own.first_launch.min(recorded.first_launch);
                 if own.count < count || (own.count == count && !own.certainty.is_exact()) {
-                    (own.count, own.certainty) = (count, certainty);
+                    own.count = count;
+                    own.certainty = certainty;
                 }
             }
             None => runs.failing = Some(FailedRuns { certainty, ..recorded }),

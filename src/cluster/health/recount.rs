@@ -110,11 +110,15 @@ impl HealthRecord {
             self.system_jobs.insert(job.key.clone());
             self.cover_all(job);
             if lacks_only_nodes(job, state.coverage()) {
-                state.allocs_of(&job.key).for_each(|alloc| self.cover_unknown_node(job, alloc));
+                for alloc in state.allocs_of(&job.key) {
+                    self.cover_unknown_node(job, alloc);
+                }
             }
         } else if self.system_jobs.remove(&job.key) {
             let groups = self.job_mut(&job.key).allocs.groups.iter_mut();
-            groups.for_each(|group| (group.nodes, group.lacking) = Default::default());
+            for group in groups {
+                (group.nodes, group.lacking) = Default::default();
+            }
         }
     }
 
@@ -139,7 +143,8 @@ impl HealthRecord {
     }
 
     fn count(&mut self, row: &Alloc, before: Option<AllocPhase>, state: &State, stored: &StoredValues<'_>) {
-        let (now, exists) = (self.now, state.alloc(&row.id).is_some());
+        let now = self.now;
+        let exists = state.alloc(&row.id).is_some();
         let job = state.job(&row.job_key).filter(|job| belongs_to(row, job));
         let Some((job, of_job)) = job.zip(self.jobs.get_mut(&row.job_key)) else { return };
         let tracked = self.allocs.entry(row.id.clone()).or_default();
@@ -226,13 +231,13 @@ impl HealthRecord {
 
     /// Finds the jobs that now should run on the node, or should not.
     pub(super) fn node_changed(&mut self, node: &Id, state: &State) {
-        for job in Vec::from_iter(self.system_jobs.iter().filter_map(|key| state.job(key))) {
+        for job in self.system_jobs.iter().filter_map(|key| state.job(key)).collect::<Vec<_>>() {
             // A job that belongs on no node has a problem, which depends on the nodes that it does not fit too.
             if self.cover(job, node) || self.job(&job.key).allocs.groups.iter().all(|group| group.nodes.is_empty()) {
                 self.changes.jobs.push(job.key.clone());
             }
         }
-        for alloc in Vec::from_iter(self.allocs_on(node).filter_map(|id| state.alloc(id))) {
+        for alloc in self.allocs_on(node).filter_map(|id| state.alloc(id)).collect::<Vec<_>>() {
             let job = state.job(&alloc.job_key).filter(|job| belongs_to(alloc, job));
             if job.is_some_and(|job| self.check_place(alloc, job, true)) {
                 self.changes.jobs.push(alloc.job_key.clone());

@@ -84,7 +84,7 @@ impl Rollout {
 
     /// Learns from the job's deployments in a snapshot.
     pub(super) fn load<'d>(&mut self, deployments: impl Iterator<Item = &'d Deployment>, submitted: Mark, now: Mark) {
-        let mut deployments = Vec::from_iter(deployments);
+        let mut deployments: Vec<_> = deployments.into_iter().collect();
         deployments.sort_by_key(|deployment| deployment.indexes.create);
         let Some(last) = deployments.last() else { return };
         self.started = self.started.max_by_entry(submitted);

@@ -185,7 +185,7 @@ impl HealthRecord {
 
     /// Returns how an ended batch job's remaining allocations have ended.
     pub(super) fn end_of_rows(&self, job: &Job, state: &State) -> Option<RunEnd> {
-        let allocs = Vec::from_iter(state.allocs_of(&job.key).filter(|alloc| super::recount::belongs_to(alloc, job)));
+        let allocs: Vec<_> = state.allocs_of(&job.key).filter(|alloc| super::recount::belongs_to(alloc, job)).collect();
         let version = |alloc: &Alloc| alloc.job.as_ref().map(|job| job.version);
         let newest_version = allocs.iter().map(|alloc| version(alloc)).max()?;
         // All allocations of a sysbatch job have one name, so each node is a place of its own.

@@ -120,7 +120,7 @@ impl<'b> StoredValues<'b> {
 
     pub fn forget_unused_demands(&mut self, state: &State) {
         let jobs = state.allocs().filter_map(|alloc| alloc.job.as_ref());
-        let in_use = HashSet::from_iter(jobs.map(|job| self.copies.first(job.origin)));
+        let in_use: HashSet<_> = jobs.map(|job| self.copies.first(job.origin)).collect();
         self.demands.retain(|(job, _)| in_use.contains(job));
     }
 
@@ -244,7 +244,9 @@ mod tests {
         stored.copies = state.job_copies.clone();
         for _ in 0..2 {
             stored.forget_unused_demands(&state);
-            state.allocs().for_each(|alloc| ask(&stored, alloc.job.as_ref().unwrap().origin));
+            for alloc in state.allocs() {
+                ask(&stored, alloc.job.as_ref().unwrap().origin);
+            }
         }
         reads.0.get()
     }

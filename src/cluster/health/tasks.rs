@@ -140,7 +140,9 @@ impl FailureRun {
     pub(super) fn judge_check(&mut self, attempt: Option<TaskRun>, window: impl FnOnce() -> Option<SignedDuration>) {
         // A task that could not start has shown nothing about the check that stopped it before.
         if self.failure.is_at_start() {
-            self.check.iter_mut().for_each(|check| check.refuted_start = None);
+            if let Some(check) = &mut self.check {
+                check.refuted_start = None;
+            }
             return;
         }
         self.check = self.failure.is_by_check().then(window).flatten().map(|window| CheckFailure {
@@ -201,7 +203,8 @@ impl TrackedTask {
     /// Reads a report of its client. Returns whether that shows that the task has run.
     pub(super) fn read(&mut self, state: &TaskState<'_>, context: EventContext<'_>) -> bool {
         let has_restarted = state.restarts > self.restarts;
-        (self.restarts, self.pending) = (state.restarts, TaskWait::of(state));
+        self.restarts = state.restarts;
+        self.pending = TaskWait::of(state);
         let all_news = self.reader.read(state);
         let mut lost_runs = None;
         if let (false, Some(oldest), Some(newest)) = (all_news.is_empty(), state.events.first(), state.events.last()) {
@@ -215,7 +218,8 @@ impl TrackedTask {
             }
             if context.at.or_earlier && lost_runs == Some(LostRuns::MaybeSteady) {
                 self.may_have_worked_unseen = true;
-                (self.down_since, self.run) = (None, None);
+                self.down_since = None;
+                self.run = None;
             }
         }
         if let Some(TaskWait::Restart { due, .. }) = &mut self.pending {
@@ -335,7 +339,8 @@ impl TrackedTask {
 
     fn note(&mut self, TaskNews { time, step, is_final }: TaskNews, context: &EventContext<'_>) {
         let since = |earlier: i64| SignedDuration::from_nanos(time.saturating_sub(earlier));
-        let (placed, lasted) = (context.placed.index, Some(since(self.started)));
+        let placed = context.placed.index;
+        let lasted = Some(since(self.started));
         let attempt = self.running_since.map(|started| TaskRun::new(started, placed, lasted));
         let finished = attempt.map(|attempt| TaskRun { has_finished: true, ..attempt });
         let is_restarted_after_work = step == TaskStep::Failed(TaskFailure::CLEAN_EXIT)
@@ -343,11 +348,15 @@ impl TrackedTask {
             && self.note_clean_exit(attempt, time, context.at);
         match step {
             TaskStep::Missed => {
-                (self.good, self.trigger) = (Some(TaskRun::new(context.placed, placed, None)), None);
+                self.good = Some(TaskRun::new(context.placed, placed, None));
+                self.trigger = None;
                 self.down_since = None;
             }
             TaskStep::Started => {
-                (self.running_since, self.started, self.waiting, self.killed) = (Some(context.at), time, None, None);
+                self.running_since = Some(context.at);
+                self.started = time;
+                self.waiting = None;
+                self.killed = None;
                 if let Some(trigger) = self.trigger.take() {
                     RestartHistory::add(&mut self.restart_history, *trigger, context.at);
                 }
@@ -367,7 +376,8 @@ impl TrackedTask {
             TaskStep::Failed(_) if is_restarted_after_work => {
                 // Exits with 0 still count as failures if they have used up the restarts of the previous allocation.
                 self.run.take_if(|run| self.has_failed_here || run.failure != TaskFailure::CLEAN_EXIT);
-                (self.running_since, self.good) = (None, finished.or(self.good));
+                self.running_since = None;
+                self.good = finished.or(self.good);
                 self.down_since = None;
             }
             // A client also fails to restore a task that had yet to start.
@@ -375,7 +385,9 @@ impl TrackedTask {
             // A hook can fail after the start, as when no server takes the task's services. The task runs on.
             TaskStep::Failed(TaskFailure::Start { step, .. }) if attempt.is_some() && step == "task hook failed" => {}
             TaskStep::Finished => {
-                (self.running_since, self.run, self.good) = (None, None, finished.or(self.good));
+                self.running_since = None;
+                self.run = None;
+                self.good = finished.or(self.good);
                 self.down_since = None;
             }
             TaskStep::Interrupted(interruption) => {
@@ -392,7 +404,8 @@ impl TrackedTask {
                 self.running_since = None;
                 let is_looping = self.run.as_ref().is_some_and(|run| run.count > 1 && !run.failure.is_at_start());
                 if attempt.is_some() && (!is_looping || !self.has_failed_here || self.recovers_in(lasted)) {
-                    (self.run, self.good) = (None, attempt);
+                    self.run = None;
+                    self.good = attempt;
                 }
             }
             TaskStep::Failed(failure) => {
@@ -414,10 +427,8 @@ impl TrackedTask {
         let lasted = attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
         let earlier = self.run.take().filter(|run| run.goes_on(&failure, lasted, context.version));
         let is_reworded = earlier.as_ref().is_none_or(|run| run.failure != failure || run.message().is_none());
-        let (version, latest) = (
-            context.version,
-            Mark { time: Mark::at(context.at.index, self.clock.server_time(time)).time, ..context.at },
-        );
+        let version = context.version;
+        let latest = Mark { time: Mark::at(context.at.index, self.clock.server_time(time)).time, ..context.at };
         let mut run = match earlier {
             Some(run) => {
                 FailureRun { count: run.count + 1, longest: run.longest.max(lasted), failure, version, latest, ..*run }
@@ -444,7 +455,9 @@ impl TrackedTask {
         run.judge_check(attempt, || context.stored.needs(context.job?).restart_window(context.alloc_name));
         self.run = Some(Box::new(run));
         self.last_failure = Some(Box::new(latest));
-        (self.running_since, self.waiting, self.has_failed_here) = (None, None, true);
+        self.running_since = None;
+        self.waiting = None;
+        self.has_failed_here = true;
     }
 
     /// Joins the task's failures to those of its predecessor, if the entries showed them before a snapshot showed that one.
@@ -468,7 +481,9 @@ impl TrackedTask {
         let steady = running.filter(|now| self.recovers_in(now.lasted));
         let run = self.run.clone().filter(|_| steady.is_none());
         let down_since = stopped.into_iter().chain(self.down_since.filter(|_| steady.is_none())).reduce(Mark::earliest);
-        let (name, good, clean_exits) = (self.name.clone(), steady.or(self.good), self.clean_exits.clone());
+        let name = self.name.clone();
+        let good = steady.or(self.good);
+        let clean_exits = self.clean_exits.clone();
         TrackedTask { name, good, run, down_since, clean_exits, ..TrackedTask::default() }
     }
 }

@@ -40,7 +40,7 @@ impl<'j> ArtifactModel<'j> {
 
     /// Returns all that the artifact can log in with: the user of its address, its query, its headers and its options.
     pub fn logins(self) -> Vec<&'j str> {
-        let mut logins = Vec::from_iter(self.source().rsplit_once('@').map(|(user, _)| user));
+        let mut logins: Vec<_> = self.source().rsplit_once('@').map(|(user, _)| user).into_iter().collect();
         let query = self.source().split_once('?').into_iter().flat_map(|(_, query)| query.split('&'));
         logins.extend(query.filter(|pair| !NOT_LOGINS.contains(&pair.split('=').next().unwrap_or_default())));
         logins.extend(texts_in(vec![&self.row["GetterHeaders"]]));

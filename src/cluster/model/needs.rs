@@ -90,7 +90,7 @@ impl JobNeeds {
 
     pub fn decode(mut job: Reader<'_>) -> Self {
         let Ok(job) = JobDetails::read(&mut job) else { return JobNeeds::UNKNOWN };
-        let groups = Vec::from_iter(job.groups.iter().map(|group| GroupNeeds::of(&job, group)));
+        let groups: Vec<_> = job.groups.iter().map(|group| GroupNeeds::of(&job, group)).collect();
         // Nomad accepts no job without a group, so such a value is only a stub.
         JobNeeds { groups: (!groups.is_empty()).then_some(groups), submit_time: job.submit_time }
     }
@@ -161,7 +161,7 @@ impl GroupNeeds {
                 access_mode: volume.access_mode.to_string(),
                 attachment_mode: volume.attachment_mode.to_string(),
             };
-            let mut needs = Vec::from_iter(volumes.map(need));
+            let mut needs: Vec<_> = volumes.map(need).collect();
             needs.sort_by(|a, b| a.source.cmp(&b.source));
             needs
         });

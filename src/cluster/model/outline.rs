@@ -63,7 +63,7 @@ impl GroupOutline {
         for outline in outlines {
             groups.entry(&outline.task_group).or_insert_with(|| outline.group());
         }
-        Map::from_iter([("TaskGroups".to_owned(), groups.into_values().collect())])
+        [("TaskGroups".to_owned(), groups.into_values().collect())].into_iter().collect()
     }
 
     fn group(&self) -> Value {
@@ -75,7 +75,7 @@ impl GroupOutline {
             let resources = json!({"CPU": cpu, "Cores": cores, "MemoryMB": task.memory["MemoryMB"]});
             json!({"Name": name, "Lifecycle": given.task_lifecycles[name], "Resources": resources})
         });
-        json!({"Name": self.task_group, "EphemeralDisk": {"SizeMB": given.shared.disk}, "Tasks": Vec::from_iter(tasks)})
+        json!({"Name": self.task_group, "EphemeralDisk": {"SizeMB": given.shared.disk}, "Tasks": tasks.into_iter().collect::<Vec<_>>()})
     }
 
     pub fn demand(&self) -> ResourceAmounts {

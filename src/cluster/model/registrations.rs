@@ -20,7 +20,7 @@ pub fn registered_alloc(registration: &str) -> Option<&str> {
 pub fn possible_service_names(registration: &str) -> Vec<&str> {
     let Some((_, rest)) = split_at_alloc(registration) else { return Vec::new() };
     let Some(names) = rest.strip_prefix("-group-").or(rest.strip_prefix('-')) else { return Vec::new() };
-    let dashes = Vec::from_iter(names.match_indices('-').map(|(position, _)| position));
+    let dashes: Vec<_> = names.match_indices('-').map(|(position, _)| position).collect();
     if dashes.len() > MOST_DASHES {
         return Vec::new();
     }

@@ -126,7 +126,8 @@ impl PeriodicSchedule {
 fn is_regular(zone: &TimeZone) -> bool {
     zone.following(ZONES_JUDGED_FROM).take(CHANGES_JUDGED).all(|change| {
         let at = change.timestamp();
-        let (old, new) = (zone.to_offset(at.checked_sub(SECOND).unwrap_or(at)), change.offset());
+        let old = zone.to_offset(at.checked_sub(SECOND).unwrap_or(at));
+        let new = change.offset();
         let shift = new.seconds() - old.seconds();
         // The skipped or repeated period begins at this time.
         let start = old.min(new).to_datetime(at).time();
@@ -162,7 +163,7 @@ mod tests {
     #[test]
     fn a_repeated_hour_has_two_launches() {
         let periodic = Row::from(json!({"Spec": "30 2 31 10 * 2027", "TimeZone": "Europe/Berlin"}));
-        let launches = Vec::from_iter(launches_after(&periodic, time("2027-01-01T00:00Z")));
+        let launches: Vec<_> = launches_after(&periodic, time("2027-01-01T00:00Z")).collect();
         assert_eq!(launches, [time("2027-10-31T02:30+02:00"), time("2027-10-31T02:30+01:00")]);
     }
 

@@ -145,19 +145,22 @@ impl GroupSettings {
     /// Returns `None` unless the group has a task.
     pub fn of(group: GroupModel<'_>) -> Option<Self> {
         let check_restart = check_restart(group);
-        let tasks = Vec::from_iter(group.tasks().map(|task| {
-            let values = FIELDS.iter().map(|field| match field.owner {
-                SettingOwner::Job => field.read(group.job().row()),
-                SettingOwner::Group => field.read(group.row()),
-                SettingOwner::CheckRestart => field.read(check_restart.as_ref()?),
-                // A task without a restart policy of its own has that of its group.
-                SettingOwner::Task if field.path.len() > 1 => {
-                    field.read(task.row()).or_else(|| field.read(group.row()))
-                }
-                SettingOwner::Task => field.read(task.row()),
-            });
-            TaskSettings { task: task.name().to_owned(), values: values.collect() }
-        }));
+        let tasks: Vec<_> = group
+            .tasks()
+            .map(|task| {
+                let values = FIELDS.iter().map(|field| match field.owner {
+                    SettingOwner::Job => field.read(group.job().row()),
+                    SettingOwner::Group => field.read(group.row()),
+                    SettingOwner::CheckRestart => field.read(check_restart.as_ref()?),
+                    // A task without a restart policy of its own has that of its group.
+                    SettingOwner::Task if field.path.len() > 1 => {
+                        field.read(task.row()).or_else(|| field.read(group.row()))
+                    }
+                    SettingOwner::Task => field.read(task.row()),
+                });
+                TaskSettings { task: task.name().to_owned(), values: values.collect() }
+            })
+            .collect();
         (!tasks.is_empty()).then_some(GroupSettings { tasks })
     }
 

@@ -84,7 +84,7 @@ impl TemplateInput<'_> {
 /// neither have repeated ones.
 pub(crate) fn variable_key(text: &str, job: &JobKey) -> RowKey {
     let (path, place) = text.split_once('@').unwrap_or((text, ""));
-    let path = Vec::from_iter(path.split('/').filter(|part| !part.is_empty())).join("/");
+    let path = path.split('/').filter(|part| !part.is_empty()).collect::<Vec<_>>().join("/");
     match place.split('.').next() {
         None | Some("") => RowKey::new(job.namespace.clone(), path),
         Some(namespace) => RowKey::new(namespace, path),
@@ -335,7 +335,7 @@ mod tests {
             (r#"{{ key "a }} sesame {{ key "b" }}"#, ""),
         ] {
             let block = block(text);
-            assert_eq!(Vec::from_iter(TemplateModel(&block).inputs().map(|input| input.query)).join(" "), expected);
+            assert_eq!(TemplateModel(&block).inputs().map(|input| input.query).collect::<Vec<_>>().join(" "), expected);
         }
     }
 

@@ -10,7 +10,7 @@ pub fn texts_in(mut values: Vec<&Row>) -> Vec<&str> {
             Row::Text(text) => texts.push(text),
             Row::List(items) => values.extend(items.iter()),
             Row::Object(fields) => {
-                for (key, field) in fields.iter() {
+                for (key, field) in fields {
                     texts.push(key);
                     values.push(field);
                 }

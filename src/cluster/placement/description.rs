@@ -19,7 +19,8 @@ impl GroupNeeds {
             NodeNeed::Pool => Need::Pool { name: self.pool.clone() },
             NodeNeed::Datacenter => Need::Datacenter { names: self.datacenters.clone() },
             NodeNeed::Constraint(constraint) => {
-                let (text, value) = (constraint.to_string(), constraint.right.clone());
+                let text = constraint.to_string();
+                let value = constraint.right.clone();
                 let property = constraint.property().map(str::to_owned);
                 match (group.and_then(|group| group.feature_behind(constraint)), property) {
                     (Some(name), Some(property)) => Need::Feature { name, text, property, value },
@@ -43,7 +44,8 @@ impl GroupNeeds {
 
 impl PlacementRequest<'_> {
     pub(super) fn require_description(&mut self, group: GroupModel<'_>) {
-        let (needs, context) = (self.needs, self.context);
+        let needs = self.needs;
+        let context = self.context;
         for need in needs.of_node() {
             let name = needs.name_of(need, Some(group), context.number);
             let is_derived = matches!(name, Need::Feature { .. });

@@ -81,7 +81,7 @@ impl NodeEquipment {
             topology: Topology::of(&plugin.limits.topology),
         });
         let cores = &resources.cpu.reservable_cores;
-        let reserved = BTreeSet::from_iter(&node.reserved.cpu.reserved_cores);
+        let reserved: BTreeSet<_> = node.reserved.cpu.reserved_cores.iter().collect();
         let unreserved = cores.iter().filter(|core| !reserved.contains(core));
         NodeEquipment {
             read_only_volumes: read_only.map(|(name, _)| name.to_string()).collect(),
@@ -164,6 +164,6 @@ impl Topology {
 
     pub(super) fn words(&self) -> String {
         let segments = self.0.iter().map(|(key, value)| format!("{key} {}", value.as_deref().unwrap_or("(hidden)")));
-        Vec::from_iter(segments).join(", ")
+        segments.into_iter().collect::<Vec<_>>().join(", ")
     }
 }

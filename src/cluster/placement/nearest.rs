@@ -95,7 +95,7 @@ fn fold<'f>(
         }
     }
     sets.sort_by_cached_key(|set| {
-        let needs = Vec::from_iter(set.example.unmet.iter().map(UnmetNeed::identity));
+        let needs: Vec<_> = set.example.unmet.iter().map(UnmetNeed::identity).collect();
         (set.example.distance(), Reverse(set.count()), Reverse(needs), set.all.iter().map(|fit| &fit.node.name).min())
     });
     Some(sets)
@@ -172,7 +172,7 @@ fn nearest_sets<'s, 'f>(sets: &'s [EqualNodes<'f>], compared: ComparedNodes) -> 
     };
     let is_needed_anyway = |own: &NodeFit<'_>| compared != ComparedNodes::AllForOne && own.is_usable();
     let nearest = equally_near.iter().filter(|set| is_needed_anyway(set.example) || !needs_more(set.example));
-    let mut shown = Vec::from_iter(nearest.take(SHOWN_SETS));
+    let mut shown: Vec<_> = nearest.take(SHOWN_SETS).collect();
     // Making room does not help on a node that is too small, so a larger one is shown even if it takes more steps.
     let is_too_small = |set: &EqualNodes<'_>| set.all.iter().all(|fit| fit.is_too_small());
     if compared == ComparedNodes::AllForOne

@@ -60,7 +60,7 @@ pub struct CountedValue {
 
 impl NodeSample {
     pub(super) fn of(fits: &[&NodeFit<'_>]) -> Self {
-        let mut names = Vec::from_iter(fits.iter().map(|fit| &fit.node.name));
+        let mut names: Vec<_> = fits.iter().map(|fit| &fit.node.name).collect();
         if names.len() > SHOWN {
             names.select_nth_unstable(SHOWN);
             names.truncate(SHOWN);
@@ -137,13 +137,13 @@ fn without_secrets(counts: BTreeMap<&str, usize>, need: &Need, lack: Lack) -> Ve
 /// Returns how different two texts are, from 0 to 1000.
 fn distance(a: &str, b: &str) -> u32 {
     let [a, b] =
-        [a, b].map(|text| String::from_iter(text.chars().take(LONGEST_COMPARED).map(|c| c.to_ascii_lowercase())));
+        [a, b].map(|text| text.chars().take(LONGEST_COMPARED).map(|c| c.to_ascii_lowercase()).collect::<String>());
     (1000.0 * (1.0 - strsim::jaro_winkler(&a, &b))) as u32
 }
 
 /// Keeps the names that a reason would show, and one more, which shows that there are others.
 pub(super) fn most_similar<'t>(names: impl Iterator<Item = &'t str>, wanted: &str) -> Vec<String> {
-    let mut names = Vec::from_iter(names);
+    let mut names: Vec<_> = names.into_iter().collect();
     names.sort_by_cached_key(|name| (distance(name, wanted), *name));
     names.into_iter().take(SHOWN + 1).map(str::to_owned).collect()
 }

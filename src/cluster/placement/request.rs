@@ -88,7 +88,7 @@ pub struct NodeFit<'n> {
 
 impl<'n> NeedAnswer<'n> {
     pub(super) fn unmet<V: Into<Cow<'n, str>>>(lack: Lack, values: impl IntoIterator<Item = V>) -> Self {
-        let mut values = Vec::from_iter(values.into_iter().map(Into::into));
+        let mut values: Vec<_> = values.into_iter().map(Into::into).collect();
         values.sort_unstable();
         values.dedup();
         NeedAnswer::Unmet(Shortcoming { lack, values, supply: None })

@@ -17,7 +17,8 @@ use crate::cluster::model::scheduler::SchedulerRules;
 
 impl PlacementRequest<'_> {
     pub(super) fn require_room(&mut self) {
-        let (needs, demand) = (self.needs, self.context.demand);
+        let needs = self.needs;
+        let demand = self.context.demand;
         let rules = self.context.rules;
         self.require_distance();
         for port in &needs.ports.fixed {
@@ -38,7 +39,8 @@ impl PlacementRequest<'_> {
     }
 
     fn require_distance(&mut self) {
-        let (needs, context) = (self.needs, self.context);
+        let needs = self.needs;
+        let context = self.context;
         if let Some(rule) = needs.distinct_hosts
             && !context.is_on_every_node
         {
@@ -149,7 +151,7 @@ fn resource(name: Resource, demand: ResourceAmounts, node: &TrackedNode, usage: 
 
 fn holders(number: i64, address: &str, node: &TrackedNode, usage: &NodeUsage) -> Vec<String> {
     let holds = |one: &&Occupant| one.ports.iter().any(|port| port.number == number && *port.address == *address);
-    let mut holders = Vec::from_iter(usage.occupants().filter(holds).map(|one| job_name(&one.job)));
+    let mut holders: Vec<_> = usage.occupants().filter(holds).map(|one| job_name(&one.job)).collect();
     holders.sort();
     if node.equipment.reserves(number, address) {
         holders.push("the node's reservation".to_owned());

@@ -37,7 +37,7 @@ impl NodeUsage {
     pub fn new(node: &TrackedNode, occupants: Vec<Rc<Occupant>>) -> Self {
         let [memory, cpu, cores, disk] = [Resource::Memory, Resource::Cpu, Resource::Cores, Resource::Disk]
             .map(|resource| occupants.iter().map(|one| one.demand.of(resource)).fold(0, i64::saturating_add));
-        let mut ports = Vec::from_iter(occupants.iter().flat_map(|one| &one.ports));
+        let mut ports: Vec<_> = occupants.iter().flat_map(|one| &one.ports).collect();
         ports.sort_unstable();
         let collision = ports.chunk_by(|a, b| a == b).find_map(|holders| {
             let port = *holders.first()?;

@@ -96,9 +96,8 @@ fn dynamic_volume(
         return NeedAnswer::lacking(Lack::ReadOnly);
     }
     let KnownVolumes { claims, dynamic, .. } = &context.volumes;
-    let claimed = Vec::from_iter(
-        claims.iter().filter(|claim| claim.volume_name == volume.row.name).map(|claim| &*claim.volume_id),
-    );
+    let claimed: Vec<_> =
+        claims.iter().filter(|claim| claim.volume_name == volume.row.name).map(|claim| &*claim.volume_id).collect();
     let is_vacant = |id: &&str| !dynamic.iter().any(|own| *own.key.id == **id && own.is_used_by_group);
     if need.is_sticky && !claimed.contains(&&*volume.key.id) && claimed.iter().any(is_vacant) {
         return NeedAnswer::lacking(Lack::Unclaimed);
@@ -106,8 +105,8 @@ fn dynamic_volume(
     if HostVolumeState::named(volume.row.state.as_str()) != HostVolumeState::Ready {
         return NeedAnswer::unmet(Lack::Unavailable, [volume.row.state.to_string()]);
     }
-    let users =
-        Vec::from_iter(volume.users.iter().filter(|user| usage.has(&user.alloc)).map(|user| user.description.clone()));
+    let users: Vec<_> =
+        volume.users.iter().filter(|user| usage.has(&user.alloc)).map(|user| user.description.clone()).collect();
     if access == "single-node-single-writer" && !users.is_empty() {
         return NeedAnswer::unmet(Lack::InUse, users);
     }
@@ -141,7 +140,7 @@ fn unregistered(name: &str, context: &PlacementContext<'_>) -> NeedAnswer<'stati
         return NeedAnswer::Unknown;
     }
     let keys = context.volumes.csi.iter().map(|volume| volume.key);
-    let namespaces = Vec::from_iter(keys.clone().filter(|key| *key.id == *name).map(|key| key.namespace.to_string()));
+    let namespaces: Vec<_> = keys.clone().filter(|key| *key.id == *name).map(|key| key.namespace.to_string()).collect();
     if !namespaces.is_empty() {
         return NeedAnswer::unmet(Lack::OtherNamespace, namespaces);
     }

@@ -12,8 +12,8 @@ impl NearestNodes {
         if self.nearest.is_empty() {
             return format!("the cluster {} no nodes", tense.has());
         }
-        let mut clauses =
-            Vec::from_iter(self.reasons().into_iter().map(|reason| reason.full_clause(tense, self.nearest.len() > 1)));
+        let mut clauses: Vec<_> =
+            self.reasons().into_iter().map(|reason| reason.full_clause(tense, self.nearest.len() > 1)).collect();
         if let Some(OtherNodes { count, need, lack }) = &self.others {
             clauses.push(format!("{} {}", counted(count, "other node"), Verbs::new(tense, *count).lack(need, *lack)));
         }
@@ -227,11 +227,13 @@ impl NeedReason {
     }
 
     fn missing_program(&self, feature: JobFeature, bound: &str, tense: Tense, owner: &str) -> String {
-        let (block, program) = (format!("{owner} {}", block(feature)), self.need.noun());
+        let block = format!("{owner} {}", block(feature));
+        let program = self.need.noun();
         let verbs = Verbs::new(tense, self.nodes.count);
         if self.lack == Lack::Different && (feature == JobFeature::ConsulPartition || bound.starts_with('>')) {
             let bound = if bound.starts_with('>') { format!(" {bound}") } else { String::new() };
-            let (needs, nodes) = (tense.pick("needs", "needed"), self.subject());
+            let needs = tense.pick("needs", "needed");
+            let nodes = self.subject();
             return format!("{block} {needs} {program}{bound}, and {nodes} {} {}", verbs.have, self.values("or"));
         }
         let nodes = match self.scope_suffix() {
@@ -243,7 +245,10 @@ impl NeedReason {
     }
 
     fn unusable_volume(&self, tense: Tense) -> String {
-        let (volume, is, has, values) = (self.need.noun(), tense.is(), tense.has(), self.values("and"));
+        let volume = self.need.noun();
+        let is = tense.is();
+        let has = tense.has();
+        let values = self.values("and");
         let is_csi = matches!(self.need, Need::CsiVolume { .. });
         let place = if is_csi { String::new() } else { format!(" on {}", self.subject()) };
         match self.lack {
@@ -264,7 +269,9 @@ impl NeedReason {
     }
 
     fn shortage(&self, tense: Tense, style: ClauseStyle) -> String {
-        let (noun, is, values) = (self.need.noun(), tense.is(), self.values("and"));
+        let noun = self.need.noun();
+        let is = tense.is();
+        let values = self.values("and");
         let nodes = if style.names_nodes { self.subject() } else { counted(self.nodes.count, "node") };
         let job = style.subject;
         let needs = tense.pick("needs", "needed");
@@ -321,10 +328,14 @@ impl NeedReason {
         }
         let parts = self.has.chunk_by(|a, b| [a.nodes, b.nodes] == [self.nodes.count; 2]).filter_map(|values| {
             let count = values.first()?.nodes;
-            let names = Vec::from_iter(values.iter().map(|one| self.value(one)));
+            let names: Vec<_> = values.iter().map(|one| self.value(one)).collect();
             Some(format!("{count} {} {}", Verbs::new(tense, count).have, joined(&names)))
         });
-        format!("{clause}; {}{}", Vec::from_iter(parts).join(", "), if self.has_more { ", among others" } else { "" })
+        format!(
+            "{clause}; {}{}",
+            parts.into_iter().collect::<Vec<_>>().join(", "),
+            if self.has_more { ", among others" } else { "" }
+        )
     }
 
     /// Says what the nodes have, for a table. `free` is the most that one of them has free of a resource.
@@ -362,7 +373,8 @@ impl NeedReason {
     }
 
     fn subject(&self) -> String {
-        let (count, names) = (self.nodes.count, &self.nodes.names);
+        let count = self.nodes.count;
+        let names = &self.nodes.names;
         match self.scope_suffix() {
             _ if self.need == Need::ReadyNode && count == names.len() => joined(names),
             Some(scope) if count == 2 => format!("both nodes{scope}"),
@@ -384,7 +396,7 @@ impl NeedReason {
     }
 
     fn values(&self, conjunction: &str) -> String {
-        let mut values = Vec::from_iter(self.has.iter().map(|one| self.value(one)));
+        let mut values: Vec<_> = self.has.iter().map(|one| self.value(one)).collect();
         values.extend(self.has_more.then(|| "others".to_owned()));
         joined_by(&values, conjunction)
     }

@@ -73,8 +73,10 @@ impl From<&Act> for Event {
             ActStanding::Undone => " (undone by the restore)",
             ActStanding::Replaced => " (undone: the cluster has another entry at this index now)",
         };
-        let (Stamp { index, term, time }, Target { namespace, job, object, .. }) = (act.at, act.target());
-        let (by, accessor) = (act.sender.to_string(), act.sender.accessor().to_owned());
+        let Stamp { index, term, time } = act.at;
+        let Target { namespace, job, object, .. } = act.target();
+        let by = act.sender.to_string();
+        let accessor = act.sender.accessor().to_owned();
         Event { index, term, time, by, accessor, namespace, job, object, scope: act.scope(), ..event }
     }
 }

@@ -44,7 +44,7 @@ pub(crate) fn first_job_changes(changes: &[JobChange], shown: usize) -> Vec<Stri
     }
     let total: usize = blocks.iter().map(Vec::len).sum();
     let per_block = if total <= shown { shown } else { SETTINGS_PER_BLOCK };
-    let mut phrases = Vec::from_iter(blocks.into_iter().flat_map(|own| own.into_iter().take(per_block)).take(shown));
+    let mut phrases: Vec<_> = blocks.into_iter().flat_map(|own| own.into_iter().take(per_block)).take(shown).collect();
     unnamed = unnamed.saturating_add(total - phrases.len());
     match unnamed {
         0 => {}

@@ -71,7 +71,9 @@ impl Act {
 impl Namesakes {
     pub fn among(events: &[Event]) -> Self {
         let mut namesakes = Namesakes::default();
-        events.iter().filter(|event| !event.accessor.is_empty()).for_each(|e| namesakes.add(&e.by, &e.accessor));
+        for e in events.iter().filter(|event| !event.accessor.is_empty()) {
+            namesakes.add(&e.by, &e.accessor);
+        }
         namesakes
     }
 }

@@ -27,7 +27,7 @@ pub fn assumptions(excerpt: &Excerpt) -> Vec<String> {
             _ => clauses.push(format!("the {noun}s {} are assumed to exist", first_of(names, NAMED))),
         }
     }
-    let parents = Vec::from_iter(excerpt.assumed_parents.iter().map(short_job_name));
+    let parents: Vec<_> = excerpt.assumed_parents.iter().map(short_job_name).collect();
     let (noun, job) = match parents.as_slice() {
         [] => return clauses,
         [only] => ("parent", quote(only)),
@@ -94,7 +94,7 @@ fn with_reasons(entries: &BTreeMap<Index, String>, singular: &str, plural: &str)
     // One more clause takes no more room than the count that would replace it.
     let named = if entries.len() > NAMED + 1 { NAMED } else { entries.len() };
     let first = entries.iter().take(named);
-    let mut clauses = Vec::from_iter(first.map(|(index, why)| format!("entry {index} {singular}: {why}")));
+    let mut clauses: Vec<_> = first.map(|(index, why)| format!("entry {index} {singular}: {why}")).collect();
     if entries.len() > named {
         clauses.push(format!("{} more entries {plural}; `raftscope audit --all` lists them", entries.len() - named));
     }

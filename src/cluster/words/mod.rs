@@ -64,7 +64,7 @@ pub(crate) fn joined_by<S: std::borrow::Borrow<str>>(items: &[S], conjunction: &
 /// Returns the clause as the start of a sentence.
 pub(crate) fn capitalized(clause: &str) -> String {
     let mut letters = clause.chars();
-    String::from_iter(letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters))
+    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
 }
 
 /// Returns the job's name, with its namespace unless that is `default`.

@@ -58,9 +58,10 @@ impl Operation {
 
     /// What follows the text of one of its acts. `is_repeated` leaves out what the operation was.
     pub(crate) fn remark(&self, is_repeated: bool, namesakes: &Namesakes) -> String {
-        match is_repeated {
-            true => format!(" (part of the operation from entry {})", self.id()),
-            false => format!(" (part of an operation from entry {}: {})", self.id(), self.words_among(namesakes)),
+        if is_repeated {
+            format!(" (part of the operation from entry {})", self.id())
+        } else {
+            format!(" (part of an operation from entry {}: {})", self.id(), self.words_among(namesakes))
         }
     }
 
@@ -108,9 +109,12 @@ impl Operation {
 }
 
 fn job_change(change: &SharedChange, task: Option<&str>, jobs: &str) -> Clause {
-    let added_or_removed = |object, is_added| match is_added {
-        true => Clause::singular("added", object, format!(" to {jobs}")),
-        false => Clause::singular("removed", object, format!(" from {jobs}")),
+    let added_or_removed = |object, is_added| {
+        if is_added {
+            Clause::singular("added", object, format!(" to {jobs}"))
+        } else {
+            Clause::singular("removed", object, format!(" from {jobs}"))
+        }
     };
     match change {
         SharedChange::Value { field: JobField::Image, to } => {
@@ -153,7 +157,7 @@ fn stops(ways: &[StopMethod], jobs: String) -> Clause {
         StopMethod::Purged => "purged",
         StopMethod::ScaledToZero => "scaled down",
     });
-    let verb = match Vec::from_iter(verbs)[..] {
+    let verb = match verbs.into_iter().collect::<Vec<_>>()[..] {
         [first, second, third] => format!("{first}, {second} or {third}"),
         ref verbs => verbs.join(" or "),
     };

@@ -29,7 +29,7 @@ impl Obstacle {
             Obstacle::PortTaken { port, nodes } => format!("port {port} {is} taken{}", on(nodes)),
             Obstacle::Quota(limit) => format!("the quota {is} reached ({limit})"),
             Obstacle::Constraint { text, nodes } if text.starts_with("missing ") => format!("{text}{}", on(nodes)),
-            Obstacle::Constraint { text, .. } if text.starts_with("CSI plugin ") => text.to_string(),
+            Obstacle::Constraint { text, .. } if text.starts_with("CSI plugin ") => text.clone(),
             Obstacle::Constraint { text, nodes } => format!("the constraint {text} {}", excludes(nodes)),
             Obstacle::MissingDriver { nodes } => format!("a driver {is} missing{}", on(nodes)),
             Obstacle::UnnamedConstraint { nodes } => format!("a constraint {}", excludes(nodes)),

@@ -9,7 +9,8 @@ pub(super) fn rollbacks(undone: &[Undone]) -> String {
     const SHOWN_NODES: usize = 8;
     let clause = |how: Rollback| {
         // Nodes have a list of their own, so that many jobs cannot hide them, nor many nodes the jobs.
-        let (mut nodes, mut others) = (Vec::new(), Vec::new());
+        let mut nodes = Vec::new();
+        let mut others = Vec::new();
         for item in undone.iter().filter(|item| item.how == how) {
             match &item.what {
                 UndoneItem::Node(node) => nodes.push(format!("node {}", node.name)),

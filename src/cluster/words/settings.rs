@@ -12,7 +12,7 @@ pub(super) fn setting_change(SettingChange { path, how, inputs, revealed }: &Set
     // The innermost label of a block identifies it, so the steps before it are left out.
     let is_block = |step: &SettingStep| !is_tag_list(&step.field) && !has_public_keys(&step.field);
     let start = path.iter().rposition(|step| is_block(step) && label(step).is_some()).unwrap_or(0);
-    let name = Vec::from_iter(path.iter().skip(start).map(step)).join(" ");
+    let name = path.iter().skip(start).map(step).collect::<Vec<_>>().join(" ");
     let edit = match (revealed, how) {
         (Some(values), _) => from_to(&values.from, &values.to),
         (None, SettingEdit::Value { from, to }) => from_to(from, to),
@@ -34,7 +34,7 @@ pub(super) fn from_to(from: &str, to: &str) -> String {
 }
 
 fn input_names(inputs: &[InputChange], is_added: bool) -> Option<String> {
-    let names = Vec::from_iter(inputs.iter().filter(|input| input.is_added == is_added).map(input_name));
+    let names: Vec<_> = inputs.iter().filter(|input| input.is_added == is_added).map(input_name).collect();
     (!names.is_empty()).then(|| first_of(&names, NAMED_INPUTS))
 }
 

@@ -24,7 +24,7 @@ pub fn decide(job: &JobSituation) -> Advice {
     if job.is_scheduler_paused {
         return Advice { repair: job.waits_for_scheduler.then_some(RepairStep::ResumeScheduler), ..Advice::default() };
     }
-    let mut hints = Vec::from_iter(job.stopped_cause.clone().map(Hint::StartStoppedJob));
+    let mut hints: Vec<_> = job.stopped_cause.clone().map(Hint::StartStoppedJob).into_iter().collect();
     // A revert gives up a version, so the steps that keep it come first.
     if let Some(step) = [retry_now, continue_deployment, place_missing].iter().find_map(|step_for| step_for(job)) {
         return propose(Some(step), hints, job);

@@ -89,7 +89,7 @@ fn has_room<'e>(job: &'e CheckedJob<'e>, node: CheckedNode<'_>) -> bool {
 /// token drained it with the same message.
 fn is_in_wave(node: CheckedNode<'_>, act: &KnownAct) -> bool {
     let cluster = node.cluster;
-    let mut last_steps = Vec::from_iter(act.operation.as_ref().map(|operation| operation.last));
+    let mut last_steps: Vec<_> = act.operation.as_ref().map(|operation| operation.last).into_iter().collect();
     for other in cluster.known_nodes().filter(|other| *other.id != node.row.id) {
         let Some(turn) = other.tracked.last(&[DrainStarted, DrainFinished, MadeIneligible]) else { continue };
         // A wave of drains returns its nodes one by one, but a node that was only ineligible for a time is no sign of one.

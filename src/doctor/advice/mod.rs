@@ -75,15 +75,23 @@ pub(super) fn advise(target: &CheckTarget, problems: &mut [Problem], cluster: &C
         problem.links.live_detail = None;
     }
     match target {
-        CheckTarget::Scheduler => problems.iter_mut().for_each(|problem| advise_on_scheduler(problem, cluster)),
+        CheckTarget::Scheduler => {
+            for problem in problems.iter_mut() {
+                advise_on_scheduler(problem, cluster);
+            }
+        }
         CheckTarget::Job(key) => {
             cluster.recheck.take();
             advise_on_job(key, problems, cluster, &mut inputs);
-            problems.iter_mut().for_each(|problem| services::add_hints(key, problem, cluster));
+            for problem in problems.iter_mut() {
+                services::add_hints(key, problem, cluster);
+            }
             inputs.expires = cluster.recheck.take();
         }
         CheckTarget::Row(TableName::ServiceRegistrations, key) => {
-            problems.iter_mut().for_each(|problem| services::add_deletion(key, problem, cluster));
+            for problem in problems.iter_mut() {
+                services::add_deletion(key, problem, cluster);
+            }
         }
         _ => {}
     }

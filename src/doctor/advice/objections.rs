@@ -42,7 +42,7 @@ pub fn final_pass(problems: &mut [Problem]) {
 
 pub(super) fn settle_repairs(problems: &mut [Problem]) {
     let dependencies = DependencyStates::of(problems);
-    let cleared = HashSet::from_iter(problems.iter().filter_map(cleared_update));
+    let cleared: HashSet<_> = problems.iter().filter_map(cleared_update).collect();
     let (mut open, ended): (Vec<_>, Vec<_>) = problems.iter_mut().partition(|problem| problem.open);
     // A ledger closes a problem that ended in a gap without describing it again.
     ended.into_iter().for_each(Problem::clear_advice);

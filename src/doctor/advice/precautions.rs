@@ -58,7 +58,7 @@ fn other_suspects(candidate: &RevertCandidate, job: &CheckedJob<'_>, symptoms: &
 /// Returns true if tasks fail, and one of their nodes has run the old version until the update.
 fn has_run_on_failing_nodes(job: &CheckedJob<'_>, old_version: u64) -> bool {
     let failing = job.allocs().filter(|alloc| alloc.version() > old_version && alloc.failures().next().is_some());
-    let nodes = BTreeSet::from_iter(failing.map(|alloc| &alloc.row.node_id));
+    let nodes: BTreeSet<_> = failing.map(|alloc| &alloc.row.node_id).collect();
     job.allocs().any(|alloc| {
         alloc.version() == old_version
             && alloc.tracked.has_run
@@ -69,13 +69,16 @@ fn has_run_on_failing_nodes(job: &CheckedJob<'_>, old_version: u64) -> bool {
 
 /// Says what a person must look at before a step, because these tables are unknown.
 pub fn words(gaps: TableSet) -> String {
-    let checks = BTreeSet::from_iter(gaps.iter().map(|table| match table {
-        TableName::SchedulerConfig => "that the scheduler is not paused",
-        TableName::Nodes => "that the job's nodes are healthy, have not changed and have room",
-        TableName::Variables => "that the variables which it reads have not changed",
-        TableName::JobVersions => "that its current version works",
-        TableName::CsiVolumes | TableName::CsiPlugins | TableName::HostVolumes => "that its volumes can be used",
-        _ => "that other jobs leave it room and do not fail in the same way",
-    }));
-    Vec::from_iter(checks).join(", and ")
+    let checks: BTreeSet<_> = gaps
+        .iter()
+        .map(|table| match table {
+            TableName::SchedulerConfig => "that the scheduler is not paused",
+            TableName::Nodes => "that the job's nodes are healthy, have not changed and have room",
+            TableName::Variables => "that the variables which it reads have not changed",
+            TableName::JobVersions => "that its current version works",
+            TableName::CsiVolumes | TableName::CsiPlugins | TableName::HostVolumes => "that its volumes can be used",
+            _ => "that other jobs leave it room and do not fail in the same way",
+        })
+        .collect();
+    checks.into_iter().collect::<Vec<_>>().join(", and ")
 }

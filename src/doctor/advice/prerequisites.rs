@@ -76,8 +76,8 @@ fn registry_for(task: TaskModel<'_>) -> Option<Dependency> {
 
 fn systems_of(task: TaskModel<'_>) -> Vec<Dependency> {
     let hosts = task.artifacts().filter_map(|artifact| host(artifact.source()));
-    let mut systems = Vec::from_iter(hosts.map(|host| Dependency::FileServer(host.to_owned())));
-    let read = Vec::from_iter(task.templates().flat_map(TemplateModel::calls).filter_map(|call| call.reads()));
+    let mut systems: Vec<_> = hosts.map(|host| Dependency::FileServer(host.to_owned())).collect();
+    let read: Vec<_> = task.templates().flat_map(TemplateModel::calls).filter_map(|call| call.reads()).collect();
     if task.logs_in_to_vault() || read.contains(&InputKind::VaultSecret) {
         systems.push(Dependency::Vault);
     }
@@ -142,7 +142,7 @@ impl DependencyState {
             };
             failure.last_attempt.is_none_or(is_recent)
         };
-        let mut current = Vec::from_iter(self.failures.iter().filter(is_current));
+        let mut current: Vec<_> = self.failures.iter().filter(is_current).collect();
         if let Some(other) = current.first().map(|first| &first.job).filter(|other| **other != job)
             && problem.outage
             && problem.links.proposal.as_ref().is_some_and(|repair| !repair.replaces_working)
@@ -160,11 +160,13 @@ impl DependencyState {
 
     /// Returns the hint to print instead of the repair, or `None` if the repair need not wait for this dependency.
     fn hint_for(&self, problem: &Problem, command: &str) -> Option<ProblemHint> {
-        let (failures, job) = (self.failures_against(problem), problem.object_name());
+        let failures = self.failures_against(problem);
+        let job = problem.object_name();
         if failures.is_empty() {
             return None;
         }
-        let (first, jobs) = (self.dependency.words(), NameList::of(failures.iter().map(|one| one.job.clone())));
+        let first = self.dependency.words();
+        let jobs = NameList::of(failures.iter().map(|one| one.job.clone()));
         let condition = if matches!(self.dependency, Dependency::Plugin(_)) {
             format!("{first} is down, and must work again first. Then run ")
         } else if failures.iter().all(|failure| failure.refused_since.is_some() && failure.job != job) {

@@ -249,7 +249,8 @@ impl Comparison<'_, '_> {
     }
 
     fn has_old_failed(&self, symptoms: &JobSymptoms<'_>) -> bool {
-        let (job, update) = (self.job, self.first_blamed.at());
+        let job = self.job;
+        let update = self.first_blamed.at();
         // Garbage collection removes failed allocations, but their replacements keep the times of the reschedules.
         let was_rescheduled_before = |alloc: &CheckedAlloc<'_>| {
             let mut times = job.reschedule_times(*alloc).into_iter();
@@ -278,7 +279,7 @@ impl Comparison<'_, '_> {
         let awaited = symptoms.failing_dependencies();
         let of_tasks = self.job.failing_tasks().iter().filter_map(|failing| failing.run.message());
         let messages = self.failures.iter().filter_map(|failure| failure.trouble.message()).chain(of_tasks);
-        BTreeSet::from_iter(messages).into_iter().any(|message| {
+        messages.into_iter().collect::<BTreeSet<_>>().into_iter().any(|message| {
             let error = self.job.cluster.error(message);
             error.kind.is_outside_fault()
                 && Dependency::failing_in(&error).is_none_or(|dependency| !awaited.contains(&dependency))
@@ -294,7 +295,8 @@ impl Comparison<'_, '_> {
 
     /// If the trouble is a lack of room, the old version must fit in full. Otherwise it must fit as well as the new one.
     fn would_old_be_placed(&self, inputs: &mut AdviceInputs) -> bool {
-        let (job, is_unplaced) = (self.job, self.is_unplaced());
+        let job = self.job;
+        let is_unplaced = self.is_unplaced();
         if self.changed(FieldClass::Placement).is_empty() && (is_unplaced || !has_failed_placement(job, self.versions))
         {
             return !is_unplaced;
@@ -322,7 +324,7 @@ impl Comparison<'_, '_> {
     fn removed_groups(&self) -> Vec<String> {
         let job = self.job;
         let is_new = |name: &str| self.good.groups.iter().all(|old| *old.name != *name);
-        let removed = Vec::from_iter(job.row.groups.iter().filter(|group| group.count > 0 && is_new(&group.name)));
+        let removed: Vec<_> = job.row.groups.iter().filter(|group| group.count > 0 && is_new(&group.name)).collect();
         let counts = self.good.groups.iter().map(|old| job.group(&old.name).unwrap_or(old).count);
         let wants_as_many = counts.fold(0, i64::saturating_add) >= job.wanted();
         let mut allocs = removed.iter().flat_map(|group| job.all_allocs(&group.name));

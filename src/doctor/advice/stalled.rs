@@ -41,7 +41,7 @@ pub struct StalledTasks {
 
 impl StalledTasks {
     pub fn of<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'_>, inputs: &mut AdviceInputs) -> Self {
-        let retries = Vec::from_iter(job.failing_tasks().iter().map(|failing| job.retry(*failing)));
+        let retries: Vec<_> = job.failing_tasks().iter().map(|failing| job.retry(*failing)).collect();
         let mut stalled =
             StalledTasks { outlook: RetryOutlook::of(retries.iter().copied()), ..StalledTasks::default() };
         let mut are_all_stalled = !job.failing_tasks().is_empty();

@@ -25,7 +25,7 @@ pub fn takes_advice(problem: &Problem) -> bool {
 impl<'p> JobSymptoms<'p> {
     /// Returns `None` if none of the problems takes advice.
     pub fn of(problems: &'p [Problem]) -> Option<Self> {
-        let problems = Vec::from_iter(problems.iter().filter(|problem| takes_advice(problem)));
+        let problems: Vec<_> = problems.iter().filter(|problem| takes_advice(problem)).collect();
         (!problems.is_empty()).then_some(JobSymptoms { problems })
     }
 
@@ -53,13 +53,13 @@ impl<'p> JobSymptoms<'p> {
 
     /// Returns the failures that the current symptoms quote. While the job only waits, it returns its last failure.
     pub fn failures(&self) -> Vec<&'p FailedTaskFacts> {
-        let current = Vec::from_iter(self.current().filter_map(Symptom::failure));
+        let current: Vec<_> = self.current().filter_map(Symptom::failure).collect();
         if !current.is_empty() {
             return current;
         }
         let failed = self.stages().filter(|stage| stage.symptom.failure().is_some());
         let last = failed.max_by_key(|stage| stage.until.map(|until| until.index));
-        Vec::from_iter(last.and_then(|stage| stage.symptom.failure()))
+        last.and_then(|stage| stage.symptom.failure()).into_iter().collect()
     }
 
     /// Returns the outside systems that fail for the job now.

@@ -55,7 +55,7 @@ impl<'e> VersionRecord<'e> {
 
     /// Returns the newest version before an entry that is known to have worked.
     pub fn last_that_worked(&self, before: Index) -> Option<&'e Job> {
-        let mut pairs = Vec::from_iter(self.history.jobs().zip(self.history.jobs().skip(1))).into_iter();
+        let mut pairs = self.history.jobs().zip(self.history.jobs().skip(1)).collect::<Vec<_>>().into_iter();
         let (good, _) =
             pairs.rfind(|(version, next)| version.job_modify_index < before && self.has_worked(version, next))?;
         Some(good)

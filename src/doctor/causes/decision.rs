@@ -27,7 +27,7 @@ pub fn decide(candidates: &mut [Candidate]) -> Option<ProblemCause> {
     if !chosen.is_suspect() {
         return None;
     }
-    let rivals = Vec::from_iter(others.iter().filter(|other| other.is_suspect() && !other.is_weakened()));
+    let rivals: Vec<_> = others.iter().filter(|other| other.is_suspect() && !other.is_weakened()).collect();
     // A restart can expose the outage of a provider, so that outage still counts as a rival.
     let passed_over = others.iter().filter(|other| other.has(CauseEvidence::OwnEventNearer));
     let has_likely_rival = passed_over.chain(rivals.iter().copied()).any(|rival| rival.support() >= Weight::Likely);
@@ -56,7 +56,7 @@ fn goes_before_provider(own: &Candidate, passed_on: &Candidate) -> bool {
 }
 
 fn basis(evidence: &BTreeSet<CauseEvidence>, has_likely_rival: bool) -> CauseBasis {
-    let weights = BTreeSet::from_iter(evidence.iter().map(|evidence| evidence.weight()));
+    let weights: BTreeSet<_> = evidence.iter().map(|evidence| evidence.weight()).collect();
     let is_linked = weights.contains(&Weight::Proves) || (weights.contains(&Weight::Corroborates) && !has_likely_rival);
     let is_disputed = weights.iter().any(|weight| *weight < Weight::Neutral);
     if is_linked && !is_disputed { CauseBasis::Proven } else { CauseBasis::Suspected }

@@ -57,7 +57,9 @@ impl CauseExplanation {
     fn search(cluster: &ClusterView<'_>, propose: impl FnOnce() -> Vec<Candidate>) -> Self {
         let Traced { value: mut candidates, gaps } = cluster.state.trace(propose);
         if !gaps.is_empty() {
-            candidates.iter_mut().for_each(|candidate| candidate.add(CauseEvidence::UnseenRows));
+            for candidate in &mut candidates {
+                candidate.add(CauseEvidence::UnseenRows);
+            }
         }
         CauseExplanation { gaps, ..CauseExplanation::of(candidates) }
     }

@@ -62,7 +62,7 @@ impl<'f> ChangeFocus<'f> {
 
     fn sort(self, changes: &mut [JobChange], job: &Row) {
         let tasks = JobModel::of(job).select_tasks(self.group, self.task);
-        let mut rows = Vec::from_iter(tasks.iter().map(|task| task.row()));
+        let mut rows: Vec<_> = tasks.iter().map(|task| task.row()).collect();
         if let (None, Some(group)) = (self.task, JobModel::of(job).group(self.group)) {
             rows.extend([group.row(), job]);
         }
@@ -84,7 +84,7 @@ impl<'f> ChangeFocus<'f> {
     }
 
     fn rank_of_setting(self, setting: &SettingChange, rows: &[&Row]) -> ChangeRank {
-        let mut rank = self.rank_of_path(&Vec::from_iter(setting.path.iter().map(|step| &*step.field)), rows);
+        let mut rank = self.rank_of_path(&setting.path.iter().map(|step| &*step.field).collect::<Vec<_>>(), rows);
         let shown = match &setting.how {
             SettingEdit::Value { to, .. } => Some(to),
             _ => setting.path.last().and_then(|step| step.item.as_ref()),

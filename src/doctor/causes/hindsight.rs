@@ -33,9 +33,9 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>, candidates
     if job.is_child() || !candidates.iter().any(is_suspect_update) {
         return;
     }
-    let allocs = Vec::from_iter(job.allocs().filter(|alloc| alloc.row.task_group == failing.alloc.row.task_group));
+    let allocs: Vec<_> = job.allocs().filter(|alloc| alloc.row.task_group == failing.alloc.row.task_group).collect();
     let failures = allocs.iter().flat_map(|alloc| alloc.failures());
-    let failures = Vec::from_iter(failures.filter(|other| other.is_like(failing, job.cluster)));
+    let failures: Vec<_> = failures.filter(|other| other.is_like(failing, job.cluster)).collect();
     for update in candidates.iter_mut().filter(|candidate| is_suspect_update(candidate)) {
         let version = update.version.unwrap_or_default();
         let later = failures.iter().filter(|other| other.run.latest.is_after(update.act.at()));

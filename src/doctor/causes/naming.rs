@@ -94,7 +94,7 @@ impl TaskChange<'_> {
 /// Returns the logins of the artifacts for each task of a group that has any.
 fn artifact_logins<'r>(job: &'r Row, group: &str) -> BTreeMap<&'r str, Vec<&'r str>> {
     let tasks = JobModel::of(job).select_tasks(group, None).into_iter();
-    let logins = tasks.map(|task| (task.name(), Vec::from_iter(task.artifacts().flat_map(ArtifactModel::logins))));
+    let logins = tasks.map(|task| (task.name(), task.artifacts().flat_map(ArtifactModel::logins).collect::<Vec<_>>()));
     logins.filter(|(_, logins)| !logins.is_empty()).collect()
 }
 

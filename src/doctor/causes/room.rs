@@ -95,8 +95,8 @@ impl FreeRoom {
     pub fn words(&self) -> String {
         let FreeRoom { resource, node, nodes, .. } = self;
         let [free, capacity] = [self.free, self.capacity].map(|amount| resource.amount(amount));
-        let mut held =
-            Vec::from_iter(self.holders.iter().map(|one| format!("{} held {}", one.job, resource.amount(one.amount))));
+        let mut held: Vec<_> =
+            self.holders.iter().map(|one| format!("{} held {}", one.job, resource.amount(one.amount))).collect();
         if self.held_by_others > 0 {
             held.push(format!("and other jobs held {}", resource.amount(self.held_by_others)));
         }
@@ -118,12 +118,16 @@ struct SuitableNode<'e> {
 fn suitable_nodes<'e>(job: &'e CheckedJob<'e>, group: &str, resource: Resource) -> Vec<SuitableNode<'e>> {
     job.cluster.state.depend_on(TableName::Allocs);
     let nodes = job.with_next_alloc(job.row.origin, group, |next| {
-        Vec::from_iter(job.cluster.nodes().filter(|node| next.may_be_wanted_on(*node)).filter_map(|node| {
-            let fit = next.compare(node);
-            let lacks_resource =
-                fit.unmet.iter().any(|own| matches!(own.need, Need::Resource { name, .. } if *name == resource));
-            fit.is_usable().then_some(SuitableNode { node, lacks_resource, is_too_small: fit.is_too_small() })
-        }))
+        job.cluster
+            .nodes()
+            .filter(|node| next.may_be_wanted_on(*node))
+            .filter_map(|node| {
+                let fit = next.compare(node);
+                let lacks_resource =
+                    fit.unmet.iter().any(|own| matches!(own.need, Need::Resource { name, .. } if *name == resource));
+                fit.is_usable().then_some(SuitableNode { node, lacks_resource, is_too_small: fit.is_too_small() })
+            })
+            .collect::<Vec<_>>()
     });
     nodes.unwrap_or_default()
 }
@@ -143,8 +147,8 @@ fn holders(cluster: &ClusterView<'_>, usages: &[Cow<'_, NodeUsage>], resource: R
         *amount = amount.saturating_add(one.demand.of(resource));
     }
     amounts.retain(|_, amount| *amount > 0);
-    let mut holders =
-        Vec::from_iter(amounts.into_iter().map(|(job, amount)| RoomHolder { job: job_name(&job), amount }));
+    let mut holders: Vec<_> =
+        amounts.into_iter().map(|(job, amount)| RoomHolder { job: job_name(&job), amount }).collect();
     holders.sort_by_key(|holder| Reverse(holder.amount));
     holders
 }

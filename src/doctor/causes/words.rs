@@ -18,7 +18,7 @@ const NAMED_CHANGES: usize = 3;
 /// The first change bears on the symptom, so it is named even if it would otherwise be noise.
 fn changes_of_node(changes: &[NodeChange]) -> String {
     let others = changes.iter().skip(1).filter(|change| change.significance() != NodeSignificance::Noise);
-    first_of(&node_changes(&Vec::from_iter(changes.first().into_iter().chain(others).cloned())), NAMED_CHANGES)
+    first_of(&node_changes(&changes.first().into_iter().chain(others).cloned().collect::<Vec<_>>()), NAMED_CHANGES)
 }
 
 impl ChangedObject {
@@ -192,7 +192,7 @@ impl Candidate {
             Some(operation) if self.links.iter().any(CauseLink::is_from_operation) => operation.words(),
             _ => self.act.what.words(self.act.label.as_deref().or(self.act.by.as_deref())),
         };
-        act + &String::from_iter(self.links.iter().map(CauseLink::words))
+        act + &self.links.iter().map(CauseLink::words).collect::<String>()
     }
 }
 

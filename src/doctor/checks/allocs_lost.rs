@@ -41,8 +41,8 @@ impl Check for AllocsLost {
                 is_disconnected: first.row.client_status() != ClientStatus::Lost,
             };
             // A job can forbid the replacement of a disconnected allocation, and then nothing waits for a node.
-            let given_up =
-                Vec::from_iter(lost.iter().copied().filter(|alloc| alloc.row.client_status() == ClientStatus::Lost));
+            let given_up: Vec<_> =
+                lost.iter().copied().filter(|alloc| alloc.row.client_status() == ClientStatus::Lost).collect();
             let reaction = match first.row.client_status() {
                 ClientStatus::Disconnected => Some(NomadReaction::AwaitsClient),
                 _ => (!job.is_replaced(first) && job.tracked.unplaced.is_none()).then_some(NomadReaction::LeavesLost),

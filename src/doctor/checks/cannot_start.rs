@@ -18,8 +18,8 @@ impl Check for CannotStart {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let tasks =
-            Vec::from_iter(job.failing_tasks().iter().copied().filter(|failing| failing.run.failure.is_at_start()));
+        let tasks: Vec<_> =
+            job.failing_tasks().iter().copied().filter(|failing| failing.run.failure.is_at_start()).collect();
         let first = *tasks.first()?;
         found(move || {
             job.diagnose_failures(

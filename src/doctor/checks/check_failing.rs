@@ -14,8 +14,9 @@ impl Check for CheckFailing {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let allocs = Vec::from_iter(job.failing_checks().filter(|alloc| job.is_group_short(*alloc)));
-        let (first, check) = (*allocs.first()?, UnsoundCheck::of(job, &allocs)?);
+        let allocs: Vec<_> = job.failing_checks().filter(|alloc| job.is_group_short(*alloc)).collect();
+        let first = *allocs.first()?;
+        let check = UnsoundCheck::of(job, &allocs)?;
         found(move || {
             let healthy = allocs.iter().find(|alloc| check.kind.is_about_job() && alloc.is_healthy() == Some(true));
             job.diagnose_checks(first, &allocs, CheckFailing(check))

@@ -37,7 +37,8 @@ impl Check for CheckWarning {
             allocs.extend(job.allocs().filter(is_minor));
         }
         allocs.sort_by_key(|alloc| (alloc.tracked.check_verdict != CheckVerdict::Failing, &alloc.row.id));
-        let (first, check) = (*allocs.first()?, UnsoundCheck::of(job, &allocs)?);
+        let first = *allocs.first()?;
+        let check = UnsoundCheck::of(job, &allocs)?;
         found(move || {
             let group = (new_version.is_some() && job.row.groups.len() > 1).then(|| first.row.task_group.to_string());
             let mut diagnosis = job.diagnose_checks(first, &allocs, CheckWarning { check, new_version, group });

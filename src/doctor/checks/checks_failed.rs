@@ -23,7 +23,7 @@ impl Check for ChecksFailed {
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         // A canary beside working allocations has taken nobody's place, so it does not explain what their group lacks.
         let is_extra = |alloc: &CheckedAlloc<'_>| alloc.is_canary() && job.counts(&alloc.row.task_group).working > 0;
-        let allocs = Vec::from_iter(job.unhealthy().filter(|alloc| job.is_group_short(*alloc) && !is_extra(alloc)));
+        let allocs: Vec<_> = job.unhealthy().filter(|alloc| job.is_group_short(*alloc) && !is_extra(alloc)).collect();
         let first = *allocs.first()?;
         found(move || {
             let symptom = ChecksFailed {

@@ -61,7 +61,7 @@ impl Check for ClaimStuck {
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let volume = row.volume()?;
-        let stuck = Vec::from_iter(cluster.tracker.storage.claims(key).filter(|(_, claim)| cluster.is_stuck(claim)));
+        let stuck: Vec<_> = cluster.tracker.storage.claims(key).filter(|(_, claim)| cluster.is_stuck(claim)).collect();
         let &(id, claim) = stuck.iter().min_by_key(|(_, claim)| claim.ended.map(|at| at.index))?;
         let since = claim.first_release.into_iter().chain(claim.ended).max_by_key(|at| at.index)?;
         found(move || {

@@ -38,8 +38,8 @@ impl Check for CrashLoop {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let tasks =
-            Vec::from_iter(job.failing_tasks().iter().copied().filter(|failing| !failing.run.failure.is_at_start()));
+        let tasks: Vec<_> =
+            job.failing_tasks().iter().copied().filter(|failing| !failing.run.failure.is_at_start()).collect();
         let first = *tasks.iter().find(|failing| is_looping(job, failing))?;
         found(move || {
             let symptom = CrashLoop {

@@ -194,7 +194,8 @@ impl fmt::Display for FailedDeployment {
 }
 
 pub fn diagnose<'e>(job: &'e CheckedJob<'e>, failed: &'e Deployment, symptom: impl Into<Symptom>) -> Diagnosis<'e> {
-    let (cluster, failing) = (job.cluster, first_failure(job, failed));
+    let cluster = job.cluster;
+    let failing = first_failure(job, failed);
     let is_marked = failed.description.starts_with("Deployment marked");
     let status = cluster.status_change(failed);
     let diagnosis = Diagnosis::new(status.at, symptom)

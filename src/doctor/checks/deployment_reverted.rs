@@ -39,7 +39,8 @@ impl Check for DeploymentReverted {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let (failed, deployments) = (rolled_back(job)?, job.deployments());
+        let failed = rolled_back(job)?;
+        let deployments = job.deployments();
         let is_under_way = match deployments.iter().find(|deployment| deployment.job_version == job.row.version) {
             Some(deployment) => deployment.is_active(),
             None => job.pending_evals().any(|eval| eval.deployment_id == failed.id),
@@ -71,7 +72,7 @@ impl Check for DeploymentReverted {
     }
 
     fn reason(&self, wording: Wording) -> Option<String> {
-        let mut clauses = Vec::from_iter(self.deployment.reason(wording));
+        let mut clauses: Vec<_> = self.deployment.reason(wording).into_iter().collect();
         if let (Some(ids), Tense::Present) = (&self.remaining, wording.tense) {
             let verb = if ids.len() == 1 { "runs" } else { "run" };
             let allocs = counted(ids.len(), "allocation");

@@ -54,8 +54,10 @@ impl Check for DeploymentStalled {
             let oldest = stall.oldest;
             let is_new = stall.has_just_started();
             let is_queued = oldest.is_none() && job.pending_evals().any(|eval| job.cluster.delay_of(eval).is_none());
-            let (allocs, reason) = (stall.waiting.clone(), stall.reason(is_queued));
-            let (version, outdated) = (deployment.job_version, job.tracked.allocs.outdated.len());
+            let allocs = stall.waiting.clone();
+            let reason = stall.reason(is_queued);
+            let version = deployment.job_version;
+            let outdated = job.tracked.allocs.outdated.len();
             let symptom = DeploymentStalled { version, is_retry: false, reason, healthy, wanted, outdated };
             Diagnosis::new(stall.since(), symptom)
                 .decided_by(oldest.and_then(|alloc| job.setting_of(alloc, NomadReaction::AwaitsHealth)))
@@ -111,7 +113,8 @@ struct Stall<'e> {
 
 impl<'e> Stall<'e> {
     fn of(job: &'e CheckedJob<'e>, deployment: &Deployment) -> Self {
-        let (rollout, needs) = (&job.tracked.rollout, job.needs());
+        let rollout = &job.tracked.rollout;
+        let needs = job.needs();
         let is_unhealthy = |CheckedAlloc { row, .. }: &CheckedAlloc<'_>| {
             row.deployment_id == deployment.id
                 && !row.is_terminal()
@@ -120,7 +123,7 @@ impl<'e> Stall<'e> {
         let joined = |alloc: &CheckedAlloc<'_>| {
             alloc.tracked.updated.unwrap_or(alloc.tracked.placed).max_by_entry(rollout.started)
         };
-        let waiting = Vec::from_iter(job.unsettled().iter().copied().filter(is_unhealthy));
+        let waiting: Vec<_> = job.unsettled().iter().copied().filter(is_unhealthy).collect();
         let oldest = waiting.iter().copied().min_by_key(|alloc| joined(alloc).index);
         let earlier = oldest.as_ref().map(joined).filter(|joined| joined.index <= rollout.progressed.index);
         let group = oldest.and_then(|alloc| needs.group(&alloc.row.task_group));

@@ -38,10 +38,11 @@ impl Check for DrainUnfinished {
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
-        let (cluster, drain) = (node.cluster, node.row.drain?);
+        let cluster = node.cluster;
+        let drain = node.row.drain?;
         found(move || {
             let allocs = cluster.state.as_far_as_known(|| cluster.allocs_on(&node.row.id));
-            let mut left = Vec::from_iter(allocs.map(|alloc| alloc.row));
+            let mut left: Vec<_> = allocs.map(|alloc| alloc.row).collect();
             // System jobs are stopped last, so they hold up nothing.
             left.retain(|alloc| alloc.job.as_ref().is_none_or(|job| !job.system));
             let holders = NameList::of(left.iter().map(|alloc| holder(cluster, alloc)));

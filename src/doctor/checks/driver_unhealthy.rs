@@ -42,7 +42,7 @@ impl Check for DriverUnhealthy {
         // A client lists every driver that it has looked for.
         let was_there =
             |driver: &&NodeDriver| driver.is_detected || nodes::driver_failure(node, &driver.name).is_some();
-        let broken = Vec::from_iter(broken.filter(was_there));
+        let broken: Vec<_> = broken.filter(was_there).collect();
         let has_none = node.row.status() == NodeStatus::Ready && node.tracked.lacks_every_driver();
         if broken.is_empty() && !has_none {
             return None;
@@ -52,7 +52,7 @@ impl Check for DriverUnhealthy {
                 .iter()
                 .filter_map(|driver| nodes::driver_failure(node, &driver.name))
                 .min_by_key(|act| act.index);
-            let drivers = if broken.is_empty() { Vec::from_iter(&node.tracked.drivers) } else { broken };
+            let drivers = if broken.is_empty() { node.tracked.drivers.iter().collect::<Vec<_>>() } else { broken };
             let reported =
                 drivers.iter().map(|driver| driver.updated).filter(|at| at.time.is_some()).max_by_key(|at| at.time);
             // A client registers some seconds after it has checked its drivers, and the log dates the problem by that entry.

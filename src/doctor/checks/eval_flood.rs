@@ -18,7 +18,9 @@ impl Check for EvalFlood {
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let rate = job.tracked.evals.as_ref()?;
-        let (flood, oldest, newest) = (rate.flood.as_ref()?, *rate.recent.front()?, *rate.recent.back()?);
+        let flood = rate.flood.as_ref()?;
+        let oldest = *rate.recent.front()?;
+        let newest = *rate.recent.back()?;
         if job.cluster.has_passed(FLOOD_WINDOW, oldest) {
             return None;
         }

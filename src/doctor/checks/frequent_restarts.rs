@@ -27,7 +27,8 @@ impl Check for FrequentRestarts {
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let allocs = job.tracked.allocs.restarting_often.iter().filter_map(|id| job.cluster.alloc(id));
         let tasks = allocs.flat_map(|alloc| alloc.tracked.tasks.iter().map(move |task| (alloc, task)));
-        let mut all = Vec::from_iter(tasks.filter_map(|(alloc, task)| Some((alloc, task, task.frequent_restarts()?))));
+        let mut all: Vec<_> =
+            tasks.filter_map(|(alloc, task)| Some((alloc, task, task.frequent_restarts()?))).collect();
         all.retain(|(.., own)| !job.cluster.has_passed(own.series.calm(), own.series.last));
         let &(alloc, task, newest) = all.iter().max_by_key(|(.., own)| own.series.last.time)?;
         let live = all.iter().map(|(.., own)| RestartTally::of(own)).reduce(RestartTally::plus)?;

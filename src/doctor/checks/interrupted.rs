@@ -123,8 +123,8 @@ fn evicted_with<'e>(job: &CheckedJob<'e>, last: CheckedAlloc<'e>) -> Vec<Checked
 }
 
 fn drain_reaction(evicted: &[CheckedAlloc<'_>]) -> NomadReaction {
-    let drained = Vec::from_iter(evicted.iter().filter(|alloc| alloc.tracked.is_drained));
-    let nodes = BTreeSet::from_iter(drained.iter().map(|alloc| &alloc.row.node_id));
+    let drained: Vec<_> = evicted.iter().filter(|alloc| alloc.tracked.is_drained).collect();
+    let nodes: BTreeSet<_> = drained.iter().map(|alloc| &alloc.row.node_id).collect();
     NomadReaction::Migrates { allocs: drained.len() as i64, nodes: nodes.len() }
 }
 

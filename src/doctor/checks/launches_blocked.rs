@@ -29,7 +29,8 @@ impl Check for LaunchesBlocked {
     const INFO: CheckInfo = CheckInfo { rank: CheckRank::Result, ..CheckInfo::new("launches_blocked") };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let (cluster, key) = (job.cluster, &job.row.key);
+        let cluster = job.cluster;
+        let key = &job.row.key;
         if job.row.periodic != Some(true) || job.row.stop {
             return None;
         }

@@ -18,7 +18,8 @@ impl Check for LaunchesMissed {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let (cluster, row) = (job.cluster, job.row);
+        let cluster = job.cluster;
+        let row = job.row;
         if !job.is_scheduled() {
             return None;
         }

@@ -17,7 +17,8 @@ impl Check for Misplaced {
         CheckInfo { hiding_time: HidingTime::Never, has_answer_in_reason: true, ..CheckInfo::new("misplaced") };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let (cluster, misplaced) = (job.cluster, &job.tracked.allocs.misplaced);
+        let cluster = job.cluster;
+        let misplaced = &job.tracked.allocs.misplaced;
         if !job.tracked.allocs.working_on.is_empty() {
             cluster.state.depend_on_job(TableName::Nodes, &job.row.key);
         }
@@ -28,7 +29,8 @@ impl Check for Misplaced {
             .state
             .alloc(id)
             .filter(|_| cluster.has_lasted(if is_rolled_out { WARN_AFTER } else { TIME_TO_PLACE }, since))?;
-        let (node, needs) = (cluster.node(&first.node_id)?, job.tracked.needs.as_ref()?.group(&first.task_group)?);
+        let node = cluster.node(&first.node_id)?;
+        let needs = job.tracked.needs.as_ref()?.group(&first.task_group)?;
         needs.exclusion(node.tracked)?;
         found(move || {
             let unfit = UnfitNode::of(job, &first.task_group, node, |unmet| {
@@ -43,7 +45,8 @@ impl Check for Misplaced {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let (allocs, place) = (counted(self.count, "allocation"), if self.count == 1 { "a node" } else { "nodes" });
+        let allocs = counted(self.count, "allocation");
+        let place = if self.count == 1 { "a node" } else { "nodes" };
         format!("{} {allocs} on {place} that it {}", tense.has(), tense.pick("excludes", "excluded"))
     }
 

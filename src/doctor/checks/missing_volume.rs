@@ -39,7 +39,8 @@ impl Check for MissingVolume {
         found(move || {
             let object = ChangedObject::host_volume(&key.namespace, &claim.volume_name);
             let act = cluster.deletion(&ActTarget::Volume(volume), object);
-            let (job, group) = (claim.job_id.to_string(), claim.task_group.to_string());
+            let job = claim.job_id.to_string();
+            let group = claim.task_group.to_string();
             let symptom = MissingVolume { volume: short(&claim.volume_id), job, group, may_be_deleted };
             Diagnosis::new(act.as_ref().map_or(cluster.by_now(), |act| act.at()), symptom)
                 .effect_if(!may_be_deleted, SymptomEffect::Stuck)
@@ -49,9 +50,10 @@ impl Check for MissingVolume {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let claims = match self.may_be_deleted {
-            true => tense.pick("may still claim", "may still have claimed"),
-            false => tense.pick("still claims", "still claimed"),
+        let claims = if self.may_be_deleted {
+            tense.pick("may still claim", "may still have claimed")
+        } else {
+            tense.pick("still claims", "still claimed")
         };
         format!("({}) {} gone, but group {} of {} {claims} it", self.volume, tense.is(), self.group, self.job)
     }

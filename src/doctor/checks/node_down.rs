@@ -82,7 +82,8 @@ fn has_failed(node: CheckedNode<'_>) -> bool {
 }
 
 fn is_harmless(node: CheckedNode<'_>) -> bool {
-    let (cluster, id) = (node.cluster, &node.row.id);
+    let cluster = node.cluster;
+    let id = &node.row.id;
     let is_unanswered = |alloc: CheckedAlloc<'_>| {
         alloc.row.client_status() != ClientStatus::Disconnected
             && !alloc.row.is_server_terminal()

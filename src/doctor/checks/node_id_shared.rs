@@ -26,7 +26,7 @@ impl Check for NodeIdShared {
         let attribute = |name: &str| NodeField::Attribute(name.to_owned());
         let fields = [NodeField::Name, attribute("unique.hostname"), attribute("unique.network.ip-address")];
         fields.iter().find_map(|field| {
-            let changes = Vec::from_iter(acts.iter().filter_map(|act| Some((act.at, new_value(act, field)?))));
+            let changes: Vec<_> = acts.iter().filter_map(|act| Some((act.at, new_value(act, field)?))).collect();
             let series = EventSeries::last_of(changes.iter().map(|(at, _)| *at), IDENTITY_CHANGES)?;
             let identities =
                 NameList::of(changes.iter().rev().take(series.count).map(|(_, value)| (*value).to_owned()));

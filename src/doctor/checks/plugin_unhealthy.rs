@@ -40,9 +40,10 @@ impl Check for PluginUnhealthy {
     const BEFORE_REASON: &'static str = "; ";
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
-        let (plugin, since) = (row.plugin()?, *cluster.tracker.storage.unhealthy_plugins.get(key)?);
+        let plugin = row.plugin()?;
+        let since = *cluster.tracker.storage.unhealthy_plugins.get(key)?;
         let infos = plugin.controllers.infos.iter().chain(&plugin.nodes.infos);
-        let unhealthy = Vec::from_iter(infos.filter(|(_, info)| !info.healthy));
+        let unhealthy: Vec<_> = infos.filter(|(_, info)| !info.healthy).collect();
         let volumes = || {
             cluster
                 .state
@@ -71,8 +72,8 @@ impl Check for PluginUnhealthy {
             let state = cluster.state.untraced();
             let allocs = unhealthy.iter().filter_map(|(_, info)| state.alloc(&info.alloc_id));
             let unhealthy_jobs = NameList::of(match missing_part(plugin) {
-                Some(part) => Vec::from_iter(cluster.jobs_providing(part).into_iter().map(job_name)),
-                None => Vec::from_iter(allocs.map(|alloc| job_name(&alloc.job_key))),
+                Some(part) => cluster.jobs_providing(part).into_iter().map(job_name).collect::<Vec<_>>(),
+                None => allocs.map(|alloc| job_name(&alloc.job_key)).collect::<Vec<_>>(),
             });
             let needed = unhealthy_jobs.shown().next().cloned();
             // The last report of an instance that was stopped only says that its probe was cancelled.

@@ -28,7 +28,8 @@ impl Check for RunsFailing {
             return None;
         }
         found(move || {
-            let (key, last) = (&job.row.key, &runs.last);
+            let key = &job.row.key;
+            let last = &runs.last;
             let failure = if let RunOutcome::Failed(failure) = &last.end.outcome { failure.as_ref() } else { None };
             let task = failure.map_or("", |failure| &failure.task);
             let message = failure.and_then(|failure| failure.trouble.message());

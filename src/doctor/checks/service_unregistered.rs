@@ -20,7 +20,7 @@ impl Check for ServiceUnregistered {
         let first = missing.next()?;
         found(move || {
             let others = missing.filter(|other| other.service == first.service).map(|other| other.alloc.row);
-            let allocs = Vec::from_iter(others.chain([first.alloc.row]));
+            let allocs: Vec<_> = others.chain([first.alloc.row]).collect();
             let names = NameList::of(allocs.iter().map(|alloc| short(&alloc.id)));
             Diagnosis::new(first.since, ServiceUnregistered { service: first.service.to_owned(), allocs: names })
                 .effect(SymptomEffect::delay(first.since))

@@ -50,7 +50,8 @@ impl Check for StaleService {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let (points, status) = (tense.pick("points", "pointed"), self.status.as_deref().unwrap_or("gone"));
+        let points = tense.pick("points", "pointed");
+        let status = self.status.as_deref().unwrap_or("gone");
         format!("still {points} to {}, but its allocation {} {} {status}", self.address, self.alloc, tense.is())
     }
 }

@@ -62,7 +62,7 @@ impl Check for StillRunning {
             StillRunning::Schedules(_) => return None,
         };
         let said = message.map(|message| format!("its client said \"{}\"", wording.message(message)));
-        let clauses = Vec::from_iter(copies.map(|copies| copies.words(wording.tense)).into_iter().chain(said));
+        let clauses: Vec<_> = copies.map(|copies| copies.words(wording.tense)).into_iter().chain(said).collect();
         (!clauses.is_empty()).then(|| clauses.join("; "))
     }
 }
@@ -84,8 +84,8 @@ fn told_to_stop<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             && cluster.node(&alloc.row.node_id).is_some_and(|node| !node.is_down())
             && !is_awaited(alloc)
     };
-    let allocs =
-        Vec::from_iter(cluster.health.stopping(&job.row.key).filter_map(|id| cluster.alloc(id)).filter(is_overdue));
+    let allocs: Vec<_> =
+        cluster.health.stopping(&job.row.key).filter_map(|id| cluster.alloc(id)).filter(is_overdue).collect();
     let first = *allocs.iter().min_by_key(|alloc| alloc.row.alloc_modify_index)?;
     let since = told(&first)?;
     found(move || {
@@ -108,7 +108,9 @@ fn told_to_stop<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
 }
 
 fn rolled_back<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-    let (cluster, outdated, since) = (job.cluster, &job.tracked.allocs.outdated, job.tracked.submitted);
+    let cluster = job.cluster;
+    let outdated = &job.tracked.allocs.outdated;
+    let since = job.tracked.submitted;
     if outdated.is_empty() || job.row.stop || job.active_deployment().is_some() {
         return None;
     }
@@ -117,7 +119,7 @@ fn rolled_back<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         Some(ActReason::RevertedTo(version)) => *version,
         _ => rollback_target(deployment_reverted::rolled_back(job)?)?,
     };
-    let mut allocs = Vec::from_iter(outdated.iter().filter_map(|id| cluster.alloc(id)));
+    let mut allocs: Vec<_> = outdated.iter().filter_map(|id| cluster.alloc(id)).collect();
     allocs.retain(|alloc| alloc.version() > target);
     let first = *allocs.iter().max_by_key(|alloc| (alloc.version(), &alloc.row.id))?;
     allocs.retain(|alloc| alloc.version() == first.version());

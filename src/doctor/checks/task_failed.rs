@@ -46,7 +46,7 @@ impl Check for TaskFailed {
         if job.failing_tasks().iter().any(|failing| crash_loop::is_looping(job, failing)) {
             return None;
         }
-        let tasks = Vec::from_iter(job.failing_tasks().iter().copied().filter(is_down));
+        let tasks: Vec<_> = job.failing_tasks().iter().copied().filter(is_down).collect();
         let first = *tasks.iter().min_by_key(|failing| job.will_retry(failing.alloc))?;
         found(move || {
             let will_retry = job.will_retry(first.alloc);

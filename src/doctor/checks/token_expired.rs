@@ -13,7 +13,8 @@ impl Check for TokenExpired {
 
     fn token<'e>(token: &'e TrackedToken, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let uses = token.uses.filter(|_| !token.is_replaced)?;
-        let (used_for, unused_for) = (uses.last.elapsed(uses.first)?, token.expires.elapsed(uses.last)?);
+        let used_for = uses.last.elapsed(uses.first)?;
+        let unused_for = token.expires.elapsed(uses.last)?;
         let was_in_use = used_for >= REGULAR_TOKEN_USE && unused_for <= used_for.saturating_mul(3);
         if !was_in_use || !cluster.has_come(token.expires) || cluster.has_passed(EXPIRED_TOKEN_MEMORY, token.expires) {
             return None;

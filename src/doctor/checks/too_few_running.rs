@@ -64,7 +64,8 @@ impl TooFewRunning {
 
 impl PlacementWait {
     fn words(&self, wording: Wording) -> String {
-        let (tense, is) = (wording.tense, wording.tense.is());
+        let tense = wording.tense;
+        let is = wording.tense.is();
         match self {
             PlacementWait::Node(unfit) => unfit.words(tense),
             PlacementWait::DelayedEvaluation(due) => format!("its next evaluation {is} due at {}", wording.time(*due)),
@@ -96,7 +97,7 @@ impl Check for TooFewRunning {
         if job.row.stop || job.row.is_parent() || (job.is_on_every_node() && is_finished_run(job.row)) {
             return None;
         }
-        let starting = Vec::from_iter(job.starting().filter(|alloc| is_needed(job, *alloc)));
+        let starting: Vec<_> = job.starting().filter(|alloc| is_needed(job, *alloc)).collect();
         let is_routine =
             |alloc: &CheckedAlloc<'_>| alloc.is_between_runs() && alloc.has_exited_as_usual(alloc.tracked.idle_since());
         if !starting.is_empty() && starting.iter().all(is_routine) && job.unplaced_group().is_none() {
@@ -201,7 +202,8 @@ fn not_started<'e>(
 }
 
 fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) -> Diagnosis<'e> {
-    let (cluster, is_busy) = (job.cluster, is_busy(job));
+    let cluster = job.cluster;
+    let is_busy = is_busy(job);
     let absent = absent_from(job, group);
     let node = absent.first().and_then(|node| cluster.node(node));
     let needs = job.tracked.needs.as_ref().zip(group).and_then(|(needs, group)| needs.group(group));
@@ -262,12 +264,11 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
 fn absent_from<'e>(job: &CheckedJob<'e>, group: Option<&str>) -> Vec<&'e Id> {
     let allocs = &job.tracked.allocs;
     let Some(group) = group.and_then(|group| allocs.group(group)) else { return Vec::new() };
-    let mut absent = Vec::from_iter(
-        group
-            .lacking
-            .iter()
-            .filter(|(node, _)| allocs.slot_on(group, node).is_none_or(|slot| slot.count.placed() == 0)),
-    );
+    let mut absent: Vec<_> = group
+        .lacking
+        .iter()
+        .filter(|(node, _)| allocs.slot_on(group, node).is_none_or(|slot| slot.count.placed() == 0))
+        .collect();
     absent.sort_by_key(|(_, since)| since.time);
     absent.into_iter().map(|(node, _)| node).collect()
 }

@@ -50,7 +50,9 @@ impl Check for Unplaceable {
 impl Unplaceable {
     fn diagnosis<'e>(self, since: Mark) -> Diagnosis<'e> {
         let obstacles = &self.obstacles;
-        let (error, needs, nodes) = (obstacles.error(), obstacles.needed.clone(), obstacles.lacking.clone());
+        let error = obstacles.error();
+        let needs = obstacles.needed.clone();
+        let nodes = obstacles.lacking.clone();
         // The scheduler reports a failure before it places what does fit, so the first description may only quote it.
         let extent = usize::from(obstacles.is_compared());
         let mut diagnosis = Diagnosis::new(since, self).with_error(error).extent(extent);
@@ -72,7 +74,8 @@ fn is_outdated_run(job: &CheckedJob<'_>) -> bool {
 
 fn refused<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     let unplaced = job.tracked.unplaced.as_ref()?;
-    let (cluster, last) = (job.cluster, unplaced.last.index);
+    let cluster = job.cluster;
+    let last = unplaced.last.index;
     let eval = job.refusing_eval()?;
     let groups = move || job.groups_refused_by(eval);
     // An evaluation reports no failure during a pause, because it does not try to place anything.

@@ -24,7 +24,8 @@ impl Check for VoterLost {
     const INFO: CheckInfo = CheckInfo::new("voter_lost");
 
     fn servers<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
-        let (voters, loss) = (cluster.tracker.voters.count(), cluster.tracker.voters.loss.as_ref()?);
+        let voters = cluster.tracker.voters.count();
+        let loss = cluster.tracker.voters.loss.as_ref()?;
         found(move || {
             let symptom = VoterLost { addresses: NameList::of(loss.addresses.iter().cloned()), voters };
             Diagnosis::new(loss.since, symptom)
@@ -36,9 +37,10 @@ impl Check for VoterLost {
 
     fn words(&self, tense: Tense) -> String {
         let noun = if self.addresses.len() == 1 { "voter" } else { "voters" };
-        let risk = match self.voters <= WITHOUT_RESERVE {
-            true => format!("; one more failure {} the cluster", tense.pick("stops", "would have stopped")),
-            false => String::new(),
+        let risk = if self.voters <= WITHOUT_RESERVE {
+            format!("; one more failure {} the cluster", tense.pick("stops", "would have stopped"))
+        } else {
+            String::new()
         };
         let left = counted(self.voters, "voter");
         format!("lost the {noun} {}, and {} {left} left{risk}", self.addresses, tense.pick("have", "had"))

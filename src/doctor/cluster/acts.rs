@@ -203,7 +203,7 @@ impl ClusterView<'_> {
     pub fn act(&self, at: Mark, by: Option<&Sender>, object: ChangedObject, change: ActChange) -> KnownAct {
         let name = by.map(Sender::to_string);
         let label =
-            by.zip(name.as_ref()).map(|(by, name)| self.senders.namesakes.distinct(name, by.accessor()).to_string());
+            by.zip(name.as_ref()).map(|(by, name)| self.senders.namesakes.distinct(name, by.accessor()).clone());
         KnownAct {
             index: at.index,
             time: at.time,
@@ -227,7 +227,8 @@ impl ClusterView<'_> {
 
     /// The act that purged or stopped a job, if it is not running for one of these reasons.
     pub fn job_removal(&self, key: &JobKey) -> Option<KnownAct> {
-        let (target, object) = (ActTarget::Job(key.clone()), ChangedObject::Job(key.clone()));
+        let target = ActTarget::Job(key.clone());
+        let object = ChangedObject::Job(key.clone());
         let Some(job) = self.state.job(key) else { return self.deletion(&target, object) };
         let stored = Mark::at(job.job_modify_index, self.health.job(key).submitted.nanos().unwrap_or(0));
         let act = self.health.acts.at(&target, job.job_modify_index);

@@ -129,7 +129,7 @@ impl<'m> SplitMessage<'m> {
             end = name.end();
         }
         words += message.get(end..).unwrap_or_default();
-        let words = Vec::from_iter(words.split_whitespace()).join(" ");
+        let words = words.split_whitespace().collect::<Vec<_>>().join(" ");
         SplitMessage { lowercase: words.to_lowercase(), words, names }
     }
 
@@ -178,7 +178,8 @@ impl ClientError {
             (FailedStep::Download, Some(source)) => host(source).map(str::to_owned),
             _ => None,
         };
-        let mut subjects = Vec::from_iter(names.into_iter().filter_map(|name| subject(name, kind)).map(str::to_owned));
+        let mut subjects: Vec<_> =
+            names.into_iter().filter_map(|name| subject(name, kind)).map(str::to_owned).collect();
         subjects.dedup();
         let variables = message.names_in(phrases::VARIABLE_CALL).into_iter().map(str::to_owned).collect();
         ClientError { kind, words: message.words, subjects, server, variables }

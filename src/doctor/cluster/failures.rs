@@ -135,7 +135,7 @@ impl<'e> CheckedJob<'e> {
             needs.is_none_or(|needs| !needs.works_without(&failing.alloc.row.task_group, &failing.task.name))
         };
         let allocs = self.failing_tasks().iter().filter(is_essential).map(|failing| failing.alloc);
-        let mut allocs = Vec::from_iter(allocs.filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Working)));
+        let mut allocs: Vec<_> = allocs.filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Working)).collect();
         allocs.sort_by_key(|alloc| &alloc.row.id);
         allocs.dedup_by_key(|alloc| &alloc.row.id);
         allocs
@@ -143,7 +143,9 @@ impl<'e> CheckedJob<'e> {
 
     pub fn unsteady_on_nodes(&self) -> HashMap<&'e Id, usize> {
         let mut counts = HashMap::default();
-        self.unsteady().iter().for_each(|alloc| *counts.entry(&alloc.row.node_id).or_default() += 1);
+        for alloc in &self.unsteady() {
+            *counts.entry(&alloc.row.node_id).or_default() += 1;
+        }
         counts
     }
 

@@ -128,7 +128,8 @@ pub fn ineligibility<'e>(node: impl Into<KnownNode<'e>>) -> Option<KnownAct> {
     // The event that a plan adds to a node has no time.
     let at = act.filter(|_| turn.at.time.is_none()).map_or(turn.at, |act| act.at);
     let were_plans_rejected = act.is_some_and(|act| matches!(act.reason, Some(ActReason::PlansRejected)));
-    let (by, change) = (act.and_then(|act| act.by.as_ref()), ActChange::MadeIneligible { were_plans_rejected });
+    let by = act.and_then(|act| act.by.as_ref());
+    let change = ActChange::MadeIneligible { were_plans_rejected };
     match turn.kind {
         DrainStarted => drain(node),
         MadeIneligible => Some(node.cluster.act(at, by, node.object(), change)),

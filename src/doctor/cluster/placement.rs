@@ -50,18 +50,19 @@ impl CheckedJob<'_> {
     fn visit_next_alloc(&self, version: Origin, group: &str, visit: &mut dyn FnMut(&NextAlloc<'_, '_>)) -> Option<()> {
         let cluster = self.cluster;
         let needs = if version == self.row.origin { self.needs() } else { cluster.stored.needs(version) };
-        let (needs, spec) = (needs.group(group)?, cluster.stored.job(version)?);
+        let needs = needs.group(group)?;
+        let spec = cluster.stored.job(version)?;
         let is_canary = self.lacks_canary(group);
-        let mut live =
-            Vec::from_iter(self.rows().filter(|alloc| !alloc.is_terminal() || self.has_done_its_work(alloc)));
+        let mut live: Vec<_> =
+            self.rows().filter(|alloc| !alloc.is_terminal() || self.has_done_its_work(alloc)).collect();
         live.sort_by_key(|alloc| &alloc.id);
         let (leaving, staying): (Vec<_>, Vec<_>) = live.into_iter().partition(|alloc| {
             let is_outdated = !is_canary && alloc.job.as_ref().is_some_and(|own| own.version < self.row.version);
             let is_lost = cluster.health.nodes.get(&alloc.node_id).is_some_and(|node| node.is_down);
             *alloc.task_group == *group && (is_outdated || is_lost || alloc.transition.migrate == Some(true))
         });
-        let own = Vec::from_iter(staying.iter().copied().filter(|alloc| *alloc.task_group == *group));
-        let numbers = HashSet::from_iter(own.iter().filter_map(|alloc| cluster.health.alloc(&alloc.id).number()));
+        let own: Vec<_> = staying.iter().copied().filter(|alloc| *alloc.task_group == *group).collect();
+        let numbers: HashSet<_> = own.iter().filter_map(|alloc| cluster.health.alloc(&alloc.id).number()).collect();
         let peers = staying.iter().filter(|alloc| !alloc.is_terminal()).filter_map(|alloc| {
             Some(PlacedPeer { group: &alloc.task_group, node: cluster.health.nodes.get(&alloc.node_id)? })
         });
@@ -108,7 +109,8 @@ impl CheckedJob<'_> {
 
     /// Returns true if one of the changes makes a difference to the comparison of a group with its node.
     pub fn is_affected_by(&self, changes: &[UsageChange<'_>]) -> bool {
-        let (needs, version) = (self.needs(), self.row.origin);
+        let needs = self.needs();
+        let version = self.row.origin;
         let rules = self.cluster.stored.scheduler;
         self.row.groups.iter().any(|group| {
             let (Some(needs), Some(demand)) =

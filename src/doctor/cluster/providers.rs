@@ -26,7 +26,7 @@ impl<'e> ClusterView<'e> {
     /// A job that has lost all its allocations counts wherever it could run.
     fn serves_datacenter(&self, provider: &Provider, datacenter: &str) -> bool {
         let allocs = self.state.allocs_of(&provider.job).filter(|alloc| *alloc.task_group == provider.offer.group);
-        let mut nodes = Vec::from_iter(allocs.filter_map(|alloc| self.health.nodes.get(&alloc.node_id)));
+        let mut nodes: Vec<_> = allocs.filter_map(|alloc| self.health.nodes.get(&alloc.node_id)).collect();
         if nodes.is_empty() {
             let patterns = &provider.offer.datacenters;
             let all = self.health.nodes.values();

@@ -37,7 +37,8 @@ pub enum Blocker {
 impl<'e> CheckedJob<'e> {
     /// Returns the last evaluation that could not place everything.
     pub fn refusing_eval(&self) -> Option<&'e Eval> {
-        let (state, unplaced) = (&self.cluster.state, self.tracked.unplaced.as_ref()?);
+        let state = &self.cluster.state;
+        let unplaced = self.tracked.unplaced.as_ref()?;
         state.eval(&unplaced.latest).or_else(|| state.eval(&unplaced.blocked)).map(|eval| &**eval)
     }
 
@@ -63,7 +64,7 @@ impl RefusedGroup {
     /// The scheduler's word that room was lacking stands, because it saw the nodes when the trouble began. Its filters
     /// count only if the comparison has no answer, because they include those of distant nodes.
     pub fn of<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup) -> Self {
-        let mut blockers = Vec::from_iter(group.obstacles.iter().map(Blocker::quoted));
+        let mut blockers: Vec<_> = group.obstacles.iter().map(Blocker::quoted).collect();
         if group.lacks_room() {
             blockers.truncate(1);
         } else if let Some(Some(nearest)) =
@@ -132,7 +133,7 @@ impl Blocker {
             }
             Obstacle::PortTaken { port, .. } => Blocker::Port(*port),
             Obstacle::Quota(_) => Blocker::OtherLimit,
-            Obstacle::Constraint { text, .. } => match Vec::from_iter(text.split(' ').take(5))[..] {
+            Obstacle::Constraint { text, .. } => match text.split(' ').take(5).collect::<Vec<_>>()[..] {
                 ["distinct_hosts" | "distinct_property:", ..] => Blocker::Distinct,
                 ["missing", "compatible", "host", "volumes"] => Blocker::HostVolume,
                 ["CSI", "volume", name, "has", "exhausted"] => Blocker::Claims(name.to_owned()),

@@ -24,7 +24,7 @@ impl<'e> CheckedJob<'e> {
     pub fn all_missing_registrations(&self) -> Vec<MissingRegistration<'e>> {
         let ids = self.cluster.tracker.registrations.get(&self.row.key).into_iter().flat_map(|allocs| allocs.keys());
         let allocs = ids.filter_map(|id| self.cluster.alloc(id));
-        let mut missing = Vec::from_iter(allocs.flat_map(|alloc| self.missing_registrations(alloc)));
+        let mut missing: Vec<_> = allocs.flat_map(|alloc| self.missing_registrations(alloc)).collect();
         missing.sort_by_key(|one| one.since.index);
         missing
     }

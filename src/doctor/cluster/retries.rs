@@ -74,7 +74,8 @@ impl RetryOutlook {
 
 impl<'e> CheckedJob<'e> {
     pub fn retry(&self, failing: FailingTask<'e>) -> Retry {
-        let (cluster, alloc) = (self.cluster, failing.alloc);
+        let cluster = self.cluster;
+        let alloc = failing.alloc;
         // The scheduler has yet to decide what a new version means for this allocation.
         if alloc.version() < self.row.version && self.pending_evals().any(|eval| eval.triggered_by == "job-register") {
             return Retry::Soon;

@@ -47,7 +47,7 @@ pub(crate) fn all(state: &State, tracker: &Tracker) -> Vec<CheckTarget> {
     let nodes = state.nodes().map(|node| (node.indexes.create, CheckTarget::Node(node.id.clone())));
     let mut by_age: Vec<_> = jobs.chain(nodes).collect();
     by_age.sort();
-    let mut tokens = Vec::from_iter(tracker.tokens.used().cloned().map(CheckTarget::Token));
+    let mut tokens: Vec<_> = tracker.tokens.used().cloned().map(CheckTarget::Token).collect();
     tokens.sort();
     let others = TABLES.into_iter().flat_map(|table| rows(table, state)).chain(tokens);
     let collected = tracker.health.changes.collected_runs.keys();
@@ -71,9 +71,11 @@ pub(crate) fn parents_of_changed_runs(entry: &Replayed<'_>) -> BTreeSet<JobKey> 
 pub(crate) fn touched(entry: &Replayed<'_>, tracker: &mut Tracker) -> Vec<CheckTarget> {
     let Replayed { net, state, .. } = entry;
     let mut targets = std::mem::take(&mut tracker.touched);
-    for node in Vec::from_iter(
-        targets.iter().filter_map(|target| if let CheckTarget::Node(id) = target { Some(id.clone()) } else { None }),
-    ) {
+    for node in targets
+        .iter()
+        .filter_map(|target| if let CheckTarget::Node(id) = target { Some(id.clone()) } else { None })
+        .collect::<Vec<_>>()
+    {
         let volumes = state
             .rows(TableName::HostVolumes)
             .filter(|(_, row)| row.host_volume().is_some_and(|volume| volume.node_id == node));

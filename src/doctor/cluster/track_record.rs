@@ -26,7 +26,8 @@ impl<'e> CheckedAlloc<'e> {
 
 /// Whether the evidence shows the job's whole life, and no allocation or run of the job has ever worked.
 pub fn has_never_worked(job: &CheckedJob<'_>) -> bool {
-    let (cluster, row) = (job.cluster, job.row);
+    let cluster = job.cluster;
+    let row = job.row;
     if row.is_parent() || job.is_child() {
         return has_no_successful_run(cluster, &row.parent().unwrap_or_else(|| row.key.clone()));
     }

@@ -180,7 +180,8 @@ impl<'e> ClusterView<'e> {
     /// Returns the allocations that have not ended on a node, from all namespaces.
     pub fn allocs_on(&self, node: &Id) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'e> {
         self.state.depend_on(TableName::Allocs);
-        let (state, health) = (self.state.untraced(), self.health);
+        let state = self.state.untraced();
+        let health = self.health;
         health
             .allocs_on(node)
             .filter_map(move |id| Some(CheckedAlloc { row: state.alloc(id)?, tracked: health.alloc(id) }))

@@ -43,8 +43,8 @@ pub(super) fn deciding_number(job: &CheckedJob<'_>, needs: &GroupNeeds, mut miss
         return first;
     }
     let cluster = job.cluster;
-    let on_nodes =
-        HashSet::from_iter(cluster.health.nodes.values().flat_map(|node| &*node.host_volumes).map(|(name, _)| &**name));
+    let on_nodes: HashSet<_> =
+        cluster.health.nodes.values().flat_map(|node| &*node.host_volumes).map(|(name, _)| &**name).collect();
     let is_registered = |name: &str| {
         cluster.state.untraced().row(TableName::CsiVolumes, &RowKey::new(job.row.key.namespace.clone(), name)).is_some()
     };
@@ -61,7 +61,8 @@ fn csi_volume<'e>(
     key: &'e RowKey,
     stored: &'e TableRow,
 ) -> Option<CsiVolumeFacts<'e>> {
-    let (cluster, row) = (job.cluster, stored.volume()?);
+    let cluster = job.cluster;
+    let row = stored.volume()?;
     let mut facts = CsiVolumeFacts { key, row, plugin: None, topologies: Vec::new(), other_writers: Vec::new() };
     if key.namespace != job.row.key.namespace || !needs.csi_volumes.iter().any(|need| need.is_met_by(&key.id)) {
         return Some(facts);
@@ -110,7 +111,8 @@ impl ClusterView<'_> {
     pub(in crate::doctor) fn host_volume_holder(&self, alloc: &Alloc, volume: &str) -> Option<VolumeHolder> {
         let group = alloc.job.as_ref()?.groups.iter().find(|group| group.name == alloc.task_group)?;
         group.host_volumes.iter().find(|request| *request.source == *volume)?;
-        let (job, node) = (Some(job_name(&alloc.job_key)), Some(self.host_of(alloc)));
+        let job = Some(job_name(&alloc.job_key));
+        let node = Some(self.host_of(alloc));
         Some(VolumeHolder { alloc: short(&alloc.id), job, node, since: alloc.indexes.create, or_earlier: false })
     }
 }

@@ -112,7 +112,7 @@ fn room<'e>(
 /// Returns the last moment at which a task failed, or at which the job still waited for room or for a value.
 fn last_trouble<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Option<Mark> {
     let tasks = job.allocs().flat_map(|alloc| &alloc.tracked.tasks);
-    let mut moments = Vec::from_iter(tasks.filter_map(|task| task.last_failure.as_deref().copied()));
+    let mut moments: Vec<_> = tasks.filter_map(|task| task.last_failure.as_deref().copied()).collect();
     moments.extend(job.tracked.runs().last_failed.as_ref().map(|run| run.end.at));
     let waits = ended
         .problem
@@ -185,7 +185,7 @@ fn on_objects_of_causes(
 fn variable_writes(ended: EndedProblem<'_>, job: &CheckedJob<'_>, recovery: &JobRecovery<'_>) -> Vec<EndingCandidate> {
     let Some(spec) = job.spec() else { return Vec::new() };
     let mut candidates = Vec::new();
-    let groups = BTreeSet::from_iter(recovery.allocs.iter().map(|alloc| &*alloc.row.task_group));
+    let groups: BTreeSet<_> = recovery.allocs.iter().map(|alloc| &*alloc.row.task_group).collect();
     for task in groups.into_iter().filter_map(|name| JobModel::of(spec).group(name)).flat_map(|group| group.tasks()) {
         let read = task.variables_read(&job.row.key);
         for write in read.into_iter().filter_map(|key| objects::last_act(ended, &ChangedObject::Variable(key))) {
@@ -214,8 +214,8 @@ fn new_room<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>, alloc: CheckedAll
         if !requests.iter().any(|act| until_placed.covers(act.at) && placed.is_within(REPORT_DELAY, act.at)) {
             continue;
         }
-        let neighbours =
-            Vec::from_iter(cluster.state.allocs_of(other).filter(|other| other.node_id == alloc.row.node_id));
+        let neighbours: Vec<_> =
+            cluster.state.allocs_of(other).filter(|other| other.node_id == alloc.row.node_id).collect();
         for stop in neighbours.iter().filter_map(|other| cluster.health.alloc(&other.id).stopped) {
             let is_replaced = neighbours.iter().any(|other| other.indexes.create >= stop.index);
             if !is_replaced && until_placed.covers(stop) && placed.is_within(TIME_TO_PLACE, stop) {

@@ -37,7 +37,7 @@ pub fn candidates(
 
 /// Sorts the changes of an update like those of the cause, which begin with the field that bears on the failure.
 fn in_order_of_cause(mut act: KnownAct, ended: EndedProblem<'_>) -> KnownAct {
-    let blamed = Vec::from_iter(ended.problem.cause.iter().flat_map(|cause| cause.job_changes()).map(field_of));
+    let blamed: Vec<_> = ended.problem.cause.iter().flat_map(|cause| cause.job_changes()).map(field_of).collect();
     if let ActChange::Updated { changes, .. } = &mut Arc::make_mut(&mut act.what).change {
         changes.sort_by_cached_key(|change| blamed.iter().take_while(|field| **field != field_of(change)).count());
     }
@@ -123,7 +123,7 @@ fn worked_at_once(version: JobVersion<'_>, job: &CheckedJob<'_>) -> bool {
         let runs = job.tracked.runs();
         return made < runs.last_success && runs.last_failed.as_ref().is_none_or(|run| run.launch < made);
     }
-    let allocs = Vec::from_iter(job.allocs().filter(|alloc| alloc.version() >= version.number()));
+    let allocs: Vec<_> = job.allocs().filter(|alloc| alloc.version() >= version.number()).collect();
     let Some(first_plan) = allocs.iter().map(|alloc| alloc.row.indexes.create).filter(|placed| *placed > made).min()
     else {
         return !allocs.is_empty();

@@ -94,7 +94,7 @@ impl Episodes {
             revisions.examined.extend(adopted.iter().cloned());
         }
         let examples = adopted.iter().filter_map(|key| self.open.get(key)?.example.clone());
-        BTreeSet::from_iter(examples).into_iter().collect()
+        examples.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     fn episode_for(&self, problem: &Problem) -> Option<&Episode> {
@@ -103,7 +103,7 @@ impl Episodes {
 
     /// Without the start of an outage, this replay may have taken one of its stages for a problem of its own.
     fn discard_stages_of(&mut self, outage: &EpisodeKey, adopted: &BTreeSet<EpisodeKey>, cluster: &ClusterView<'_>) {
-        let mut checks = Vec::from_iter(self.open.get(outage).into_iter().flat_map(Episode::checks));
+        let mut checks: Vec<_> = self.open.get(outage).into_iter().flat_map(Episode::checks).collect();
         if cluster.health.job(&outage.object).timeline.ongoing_outage(cluster.now).is_some() {
             checks.extend(CheckId::ALL.iter().filter(|check| check.info().role == CheckRole::Deployment));
         }
@@ -125,7 +125,8 @@ impl Episodes {
     fn key_for(&self, problem: &Problem) -> Option<EpisodeKey> {
         let check = CheckId::named(&problem.check)?;
         let key = |topic| EpisodeKey { topic, object: problem.object_key() };
-        let (of_check, of_outage) = (key(ProblemTopic::Check(check)), key(ProblemTopic::Outage));
+        let of_check = key(ProblemTopic::Check(check));
+        let of_outage = key(ProblemTopic::Outage);
         let can_be_stage = check.info().role != CheckRole::Other && problem.evidence.jobs.is_empty();
         let is_stage = can_be_stage && self.open.contains_key(&of_outage) && !self.open.contains_key(&of_check);
         Some(if problem.is_outage() || is_stage { of_outage } else { of_check })
@@ -140,7 +141,8 @@ impl Episodes {
         known_through: Index,
         cluster: &ClusterView<'_>,
     ) -> Option<()> {
-        let (facts, replayed_from) = (problem.facts_or_older()?, cluster.health.replayed_from.index);
+        let facts = problem.facts_or_older()?;
+        let replayed_from = cluster.health.replayed_from.index;
         if !self.open.contains_key(key) {
             let target = target_of(&problem)?;
             self.of_target.entry(target.clone()).or_default().push(key.clone());

@@ -58,7 +58,7 @@ impl AdviceWatch {
     pub fn outdated(&self, changed: &[CheckTarget], has_room_changed: bool, now: Mark) -> BTreeSet<CheckTarget> {
         let expired = self.by_expiry.iter().map(|(_, target)| target).take_while(|own| self.has_expired(own, now));
         let dependents = changed.iter().filter_map(|target| self.by_dependency.get(target)).flatten();
-        let mut outdated = BTreeSet::from_iter(expired.chain(dependents).cloned());
+        let mut outdated: BTreeSet<_> = expired.chain(dependents).cloned().collect();
         if has_room_changed || changed.iter().any(|target| matches!(target, CheckTarget::Node(_))) {
             outdated.extend(self.reading_nodes.iter().cloned());
         }

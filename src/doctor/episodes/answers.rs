@@ -37,7 +37,8 @@ fn dependencies(episode: &Episode, cluster: &ClusterView<'_>) -> Vec<CheckTarget
 impl Episodes {
     /// The problem as it is now. What it quotes can have changed since its target was examined.
     fn describe(&self, key: &EpisodeKey, episode: &Episode, cluster: &ClusterView<'_>) -> Option<Problem> {
-        let (target, mut episode) = (episode.described_target()?, episode.clone());
+        let target = episode.described_target()?;
+        let mut episode = episode.clone();
         let open = self.open_problems(target, self.of_target.get(target).map_or(&[], Vec::as_slice), cluster);
         run_checks(target, cluster, open, &mut |result| {
             if result.topic() == key.topic {
@@ -65,8 +66,9 @@ impl Episodes {
         let revisions = self.revisions.as_ref().filter(|_| source == DescriptionSource::Revisions);
         let is_unchanged = |key| current.revisions.as_ref().is_none_or(|own| !own.is_pending(key));
         let mut open = BTreeMap::new();
-        for target in BTreeSet::from_iter(current.open.values().filter_map(Episode::described_target)) {
-            let (mut episodes, mut problems) = (Vec::new(), Vec::new());
+        for target in current.open.values().filter_map(Episode::described_target).collect::<BTreeSet<_>>() {
+            let mut episodes = Vec::new();
+            let mut problems = Vec::new();
             let mut needs_advice = revisions.is_some_and(|revisions| revisions.advice.has_expired(target, cluster.now));
             for (key, episode) in current.describing(target) {
                 let revised = revisions.filter(|_| is_unchanged(key)).and_then(|revisions| revisions.current(key));
@@ -87,8 +89,10 @@ impl Episodes {
             }
         }
         let open = open.into_values().flatten();
-        let mut problems = Vec::from_iter(current.resolved.iter().cloned().chain(open).map(Problem::worded));
-        problems.iter_mut().for_each(|problem| problem.measure(cluster.now));
+        let mut problems: Vec<_> = current.resolved.iter().cloned().chain(open).map(Problem::worded).collect();
+        for problem in &mut problems {
+            problem.measure(cluster.now);
+        }
         problems
     }
 
@@ -103,7 +107,9 @@ impl Episodes {
             revisions: Some(Revisions::default()),
             ..Episodes::default()
         };
-        targets.iter().for_each(|target| copy.examine(target, cluster));
+        for target in targets {
+            copy.examine(target, cluster);
+        }
         copy
     }
 
@@ -178,7 +184,8 @@ impl Episodes {
         revisions: &mut Revisions,
         cluster: &ClusterView<'_>,
     ) {
-        let (mut keys, mut problems) = (Vec::new(), Vec::new());
+        let mut keys = Vec::new();
+        let mut problems = Vec::new();
         for (key, episode) in self.describing(target) {
             let is_current = episode.example.is_some() && !revisions.outdated.contains(key);
             let problem = match source {

@@ -70,10 +70,13 @@ impl Episodes {
         let now = cluster.now.index;
         let Some(from) = cluster.health.job(job).timeline.corrected_by(now) else { return };
         let all = self.correctable.get_mut(job).into_iter().flatten().chain(self.recent.get_mut(job));
-        let corrected = Vec::from_iter(all.filter(|ended| from.index < ended.until.index).map(|ended| {
-            ended.episode.correct(job, ended.until.index, cluster);
-            ended.clone()
-        }));
+        let corrected: Vec<_> = all
+            .filter(|ended| from.index < ended.until.index)
+            .map(|ended| {
+                ended.episode.correct(job, ended.until.index, cluster);
+                ended.clone()
+            })
+            .collect();
         for ended in &corrected {
             self.restate_ended(ended, now);
         }

@@ -120,9 +120,10 @@ impl Stage {
 
 /// An outage begins with the first lost task. If nothing was lost, it begins with a first attempt that fails at once.
 fn start_of(outage: &Outage, symptom: Mark) -> Mark {
-    match !outage.began_with_loss && symptom.is_within(FIRST_ATTEMPT, outage.since) {
-        true => symptom,
-        false => earlier_start(symptom, outage.since),
+    if !outage.began_with_loss && symptom.is_within(FIRST_ATTEMPT, outage.since) {
+        symptom
+    } else {
+        earlier_start(symptom, outage.since)
     }
 }
 
@@ -225,7 +226,9 @@ impl Episode {
             };
             stage.has_several_deployments |= description.is_of_other_deployment(&stage.latest);
             stage.update_worst(&description);
-            (stage.until, stage.is_cause_outdated, stage.latest) = (None, false, description);
+            stage.until = None;
+            stage.is_cause_outdated = false;
+            stage.latest = description;
         }
     }
 
@@ -286,7 +289,7 @@ impl Episode {
     }
 
     pub fn open_problem(&self) -> Option<Problem> {
-        let mut described = Vec::from_iter(self.stages.iter().enumerate().filter(|(_, stage)| stage.until.is_none()));
+        let mut described: Vec<_> = self.stages.iter().enumerate().filter(|(_, stage)| stage.until.is_none()).collect();
         described.sort_by_key(|(_, stage)| (!stage.latest.is_fault, stage.check()));
         let most_telling = self.stages.iter().enumerate().min_by_key(|(_, stage)| stage.rank())?;
         let (position, lead) = described.first().copied().unwrap_or(most_telling);
@@ -308,7 +311,8 @@ impl Episode {
             }
         }
         problem.severity = severity::of_problem(problem.severity, self.course(lead.check(), false));
-        let (are_runs, start) = (!problem.evidence.jobs.is_empty(), lead.latest.finding.since.index);
+        let are_runs = !problem.evidence.jobs.is_empty();
+        let start = lead.latest.finding.since.index;
         let own_start =
             Some(start).filter(|_| are_runs && lead.latest.subject != self.first_subject && start > self.since.index);
         let others = OtherTargets { count: self.targets.len().saturating_sub(1), are_runs, own_start };
@@ -323,7 +327,8 @@ impl Episode {
     /// Returns the counts that bring a description of the example up to date after other targets were examined. It
     /// returns `None` if those targets may have changed more than their number.
     pub fn counts_for(&self, description: &Problem) -> Option<RunningCounts> {
-        let (facts, others) = (description.links.facts.as_ref()?, self.targets.len().saturating_sub(1));
+        let facts = description.links.facts.as_ref()?;
+        let others = self.targets.len().saturating_sub(1);
         let is_still_shared = facts.others.is_some() && others > 0;
         let counts_allocations = self.outage.is_some() || self.supply.is_some() || facts.supply.is_some();
         let has_same_collection =
@@ -337,7 +342,7 @@ impl Episode {
         let recovered = self.outage.as_ref().and_then(|outage| outage.recovered);
         let mut ended = self.clone();
         ended.stages.retain(|stage| !stage.is_after(recovered));
-        let mut described = Vec::from_iter(ended.stages.iter().enumerate());
+        let mut described: Vec<_> = ended.stages.iter().enumerate().collect();
         described.sort_by_key(|(_, stage)| stage.rank());
         let (first, lead) = described.first().map(|(position, stage)| (*position, (*stage).clone()))?;
         described.retain(|(position, stage)| *position == first || !stage.check().info().is_vague);

@@ -187,7 +187,7 @@ impl Episodes {
                 }
             }
         }
-        let mut now = Vec::from_iter(found.keys().cloned());
+        let mut now: Vec<_> = found.keys().cloned().collect();
         for key in before.iter().filter(|key| !found.contains_key(key)) {
             let is_held = self.is_held(key, target, cluster);
             let Some(episode) = self.open.get_mut(key) else { continue };
@@ -261,7 +261,7 @@ impl Episodes {
         match episode.or(ended.map(|ended| &ended.episode)) {
             Some(episode) => episode.explain(&mut description, inquiry, cluster),
             None => {
-                description.explanation = Arc::new(CauseExplanation::find(inquiry, description.finding.since, cluster))
+                description.explanation = Arc::new(CauseExplanation::find(inquiry, description.finding.since, cluster));
             }
         }
         Some(description)
@@ -270,7 +270,8 @@ impl Episodes {
     /// Gives the open problems what is now known of the operations that their causes are part of. Returns the targets
     /// whose causes must be looked for again.
     pub fn follow_operations(&mut self, tracker: &Tracker, now: Index) -> Vec<CheckTarget> {
-        let (finder, mut outdated) = (&tracker.operations, Vec::new());
+        let finder = &tracker.operations;
+        let mut outdated = Vec::new();
         for operation in finder.grown_at(now) {
             let operation = Arc::new(operation.clone());
             let is_member = |act: Index| finder.of(act).is_some_and(|own| own.id() == operation.id());
@@ -335,7 +336,8 @@ impl Episodes {
         if let Some(episode) = self.open.get_mut(&key) {
             Rc::make_mut(&mut episode.targets).insert(target.clone());
             episode.most_targets = episode.most_targets.max(episode.targets.len());
-            (episode.collected, episode.job_collected) = (None, None);
+            episode.collected = None;
+            episode.job_collected = None;
             if !found.is_empty() {
                 episode.example = Some(target.clone());
                 episode.update(found, cluster.now);
@@ -427,7 +429,7 @@ impl Episodes {
             }
         }
         for node in std::mem::take(&mut self.collected_nodes) {
-            let held = Vec::from_iter(self.held_episodes(&node));
+            let held: Vec<_> = self.held_episodes(&node).collect();
             if held.iter().flat_map(|own| own.causes()).any(|cause| !unshared.contains(&cause.identity())) {
                 self.collected_nodes.insert(node);
             } else if !held.is_empty() {

@@ -70,8 +70,8 @@ impl Episodes {
         }
         allocs.sort_by(|a, b| a.node_id.cmp(&b.node_id));
         let by_node = allocs.chunk_by(|a, b| a.node_id == b.node_id);
-        let changes =
-            Vec::from_iter(by_node.filter_map(|own| Some(UsageChange::new(cluster.node(&own.first()?.node_id)?, own))));
+        let changes: Vec<_> =
+            by_node.filter_map(|own| Some(UsageChange::new(cluster.node(&own.first()?.node_id)?, own))).collect();
         let affected = quoting.iter().filter(|key| {
             let Some(job) = self.described_job(key, cluster) else {
                 return is_about_nodes;

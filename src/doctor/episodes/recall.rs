@@ -58,7 +58,8 @@ impl Tracker {
         let (Some(child), Some(alloc)) = (problem.evidence.jobs.first(), problem.evidence.allocations.first()) else {
             return;
         };
-        let (since, child) = (problem.since, JobKey::new(parent.namespace.clone(), &**child));
+        let since = problem.since;
+        let child = JobKey::new(parent.namespace.clone(), &**child);
         let end = RunEnd::new(outcome, since, Id::new(alloc));
         // The launches have been collected, and the first failure is the closest entry that is known.
         let last = ChildRun { child, launch: since.index, group: Box::default(), end };

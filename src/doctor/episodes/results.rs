@@ -94,8 +94,8 @@ pub(crate) fn run_checks(
     if !can_be_judged(object, cluster) {
         return CheckGap::OwnSymptoms;
     }
-    let (mut is_explained, mut gap) =
-        (open.is_explained, job.as_ref().map(CheckGap::of_health_checks).unwrap_or_default());
+    let mut is_explained = open.is_explained;
+    let mut gap = job.as_ref().map(CheckGap::of_health_checks).unwrap_or_default();
     if job.as_ref().is_some_and(CheckedJob::lacks_only_nodes) {
         gap = CheckGap::OwnSymptoms;
     }
@@ -157,9 +157,10 @@ fn can_be_judged(object: CheckedObject<'_>, cluster: &ClusterView<'_>) -> bool {
 impl<'e> CheckResult<'e> {
     pub fn topic(&self) -> ProblemTopic {
         // The runs of a parent are listed together, and each can have another symptom, so their symptoms stay apart.
-        match self.is_about_allocations && !self.job.is_some_and(CheckedJob::is_child) {
-            true => ProblemTopic::Outage,
-            false => ProblemTopic::Check(self.check),
+        if self.is_about_allocations && !self.job.is_some_and(CheckedJob::is_child) {
+            ProblemTopic::Outage
+        } else {
+            ProblemTopic::Check(self.check)
         }
     }
 
@@ -197,7 +198,8 @@ impl<'e> CheckResult<'e> {
 
     /// Returns the description without an explanation, and the inquiry from which a caller that needs one can get it.
     pub fn describe(self) -> (Description, Inquiry<'e>) {
-        let (object, object_kind) = (self.object(), self.target.kind());
+        let object = self.object();
+        let object_kind = self.target.kind();
         let Diagnosis { mut finding, effect, inquiry } = (self.diagnosis)();
         let CheckFinding { since, reason, evidence, details, clues, .. } = &mut finding;
         let named = |noun: &str, prefix: &str| (format!("{noun} {}", job_name(&object)), format!("{prefix}:{object}"));

@@ -44,7 +44,8 @@ impl ProblemRevision {
         if counts == self.counts.unwrap_or_else(|| RunningCounts::of(&self.description)) {
             return None;
         }
-        (self.at, self.counts) = (at, Some(counts));
+        self.at = at;
+        self.counts = Some(counts);
         Some(self.clone())
     }
 }

@@ -80,7 +80,7 @@ impl Schedule {
         for changes in touched.chunk_by(|a, b| a == b) {
             match changes.first() {
                 Some(CheckTarget::Job(key)) if self.postpones(key, changes.len(), health, now) => {
-                    agenda.postponed.push(key.clone())
+                    agenda.postponed.push(key.clone());
                 }
                 target => agenda.due.extend(target.cloned()),
             }
@@ -89,8 +89,8 @@ impl Schedule {
     }
 
     fn postpones(&mut self, key: &JobKey, changes: usize, health: &HealthRecord, now: Mark) -> bool {
-        let (job, mut waiting) =
-            (health.job(key), self.postponed.remove(key).unwrap_or(Postponement { since: now, changes: 0 }));
+        let job = health.job(key);
+        let mut waiting = self.postponed.remove(key).unwrap_or(Postponement { since: now, changes: 0 });
         let lacking: usize = job.allocs.groups.iter().map(|group| group.lacking.len()).sum();
         let mut steps =
             job.allocs.unsettled.len() + job.allocs.misplaced.len() + job.allocs.restarting_often.len() + lacking;

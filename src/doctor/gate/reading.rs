@@ -74,10 +74,12 @@ fn groups(job: &CheckedJob<'_>) -> Vec<GroupFacts> {
 fn requests(job: &CheckedJob<'_>, now: Timestamp) -> Vec<RequestFacts> {
     let evals = job.cluster.state.evals_of(&job.row.key);
     let requested = evals.filter(|eval| ["job-register", "job-scaling"].contains(&eval.triggered_by.as_str()));
-    Vec::from_iter(requested.map(|eval| {
-        let at = job.cluster.creation_of(eval);
-        RequestFacts { eval: eval.id.clone(), index: at.index, time: at.time.unwrap_or(now) }
-    }))
+    requested
+        .map(|eval| {
+            let at = job.cluster.creation_of(eval);
+            RequestFacts { eval: eval.id.clone(), index: at.index, time: at.time.unwrap_or(now) }
+        })
+        .collect()
 }
 
 fn version(job: &CheckedJob<'_>, own: JobVersion<'_>, requests: &[RequestFacts], now: Timestamp) -> VersionFacts {
@@ -130,10 +132,10 @@ fn shape(job: &CheckedJob<'_>, standing: &HealthStanding) -> JobShape {
 }
 
 fn scheduling(job: &CheckedJob<'_>) -> SchedulingStage {
-    let due = Vec::from_iter(
-        job.unfinished_evals()
-            .filter(|eval| eval.indexes.create >= job.row.job_modify_index && job.cluster.delay_of(eval).is_none()),
-    );
+    let due: Vec<_> = job
+        .unfinished_evals()
+        .filter(|eval| eval.indexes.create >= job.row.job_modify_index && job.cluster.delay_of(eval).is_none())
+        .collect();
     match &due[..] {
         [] => SchedulingStage::Done,
         all if all.iter().any(|eval| eval.status() == EvalStatus::Blocked) => SchedulingStage::Blocked,
@@ -264,11 +266,11 @@ fn is_between_runs(task: &TrackedTask) -> bool {
 }
 
 fn stage_of_live(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, checks: CheckFacts) -> AllocStage {
-    let (needs, tasks) = (job.needs(), &alloc.tracked.tasks);
+    let needs = job.needs();
+    let tasks = &alloc.tracked.tasks;
     let stage_of = |task: &TrackedTask| needs.group(&alloc.row.task_group)?.stage(&task.name);
-    let due = Vec::from_iter(
-        tasks.iter().filter(|task| task.pending.is_some() && stage_of(task) != Some(TaskStage::Poststop)),
-    );
+    let due: Vec<_> =
+        tasks.iter().filter(|task| task.pending.is_some() && stage_of(task) != Some(TaskStage::Poststop)).collect();
     let has_just_resumed = |task: &TrackedTask| {
         exits_by_design(task)
             && task.running_since.is_some_and(|start| job.cluster.now.is_within(TIME_TO_PASS_CHECKS, start))
@@ -319,7 +321,8 @@ fn task(task: &TrackedTask, slot: TaskSlot, collected_crashes: Option<TaskCrashe
 
 /// Returns `None` for a warning that only says that allocations were replaced.
 fn problem(problem: &Problem, standing: &HealthStanding) -> Option<GateProblem> {
-    let (check, is_error) = (CheckId::named(&problem.check), problem.is_open_error());
+    let check = CheckId::named(&problem.check);
+    let is_error = problem.is_open_error();
     let topic = match check {
         Some(check) if check.is_replacement() && !is_error => return None,
         _ if matches!(standing, HealthStanding::Parent(_)) && standing.may_repair(problem) => GateTopic::OlderRuns,

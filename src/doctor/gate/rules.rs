@@ -186,7 +186,7 @@ pub(crate) fn judge(moment: &DeployMoment, mut memory: GateMemory, clock: GateCl
     memory.deploy = Some(deploy);
     memory.note_versions(moment, deploy);
     let view = DeployView { moment, deploy, judged_through: memory.judged_through, clock };
-    let judged = Vec::from_iter(moment.allocs.iter().filter(|alloc| view.is_judged(alloc.version)));
+    let judged: Vec<_> = moment.allocs.iter().filter(|alloc| view.is_judged(alloc.version)).collect();
     memory.symptoms.note(&judged, deploy.time);
     view.note_crashes(&mut memory.crashes);
     view.note_checks(&mut memory.checks);
@@ -540,7 +540,7 @@ impl DeployView<'_> {
 
     fn end_of_watch(&self, memory: &GateMemory) -> GateState {
         let checks_of = |alloc: &AllocFacts| memory.checks.get(&alloc.id).map_or(alloc.checks, |own| own.facts);
-        let unread = Vec::from_iter(self.live_allocs().filter(|alloc| checks_of(alloc).is_unknown()));
+        let unread: Vec<_> = self.live_allocs().filter(|alloc| checks_of(alloc).is_unknown()).collect();
         let has_lost_deployment = self.has_group(&GroupPast::FailedDeployment);
         let has_gone_silent = |alloc: &AllocFacts| alloc.is_client_silent && memory.answered.contains(&alloc.id);
         // Garbage collection removes a deployment, but leaves its verdicts on the allocations.
@@ -549,7 +549,8 @@ impl DeployView<'_> {
             None => alloc.was_healthy && !has_lost_deployment,
             Some(stage) => stage == DeploymentStage::Successful,
         };
-        let (outdated_allocs, shape) = (self.outdated_allocs(), self.moment.shape);
+        let outdated_allocs = self.outdated_allocs();
+        let shape = self.moment.shape;
         match unread.iter().find(|alloc| !is_vouched_for(alloc)) {
             _ if self.live_allocs().next().is_none() && (shape == JobShape::LongRunning || outdated_allocs > 0) => {
                 GateState::Failed(GateFailure::RunsNowhere)

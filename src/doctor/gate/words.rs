@@ -154,7 +154,7 @@ impl GateCaveats {
             self.has_unread_checks
                 .then_some("its health checks could not be read, so the verdict rests on its deployment"),
         ];
-        let clauses = Vec::from_iter(clauses.into_iter().flatten());
+        let clauses: Vec<_> = clauses.into_iter().flatten().collect();
         if clauses.is_empty() { String::new() } else { format!(", but {}", joined(&clauses)) }
     }
 }

@@ -19,7 +19,7 @@ const MAX_CHAIN: usize = 64;
 /// Returns for each member the one at the start of its chain, which is the member itself if it follows from no other.
 pub(super) fn origins<'m>(members: &'m [IncidentMember<'m>]) -> Vec<&'m IncidentMember<'m>> {
     let search = LeaderSearch::new(members);
-    let leaders = Vec::from_iter(members.iter().map(|member| search.leader(member)));
+    let leaders: Vec<_> = members.iter().map(|member| search.leader(member)).collect();
     let origin = |member: &'m IncidentMember<'m>| {
         let chain = std::iter::successors(Some(member), |member| *leaders.get(member.position)?);
         chain.take(MAX_CHAIN).last().unwrap_or(member)
@@ -165,7 +165,8 @@ fn precedes_dead_node(member: &IncidentMember<'_>) -> bool {
 
 /// Returns false if the member already had trouble of its own before the object that it needs broke.
 fn may_have_begun_with(member: &IncidentMember<'_>, needed: &IncidentMember<'_>) -> bool {
-    let (since, broken) = (member.problem.since, needed.problem.since);
+    let since = member.problem.since;
+    let broken = needed.problem.since;
     let may_be_late = broken.or_earlier || broken.is_within(REPORT_DELAY, since);
     let has_other_cause = member.has_submission() && member.cause != needed.cause;
     !broken.is_after(since) || (may_be_late && !member.problem.never_worked && !has_other_cause)
@@ -177,7 +178,8 @@ fn has_same_error(a: &IncidentMember<'_>, b: &IncidentMember<'_>) -> bool {
 
 /// Both are problems of one object, and `other` has the earlier rank.
 fn results_from(member: &IncidentMember<'_>, other: &IncidentMember<'_>) -> bool {
-    let (problem, fault) = (member.problem, other.problem);
+    let problem = member.problem;
+    let fault = other.problem;
     let was_there = (fault.since.index..=other.end()).contains(&problem.since.index)
         || fault.since.elapsed(problem.since).is_some_and(|delay| !delay.is_negative() && delay < REPORT_DELAY);
     match member.rank {

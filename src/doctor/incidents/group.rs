@@ -81,10 +81,9 @@ impl<'m> Group<'m> {
     /// Returns one group of them all, or `None` if there are none.
     pub fn merge(groups: Vec<Self>, commonality: Commonality) -> Option<Self> {
         let is_by_cause = matches!(commonality, Commonality::Cause);
-        let narrowed = groups.into_iter().map(|group| match is_by_cause {
-            true => group,
-            false => Group { leads: group.subjects().to_vec(), ..group },
-        });
+        let narrowed = groups
+            .into_iter()
+            .map(|group| if is_by_cause { group } else { Group { leads: group.subjects().to_vec(), ..group } });
         let mut all = narrowed.reduce(|mut all, mut group| {
             all.leads.append(&mut group.leads);
             all.absorb(group);

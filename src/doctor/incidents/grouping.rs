@@ -38,7 +38,7 @@ pub(super) fn group<'m>(members: &'m [IncidentMember<'m>]) -> Vec<Group<'m>> {
 }
 
 fn merged(groups: Vec<Group<'_>>, commonality: Commonality) -> Vec<Group<'_>> {
-    Vec::from_iter(Group::merge(groups, commonality))
+    Group::merge(groups, commonality).into_iter().collect()
 }
 
 /// Whether the group may be joined with others that look like it. A node's own report, such as a missed heartbeat, is a
@@ -79,7 +79,7 @@ fn by_kind_of_refusal<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
 }
 
 fn merged_by_error(series: Vec<Group<'_>>) -> Vec<Group<'_>> {
-    let subjects = Vec::from_iter(series.iter().flat_map(Group::subjects).copied());
+    let subjects: Vec<_> = series.iter().flat_map(Group::subjects).copied().collect();
     match count_objects(&subjects) {
         1 => merged(series, Commonality::Cause),
         _ => merged(series, Commonality::Error(nodes::shared(&subjects))),
@@ -100,7 +100,8 @@ enum PlaceKind<'m> {
 
 fn by_place<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
     let key = |group: &Group<'m>| {
-        let (lead, problem) = (group.lead, group.lead.problem);
+        let lead = group.lead;
+        let problem = group.lead.problem;
         let place = lead.place().filter(|place| place.node.is_some() || !place.traits.is_empty())?;
         let sender = problem.cause.as_ref().and_then(|cause| cause.by.as_deref());
         match lead.is_node() {
@@ -120,8 +121,8 @@ fn by_place<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
         }
     };
     join(groups, Timing::Overlap, key, |series| {
-        let found = nodes::explain(&Vec::from_iter(series.iter().map(Group::subjects)));
-        let mut rest = Vec::from_iter(series.into_iter().map(Some));
+        let found = nodes::explain(&series.iter().map(Group::subjects).collect::<Vec<_>>());
+        let mut rest: Vec<_> = series.into_iter().map(Some).collect();
         let mut result = Vec::new();
         for (place, positions) in found {
             let there = positions.into_iter().filter_map(|position| rest.get_mut(position)?.take()).collect();
@@ -162,7 +163,7 @@ fn onset_kind<'m>(group: &Group<'m>) -> Option<OnsetKind<'m>> {
 
 fn by_onset(groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
     join(groups, Timing::SameOnset, onset_kind, |series| {
-        if nodes::are_related(&Vec::from_iter(series.iter().map(|group| group.lead))) {
+        if nodes::are_related(&series.iter().map(|group| group.lead).collect::<Vec<_>>()) {
             return merged_by_onset(series);
         }
         // Different pools stay apart. 0.4.0 stored no place for a failed deployment, so that joins the first pool.
@@ -183,7 +184,7 @@ fn by_onset(groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
 
 /// Jobs that were just deployed can each have their own fault, so they do not count. Two flapping nodes are enough.
 fn merged_by_onset(series: Vec<Group<'_>>) -> Vec<Group<'_>> {
-    let surprising = Vec::from_iter(series.iter().map(|group| group.lead).filter(|lead| !lead.has_submission()));
+    let surprising: Vec<_> = series.iter().map(|group| group.lead).filter(|lead| !lead.has_submission()).collect();
     let flapping = surprising.iter().filter(|lead| lead.check == Some(CheckId::NodeFlapping)).count();
     if count_objects(&surprising) >= FEWEST_AT_ONSET || flapping > 1 {
         merged(series, Commonality::Onset)

@@ -37,7 +37,7 @@ impl<'m> AffectedJobs<'m> {
     fn down(&self, tense: Tense) -> Vec<HarmedJobs> {
         let mut all = Vec::new();
         for harm in [JobHarm::Down, JobHarm::GroupDown] {
-            let jobs = Vec::from_iter(self.0.iter().copied().filter(|job| job.problem.harm() == harm));
+            let jobs: Vec<_> = self.0.iter().copied().filter(|job| job.problem.harm() == harm).collect();
             let loss = match harm {
                 JobHarm::GroupDown => "a group down",
                 _ if jobs.iter().filter_map(|job| job.problem.supply()).any(|supply| supply.counts_working) => {
@@ -79,8 +79,8 @@ impl<'m> AffectedJobs<'m> {
                 _ => affected + &self.words_after(self.0.len(), false, tense),
             });
         }
-        let mut clauses = Vec::from_iter(down.iter().map(|jobs| format!("{} {}", joined(&jobs.names), jobs.state)));
-        let others = Vec::from_iter(self.0.iter().copied().filter(|job| job.problem.harm() > JobHarm::GroupDown));
+        let mut clauses: Vec<_> = down.iter().map(|jobs| format!("{} {}", joined(&jobs.names), jobs.state)).collect();
+        let others: Vec<_> = self.0.iter().copied().filter(|job| job.problem.harm() > JobHarm::GroupDown).collect();
         if !others.is_empty() {
             clauses.push(format!("{} {} affected", joined(&names(&others)), are(others.len(), tense)));
         }
@@ -172,14 +172,15 @@ pub(super) fn reason(
     example: Option<&IncidentMember<'_>>,
 ) -> Option<String> {
     let error = shared_excerpt(with_error);
-    let shared = Vec::from_iter(place.into_iter().chain(error.as_deref())).join("; ");
+    let shared = place.into_iter().chain(error.as_deref()).collect::<Vec<_>>().join("; ");
     let of_all = (!shared.is_empty()).then(|| match count_objects(subjects) {
         1 => format!("{}: {shared}", names(subjects).concat()),
         2 => format!("the {}: {shared}", counted_objects(subjects)),
         _ => format!("all {}: {shared}", counted_objects(subjects)),
     });
     let of_example = example.filter(|_| error.is_none()).and_then(|example| {
-        let (name, error) = (example.problem.object_name(), excerpt(&example.error()?.text));
+        let name = example.problem.object_name();
+        let error = excerpt(&example.error()?.text);
         // A problem that has ended keeps the error of only one moment.
         Some(if example.problem.open {
             format!("for {name}, {error}")
@@ -187,7 +188,7 @@ pub(super) fn reason(
             format!("one reason for {name}: {error}")
         })
     });
-    let clauses = Vec::from_iter(of_all.into_iter().chain(of_example));
+    let clauses: Vec<_> = of_all.into_iter().chain(of_example).collect();
     (!clauses.is_empty()).then(|| clauses.join("; "))
 }
 
@@ -204,14 +205,14 @@ pub(super) fn noun(kind: ProblemObject) -> &'static str {
 
 /// `20 jobs`.
 pub(super) fn counted_objects(members: &[&IncidentMember<'_>]) -> String {
-    let kinds = BTreeSet::from_iter(members.iter().map(|member| noun(member.problem.object_kind)));
+    let kinds: BTreeSet<_> = members.iter().map(|member| noun(member.problem.object_kind)).collect();
     counted(count_objects(members), kinds.first().filter(|_| kinds.len() == 1).unwrap_or(&"object"))
 }
 
 /// Returns the name of each object once, sorted by kind and name.
 pub(super) fn names(members: &[&IncidentMember<'_>]) -> Vec<String> {
     let objects = members.iter().map(|member| (member.problem.object_kind, member.problem.object_name()));
-    BTreeSet::from_iter(objects).into_iter().map(|(_, name)| name).collect()
+    objects.into_iter().collect::<BTreeSet<_>>().into_iter().map(|(_, name)| name).collect()
 }
 
 pub(super) fn are(number: usize, tense: Tense) -> &'static str {

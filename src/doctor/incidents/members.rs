@@ -53,7 +53,7 @@ pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
     let operations = KnownOperations::of(problems);
     // An older ledger knows only the entry of a cause. After an upgrade, other problems know the same act in full.
     let causes = problems.iter().filter_map(|problem| problem.cause.as_ref());
-    let acts = HashMap::from_iter(causes.filter(|cause| cause.act.is_some()).map(|cause| (cause.index, cause)));
+    let acts: HashMap<_, _> = causes.filter(|cause| cause.act.is_some()).map(|cause| (cause.index, cause)).collect();
     let in_full =
         |cause: &'p ProblemCause| acts.get(&cause.index).filter(|_| cause.act.is_none()).map_or(cause, |act| *act);
     let mut keys = HashMap::default();

@@ -93,7 +93,7 @@ fn object_of(problem: &Problem) -> ObjectKey<'_> {
 }
 
 fn count_objects(members: &[&IncidentMember<'_>]) -> usize {
-    BTreeSet::from_iter(members.iter().map(|member| object_of(member.problem))).len()
+    members.iter().map(|member| object_of(member.problem)).collect::<BTreeSet<_>>().len()
 }
 
 /// Whether a problem that begins after this one has ended can still join its incident. That takes a proven cause or an
@@ -106,10 +106,13 @@ pub(super) fn can_be_continued(problem: &Problem) -> bool {
 pub(super) fn find(problems: &mut [Problem]) -> Vec<IncidentSummary> {
     let cluster = words::ClusterProblems::new(problems);
     let members = members::of(problems);
-    let mut found = Vec::from_iter(grouping::group(&members).iter().filter_map(|group| {
-        let positions = Vec::from_iter(group.members.iter().map(|member| member.position));
-        Some((IncidentSummary::of(group, &cluster)?, positions))
-    }));
+    let mut found: Vec<_> = grouping::group(&members)
+        .iter()
+        .filter_map(|group| {
+            let positions: Vec<_> = group.members.iter().map(|member| member.position).collect();
+            Some((IncidentSummary::of(group, &cluster)?, positions))
+        })
+        .collect();
     found.sort_by_cached_key(|(incident, _)| {
         (!incident.open, incident.loss, incident.since.index, incident.text.clone())
     });

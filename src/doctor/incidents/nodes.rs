@@ -37,7 +37,7 @@ pub(super) struct TraitSpread {
 
 impl TraitSpread {
     fn of(members: &[&IncidentMember<'_>], text: &str) -> Self {
-        let affected = BTreeSet::from_iter(members.iter().flat_map(|member| member.nodes())).len();
+        let affected = members.iter().flat_map(|member| member.nodes()).collect::<BTreeSet<_>>().len();
         let traits = places(members).flat_map(|place| &place.traits).filter(|own| own.text == text);
         let nodes = traits.map(|own| own.nodes).fold(affected, usize::max);
         let cluster_size = places(members).map(|place| place.cluster_size).max().unwrap_or_default();
@@ -78,7 +78,7 @@ fn common_node<'p>(members: &[&IncidentMember<'p>]) -> Option<&'p str> {
 /// Counts the jobs that work on other nodes.
 fn count_working_elsewhere(members: &[&IncidentMember<'_>]) -> usize {
     let working = members.iter().filter(|member| member.place().is_some_and(|place| place.works_elsewhere));
-    count_objects(&Vec::from_iter(working.copied()))
+    count_objects(&working.copied().collect::<Vec<_>>())
 }
 
 /// In a small cluster, unrelated jobs often fail on one node, so that alone does not blame the node.
@@ -96,7 +96,7 @@ fn have_different_exit_codes(members: &[&IncidentMember<'_>]) -> bool {
         Trouble::Exit { code, signal: 0 } => Some(code),
         _ => None,
     });
-    BTreeSet::from_iter(codes).len() == members.len()
+    codes.into_iter().collect::<BTreeSet<_>>().len() == members.len()
 }
 
 fn is_trait_at_fault(members: &[&IncidentMember<'_>], spread: TraitSpread) -> bool {
@@ -130,8 +130,8 @@ pub(super) fn shared(members: &[&IncidentMember<'_>]) -> Option<SharedPlace> {
     if let Some(node) = common_node(members).filter(|_| places(members).any(|place| place.cluster_size > 1)) {
         return Some(SharedPlace::Node(node.to_owned()));
     }
-    let mut traits =
-        Vec::from_iter(common_traits(members).into_iter().map(|text| (text, TraitSpread::of(members, text))));
+    let mut traits: Vec<_> =
+        common_traits(members).into_iter().map(|text| (text, TraitSpread::of(members, text))).collect();
     traits.retain(|(_, spread)| is_trait_at_fault(members, *spread));
     let spread = traits.iter().map(|(_, spread)| *spread).min_by_key(|spread| spread.nodes)?;
     let texts = traits.iter().filter(|(_, own)| own.nodes == spread.nodes).map(|(text, _)| (*text).to_owned());
@@ -155,7 +155,7 @@ pub(super) fn explain(groups: &[&[&IncidentMember<'_>]]) -> Vec<(SharedPlace, Ve
             candidates.entry(candidate).or_default().push(position);
         }
     }
-    let mut candidates = Vec::from_iter(candidates);
+    let mut candidates: Vec<_> = candidates.into_iter().collect();
     candidates.retain(|(candidate, positions)| candidate.explains(groups, positions));
     candidates.sort_by_cached_key(|(candidate, positions)| Reverse(candidate.merit(&members_at(groups, positions))));
     let mut taken = BTreeSet::new();

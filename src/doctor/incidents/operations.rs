@@ -93,8 +93,8 @@ pub(super) fn serves(wave: &Group<'_>, rollout: &Group<'_>) -> bool {
         }
         _ => {
             let drained = wave.members.iter().filter(|member| member.is_node()).flat_map(|member| member.nodes());
-            let drained = HashSet::from_iter(drained);
-            let upgraded = HashSet::from_iter(rollout.leads.iter().flat_map(|lead| lead.nodes()));
+            let drained: HashSet<_> = drained.into_iter().collect();
+            let upgraded: HashSet<_> = rollout.leads.iter().flat_map(|lead| lead.nodes()).collect();
             2 * upgraded.intersection(&drained).count() > upgraded.len()
         }
     }

@@ -54,9 +54,10 @@ impl PageName {
     /// Names the page after the first problem that the incident's own fault has brought about.
     pub fn of(group: &Group<'_>) -> Self {
         let own = group.members.iter().map(|member| member.problem).filter(|problem| !problem.predates_cause());
-        let first = match group.founder.predates_cause() {
-            true => own.min_by_key(|problem| (problem.since.index, &problem.id)).unwrap_or(group.founder),
-            false => group.founder,
+        let first = if group.founder.predates_cause() {
+            own.min_by_key(|problem| (problem.since.index, &problem.id)).unwrap_or(group.founder)
+        } else {
+            group.founder
         };
         PageName { id: first.page_id(), alternative: first.error_id() }
     }
@@ -64,7 +65,8 @@ impl PageName {
 
 /// Gives each open incident with an error a page that no other has. The oldest incident chooses first.
 pub(super) fn make_distinct<'i>(paging: impl Iterator<Item = &'i mut IncidentSummary>) {
-    let by_age = BTreeMap::from_iter(paging.map(|incident| ((incident.since.index, incident.id.clone()), incident)));
+    let by_age: BTreeMap<_, _> =
+        paging.map(|incident| ((incident.since.index, incident.id.clone()), incident)).collect();
     let mut taken = HashSet::new();
     for IncidentSummary { page, id, .. } in by_age.into_values() {
         let free = [&page.id, &page.alternative].into_iter().find(|name| !taken.contains(*name));

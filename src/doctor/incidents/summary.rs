@@ -48,7 +48,7 @@ impl IncidentSummary {
         let first = problems().min_by_key(|problem| (problem.since.index, &problem.id))?;
         let open = problems().any(|problem| problem.open);
         let [current, current_leads] = [&group.members, &group.leads].map(|members| {
-            let mut current = Vec::from_iter(members.iter().copied().filter(|member| member.problem.open == open));
+            let mut current: Vec<_> = members.iter().copied().filter(|member| member.problem.open == open).collect();
             current.sort_by_cached_key(|member| prominence(member.problem));
             current
         });
@@ -109,7 +109,7 @@ fn cause_of<'m>(
     };
     let with_cause = |members: &[&'m IncidentMember<'m>]| {
         let own = members.iter().filter(|member| member.cause == Some(key));
-        Vec::from_iter(own.filter_map(|member| member.origin))
+        own.filter_map(|member| member.origin).collect::<Vec<_>>()
     };
     // The headline of one object is its own problem, so that problem's cause belongs under it.
     if count_objects(current) == 1

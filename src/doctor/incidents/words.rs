@@ -102,8 +102,9 @@ struct PlaceWords {
 impl SharedTraits<'_> {
     /// The clauses after the count, each with its separator.
     fn whole_details(&self) -> String {
-        let (place, error) = (self.place.as_ref().map(|place| &*place.whole), shared_error(self.with_error));
-        let mut text = Vec::from_iter(error.into_iter().chain(place)).join("; ");
+        let place = self.place.as_ref().map(|place| &*place.whole);
+        let error = shared_error(self.with_error);
+        let mut text = error.into_iter().chain(place).collect::<Vec<_>>().join("; ");
         if !text.is_empty() {
             text.insert_str(0, ": ");
         }
@@ -134,13 +135,13 @@ impl<'a> Story<'a> {
         {
             return Some(self.of_dependants(root));
         }
-        let jobs = Vec::from_iter(self.group.leads.iter().copied().filter(|lead| lead.is_job()));
+        let jobs: Vec<_> = self.group.leads.iter().copied().filter(|lead| lead.is_job()).collect();
         let has_operation = self.cause.is_some_and(|cause| cause.operation.is_some());
         if count_objects(&jobs) > 1 && (lead.is_job() || has_operation) {
             return Some(self.of_many_objects(&jobs));
         }
         let others = self.current.iter().copied().filter(|job| object_of(job.problem) != object_of(lead.problem));
-        let others = AffectedJobs::of(&Vec::from_iter(others));
+        let others = AffectedJobs::of(&others.into_iter().collect::<Vec<_>>());
         let noun = if lead.is_job() { "other job" } else { "job" };
         let harm_to_others = after_semicolon(others.words(|count| counted(count, noun), self.tense()).as_deref());
         let text = lead.problem.text.clone() + &harm_to_others;
@@ -156,9 +157,9 @@ impl<'a> Story<'a> {
 
     /// Counts the objects of one kind that led the incident, and whose problems have all ended while it goes on.
     fn count_past(&self, kind: ProblemObject) -> usize {
-        let current = BTreeSet::from_iter(self.current.iter().map(|member| object_of(member.problem)));
+        let current: BTreeSet<_> = self.current.iter().map(|member| object_of(member.problem)).collect();
         let leads = self.group.leads.iter().map(|lead| object_of(lead.problem));
-        BTreeSet::from_iter(leads.filter(|object| object.0 == kind && !current.contains(object))).len()
+        leads.filter(|object| object.0 == kind && !current.contains(object)).collect::<BTreeSet<_>>().len()
     }
 
     /// `10 other jobs were affected earlier`.
@@ -171,7 +172,7 @@ impl<'a> Story<'a> {
     fn of_one_object(&self, first: &IncidentMember<'_>) -> IncidentWords {
         let place = nodes::shared(&[first]).filter(|place| matches!(place, SharedPlace::Trait { .. }));
         let place = place.map(|place| self.place(&place, first).whole);
-        let notes = Vec::from_iter(place.into_iter().chain(self.earlier(first.problem.object_kind)));
+        let notes: Vec<_> = place.into_iter().chain(self.earlier(first.problem.object_kind)).collect();
         let reason = (!notes.is_empty()).then(|| notes.join("; "));
         let text = first.problem.text.clone() + &after_semicolon(reason.as_deref());
         let quoted = Some(first.problem.id.clone());
@@ -197,7 +198,8 @@ impl<'a> Story<'a> {
             Some(_) => format!("{count} of them"),
             None => counted(count, "job"),
         };
-        let (harm, earlier) = (AffectedJobs::of(&jobs), after_semicolon(self.earlier(ProblemObject::Job).as_deref()));
+        let harm = AffectedJobs::of(&jobs);
+        let earlier = after_semicolon(self.earlier(ProblemObject::Job).as_deref());
         text += &after_semicolon(harm.words(subject, self.tense()).as_deref());
         // After the size of an operation, "other jobs" would read as jobs outside it.
         let past = self.count_past(ProblemObject::Job);
@@ -209,13 +211,13 @@ impl<'a> Story<'a> {
         let only_harm = || harm.words(|count| counted(count, "job"), self.tense()).unwrap_or_default() + &earlier;
         let mut brief = brief_of_cause(&text, only_harm);
         brief.only_counts_jobs = !brief.names_cause && count_objects(&jobs) > harm::MAX_NAMED;
-        let with_error = Vec::from_iter(jobs.iter().copied().filter(|job| job.error().is_some()));
+        let with_error: Vec<_> = jobs.iter().copied().filter(|job| job.error().is_some()).collect();
         let of_all = if count_objects(&with_error) == count_objects(&jobs) { &*with_error } else { &[] };
         // The problems of a few jobs are listed, and each says more than their error does.
         let reason = || harm::reason(&jobs, None, of_all, with_error.iter().copied().min_by_key(|job| job.rank));
         let reason = (count_objects(&jobs) > harm::MAX_NAMED).then(reason).flatten();
-        let clauses =
-            Vec::from_iter(reason.into_iter().chain(unexplained_failures(&jobs)).chain(self.uncounted_harm(cause)));
+        let clauses: Vec<_> =
+            reason.into_iter().chain(unexplained_failures(&jobs)).chain(self.uncounted_harm(cause)).collect();
         brief.reason = (!clauses.is_empty()).then(|| clauses.join("; "));
         let listed = if cause.operation.is_some() { &jobs } else { self.current };
         IncidentWords { text, names: harm::names(listed), ..brief }
@@ -227,7 +229,7 @@ impl<'a> Story<'a> {
         if self.tense() == Tense::Present {
             return clauses;
         }
-        let counted = BTreeSet::from_iter(self.current.iter().map(|member| object_of(member.problem)));
+        let counted: BTreeSet<_> = self.current.iter().map(|member| object_of(member.problem)).collect();
         let hit = self.cluster.hit_by.get(&cause.identity()).into_iter().flatten();
         let others = hit.filter(|problem| problem.is_outage() && !counted.contains(&object_of(problem)));
         let others = NameList::of(others.map(|problem| problem.object_name()));
@@ -261,14 +263,14 @@ impl<'a> Story<'a> {
 
     /// `22 nodes went down within 10 s (9 are still down): every node with datacenter = west`.
     fn of_many_objects(&self, leads: &[&'a IncidentMember<'a>]) -> IncidentWords {
-        let objects = BTreeSet::from_iter(leads.iter().map(|lead| object_of(lead.problem)));
+        let objects: BTreeSet<_> = leads.iter().map(|lead| object_of(lead.problem)).collect();
         // A drain gives way to ineligibility, so an object can remain with another problem than the one that led.
         let mut remaining = BTreeMap::new();
         for member in self.current_leads.iter().chain(self.current) {
             remaining.entry(object_of(member.problem)).or_insert(*member);
         }
-        let remaining =
-            Vec::from_iter(remaining.into_iter().filter(|(key, _)| objects.contains(key)).map(|(_, one)| one));
+        let remaining: Vec<_> =
+            remaining.into_iter().filter(|(key, _)| objects.contains(key)).map(|(_, one)| one).collect();
         let is_whole = remaining.len() == objects.len();
         let (subjects, tense) = if is_whole { (&*remaining, self.tense()) } else { (leads, Tense::Past) };
         let now = self
@@ -276,7 +278,8 @@ impl<'a> Story<'a> {
             .or_else(|| (!is_whole).then(|| still_affected(&remaining, objects.len())))
             .unwrap_or_default();
         let traits = self.commonality(subjects, tense, &now);
-        let (jobs, are_jobs) = (AffectedJobs::of(self.current), leads.iter().all(|lead| lead.is_job()));
+        let jobs = AffectedJobs::of(self.current);
+        let are_jobs = leads.iter().all(|lead| lead.is_job());
         let harm = if are_jobs {
             jobs.words_after(remaining.len(), !is_whole, self.tense())
         } else {
@@ -350,7 +353,8 @@ impl<'a> Story<'a> {
     }
 
     fn nodes_with(&self, traits: &str, spread: TraitSpread, example: &IncidentMember<'_>) -> String {
-        let (affected, nodes) = (spread.affected, spread.nodes);
+        let affected = spread.affected;
+        let nodes = spread.nodes;
         match (example.is_job(), spread.is_all()) {
             (true, true) => format!("only on the {nodes} nodes with {traits}"),
             // A problem forgets the nodes of an attempt that Nomad has moved on from.
@@ -414,8 +418,9 @@ fn was_changed(job: &IncidentMember<'_>) -> bool {
 
 /// `20 jobs cannot start`.
 fn several(members: &[&IncidentMember<'_>], tense: Tense) -> String {
-    let (count, objects) = (count_objects(members), counted_objects(members));
-    let flapping = Vec::from_iter(members.iter().copied().filter(|one| one.check == Some(CheckId::NodeFlapping)));
+    let count = count_objects(members);
+    let objects = counted_objects(members);
+    let flapping: Vec<_> = members.iter().copied().filter(|one| one.check == Some(CheckId::NodeFlapping)).collect();
     match count_objects(&flapping) {
         flapping if (1..count).contains(&flapping) && members.iter().all(|member| member.is_silence()) => {
             format!("{objects} went down, {flapping} of them again and again")
@@ -442,9 +447,10 @@ fn still_affected(remaining: &[&IncidentMember<'_>], all: usize) -> String {
 
 /// Says how quickly nodes went down, if that is what happened to them all.
 fn sudden_loss(members: &[&IncidentMember<'_>]) -> String {
-    match members.iter().all(|member| member.check == Some(CheckId::NodeDown)) {
-        true => within(members.iter().map(|member| member.problem.since)),
-        false => String::new(),
+    if members.iter().all(|member| member.check == Some(CheckId::NodeDown)) {
+        within(members.iter().map(|member| member.problem.since))
+    } else {
+        String::new()
     }
 }
 

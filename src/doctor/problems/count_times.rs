@@ -100,8 +100,10 @@ impl Problem {
 
     /// Returns a clause for the whole shortfall of an ended problem, if its lowest count held only for a moment.
     pub(super) fn longer_shortfall(&self, supply: &Supply) -> Option<String> {
-        let (measure, end) = (self.lowest(supply.group.as_deref())?, self.until?);
-        let (lowest, short) = (measure.most_nanos_by(end), measure.short_nanos_by(end).min(self.nanos()?));
+        let measure = self.lowest(supply.group.as_deref())?;
+        let end = self.until?;
+        let lowest = measure.most_nanos_by(end);
+        let short = measure.short_nanos_by(end).min(self.nanos()?);
         (!measure.is_partial && lowest / SECOND < FIRST_ATTEMPT.as_secs() && is_clearly_shorter(lowest, short))
             .then(|| format!("; it lacked allocations for {}", self.measured_time(short)))
     }

@@ -292,14 +292,18 @@ impl Problem {
         if let Some(facts) = &self.links.facts {
             self.text = facts.subject.clone() + &facts.predicate(self.open, Audience::Program);
             self.next_attempt = if self.open { facts.next_attempt() } else { None };
-            self.stages = Vec::from_iter(facts.stages.iter().map(|stage| ProblemStage {
-                check: stage.symptom.check().name().to_owned(),
-                since: stage.since,
-                until: stage.until,
-                text: format!("{} {}", facts.subject, facts.stage_words(stage, Audience::Program)),
-                cause: stage.cause().cloned(),
-                candidates: Vec::new(),
-            }));
+            self.stages = facts
+                .stages
+                .iter()
+                .map(|stage| ProblemStage {
+                    check: stage.symptom.check().name().to_owned(),
+                    since: stage.since,
+                    until: stage.until,
+                    text: format!("{} {}", facts.subject, facts.stage_words(stage, Audience::Program)),
+                    cause: stage.cause().cloned(),
+                    candidates: Vec::new(),
+                })
+                .collect();
             self.exposed_by = facts
                 .stages
                 .iter()

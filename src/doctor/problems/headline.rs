@@ -46,7 +46,7 @@ impl ViewHeadline {
     pub fn predicate(&self) -> String {
         let parts = [(" ", &self.state), (": ", &self.count), (" for ", &self.lasted), (" ", &self.time_of_count)];
         let parts = parts.into_iter().filter_map(|(before, part)| Some(format!("{before}{}", part.as_ref()?)));
-        String::from_iter(parts) + &self.harm
+        parts.into_iter().collect::<String>() + &self.harm
     }
 }
 
@@ -111,7 +111,7 @@ impl Problem {
                 headline.harm = remarks + &unknown_time.unwrap_or_default() + &longer_time.unwrap_or_default();
                 return Account { headline, reason: Some(sentence) };
             }
-            count = Some(Vec::from_iter(count.into_iter().chain(own_time)).join(" "));
+            count = Some(count.into_iter().chain(own_time).collect::<Vec<_>>().join(" "));
         }
         let has_count = count.is_some();
         let worst = if has_count || is_recovering { String::new() } else { self.worst_count().unwrap_or_default() };
@@ -119,7 +119,8 @@ impl Problem {
         let whole = facts.predicate(self.open, audience);
         let Some(lead) = facts.described_stages().next() else { return self.account_of_sentence() };
         if shortfall.is_none() && subject.chars().count() + whole.chars().count() <= SHORT_SENTENCE {
-            (headline.state, headline.harm) = (Some(whole.trim_start().to_owned()), worst);
+            headline.state = Some(whole.trim_start().to_owned());
+            headline.harm = worst;
             return Account { headline, reason: None };
         }
         let mut phrase = lead.symptom.phrase(lead.wording(audience));

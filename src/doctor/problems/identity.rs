@@ -155,7 +155,9 @@ impl ProblemCause {
 /// Gives each problem an ID of its own. Of several descriptions of one problem, the last stands for all.
 pub(crate) fn assign_ids(problems: &mut Vec<Problem>) {
     drop_stored_preludes(problems);
-    problems.iter_mut().filter(|problem| problem.id.is_empty()).for_each(|problem| problem.id = problem.own_id());
+    for problem in problems.iter_mut().filter(|problem| problem.id.is_empty()) {
+        problem.id = problem.own_id();
+    }
     problems.sort_by_cached_key(|problem| {
         (!problem.open, Reverse(problem.until.map(|until| until.index)), problem.since.index, problem.check.clone())
     });

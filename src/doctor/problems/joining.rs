@@ -168,7 +168,8 @@ impl Problem {
             && let Some(stage) = Arc::make_mut(facts).stages.first_mut()
             && let Symptom::RunsFailing(runs) = &mut stage.symptom
         {
-            (runs.count, runs.certainty) = (failed.count, failed.certainty);
+            runs.count = failed.count;
+            runs.certainty = failed.certainty;
             self.word();
         }
     }

@@ -49,7 +49,7 @@ pub struct NodeTableRow {
 
 impl NodeSet {
     fn of(EqualNodes { example, all }: EqualNodes<'_>) -> Self {
-        let mut nodes = Vec::from_iter(all.iter().map(|fit| fit.node.name.clone()));
+        let mut nodes: Vec<_> = all.iter().map(|fit| fit.node.name.clone()).collect();
         nodes.sort();
         let unmet = example.unmet.iter().map(|unmet| TableEntry {
             reason: NeedReason::of(unmet, all.iter().copied(), ReasonScope::Some),
@@ -67,7 +67,7 @@ impl NodeTable {
         for set in &self.sets {
             let mut nodes = first_of(&set.nodes, SHOWN_NAMES);
             let mut add = |need: String, has: &str| {
-                rows.push(NodeTableRow { nodes: std::mem::take(&mut nodes), need, has: has.to_owned() })
+                rows.push(NodeTableRow { nodes: std::mem::take(&mut nodes), need, has: has.to_owned() });
             };
             for TableEntry { reason, free } in &set.unmet {
                 add(reason.need.label(), &reason.cell(*free));

@@ -18,7 +18,8 @@ const MAX_OPERATIONS: usize = 50;
 /// A problem that ended early knows only the first part of an operation, or not that its act was part of one.
 pub fn complete_operations(problems: &mut [Problem]) {
     let mut largest = HashMap::<Index, Arc<Operation>>::default();
-    let (mut of_act, mut updates) = (HashMap::default(), BTreeMap::<Index, ProblemCause>::new());
+    let mut of_act = HashMap::default();
+    let mut updates = BTreeMap::<Index, ProblemCause>::new();
     for cause in problems.iter().flat_map(Problem::stage_facts).filter_map(StageFacts::cause) {
         let Some(operation) = &cause.operation else { continue };
         let known = largest.entry(operation.id()).or_insert_with(|| operation.clone());
@@ -55,7 +56,7 @@ pub fn has_common_change(a: &ProblemCause, b: &ProblemCause) -> bool {
             JobChange::Value { field, to, .. } => Some((*field, to.clone())),
             _ => None,
         };
-        Vec::from_iter(cause.job_changes().iter().filter_map(value))
+        cause.job_changes().iter().filter_map(value).collect::<Vec<_>>()
     };
     let others = new_values(b);
     new_values(a).iter().any(|value| others.contains(value))

@@ -77,8 +77,8 @@ fn weigh_shared_failures(problems: &mut [Problem]) {
         for (rank, &(position, problem)) in alike.iter().enumerate() {
             let Some(update) = problem.cause.as_ref().filter(|cause| is_open_to_doubt(cause)) else { continue };
             let near = alike.iter().skip(rank.saturating_sub(NEIGHBOURS)).take(2 * NEIGHBOURS + 1);
-            let others =
-                Vec::from_iter(near.map(|(_, other)| *other).filter(|other| is_untouched(other, problem, update)));
+            let others: Vec<_> =
+                near.map(|(_, other)| *other).filter(|other| is_untouched(other, problem, update)).collect();
             found.extend(evidence_of_others(problem, update, &others).map(|evidence| (position, evidence)));
         }
     }
@@ -137,17 +137,16 @@ fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Probl
     if weight >= CONCLUSIVE {
         return Some(CauseEvidence::OtherJobsFail);
     }
-    let recent = Vec::from_iter(
-        others.iter().filter(|other| !other.never_worked && begin_within(UNRELATED_FAILURES, other, problem)),
-    );
+    let recent: Vec<_> =
+        others.iter().filter(|other| !other.never_worked && begin_within(UNRELATED_FAILURES, other, problem)).collect();
     let works_elsewhere = |other: &Problem| other.links.clues.place.as_ref().is_some_and(|place| place.works_elsewhere);
     let neighbours = recent.iter().filter(|other| !has_own_update(other) || works_elsewhere(other));
-    let nodes = HashSet::from_iter(problem.failing_nodes());
+    let nodes: HashSet<_> = problem.failing_nodes().collect();
     if neighbours.flat_map(|other| other.failing_nodes()).any(|node| nodes.contains(node)) {
         let may_be_chance = problem.has_only_generic_exits();
         return Some(if may_be_chance { CauseEvidence::OtherJobFails } else { CauseEvidence::NeighboursFail });
     }
-    let jobs = HashSet::from_iter(recent.iter().map(|other| other.object_key()));
+    let jobs: HashSet<_> = recent.iter().map(|other| other.object_key()).collect();
     let is_doubtful = weight > 0
         || jobs.len() >= TOO_MANY_BAD_UPDATES
         || others.iter().any(|other| is_distinctive || shares_suspect(other, update));
@@ -208,9 +207,8 @@ impl Problem {
 
     /// Replaces the explanation of each stage for which `revise` returns one. The problem's cause follows its stage.
     pub(super) fn revise_stages(&mut self, revise: &dyn Fn(&StageFacts) -> Option<CauseExplanation>) {
-        let revised = Vec::from_iter(
-            self.stage_facts().enumerate().filter_map(|(position, stage)| Some((position, revise(stage)?))),
-        );
+        let revised: Vec<_> =
+            self.stage_facts().enumerate().filter_map(|(position, stage)| Some((position, revise(stage)?))).collect();
         if revised.is_empty() {
             return;
         }

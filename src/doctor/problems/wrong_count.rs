@@ -48,7 +48,7 @@ pub fn problem(fault: &Fault) -> Problem {
         }),
         text: words::headline(fault),
         count_explanation: sentences.join(" "),
-        hints: if repair.is_some() { Vec::new() } else { Vec::from_iter(hint(fault)) },
+        hints: if repair.is_some() { Vec::new() } else { hint(fault).into_iter().collect() },
         repair,
         cause,
         next: next.line(),

@@ -103,7 +103,7 @@ impl DecidingSetting {
 
     /// Returns true for the defaults by which Nomad retries every failing task and gives up every failing deployment.
     pub fn is_routine(&self) -> bool {
-        let values = Vec::from_iter(self.values.iter().map(|one| &*one.value));
+        let values: Vec<_> = self.values.iter().map(|one| &*one.value).collect();
         matches!(
             (self.rule, &values[..]),
             (SettingRule::GrowingRescheduleDelay, ["30s", "\"exponential\"", "1h"])
@@ -119,7 +119,7 @@ impl DecidingSetting {
 
     /// `restart.attempts = 0, so Nomad replaces the allocation instead of restarting its task`.
     pub fn words(&self) -> String {
-        let values = Vec::from_iter(self.values.iter().map(|one| format!("{} = {}", one.name, one.value)));
+        let values: Vec<_> = self.values.iter().map(|one| format!("{} = {}", one.name, one.value)).collect();
         let within = self.within.as_ref().map(|owner| format!(" in {owner}")).unwrap_or_default();
         format!("{}{within}, {}", joined(&values), self.rule.effect())
     }

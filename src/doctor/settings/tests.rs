@@ -40,7 +40,8 @@ fn decided(reaction: NomadReaction, changes: &[(&str, Value)]) -> Option<Decidin
 
 /// Gives the group one check for each limit of `check_restart`.
 fn checks(limits: &[i64]) -> (&'static str, Value) {
-    let checks = Vec::from_iter(limits.iter().map(|limit| json!({"CheckRestart": {"Limit": limit, "Grace": SECOND}})));
+    let checks: Vec<_> =
+        limits.iter().map(|limit| json!({"CheckRestart": {"Limit": limit, "Grace": SECOND}})).collect();
     ("Services", json!([{"Checks": checks}]))
 }
 
@@ -54,8 +55,10 @@ fn fails_deployment(is_at_deadline: bool, has_stable_version: bool) -> NomadReac
 
 #[test]
 fn each_rule_applies_only_to_the_values_that_explain_the_reaction() {
-    let (batch, system) = (("Type", json!("batch")), ("Type", json!("system")));
-    let (reverts, canary) = (("Update/AutoRevert", json!(true)), ("Update/Canary", json!(1)));
+    let batch = ("Type", json!("batch"));
+    let system = ("Type", json!("system"));
+    let reverts = ("Update/AutoRevert", json!(true));
+    let canary = ("Update/Canary", json!(1));
     let limited = ("ReschedulePolicy/Unlimited", json!(false));
     let lost_after = ("Disconnect/LostAfter", json!(60 * SECOND));
     let table = [
@@ -126,8 +129,8 @@ fn each_rule_applies_only_to_the_values_that_explain_the_reaction() {
     for (reaction, changes, rule) in &table {
         assert_eq!(decided(*reaction, changes).map(|setting| setting.rule), *rule, "{reaction:?} {changes:?}");
     }
-    let tested = BTreeSet::from_iter(table.iter().filter_map(|(_, _, rule)| *rule));
-    assert_eq!(Vec::from_iter(tested), SettingRule::ALL);
+    let tested: BTreeSet<_> = table.iter().filter_map(|(_, _, rule)| *rule).collect();
+    assert_eq!(tested.into_iter().collect::<Vec<_>>(), SettingRule::ALL);
 }
 
 #[test]

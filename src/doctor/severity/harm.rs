@@ -80,7 +80,7 @@ impl MeasuredHarm {
 
     /// Measures the harm that these outages of the job's groups have done by now.
     pub fn of_outages<'o>(job: &CheckedJob<'_>, outages: impl Iterator<Item = &'o GroupOutage>) -> Self {
-        let outages = Vec::from_iter(outages);
+        let outages: Vec<_> = outages.into_iter().collect();
         let earliest = |since: fn(&GroupOutage) -> Option<Mark>| {
             outages.iter().filter_map(|outage| since(outage)).min_by_key(|since| since.time)
         };
@@ -100,7 +100,7 @@ fn fails_in_most_allocs(job: &CheckedJob<'_>) -> bool {
     let repeated = || job.failing_tasks().iter().filter(|failing| failing.run.count > 1);
     job.tracked.timeline.groups().iter().filter(|group| group.wanted > 1).any(|group| {
         let own = repeated().filter(|failing| failing.alloc.row.task_group == group.name);
-        HashSet::from_iter(own.map(|failing| &failing.alloc.row.id)).len() as i64 > group.wanted / 2
+        own.map(|failing| &failing.alloc.row.id).collect::<HashSet<_>>().len() as i64 > group.wanted / 2
     })
 }
 
@@ -112,7 +112,8 @@ fn yielding(job: &CheckedJob<'_>) -> Option<Yielding> {
     if job.unsettled().iter().any(|alloc| alloc.row.preempted_by.is_empty() && is_unplanned_loss(job, *alloc)) {
         return None;
     }
-    let (cluster, mut ends) = (job.cluster, Vec::new());
+    let cluster = job.cluster;
+    let mut ends = Vec::new();
     // A job that Nomad has collected had ended.
     for batch in preemptors.iter().filter_map(|key| cluster.state.job(key)) {
         if !batch.job_type().is_batch() {

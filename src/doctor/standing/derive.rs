@@ -83,14 +83,16 @@ fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         let from_version = || IdleAct { at: first.at(), by: first.sender().map(|sender| sender.to_string()) };
         first.request().map_or_else(from_version, idle_act)
     });
-    let (stopping, runs) = (cluster.health.stopping(&row.key).count(), cluster.health.job(&row.key).runs());
+    let stopping = cluster.health.stopping(&row.key).count();
+    let runs = cluster.health.job(&row.key).runs();
     let live_children = runs.under_way() + runs.schedules.len();
     let hold = if row.stop { CheckedJob::new(cluster, row).status_hold() } else { None };
     HealthStanding::Idle(Box::new(Idle { reason, act, stopping, live_children, end: None, hold }))
 }
 
 fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
-    let (tracked, replayed_from) = (cluster.health.job(&row.key), cluster.health.replayed_from);
+    let tracked = cluster.health.job(&row.key);
+    let replayed_from = cluster.health.replayed_from;
     let runs = tracked.runs();
     // A snapshot does not show the runs that were collected.
     let is_older = tracked.submitted.index <= replayed_from.index;
@@ -164,7 +166,8 @@ pub(in crate::doctor) fn next_in_schedule(key: &JobKey, cluster: &ClusterView<'_
 fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>) -> HealthStanding {
     let tracked = cluster.health.job(&row.key);
     let supply = tracked.timeline.supply();
-    let (job, outage) = (CheckedJob::new(cluster, row), tracked.timeline.outage());
+    let job = CheckedJob::new(cluster, row);
+    let outage = tracked.timeline.outage();
     // A new version has no deployment until the scheduler has seen it.
     let is_unanswered = || job.pending_evals().any(|eval| eval.triggered_by == "job-register");
     let is_staggered = awaits_next_nodes(&job);
@@ -224,7 +227,7 @@ fn disconnected_copies<'e>(job: &CheckedJob<'e>) -> Option<DisconnectedCopies> {
     let is_copy = |alloc: &CheckedAlloc<'e>| {
         alloc.row.client_status() == ClientStatus::Disconnected && !alloc.row.is_terminal() && job.is_replaced(*alloc)
     };
-    let copies = Vec::from_iter(job.troubled().into_iter().filter(is_copy));
+    let copies: Vec<_> = job.troubled().into_iter().filter(is_copy).collect();
     Some(DisconnectedCopies {
         setting: job.setting_of(*copies.first()?, NomadReaction::AwaitsClient),
         count: copies.len(),
@@ -234,9 +237,11 @@ fn disconnected_copies<'e>(job: &CheckedJob<'e>) -> Option<DisconnectedCopies> {
 
 fn working_checks(job: &CheckedJob<'_>) -> WorkingChecks {
     if job.cluster.health.live_checks.is_some() {
-        let verdicts = Vec::from_iter(
-            job.allocs().filter(|alloc| job.check_results(*alloc).is_some()).map(|alloc| alloc.tracked.check_verdict),
-        );
+        let verdicts: Vec<_> = job
+            .allocs()
+            .filter(|alloc| job.check_results(*alloc).is_some())
+            .map(|alloc| alloc.tracked.check_verdict)
+            .collect();
         return match &verdicts[..] {
             [] => WorkingChecks::None,
             all if all.iter().all(|verdict| *verdict == CheckVerdict::Passing) => {
@@ -247,12 +252,13 @@ fn working_checks(job: &CheckedJob<'_>) -> WorkingChecks {
             _ => WorkingChecks::Starting,
         };
     }
-    let (needs, allocs) = (job.needs(), &job.tracked.allocs);
+    let needs = job.needs();
+    let allocs = &job.tracked.allocs;
     if !needs.is_known() {
         return WorkingChecks::Unrecorded;
     }
     let wanted = job.tracked.timeline.groups().iter().filter(|group| group.running > 0 || job.is_on_every_node());
-    let groups = Vec::from_iter(wanted.filter_map(|group| needs.group(&group.name)));
+    let groups: Vec<_> = wanted.filter_map(|group| needs.group(&group.name)).collect();
     let in_consul = groups.iter().any(|group| group.checks.are_in_consul);
     let Some(group) = groups.iter().find(|group| group.checks.are_in_nomad) else {
         return if in_consul { WorkingChecks::InConsul } else { WorkingChecks::None };
@@ -276,7 +282,8 @@ fn last_restart(job: &CheckedJob<'_>) -> Option<LastRestart> {
         job.cluster.alloc(job.tracked.allocs.last_restarted.as_ref()?).filter(|alloc| !alloc.row.is_terminal())?;
     let restarted = alloc.tracked.tasks.iter().filter_map(|task| Some((task, task.restart_history.as_ref()?)));
     let (task, history) = restarted.max_by_key(|(_, history)| history.started.time)?;
-    let (name, restarts) = (task.name.to_string(), task.restarts);
+    let name = task.name.to_string();
+    let restarts = task.restarts;
     Some(LastRestart { task: name, alloc: short(&alloc.row.id), restarts, trigger: history.last.clone() })
 }
 
@@ -342,7 +349,8 @@ pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStanding {
     };
     match node.row.status() {
         NodeStatus::Ready => {
-            let (arrival, base) = (node.tracked.ready_since(), cluster.health.replayed_from);
+            let arrival = node.tracked.ready_since();
+            let base = cluster.health.replayed_from;
             let is_backdated = arrival.is_some_and(|at| !cluster.has_seen_all_since(at.index));
             HealthStanding::ReadyNode { since: arrival.unwrap_or(base.at_the_latest()), is_backdated }
         }
@@ -355,7 +363,7 @@ pub(in crate::doctor) fn holders(volume: &ClusterObject, cluster: &ClusterView<'
     let row = cluster.state.row(volume.kind.table(), &volume.key)?;
     let mut holders = match volume.kind {
         ObjectKind::CsiVolume => {
-            Vec::from_iter(cluster.tracker.storage.claims(&volume.key).map(|(id, claim)| claim.holder(id, cluster)))
+            cluster.tracker.storage.claims(&volume.key).map(|(id, claim)| claim.holder(id, cluster)).collect::<Vec<_>>()
         }
         ObjectKind::HostVolume => {
             let own = row.host_volume()?;

@@ -404,7 +404,9 @@ impl StandingLog {
             if self.only.is_some() {
                 self.changes.clear();
             }
-            let (at, standing, correction) = (cluster.now, standing.clone(), corrected.unwrap_or_default());
+            let at = cluster.now;
+            let standing = standing.clone();
+            let correction = corrected.unwrap_or_default();
             self.changes.push(StandingChange { at, object, standing, availability, correction });
         }
         self.latest.extend(exists.then(|| (target.clone(), (standing, availability))));

@@ -76,7 +76,7 @@ fn is_value_of(clause: &str, part: &str) -> bool {
 fn choose(clauses: &[String]) -> Vec<usize> {
     let last = clauses.len().saturating_sub(1);
     let with_name = clauses.iter().position(|clause| clause.contains(['/', '"', '`', '(']));
-    let mut kept = Vec::from_iter(with_name.filter(|position| *position != last).into_iter().chain([last]));
+    let mut kept: Vec<_> = with_name.filter(|position| *position != last).into_iter().chain([last]).collect();
     let mut keep = |position: usize| {
         if kept.contains(&position) {
             return true;
@@ -98,20 +98,22 @@ fn choose(clauses: &[String]) -> Vec<usize> {
 }
 
 fn without_middle(clause: &str) -> String {
-    let (all, half) = (length(clause), LONGEST / 2);
-    match all > LONGEST {
-        true => clause.chars().take(half).chain(['…']).chain(clause.chars().skip(all - half)).collect(),
-        false => clause.to_owned(),
+    let all = length(clause);
+    let half = LONGEST / 2;
+    if all > LONGEST {
+        clause.chars().take(half).chain(['…']).chain(clause.chars().skip(all - half)).collect()
+    } else {
+        clause.to_owned()
     }
 }
 
 /// Returns the words that errors of one pattern have in common, with `…` where they differ. Paths that differ keep the
 /// beginning that they share, such as the registry of several images.
 pub(crate) fn common_words<'e>(errors: impl IntoIterator<Item = &'e str>) -> String {
-    let mut errors = Vec::from_iter(errors.into_iter().map(str::split_whitespace));
+    let mut errors: Vec<_> = errors.into_iter().map(str::split_whitespace).collect();
     let Some(first) = errors.pop() else { return String::new() };
     let words = first.map(|word| {
-        let others = Vec::from_iter(errors.iter_mut().map(|words| words.next().unwrap_or_default()));
+        let others: Vec<_> = errors.iter_mut().map(|words| words.next().unwrap_or_default()).collect();
         if others.iter().all(|other| *other == word) {
             return word.to_owned();
         }
@@ -122,7 +124,7 @@ pub(crate) fn common_words<'e>(errors: impl IntoIterator<Item = &'e str>) -> Str
         let end = word.get(word.trim_end_matches(is_closing).len()..).unwrap_or_default();
         format!("{beginning}…{end}")
     });
-    Vec::from_iter(words).join(" ")
+    words.into_iter().collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ pub(crate) struct NameList<T = String> {
 impl<T: Ord> NameList<T> {
     /// Sorts the names, and keeps each once.
     pub fn of(names: impl IntoIterator<Item = T>) -> Self {
-        let all = BTreeSet::from_iter(names);
+        let all: BTreeSet<_> = names.into_iter().collect();
         NameList { more: all.len().saturating_sub(SHOWN), first: all.into_iter().take(SHOWN).collect() }
     }
 }
@@ -49,7 +49,7 @@ impl<T> NameList<T> {
 
     /// Joins the names, each in the given words.
     pub fn words(&self, words: impl Fn(&T) -> String) -> String {
-        let first = Vec::from_iter(self.first.iter().map(words)).join(", ");
+        let first = self.first.iter().map(words).collect::<Vec<_>>().join(", ");
         if self.more == 0 { first } else { format!("{first} and {} more", self.more) }
     }
 }

@@ -73,7 +73,8 @@ impl ClusterView<'_> {
     }
 
     fn is_failing(&self, node: &Id) -> bool {
-        let (mut working, mut failing) = (0, 0);
+        let mut working = 0;
+        let mut failing = 0;
         for alloc in self.allocs_on(node).map(|alloc| alloc.tracked) {
             let is_fine =
                 alloc.phase == Some(AllocPhase::Working) && !alloc.tasks.iter().any(|task| task.has_trouble(self.now));

@@ -27,7 +27,7 @@ impl SharedError {
     pub fn reported(text: &str, error: &ClientError, names: &[&str]) -> Self {
         // The parser has found all names in an error that it recognises, and a job can be called like one of its words.
         let names = if error.kind.reason == FailureReason::Unknown { names } else { &[] };
-        let words = Vec::from_iter(error.words.split(' ').map(|word| masked(word, names)));
+        let words: Vec<_> = error.words.split(' ').map(|word| masked(word, names)).collect();
         let subject = match &error.server {
             _ if error.is_refusal() => named_things(text),
             Some(server) if error.kind.reason == FailureReason::Unreachable => server.clone(),
@@ -85,9 +85,9 @@ fn named_things(text: &str) -> String {
         let path = name.split_once("://").and_then(|(_, address)| address.split_once('/'));
         let is_id = |part: &&str| part.len() >= 32 && part.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit());
         let parts = path.map_or(name, |(_, path)| path).split(['/', '"']);
-        Vec::from_iter(parts.filter(|part| !is_id(part))).join("/")
+        parts.filter(|part| !is_id(part)).collect::<Vec<_>>().join("/")
     });
-    Vec::from_iter(names).join(" ")
+    names.into_iter().collect::<Vec<_>>().join(" ")
 }
 
 fn masked(word: &str, names: &[&str]) -> String {

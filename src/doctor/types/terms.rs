@@ -59,7 +59,7 @@ impl ProblemEvidence {
     pub(crate) fn add(&mut self, other: ProblemEvidence) {
         self.allocations.extend(other.allocations);
         self.nodes.extend(other.nodes);
-        let evaluations = Vec::from_iter(other.evaluations.into_iter().filter(|id| !self.evaluations.contains(id)));
+        let evaluations: Vec<_> = other.evaluations.into_iter().filter(|id| !self.evaluations.contains(id)).collect();
         self.evaluations.extend(evaluations);
         self.tidy();
     }

@@ -183,7 +183,7 @@ impl<'p> CauseAttribution<'p> {
                 let errors = facts.errors.iter().map(|error| {
                     format!("{} (from {})", facts.words_beside_reason(&error.failure, today), moment(error.since))
                 });
-                Vec::from_iter(errors).join(", and then ")
+                errors.into_iter().collect::<Vec<_>>().join(", and then ")
             }
             CauseFinding::OutsideLog(system) => format!("outside the log; the error names {}", system.noun()),
             CauseFinding::NeverWorked { is_one_job, is_open } => match (is_one_job, is_open) {
@@ -251,7 +251,7 @@ impl Problem {
                 || Some(*stage) == leading
                 || CheckId::named(&stage.check).is_none_or(|check| !check.info().is_vague)
         };
-        let mut others = Vec::from_iter(self.stages.iter().filter(is_distinct).filter(|stage| !has_cause(stage)));
+        let mut others: Vec<_> = self.stages.iter().filter(is_distinct).filter(|stage| !has_cause(stage)).collect();
         let owner = leading.into_iter().chain(self.stages.iter().filter(is_distinct)).find(has_cause);
         let stage = owner.filter(|_| !others.is_empty() && Some(finding) != never_worked);
         let mut all = vec![self.attribution(finding, stage)];
@@ -329,7 +329,7 @@ impl<'p> Incident<'p> {
         let first = *causes.iter().min_by_key(|cause| (cause.basis, cause.links.len(), cause.index))?;
         let kind = |cause: &ProblemCause| cause.act.as_ref().map(|act| std::mem::discriminant(&act.change));
         let are_alike = causes.iter().all(|cause| cause.accessor == first.accessor && kind(cause) == kind(first));
-        let others = BTreeSet::from_iter(causes.iter().map(|cause| cause.index)).len() - 1;
+        let others = causes.iter().map(|cause| cause.index).collect::<BTreeSet<_>>().len() - 1;
         (first.accessor.is_some() && are_alike && others > 0).then_some(CauseFinding::ActsOfSender { first, others })
     }
 

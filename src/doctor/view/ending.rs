@@ -33,7 +33,7 @@ impl<'p> EndingView<'p> {
             .max_by_key(|problem| (weight(problem), problem.until.map(|until| until.index)))?;
         let view = EndingView::of(last)?;
         let others = || incident.problems.iter().filter(|other| other.object_key() != last.object_key());
-        let peers = Vec::from_iter(others().filter(|other| weight(other) == weight(last)));
+        let peers: Vec<_> = others().filter(|other| weight(other) == weight(last)).collect();
         let names_object = if peers.is_empty() {
             others().any(|other| other.until.zip(last.until).is_some_and(|(own, end)| own.is_after(end)))
         } else {

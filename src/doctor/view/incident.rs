@@ -156,12 +156,13 @@ impl ProblemTotals {
     /// `3 errors and 1 warning`; `None` if no problem is open.
     pub fn open_words(self) -> Option<String> {
         let counts = [(self.errors, "error"), (self.warnings, "warning")].into_iter().filter(|(count, _)| *count > 0);
-        (self.open() > 0).then(|| Vec::from_iter(counts.map(|(count, noun)| counted(count, noun))).join(" and "))
+        (self.open() > 0).then(|| counts.map(|(count, noun)| counted(count, noun)).collect::<Vec<_>>().join(" and "))
     }
 
     /// `2 incidents with 3 errors and 1 warning`, or only the problems if each is an incident of its own.
     pub fn open_words_with_incidents(self) -> Option<String> {
-        let (problems, incidents) = (self.open_words()?, counted(self.incidents, "incident"));
+        let problems = self.open_words()?;
+        let incidents = counted(self.incidents, "incident");
         Some(if self.incidents < self.open() { format!("{incidents} with {problems}") } else { problems })
     }
 
@@ -176,7 +177,8 @@ impl DoctorReport {
     pub fn totals(&self) -> ProblemTotals {
         let open = self.problems.iter().filter(|problem| problem.open).count();
         let errors = self.problems.iter().filter(|problem| problem.is_open_error()).count();
-        let (incidents, ended) = (self.incidents(true).len(), self.distinct_problems().count() - open);
+        let incidents = self.incidents(true).len();
+        let ended = self.distinct_problems().count() - open;
         ProblemTotals { incidents, errors, warnings: open - errors, ended }
     }
 
@@ -320,7 +322,7 @@ impl<'p> Incident<'p> {
 
     /// The problems apart from drains and ineligible nodes, or all of them if the incident has no others.
     pub(crate) fn notable_problems(&self) -> Vec<&'p Problem> {
-        let others = Vec::from_iter(self.problems.iter().copied().filter(|problem| !is_maintenance(problem)));
+        let others: Vec<_> = self.problems.iter().copied().filter(|problem| !is_maintenance(problem)).collect();
         if others.is_empty() { self.problems.clone() } else { others }
     }
 
@@ -351,7 +353,9 @@ impl<'p> Incident<'p> {
         };
         // A deployment that has stalled is no better when Nomad fails it, so it lasts until its incident ends.
         if first.check == CheckId::DeploymentStalled.name() && view.ending.is_none() && whole.ending.is_some() {
-            (view.period, view.ending, view.earlier_start) = (whole.period, whole.ending, None);
+            view.period = whole.period;
+            view.ending = whole.ending;
+            view.earlier_start = None;
         }
         view.later_end = view.period.until.and_then(|until| self.end_after(first, until));
         view.lead_with(first);
@@ -401,7 +405,9 @@ impl<'p> Incident<'p> {
 impl<'p> IncidentView<'p> {
     fn lead_with(&mut self, lead: &'p Problem) {
         let Account { headline, reason } = lead.account(self.clock.audience());
-        (self.headline, self.reason, self.lead) = (headline, reason, Some(lead));
+        self.headline = headline;
+        self.reason = reason;
+        self.lead = Some(lead);
         self.attributions.retain(|attribution| !attribution.restates(lead));
         self.others.retain(|other| !std::ptr::eq(*other, lead));
     }
@@ -474,8 +480,8 @@ impl<'p> Incident<'p> {
 
     /// Returns the hints of the incident's problems, each once. The first hint of every problem comes before the others.
     pub(crate) fn hints(&self) -> Vec<ProblemHint> {
-        let mut hints =
-            Vec::from_iter(self.problems.iter().flat_map(|problem| problem.hint_values().into_iter().enumerate()));
+        let mut hints: Vec<_> =
+            self.problems.iter().flat_map(|problem| problem.hint_values().into_iter().enumerate()).collect();
         hints.sort_by_key(|(position, _)| *position);
         let mut seen = HashSet::default();
         hints.into_iter().map(|(_, hint)| hint).filter(|hint| seen.insert(hint.clone())).collect()

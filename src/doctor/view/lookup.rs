@@ -28,7 +28,7 @@ impl IdPrefix {
 
     /// Fails if the prefix fits more than one of the IDs that it has matched.
     pub(crate) fn check_unique<'i>(&self, ids: impl Iterator<Item = &'i String>) -> Result<(), Error> {
-        match &Vec::from_iter(BTreeSet::from_iter(ids.cloned()))[..] {
+        match &ids.cloned().collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>()[..] {
             [] | [_] => Ok(()),
             ids => Err(Error::Usage(format!("`{}` can be {}; write more of it", self.0, first_few(ids)))),
         }
@@ -59,7 +59,8 @@ impl DoctorReport {
     /// otherwise for the ones that page now, or else for the last one that did.
     pub(crate) fn keep_identified(&mut self, prefix: &IdPrefix, wants_earlier_pages: bool) -> Result<bool, Error> {
         let mut ids = BTreeSet::new();
-        let (mut kind, mut found) = (None, Vec::new());
+        let mut kind = None;
+        let mut found = Vec::new();
         for problem in &self.problems {
             for (own_kind, id) in ids_of(problem).into_iter().filter(|(_, id)| prefix.matches(id)) {
                 ids.insert(id);
@@ -69,7 +70,7 @@ impl DoctorReport {
         }
         prefix.check_unique(ids.iter())?;
         let Some(kind) = kind else { return Ok(false) };
-        let mut incidents = HashSet::from_iter(found.iter().map(|problem| problem.incident.clone()));
+        let mut incidents: HashSet<_> = found.iter().map(|problem| problem.incident.clone()).collect();
         if kind == IdKind::Page && !wants_earlier_pages {
             incidents = latest_paged(&self.problems, &incidents);
         }
@@ -98,7 +99,8 @@ mod tests {
 
     #[test]
     fn a_prefix_of_two_ids_is_refused() {
-        let (prefix, ids) = (IdPrefix::parse("AB12").unwrap(), ["ab12cd", "ab12cd", "ab12ef"].map(String::from));
+        let prefix = IdPrefix::parse("AB12").unwrap();
+        let ids = ["ab12cd", "ab12cd", "ab12ef"].map(String::from);
         assert!(prefix.check_unique(ids.iter().take(2)).is_ok());
         assert!(prefix.check_unique(ids.iter()).unwrap_err().to_string().contains("write more of it"));
     }

@@ -135,8 +135,8 @@ impl<'p> IncidentView<'p> {
         };
         let numbered = views.into_iter().enumerate();
         let mut kept = Vec::new();
-        for mut alike in grouped(numbered, |(_, view)| BTreeSet::from_iter(view.problems().map(&mut number_of))) {
-            let repeats = RepeatSummary::of(&Vec::from_iter(alike.iter().map(|(_, view)| view.whole_period)));
+        for mut alike in grouped(numbered, |(_, view)| view.problems().map(&mut number_of).collect::<BTreeSet<_>>()) {
+            let repeats = RepeatSummary::of(&alike.iter().map(|(_, view)| view.whole_period).collect::<Vec<_>>());
             if repeats.is_some() {
                 alike.truncate(1);
             }
@@ -153,7 +153,7 @@ impl<'p> IncidentView<'p> {
     fn fold_problems(&mut self) {
         let mut hidden: BTreeSet<&str> = BTreeSet::new();
         for alike in grouped(self.problems(), |problem| ProblemLikeness::of(problem)) {
-            let periods = Vec::from_iter(alike.iter().map(|problem| ViewPeriod::of(problem, self.clock)));
+            let periods: Vec<_> = alike.iter().map(|problem| ViewPeriod::of(problem, self.clock)).collect();
             if let Some(repeats) = RepeatSummary::of(&periods)
                 && let Some((&shown, rest)) = alike.split_first()
             {
@@ -198,13 +198,16 @@ impl DoctorReport {
         if jobs.is_empty() {
             return None;
         }
-        let mut jobs = Vec::from_iter(jobs);
+        let mut jobs: Vec<_> = jobs.into_iter().collect();
         jobs.sort_by_key(|(_, series)| Reverse(series.count));
         let clock = ViewClock { cites_entries: false, ..self.clock() };
-        let names = Vec::from_iter(jobs.into_iter().map(|(name, series)| {
-            let since = clock.moment(series.first).map(|time| format!(" since {time}")).unwrap_or_default();
-            format!("{name} ({} times{since})", series.count)
-        }));
+        let names: Vec<_> = jobs
+            .into_iter()
+            .map(|(name, series)| {
+                let since = clock.moment(series.first).map(|time| format!(" since {time}")).unwrap_or_default();
+                format!("{name} ({} times{since})", series.count)
+            })
+            .collect();
         Some(format!("Problems keep returning in {}.", first_few(&names)))
     }
 

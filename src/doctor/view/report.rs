@@ -180,8 +180,8 @@ impl DoctorReport {
     /// The open problems, or the resolved ones, by incident. Open incidents are ranked by loss.
     pub fn incidents(&self, open: bool) -> Vec<Incident<'_>> {
         let mut members = by_incident(self.problems.iter().filter(|problem| problem.open == open));
-        let mut incidents =
-            Vec::from_iter(self.incidents.iter().filter_map(|one| Some(one.with(members.remove(&*one.id)?))));
+        let mut incidents: Vec<_> =
+            self.incidents.iter().filter_map(|one| Some(one.with(members.remove(&*one.id)?))).collect();
         incidents.extend(members.into_values().flatten().map(Incident::alone));
         self.drop_repeated_problems(&mut incidents);
         if !open {
@@ -198,7 +198,7 @@ impl DoctorReport {
             incident.problems.sort_by_key(|problem| !problem.open);
             Some(incident)
         });
-        let mut incidents = Vec::from_iter(whole);
+        let mut incidents: Vec<_> = whole.into_iter().collect();
         self.drop_repeated_problems(&mut incidents);
         incidents
     }
@@ -214,9 +214,10 @@ impl DoctorReport {
         }
         let members = by_incident(self.problems.iter());
         let ids = |id: &str| Some(members.get(id)?.iter().map(|problem| &*problem.id).collect());
-        Vec::from_iter(
-            self.incidents.iter().filter_map(|summary| Some(ListedIncident { summary, problems: ids(&summary.id)? })),
-        )
+        self.incidents
+            .iter()
+            .filter_map(|summary| Some(ListedIncident { summary, problems: ids(&summary.id)? }))
+            .collect::<Vec<_>>()
     }
 
     /// Returns the problems that a person reads. A failure of a run appears once, with its parent if that is listed.
@@ -226,7 +227,8 @@ impl DoctorReport {
 
     fn distinct_filter(&self) -> impl Fn(&&Problem) -> bool {
         let of_parents = self.problems.iter().filter(|problem| problem.check == CheckId::RunsFailing.name());
-        let by_start = BTreeMap::from_iter(of_parents.map(|own| ((&own.namespace, &own.object, own.since.index), own)));
+        let by_start: BTreeMap<_, _> =
+            of_parents.map(|own| ((&own.namespace, &own.object, own.since.index), own)).collect();
         move |problem| {
             let Some(until) = problem.until else { return true };
             let [first, last] = [Index(0), until.index].map(|entry| (&problem.namespace, &problem.object, entry));
@@ -253,7 +255,8 @@ impl DoctorReport {
             if let Some(ProblemCause { by: Some(name), accessor, .. }) = &problem.cause {
                 filter.learn_sender(name, accessor.as_deref());
             }
-            let (facts, last) = (facts(&problem, replay)?, replay.map_or(self.at.index, Replay::last));
+            let facts = facts(&problem, replay)?;
+            let last = replay.map_or(self.at.index, Replay::last);
             let is_subject = filter.subject().is_some_and(|subject| is_about(&problem, subject));
             if filter.matches(&facts, last) || is_subject {
                 self.problems.push(problem);
@@ -318,9 +321,12 @@ fn facts<'p>(problem: &'p Problem, replay: Option<&'p Replay>) -> Result<Facts<'
             (facts.term, facts.kind) = (record.term, carried::facts(&record).0.kind);
         })?;
     }
-    let (ids, evidence) = (|ids: &'p [String]| ids.iter().map(Into::into).collect(), &problem.evidence);
-    (facts.allocs, facts.evals) = (ids(&evidence.allocations), ids(&evidence.evaluations));
-    (facts.nodes, facts.deployments) = (ids(&evidence.nodes), ids(&evidence.deployments));
+    let ids = |ids: &'p [String]| ids.iter().map(Into::into).collect();
+    let evidence = &problem.evidence;
+    facts.allocs = ids(&evidence.allocations);
+    facts.evals = ids(&evidence.evaluations);
+    facts.nodes = ids(&evidence.nodes);
+    facts.deployments = ids(&evidence.deployments);
     facts.sender =
         problem.cause.as_ref().and_then(|cause| cause.accessor.as_ref().or(cause.by.as_ref())).map(Into::into);
     for job in problem.providing_jobs() {

@@ -46,7 +46,12 @@ pub fn share_lines(
 ) -> Vec<IncidentDetail> {
     use IncidentDetail::{Background, BestLine, Causes, Commands, Headline, MemberReasons, Omitted, Reason, Usual};
     let positions = |is_wanted: fn(&IncidentClaim) -> bool| {
-        Vec::from_iter(claims.iter().enumerate().filter(|(_, claim)| is_wanted(claim)).map(|(position, _)| position))
+        claims
+            .iter()
+            .enumerate()
+            .filter(|(_, claim)| is_wanted(claim))
+            .map(|(position, _)| position)
+            .collect::<Vec<_>>()
     };
     let errors = positions(|claim| claim.is_error);
     let proven = positions(|claim| claim.is_error && claim.has_proven_cause);
@@ -86,7 +91,8 @@ pub fn share_lines(
                     _ => break,
                 }
             }
-            (used, *detail) = (with_it, level);
+            used = with_it;
+            *detail = level;
         }
     }
     details
@@ -131,6 +137,6 @@ mod tests {
     #[test]
     fn a_flood_of_errors_is_cut() {
         let shown = details(20, &[ERROR; 500]).into_iter().filter(|detail| *detail != Omitted);
-        assert_eq!(Vec::from_iter(shown), [Headline; MOST_HEADLINES]);
+        assert_eq!(shown.into_iter().collect::<Vec<_>>(), [Headline; MOST_HEADLINES]);
     }
 }

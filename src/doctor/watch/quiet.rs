@@ -31,7 +31,8 @@ impl QuietClock {
             clock.grew = now;
         }
         if clock.last.time != last.time {
-            (clock.grew, clock.timed) = (now, now);
+            clock.grew = now;
+            clock.timed = now;
         }
         clock.last = last;
         let passed = now.duration_since(clock.timed);
@@ -46,7 +47,8 @@ mod tests {
 
     #[test]
     fn entries_without_a_time_keep_the_count_going_and_a_long_silence_proves_nothing() {
-        let (start, mut clock) = (Instant::now(), None);
+        let start = Instant::now();
+        let mut clock = None;
         let mut read = |index, nanos, seconds| {
             let quiet =
                 QuietClock::read(&mut clock, Mark::at(Index(index), nanos), start + Duration::from_secs(seconds));

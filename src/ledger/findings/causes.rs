@@ -63,7 +63,8 @@ pub(super) fn best_beginning<'r>(
 pub(super) fn share_out(faults: &mut [FaultRow], merged: &[MergedPeriod], rows: &[FaultRow], authority: &Authority) {
     for (fault, period) in faults.iter_mut().zip(merged) {
         let seen = period.sightings.iter().map(|sighting| sighting.period);
-        let mut members = Vec::from_iter(BTreeSet::from_iter(seen.chain(period.predecessors.iter().copied())));
+        let mut members: Vec<_> =
+            seen.chain(period.predecessors.iter().copied()).collect::<BTreeSet<_>>().into_iter().collect();
         // If both sides describe the same entry, the first description stays.
         members.sort_by_key(|number| rows.get(*number).map(|row| Some(row.side()) != authority.side_at(period.start)));
         for (number, row) in members.into_iter().filter_map(|number| Some((number, rows.get(number)?))) {
@@ -156,7 +157,7 @@ fn unknown_beginning(
 /// `findings` are those of one job, in order.
 pub(super) fn pass_to_negative_counts(findings: &mut [FindingRow]) {
     let drifts = findings.iter().map(|row| &row.finding).filter(|finding| finding.kind == FindingKind::Drift);
-    let drifts = Vec::from_iter(drifts.cloned());
+    let drifts: Vec<_> = drifts.cloned().collect();
     for negative in findings.iter_mut().map(|row| &mut row.finding).filter(|row| row.kind == FindingKind::Negative) {
         let begun = drifts.partition_point(|drift| drift.at.index <= negative.at.index);
         let drift = drifts.iter().take(begun).rfind(|drift| drift.counter == negative.counter);

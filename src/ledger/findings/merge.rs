@@ -42,15 +42,15 @@ impl FindingSubject {
 /// at which the run would have seen a fault.
 pub(super) fn merge(rows: &JobRows, judged_at: &[Index], authority: &Authority) -> JobRows {
     let is_found = |index: Index| rows.faults.iter().any(|fault| fault.side() == Side::Run && fault.contains(index));
-    let right_at = Vec::from_iter(judged_at.iter().copied().filter(|index| !is_found(*index)));
-    let periods = Vec::from_iter(rows.faults.iter().map(|fault| fault_period(fault, rows, authority)));
+    let right_at: Vec<_> = judged_at.iter().copied().filter(|index| !is_found(*index)).collect();
+    let periods: Vec<_> = rows.faults.iter().map(|fault| fault_period(fault, rows, authority)).collect();
     let mut merged = periods::merge(&periods, &right_at, authority);
     let turns = turns::find(&merged, &periods, &rows.findings);
     if !turns.is_empty() {
         merged = periods::merge(&periods, &[&right_at[..], &turns].concat(), authority);
     }
-    let mut faults =
-        Vec::from_iter(merged.iter().filter_map(|one| merged_fault(one, &rows.faults, &right_at, authority)));
+    let mut faults: Vec<_> =
+        merged.iter().filter_map(|one| merged_fault(one, &rows.faults, &right_at, authority)).collect();
     causes::share_out(&mut faults, &merged, &rows.faults, authority);
 
     let bounds = FaultBounds {
@@ -167,7 +167,7 @@ struct FaultBounds {
 }
 
 fn merge_lasting(rows: &[&FindingRow], bounds: &FaultBounds, authority: &Authority) -> Vec<FindingRow> {
-    let mut periods = Vec::from_iter(rows.iter().map(|row| row.period()));
+    let mut periods: Vec<_> = rows.iter().map(|row| row.period()).collect();
     for (period, row) in periods.iter_mut().zip(rows) {
         if row.finding.kind != FindingKind::Negative {
             period.seen_at = bounds.later_starts.iter().copied().filter(|start| period.contains(*start)).collect();
@@ -178,7 +178,7 @@ fn merge_lasting(rows: &[&FindingRow], bounds: &FaultBounds, authority: &Authori
 }
 
 fn merged_finding(merged: &MergedPeriod, rows: &[&FindingRow], authority: &Authority) -> Option<FindingRow> {
-    let predecessors = Vec::from_iter(merged.predecessors.iter().filter_map(|number| rows.get(*number).copied()));
+    let predecessors: Vec<_> = merged.predecessors.iter().filter_map(|number| rows.get(*number).copied()).collect();
     let mut row = match beginning_of_finding(merged.start, &predecessors, authority) {
         Some(row) => row,
         None => without_beginning(rows.get(merged.first_seen)?, merged, authority),
@@ -196,7 +196,7 @@ fn merged_finding(merged: &MergedPeriod, rows: &[&FindingRow], authority: &Autho
         finding.until_entry.clone_from(&ended.finding.until_entry);
         finding.final_value = ended.finding.final_value;
     }
-    let mut own = Vec::from_iter(&merged.contained);
+    let mut own: Vec<_> = merged.contained.iter().collect();
     if merged.has_own_worst() {
         own.push(&merged.last_seen);
     }
@@ -250,7 +250,10 @@ fn without_beginning(row: &FindingRow, merged: &MergedPeriod, authority: &Author
     let mut finding = Finding { at: state_at(merged.start), ..row.finding.clone() };
     if merged.is_later_part() || authority.overrules_entry(row.side(), row.start()) {
         finding.cause = finding.cause.map(|_| causes::unknown(merged.start));
-        (finding.value, finding.stored, finding.recount, finding.leader_change) = (None, None, None, None);
+        finding.value = None;
+        finding.stored = None;
+        finding.recount = None;
+        finding.leader_change = None;
         if finding.counter.is_some() {
             finding.detail = None;
         }

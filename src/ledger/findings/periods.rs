@@ -141,7 +141,7 @@ impl Period {
 /// Returns the merged periods in order. `absences` are further indexes at which the symptom is known to have been absent.
 pub(super) fn merge(periods: &[Period], absences: &[Index], authority: &Authority) -> Vec<MergedPeriod> {
     let states = authority.states.iter().map(|range| *range.indexes.start());
-    let mut proofs = Vec::from_iter(states.chain(absences.iter().copied()).map(|index| (index, Proof::Absent)));
+    let mut proofs: Vec<_> = states.chain(absences.iter().copied()).map(|index| (index, Proof::Absent)).collect();
     for (number, period) in periods.iter().enumerate() {
         period.add_proofs(number, authority, &mut proofs);
     }

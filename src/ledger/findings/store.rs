@@ -127,8 +127,9 @@ impl TableChanges {
     }
 
     pub fn write<R: MergedRow>(mut self, conn: &Connection) -> Sqlite<()> {
-        let (table, columns) = (R::TABLE, R::COLUMNS);
-        let values = Vec::from_iter(columns.split(',').map(|_| "?")).join(", ");
+        let table = R::TABLE;
+        let columns = R::COLUMNS;
+        let values = columns.split(',').map(|_| "?").collect::<Vec<_>>().join(", ");
         let delete = format!("DELETE FROM {table} WHERE id = ?");
         let update = format!("UPDATE {table} SET ({columns}) = ({values}) WHERE id = ?");
         let insert = format!("INSERT INTO {table} ({columns}) VALUES ({values})");

@@ -113,7 +113,7 @@ impl<'t> OlderTable<'t> {
             };
             query = format!("SELECT *, {value} AS {} FROM ({query}) AS older", column.name);
         }
-        let columns = Vec::from_iter(self.today.columns.iter().map(|column| &*column.name)).join(", ");
+        let columns = self.today.columns.iter().map(|column| &*column.name).collect::<Vec<_>>().join(", ");
         Ok(Some(TodaysRows { query, columns, has_rowid: present.iter().any(|name| name == "rowid") }))
     }
 

@@ -31,7 +31,8 @@ impl LedgerFile {
         others.retain(|other| acts.binary_search_by_key(&other.at.index, Act::index).is_err());
         acts.extend(others);
         acts.sort_by_key(Act::index);
-        let (error, mut found) = (ErrorText::new(text), Vec::new());
+        let error = ErrorText::new(text);
+        let mut found = Vec::new();
         for act in acts {
             let sql = "SELECT type FROM entry WHERE idx = ?";
             let name: Option<String> = self.read(|conn| Ok(conn.value(sql, [int(act.at.index.0)])?))?;
@@ -67,7 +68,7 @@ impl LedgerFile {
             }
             PanicClue::Part(_) => Ok(Vec::new()),
             PanicClue::Calls(calls) => {
-                let numbers = serde_json::Value::from_iter(calls.iter().flatten().map(|n| int(*n))).to_string();
+                let numbers = calls.iter().flatten().map(|n| int(*n)).collect::<serde_json::Value>().to_string();
                 let mut found = select("idx IN (SELECT value FROM json_each(?))", params![numbers])?;
                 found.retain(|entry| PanicClue::fits_call(calls, entry.index, entry.bytes));
                 Ok(found)

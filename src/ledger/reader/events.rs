@@ -96,7 +96,8 @@ impl LedgerFile {
     ) -> Result<(), Error> {
         let mut more = self.query(|_| self.undone_acts(span))?;
         let Some((from, to)) = span.entries else { return take(more.into_iter().map(|undone| undone.act).collect()) };
-        let (subject, folding) = (wanted.subject.as_ref(), Folding::of(wanted, from));
+        let subject = wanted.subject.as_ref();
+        let folding = Folding::of(wanted, from);
         let summaries = self.query(|_| self.summaries(subject, folding, from, to))?;
         let unproven = self.read(|_| Ok(self.unproven()?))?;
         let others = summaries.listed.acts.iter().cloned().chain(span.gaps.iter().map(|gap| gap.act(to)));
@@ -118,7 +119,8 @@ impl LedgerFile {
     }
 
     pub(super) fn acts_where(&self, keep: &mut dyn FnMut(&Act) -> bool) -> Result<Vec<Act>, LedgerError> {
-        let (all, mut kept) = (Index(0)..=Index(u64::MAX), Vec::new());
+        let all = Index(0)..=Index(u64::MAX);
+        let mut kept = Vec::new();
         let summaries = self.query(|_| self.summaries(None, Folding::Restarts, Index(0), self.last))?;
         let acts = summaries.listed.acts;
         let more = acts.into_iter().map(|act| PlacedAct { place: act.at.index, act }).collect();
@@ -154,7 +156,7 @@ impl LedgerFile {
         };
         let (mut first, end) = entries.into_inner();
         if let Some(subject) = subject {
-            let wanted = Vec::from_iter(self.read(|conn| Ok(entries_about(conn, subject, first, end)?))?);
+            let wanted: Vec<_> = self.read(|conn| Ok(entries_about(conn, subject, first, end)?))?.into_iter().collect();
             for page in wanted.chunks(PAGE) {
                 let list = serde_json::Value::from(page).to_string();
                 let rows =

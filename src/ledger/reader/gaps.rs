@@ -22,7 +22,8 @@ impl StateGaps {
         let snapshots = conn.rows("SELECT idx FROM snapshot WHERE role = 'gap' ORDER BY idx", [], |row| row.get(0))?;
         let mut gaps = Vec::new();
         for idx in snapshots {
-            let (last_known, mut snapshot) = (mark(conn, state_before(conn, index(idx))?)?, mark(conn, index(idx))?);
+            let last_known = mark(conn, state_before(conn, index(idx))?)?;
+            let mut snapshot = mark(conn, index(idx))?;
             if snapshot.time <= last_known.time {
                 let sql = "SELECT coalesce((SELECT appended_at FROM entry WHERE idx >= ?1 ORDER BY idx LIMIT 1),
                                            (SELECT time FROM entry_time WHERE idx >= ?1 ORDER BY idx LIMIT 1))";

@@ -42,10 +42,8 @@ impl LedgerFile {
     pub(crate) fn standing(&self, subject: &Subject, at: Index) -> Result<Option<HealthStanding>, Error> {
         let Some(object) = HealthObject::of(subject) else { return Ok(None) };
         let unrecorded = self.read(|conn| Ok(Unrecorded::Health.through(conn)?))?;
-        let recorded = match unrecorded >= Some(at) {
-            true => None,
-            false => self.read(|conn| Ok(recorded(conn, &object, int(at.0))?))?,
-        };
+        let recorded =
+            if unrecorded >= Some(at) { None } else { self.read(|conn| Ok(recorded(conn, &object, int(at.0))?))? };
         let Some(through) = unrecorded.filter(|_| recorded.as_ref().is_none_or(HealthStanding::is_idle)) else {
             return Ok(recorded);
         };

@@ -143,7 +143,8 @@ impl LedgerFile {
     fn span_from(&self, oldest: Index, range: &Range, mut notes: impl Notes) -> Result<LedgerSpan, Error> {
         let times = self.read(|_| Ok(self.times_for(*range)?))?;
         let copy = &mut || Ok(LogTimes { times: times.times.clone(), last: times.last });
-        let (asked, entries) = (*range, range.among(copy, oldest, self.last, &mut notes)?);
+        let asked = *range;
+        let entries = range.among(copy, oldest, self.last, &mut notes)?;
         let cutoffs = range.cutoffs(&times);
         let mut gaps = self.gaps_around_times(range, &times);
         let Some((from, to)) = entries else {

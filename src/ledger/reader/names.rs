@@ -117,8 +117,12 @@ impl LedgerFile {
     fn search<'t>(&self, text: &'t str, namespace: Option<&'t str>) -> Result<Search<'t>, LedgerError> {
         let mut search = Search::new(text, namespace);
         // A token need not have done anything, nor a node.
-        self.tokens()?.iter().for_each(|owner| search.token(&owner.accessor, &owner.name));
-        self.query(nodes_of_problems)?.iter().for_each(|node| search.target(node));
+        for owner in &self.tokens()? {
+            search.token(&owner.accessor, &owner.name);
+        }
+        for node in &self.query(nodes_of_problems)? {
+            search.target(node);
+        }
         self.read(|conn| {
             let sql = "SELECT object_kind, namespace, iif(object_kind = 'job', object, ''),
                               iif(object_kind = 'job', '', object), name FROM name
@@ -126,9 +130,13 @@ impl LedgerFile {
                        UNION SELECT 'job', namespace, job, '', '' FROM fault
                        UNION SELECT 'job', namespace, job, '', '' FROM job_row
                               WHERE idx IN (SELECT idx FROM snapshot) AND parent IS NULL AND status NOT NULL";
-            conn.rows(sql, [], target)?.iter().for_each(|target| search.target(target));
+            for target in &conn.rows(sql, [], target)? {
+                search.target(target);
+            }
             if !search.has_whole_match() {
-                unnamed(conn, text)?.iter().for_each(|target| search.target(target));
+                for target in &unnamed(conn, text)? {
+                    search.target(target);
+                }
             }
             Ok(())
         })?;

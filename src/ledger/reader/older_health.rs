@@ -44,7 +44,9 @@ fn mark(act: &Act) -> Mark {
 /// Returns the job's standing if it runs nothing, and otherwise the act that last started it. The acts show that every
 /// count is 0 only if they include the registration.
 fn job_course<'a>(job: &JobKey, acts: &'a [Act]) -> (Option<HealthStanding>, Option<&'a Act>) {
-    let (mut idle, mut start, mut counts) = (None::<HealthStanding>, None, None);
+    let mut idle = None::<HealthStanding>;
+    let mut start = None;
+    let mut counts = None;
     for act in acts {
         let was_zero = is_zero(counts.as_ref());
         let Some(action) = act.on_job(job) else { continue };

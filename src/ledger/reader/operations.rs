@@ -38,7 +38,9 @@ impl LedgerFile {
         while let Some(first) = next.filter(|first| *first <= to) {
             let last = Index(first.0.saturating_add(PAGE)).min(to);
             let rows = self.query(|_| self.act_rows("event", &condition, (int(first.0), int(last.0), job)))?;
-            rows.iter().for_each(|row| operations.note(&row.act));
+            for row in &rows {
+                operations.note(&row.act);
+            }
             next = self.query(|conn| first_act_from(conn, last.next()))?.filter(|_| last < to);
         }
         Ok(operations)

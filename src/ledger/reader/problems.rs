@@ -15,16 +15,22 @@ impl LedgerFile {
     /// Those that were known by the entry `until`, as they were then. One that an older schema recorded has its latest
     /// wording.
     pub fn problems(&self, until: Index) -> Result<Vec<Problem>, LedgerError> {
-        let (sql, now) = ("SELECT json FROM problem WHERE idx <= ? ORDER BY idx, id", self.mark(until)?);
+        let sql = "SELECT json FROM problem WHERE idx <= ? ORDER BY idx, id";
+        let now = self.mark(until)?;
         self.read(|conn| {
             let has_revisions = Unrecorded::Revisions.through(conn)? < Some(until) && until < self.last;
-            let (gaps, mut problems) = (StateGaps::read(conn)?, Vec::new());
+            let gaps = StateGaps::read(conn)?;
+            let mut problems = Vec::new();
             let stored = conn.rows(sql, [int(until.0)], |row| problem_at(row, 0))?;
             let mut open_times = OpenTimes::default();
-            stored.iter().for_each(|problem| open_times.add(problem));
+            for problem in &stored {
+                open_times.add(problem);
+            }
             for mut problem in stored {
                 if problem.closed().is_none_or(|closed| closed > until) {
-                    (problem.open, problem.until, problem.links.closed) = (true, None, None);
+                    problem.open = true;
+                    problem.until = None;
+                    problem.links.closed = None;
                     if has_revisions {
                         let Some(then) = revisions::of(conn, &problem, until)? else { continue };
                         problem = then.worded();
@@ -41,9 +47,12 @@ impl LedgerFile {
     /// A warning if the problems at this entry have a later wording.
     #[doc(hidden)]
     pub fn unrecorded_revisions(&self, until: Index) -> Result<Option<String>, LedgerError> {
-        self.read(|conn| match until < self.last && Unrecorded::Revisions.through(conn)? >= Some(until) {
-            true => Ok(Unrecorded::Revisions.warning(conn)?),
-            false => Ok(None),
+        self.read(|conn| {
+            if until < self.last && Unrecorded::Revisions.through(conn)? >= Some(until) {
+                Ok(Unrecorded::Revisions.warning(conn)?)
+            } else {
+                Ok(None)
+            }
         })
     }
 

@@ -62,7 +62,8 @@ impl LedgerFile {
         self.read(|conn| {
             let sql = "SELECT max(idx) FROM spec WHERE namespace = ? AND job = ? AND idx <= ? AND version IN (?, -1)";
             let made = conn.value(sql, params![key.namespace, key.id, int(until.0), int(spec.version)])?.map(index);
-            let (unproven, mut entries) = (self.unproven()?, made.into_iter().chain(spec.purged.map(|(at, _)| at)));
+            let unproven = self.unproven()?;
+            let mut entries = made.into_iter().chain(spec.purged.map(|(at, _)| at));
             Ok(entries.find(|at| unproven.contains(*at)))
         })
     }
@@ -82,7 +83,8 @@ impl LedgerFile {
                 AND {condition}
               ORDER BY idx DESC, id DESC LIMIT 1"
         );
-        let (after, kinds) = (after.map_or(-1, |after| int(after.0)), serde_json::Value::from(kinds).to_string());
+        let after = after.map_or(-1, |after| int(after.0));
+        let kinds = serde_json::Value::from(kinds).to_string();
         let event = |row: &Row<'_>| {
             let kind = row.get::<_, String>(2)?.into();
             Ok(Event { index: index(row.get(0)?), time: entry_time(row, 1)?, kind, ..Event::default() })

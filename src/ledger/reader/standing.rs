@@ -21,7 +21,7 @@ impl CommitProofs {
         let sql = "SELECT last_idx, max(min(proven_idx, last_idx)) OVER (ORDER BY last_idx) FROM source
                     WHERE proven_idx NOT NULL";
         let proofs = conn.rows(sql, [], |row| Ok((index(row.get(0)?), index(row.get(1)?))))?;
-        Ok(CommitProofs(BTreeMap::from_iter(proofs)))
+        Ok(CommitProofs(proofs.into_iter().collect::<BTreeMap<_, _>>()))
     }
 
     /// A proof counts only within an unbroken run of entries; this one ends at `last`.
@@ -53,7 +53,7 @@ impl LedgerFile {
                 before_gaps.push(proofs.proven_up_to(&self.conn, last)?.next()..=last);
             }
         }
-        Ok(EntryRanges::from_iter(before_gaps))
+        Ok(before_gaps.into_iter().collect())
     }
 
     /// The undone acts of a range, in order of time.

@@ -59,7 +59,11 @@ impl LedgerFile {
                     event.scope = Scope::Cluster;
                     older_restarts.extend(until.map(|until| act.at.index..until));
                 }
-                Action::Released(event) => cut_off.into_iter().for_each(|entry| event.cut_off(entry.0)),
+                Action::Released(event) => {
+                    if let Some(entry) = cut_off {
+                        event.cut_off(entry.0);
+                    }
+                }
                 Action::Summary(
                     _,
                     ActSummary::Shortfall(ShortfallSummary { course: ShortfallCourse::Open(end), .. }),

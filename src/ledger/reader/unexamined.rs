@@ -45,7 +45,8 @@ impl LedgerFile {
 
     /// A restore skips some indexes, and nothing has happened at those.
     fn is_skipped_by_restore(&self, conn: &Connection, range: &RangeInclusive<Index>) -> Sqlite<bool> {
-        let (first, last) = (*range.start(), *range.end());
+        let first = *range.start();
+        let last = *range.end();
         let has_entries = conn.has("SELECT 1 FROM entry WHERE idx >= ? AND idx < ?", indexes([first, last]))?;
         Ok(!has_entries && !self.gaps.iter().any(|gap| gap.touches(first, last)))
     }

@@ -32,7 +32,8 @@ pub struct AuditOptions<'o> {
 #[doc(hidden)]
 pub fn check_recordable(evidence: &Evidence) -> Result<(), Error> {
     let Some(coverage) = evidence.coverage() else { return Ok(()) };
-    let (path, source) = (&evidence.window.path, coverage.source);
+    let path = &evidence.window.path;
+    let source = coverage.source;
     Err(Error::Usage(format!("{path}: a ledger needs every table, and this is a {source}; give a log or a backup")))
 }
 

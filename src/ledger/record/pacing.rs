@@ -39,7 +39,8 @@ impl FlushPacing {
         let waiting = entry.0.abs_diff(self.flushed_through.0);
         let is_due = waiting >= ENTRIES_PER_FLUSH || (waiting > 0 && now.duration_since(self.flushed_at) >= self.pause);
         if is_due {
-            (self.flushed_at, self.flushed_through) = (now, entry);
+            self.flushed_at = now;
+            self.flushed_through = entry;
         }
         is_due
     }

@@ -106,7 +106,8 @@ impl<'b> Recorder<'b> {
         if options.keep_specs {
             writer.keep_specs(bodies);
         }
-        let (mut history, mut doctor) = (ActHistory::recording(replay, bodies), Doctor::new(replay, bodies));
+        let mut history = ActHistory::recording(replay, bodies);
+        let mut doctor = Doctor::new(replay, bodies);
         doctor.keep_revisions();
         doctor.share_shortfalls(history.share_shortfalls());
         let (wrong_counts, count_revisions, ended) = Default::default();
@@ -204,7 +205,8 @@ impl<'b> Recorder<'b> {
             && let Some(recorded) = self.writer.problems_to_adopt()
         {
             self.doctor.adopt(recorded, state);
-            (self.has_adopted, self.has_diagnosed) = (true, false);
+            self.has_adopted = true;
+            self.has_diagnosed = false;
             self.ended.clear();
         }
     }
@@ -408,7 +410,9 @@ impl Subscriber for Recorder<'_> {
     }
 
     fn unreplayed(&mut self, record: &Record<'_>) {
-        self.subscribers().into_iter().for_each(|subscriber| subscriber.unreplayed(record));
+        for subscriber in self.subscribers() {
+            subscriber.unreplayed(record);
+        }
         // The entry of a snapshot is about to get its state.
         if !self.snapshots.contains(&record.index) {
             self.resume_at(record.index);
@@ -419,12 +423,16 @@ impl Subscriber for Recorder<'_> {
     }
 
     fn base(&mut self, state: &State, index: Index, term: Term) {
-        self.subscribers().into_iter().for_each(|subscriber| subscriber.base(state, index, term));
+        for subscriber in self.subscribers() {
+            subscriber.base(state, index, term);
+        }
         self.continue_from_ledger(state);
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
-        self.subscribers().into_iter().for_each(|subscriber| subscriber.entry(entry));
+        for subscriber in self.subscribers() {
+            subscriber.entry(entry);
+        }
         self.continue_from_ledger(entry.state);
         if self.is_handover_due() {
             self.hand_over();
@@ -435,21 +443,29 @@ impl Subscriber for Recorder<'_> {
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
-        self.subscribers().into_iter().for_each(|subscriber| subscriber.rebase(rebased));
+        for subscriber in self.subscribers() {
+            subscriber.rebase(rebased);
+        }
         self.continue_from_ledger(rebased.state);
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
-        self.subscribers().into_iter().for_each(|subscriber| subscriber.restore(restored));
+        for subscriber in self.subscribers() {
+            subscriber.restore(restored);
+        }
         self.continue_from_ledger(restored.state);
     }
 
     fn damage(&mut self, damage: &Damage) {
-        self.subscribers().into_iter().for_each(|subscriber| subscriber.damage(damage));
+        for subscriber in self.subscribers() {
+            subscriber.damage(damage);
+        }
     }
 
     fn refreshed(&mut self, evidence: &Arc<Evidence>) {
-        self.subscribers().into_iter().for_each(|subscriber| subscriber.refreshed(evidence));
+        for subscriber in self.subscribers() {
+            subscriber.refreshed(evidence);
+        }
         self.pacing.note_snapshots(evidence);
     }
 

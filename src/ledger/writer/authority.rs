@@ -99,7 +99,7 @@ fn share_states(
     gaps_of_run: &[RangeInclusive<Index>],
 ) -> Vec<SideRange> {
     let all = stateless.iter().chain(gaps_of_run).chain([&better]);
-    let mut edges = BTreeSet::from_iter(all.flat_map(|range| [*range.start(), range.end().next()]));
+    let mut edges: BTreeSet<_> = all.flat_map(|range| [*range.start(), range.end().next()]).collect();
     edges.retain(|edge| *edge <= last);
     edges.extend([Index(0), last.next()]);
 

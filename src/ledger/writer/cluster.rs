@@ -166,7 +166,8 @@ fn knows_a_child(conn: &Connection, state: &State) -> Sqlite<bool> {
     let mut query = conn.prepare("SELECT namespace, job, idx FROM job_row WHERE parent IS NOT NULL")?;
     let mut rows = query.query([])?;
     while let Some(row) = rows.next()? {
-        let (key, idx) = (JobKey::new(row.get::<_, String>(0)?, row.get::<_, String>(1)?), row.get::<_, i64>(2)?);
+        let key = JobKey::new(row.get::<_, String>(0)?, row.get::<_, String>(1)?);
+        let idx = row.get::<_, i64>(2)?;
         if state.job(&key).is_some_and(|job| int(job.job_modify_index.0) == idx) {
             return Ok(true);
         }

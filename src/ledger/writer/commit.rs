@@ -37,10 +37,10 @@ impl Upkeep {
     fn report_gaps(&mut self, conn: &Connection, mut notes: impl Notes) -> Sqlite<()> {
         let gaps = coverage::gaps(conn)?;
         let first = conn.find_index("SELECT min(first_idx) FROM source", [])?.unwrap_or_default();
-        let missing = EntryRanges::from_iter(gaps.iter().map(|gap| gap.first_index..=gap.last_index));
+        let missing: EntryRanges = gaps.iter().map(|gap| gap.first_index..=gap.last_index).collect();
         let is_filled =
             |old: &&LedgerGap| old.first_index >= first && !missing.touches(old.first_index, old.last_index);
-        let filled = Vec::from_iter(self.gaps.iter().filter(is_filled));
+        let filled: Vec<_> = self.gaps.iter().filter(is_filled).collect();
         let count_gaps = if filled.is_empty() { Vec::new() } else { CountGap::read_all(conn)? };
         let mut news = Vec::new();
         for old in filled {
@@ -57,7 +57,7 @@ impl Upkeep {
         for note in abridged(news, |count| format!("{count} more notes on filled gaps are left out")) {
             notes.note(note);
         }
-        let known = HashSet::<_>::from_iter(self.gaps.iter().map(|old| (old.first_index, old.last_index)));
+        let known: HashSet<_> = self.gaps.iter().map(|old| (old.first_index, old.last_index)).collect();
         let new = gaps.iter().filter(|gap| !known.contains(&(gap.first_index, gap.last_index)));
         let warnings =
             new.map(|gap| format!("the ledger lacks {gap}; add an older copy or another server's log to fill the gap"));

@@ -106,7 +106,7 @@ impl CountRows {
 
 fn merge(stored: &[CountRow], found: &[CountRow]) -> Vec<CountRow> {
     let mut merged: Vec<CountRow> = Vec::new();
-    for index in BTreeSet::from_iter(stored.iter().chain(found).map(|row| row.index)) {
+    for index in stored.iter().chain(found).map(|row| row.index).collect::<BTreeSet<_>>() {
         let counts = counts_after(stored, index).or(counts_after(found, index));
         let [own, other] = [stored, found].map(|rows| rows_leading_to(counts, rows, index));
         if names_child(other) && !names_child(own) {

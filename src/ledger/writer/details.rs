@@ -87,7 +87,8 @@ fn restore_sender(conn: &Connection, entry: Index, sender: &Sender) -> Sqlite<()
         }
         act.sender = sender.clone();
         let Event { by, accessor, text, .. } = Event::from(&act);
-        let (kind, facts) = (act_row::sender_kind(sender), VerbFacts::of(&act).facts);
+        let kind = act_row::sender_kind(sender);
+        let facts = VerbFacts::of(&act).facts;
         let sql = "UPDATE event SET done_by = ?, accessor = ?, text = ?, sender_kind = ?, facts = ? WHERE id = ?";
         conn.run(sql, params![non_empty(&by), non_empty(&accessor), text, kind, facts, id])?;
     }

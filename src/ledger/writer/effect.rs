@@ -35,7 +35,8 @@ pub(super) fn difference(
 }
 
 fn job_with_other_row(conn: &Connection, entry: &Replayed<'_>) -> Sqlite<Option<JobKey>> {
-    let (net, state) = (entry.net, entry.state);
+    let net = entry.net;
+    let state = entry.state;
     let job_now = |key| state.job(key).map(|job| &**job);
     let summary_now = |key| state.summary(key).map(|summary| &**summary);
 
@@ -47,8 +48,8 @@ fn job_with_other_row(conn: &Connection, entry: &Replayed<'_>) -> Sqlite<Option<
     for row in &net.summaries {
         before.entry(row.key).or_insert((job_now(row.key), None)).1 = row.before.map(|summary| &**summary);
     }
-    let mut expected =
-        BTreeMap::from_iter(before.into_iter().map(|(key, (job, summary))| (key.clone(), JobValues::of(job, summary))));
+    let mut expected: BTreeMap<_, _> =
+        before.into_iter().map(|(key, (job, summary))| (key.clone(), JobValues::of(job, summary))).collect();
     let sql = "SELECT * FROM job_row WHERE idx = ? AND NOT from_snapshot";
     expected.extend(conn.rows(sql, indexes([entry.record.index]), JobValues::read)?);
 

@@ -64,7 +64,7 @@ impl ActWriter<'_> {
         }
         let sql = format!("SELECT {} FROM event WHERE idx = ?", act_row::COLUMNS);
         let kept = conn.rows(&sql, indexes([at]), act_row::read)?;
-        if detail(&acts) > detail(&Vec::from_iter(kept.iter().map(|row| &row.act))) {
+        if detail(&acts) > detail(&kept.iter().map(|row| &row.act).collect::<Vec<_>>()) {
             conn.run("DELETE FROM event WHERE idx = ?", indexes([at]))?;
             acts.into_iter().try_for_each(|act| insert_act(run, act).map(drop))?;
         }

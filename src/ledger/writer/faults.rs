@@ -43,7 +43,7 @@ impl FindingWriter {
         // Only the merging shows whether a fault without a beginning continues a stored one.
         let may_continue =
             audited.faults.iter().filter(|fault| fault.since.at.is_state() && fault.since.at.index > last);
-        let jobs = Vec::from_iter(may_continue.map(|fault| fault.parent.clone()));
+        let jobs: Vec<_> = may_continue.map(|fault| fault.parent.clone()).collect();
         let mut merged = Vec::new();
         if !jobs.is_empty() {
             let children = NegativeChildren::default();

@@ -81,8 +81,8 @@ impl RangePlan {
         let mut edges = BTreeSet::from([copy.rank.first, copy.state.next()]);
         edges.extend(ranges.flat_map(|range| [*range.start(), range.end().next()]));
         let better = BetterSources::new(&stored.sources, copy.rank);
-        let mut planned =
-            Vec::from_iter(edges.range(copy.rank.first..).map(|&first| (first, decide(stored, &better, copy, first))));
+        let mut planned: Vec<_> =
+            edges.range(copy.rank.first..).map(|&first| (first, decide(stored, &better, copy, first))).collect();
         planned.dedup_by_key(|(_, actions)| *actions);
         RangePlan(planned.into_iter().collect())
     }

@@ -74,7 +74,7 @@ impl<T> PendingRows<T> {
         if !run.ranges.has_base || (first.is_none() && run.ledger_lacks(kind)) {
             return None;
         }
-        let mut rows = Vec::from_iter(self.rows.extract_if(.., |row| index(row) <= run.ranges.end));
+        let mut rows: Vec<_> = self.rows.extract_if(.., |row| index(row) <= run.ranges.end).collect();
         let first = first?;
         rows.retain(|row| index(row) >= first);
         Some(DueRows { first: self.replaced_through.replace(run.ranges.end).map_or(first, Index::next), rows })
@@ -172,7 +172,9 @@ impl ProblemWriter {
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
         // A duration grows with every entry, so readers work it out.
         for problem in &mut problems {
-            (problem.seconds, problem.shortfall, problem.availability) = (None, None, None);
+            problem.seconds = None;
+            problem.shortfall = None;
+            problem.availability = None;
         }
         // `wrong_counts.rs` writes the wrong counts, from the stored faults.
         problems.retain(|problem| problem.check != Problem::WRONG_COUNT && outlasts(problem, from));

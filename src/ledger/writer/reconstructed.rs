@@ -3,7 +3,7 @@
 //! Such rows go into the same tables as all others. They belong to entries whose outcome is `unknown`, so a later run
 //! that can replay those entries replaces them. A run that can only reconstruct them adds what the ledger lacks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use rusqlite::{Connection, Result as Sqlite, Row};
@@ -41,7 +41,7 @@ pub(super) fn count_anchor(run: &Run<'_>, replay: &Replay) -> Sqlite<Option<Coun
                     GROUP BY namespace, job)
                 WHERE status NOT NULL";
     let jobs = conn.rows(sql, [int(index.0)], anchored_job)?;
-    Ok(Some(CountAnchor { index, jobs: BTreeMap::from_iter(jobs) }))
+    Ok(Some(CountAnchor { index, jobs: jobs.into_iter().collect() }))
 }
 
 /// Returns true if the leader that wrote the ledger's entry at `last` also wrote the next one in the log.
@@ -100,7 +100,8 @@ fn add_counts(conn: &Connection, found: &CountRows, range: &RangeInclusive<Index
         return Ok(false);
     }
     conn.run("DELETE FROM count_row WHERE idx BETWEEN ? AND ?", indexes([*range.start(), *range.end()]))?;
-    let mut rows = Vec::from_iter(merged.0.iter().flat_map(|(parent, rows)| rows.iter().map(move |row| (parent, row))));
+    let mut rows: Vec<_> =
+        merged.0.iter().flat_map(|(parent, rows)| rows.iter().map(move |row| (parent, row))).collect();
     rows.sort_by_key(|(_, row)| row.index);
     for (parent, row) in rows {
         insert_count(conn, row.index, parent, row.moved.as_ref(), row.counts)?;
@@ -127,9 +128,12 @@ fn read_counts(conn: &Connection, range: &RangeInclusive<Index>) -> Sqlite<Count
 /// Adds the changes of jobs that the ledger lacks in a range, and returns true if there are any.
 fn add_jobs(conn: &Connection, stretches: &[&CountedStretch], range: &RangeInclusive<Index>) -> Sqlite<bool> {
     let sql = "SELECT idx, namespace, job FROM job_row WHERE idx BETWEEN ? AND ?";
-    let stored = BTreeSet::from_iter(conn.rows(sql, indexes([*range.start(), *range.end()]), |row| {
-        Ok((index(row.get(0)?), JobKey::new(row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?)))
-    })?);
+    let stored: BTreeSet<_> = conn
+        .rows(sql, indexes([*range.start(), *range.end()]), |row| {
+            Ok((index(row.get(0)?), JobKey::new(row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?)))
+        })?
+        .into_iter()
+        .collect();
     let mut has_changed = false;
     let earlier = stretches.partition_point(|stretch| stretch.end.index < *range.start());
     for stretch in stretches.iter().skip(earlier).take_while(|stretch| stretch.start.index < *range.end()) {

@@ -76,7 +76,8 @@ pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Op
         restart.mark_partial();
     }
 
-    let (started, written) = (mark(conn, first.index)?, mark(conn, last.index)?);
+    let started = mark(conn, first.index)?;
+    let written = mark(conn, last.index)?;
     let has_start = restart.changes.first().is_some_and(|change| change.verb == RunVerb::Started)
         || is_first_write(conn, first.index)?;
     let mut course = RunCourse::default();

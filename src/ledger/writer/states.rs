@@ -81,7 +81,7 @@ impl StateWriter {
         if run.rules.fit == RulesFit::Other && conn.knows_state(last)? {
             return Ok(());
         }
-        let current = Vec::from_iter(stretches.iter().filter(|stretch| run.ranges.is_current(stretch.end.index)));
+        let current: Vec<_> = stretches.iter().filter(|stretch| run.ranges.is_current(stretch.end.index)).collect();
         if let Some(first) = reconstructed::write(conn, &current, state.unwrap_or(last.next()))? {
             self.note_rows(first);
         }
@@ -260,7 +260,8 @@ fn end_missing(conn: &Connection, table: &ChangeTable, at: Index, last_id: i64) 
 }
 
 fn insert_changes(conn: &Connection, at: Index, entry: &Replayed<'_>) -> Sqlite<()> {
-    let (net, state) = (entry.net, entry.state);
+    let net = entry.net;
+    let state = entry.state;
     if net.jobs.is_empty() && net.summaries.is_empty() {
         return Ok(());
     }
@@ -367,7 +368,7 @@ fn counters(children: Option<Children>) -> [Option<i64>; 3] {
 
 /// The numbers of a job's task groups, as `groups` has them: by name, in alphabetical order.
 fn group_numbers(groups: &[(Arc<str>, GroupSummary)]) -> String {
-    let mut groups = Vec::from_iter(groups);
+    let mut groups: Vec<_> = groups.iter().collect();
     groups.sort_by_key(|(name, _)| &**name);
     let numbers = groups.into_iter().map(|(name, group)| {
         let GroupSummary { queued, complete, failed, running, starting, lost, unknown } = *group;

@@ -85,7 +85,7 @@ impl StretchWriter {
         if let Some(jobs) = &self.jobs {
             return Ok(jobs);
         }
-        let removed = Vec::from_iter(run.removed.ranges());
+        let removed: Vec<_> = run.removed.ranges().collect();
         let begun = match self.begun.take() {
             Some(begun) if begun.removed == removed => begun,
             _ => BegunStretches { jobs: read_jobs(run, Some(run.ranges.base))?, removed },

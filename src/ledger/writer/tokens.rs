@@ -51,7 +51,7 @@ impl<'r> TokenWriter<'r> {
     pub fn write_snapshot(&self, state: &State, ranges: &RunRanges) -> Sqlite<()> {
         let tokens = rows::all(TableName::AclTokens, state);
         tokens.iter().try_for_each(|(_, row)| self.write_token_row(row))?;
-        let accessors = serde_json::Value::from_iter(tokens.iter().map(|(id, _)| &*id.key.id)).to_string();
+        let accessors = tokens.iter().map(|(id, _)| &*id.key.id).collect::<serde_json::Value>().to_string();
         // A restore can bring a token back.
         let sql = "UPDATE token SET until_idx = iif(until_idx IS NULL, ?1, NULL)
                     WHERE coalesce(until_idx, idx) <= ?1
@@ -161,7 +161,8 @@ impl<'r> TokenWriter<'r> {
                 }
                 _ => continue,
             }
-            let (Event { by, accessor, text, .. }, sender) = (Event::from(&act), act_row::sender_kind(&act.sender));
+            let Event { by, accessor, text, .. } = Event::from(&act);
+            let sender = act_row::sender_kind(&act.sender);
             let sql = "UPDATE event SET done_by = nullif(?, ''), accessor = nullif(?, ''), text = ?, sender_kind = ?,
                                             object_name = nullif(?, '') WHERE id = ?";
             conn.run(sql, params![by, accessor, text, sender, act.target().name, id])?;

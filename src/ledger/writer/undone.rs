@@ -68,7 +68,8 @@ impl RebuildWriter {
     /// Compares a log with the ledger before the replay, and gives the run its undone entries.
     pub fn find(run: &mut Run<'_>, replay: &Replay) -> Sqlite<Self> {
         let conn = &run.ledger.conn;
-        let (evidence, log) = (&replay.evidence, &*replay.evidence.log);
+        let evidence = &replay.evidence;
+        let log = &*replay.evidence.log;
         let newest = kept(conn, "idx <= ? ORDER BY idx DESC", NEVER)?;
         let Some(((first, last), newest)) = log.bounds().zip(newest) else {
             return Ok(RebuildWriter::default());

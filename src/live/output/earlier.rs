@@ -20,7 +20,7 @@ pub(super) fn output_source(
     stored: &StoredValues<'_>,
 ) -> Option<OutputSource> {
     let own = state.allocs().filter(|alloc| is_in_family(&alloc.job_key, key));
-    let mut own = Vec::from_iter(own);
+    let mut own: Vec<_> = own.into_iter().collect();
     if let Some(id) = id
         && let Some(asked) = own.iter().find(|alloc| alloc.id.to_string().starts_with(id))
     {

@@ -83,7 +83,7 @@ impl LiveCluster {
         self.api.report(LiveProgress::Done);
         // This sends no request. It only gives the token for Consul, which a task can print too.
         let consul = ApiEndpoint::from_environment(ApiOwner::Consul).ok();
-        let endpoints = Vec::from_iter([&self.api.endpoint].into_iter().chain(&consul));
+        let endpoints: Vec<_> = [&self.api.endpoint].into_iter().chain(&consul).collect();
         let mut failures = BTreeMap::<String, Vec<String>>::new();
         let mut earlier = None;
         let mut has_quotes = false;
@@ -104,7 +104,7 @@ impl LiveCluster {
                 tasks.extend(quoter.quote_task(task, streams, runs::period(&stored, alloc, task, source.run)));
             }
             let responses = checks.filter_map(|check| quoter.quote_response(&check.name, &check.response));
-            let quotes = Vec::from_iter(responses.chain(tasks));
+            let quotes: Vec<_> = responses.chain(tasks).collect();
             let region = JobModel::of(&job).region();
             let command = QuotedOutput::logs_command(&quotes, region, &alloc.job_key.namespace);
             let next = command.map(|command| command.line());
@@ -172,7 +172,7 @@ impl LiveCluster {
                 questions.push(Question { place, alloc, source });
             }
         }
-        let quoted = Vec::from_iter(questions.iter().map(|question| question.alloc));
+        let quoted: Vec<_> = questions.iter().map(|question| question.alloc).collect();
         // A gate judges one deploy, which the failures before it do not explain.
         if report.answer.gate.is_none()
             && let Some(job) = &self.job

@@ -12,7 +12,7 @@ pub(super) fn source_in(alloc: &Alloc, stored: &StoredValues<'_>) -> Option<Outp
     let mut tasks = value.read::<AllocTasks<'_>>().tasks.0;
     let has_crash = tasks.iter().any(|(_, task)| last_failure(&task.events).is_some());
     tasks.retain(|(_, task)| last_failure(&task.events).is_some() || (!has_crash && task.events.iter().any(is_start)));
-    let tasks = Vec::from_iter(tasks.iter().take(OutputSource::MOST_TASKS).map(|(name, _)| name.to_string()));
+    let tasks: Vec<_> = tasks.iter().take(OutputSource::MOST_TASKS).map(|(name, _)| name.to_string()).collect();
     let run = if has_crash { QuotedRun::LastFailed } else { QuotedRun::Newest };
     (!tasks.is_empty()).then(|| OutputSource { alloc: alloc.id.clone(), tasks, run })
 }
@@ -61,7 +61,7 @@ mod tests {
     fn the_last_failed_run_is_not_the_one_that_was_stopped() {
         let kinds = ["Started", "Terminated", "Started", "Terminated", "Started", "Killing", "Terminated"];
         let event = |(kind, step): (&str, i64)| json!({"Type": kind, "Time": step * 10_000_000_000, "ExitCode": 1});
-        let bytes = rmp_serde::to_vec(&Vec::from_iter(kinds.into_iter().zip(1..).map(event))).unwrap();
+        let bytes = rmp_serde::to_vec(&kinds.into_iter().zip(1..).map(event).collect::<Vec<_>>()).unwrap();
         let events: Vec<TaskEvent<'_>> = read_at(&bytes, 0);
         assert_eq!(period_in(&events, QuotedRun::LastFailed), Some(RunPeriod { start: 21, end: Some(40) }));
         assert_eq!(period_in(&events[..4], QuotedRun::LastFailed), Some(RunPeriod { start: 21, end: None }));

@@ -109,7 +109,8 @@ fn clusters(tally: &ComparisonTally<'_>) -> Vec<usize> {
     let mut parts: Vec<usize> = (0..tally.servers.len()).collect();
     for pair in &tally.pairs {
         let (a, b) = pair.servers;
-        let (x, y) = (ids(a), ids(b));
+        let x = ids(a);
+        let y = ids(b);
         // Any two clusters of a version may begin with the same few commands, so where the servers are known
         // and others, the logs must be the same for the most part.
         let enough = if x.is_empty() || y.is_empty() { 1 } else { pair.telling.div_ceil(2).max(1) };
@@ -119,7 +120,9 @@ fn clusters(tally: &ComparisonTally<'_>) -> Vec<usize> {
             _ => pair.equal >= enough || !x.is_disjoint(&y),
         };
         if is_one_cluster && let (Some(&x), Some(&y)) = (parts.get(a), parts.get(b)) {
-            parts.iter_mut().filter(|part| **part == x.max(y)).for_each(|part| *part = x.min(y));
+            for part in parts.iter_mut().filter(|part| **part == x.max(y)) {
+                *part = x.min(y);
+            }
         }
     }
     parts
@@ -176,9 +179,10 @@ fn proof(tally: &ComparisonTally<'_>) -> Result<HeldEntry, String> {
     let seen = |n: &usize| tally.servers.get(*n).and_then(|server| server.given.evidence.window.stable.current_term);
     let nobody_later = |held: &HeldEntry| held.members.iter().all(|n| seen(n).is_some_and(|term| term <= held.term));
     let all_here = tally.servers.iter().filter(|server| server.votes).count() == servers.len();
-    let rival = match all_here {
-        true => "a server without it has a later term and may win an election",
-        false => "a server whose log you did not give may have been elected later",
+    let rival = if all_here {
+        "a server without it has a later term and may win an election"
+    } else {
+        "a server whose log you did not give may have been elected later"
     };
     let proof = tally.safe.clone().filter(|held| all_here || nobody_later(held));
     proof.ok_or_else(|| format!("a majority holds entry {index} of term {term}, but {rival}"))

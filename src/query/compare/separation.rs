@@ -94,9 +94,12 @@ impl Separation {
                 format!("has the cluster ID {id}, from {place} {index}")
             }
             SeparationProof::Bootstraps(servers) => {
-                let name = |server: &Server| match server.id == server.address {
-                    true => server.address.clone(),
-                    false => format!("{} (ID {})", server.address, short(&server.id)),
+                let name = |server: &Server| {
+                    if server.id == server.address {
+                        server.address.clone()
+                    } else {
+                        format!("{} (ID {})", server.address, short(&server.id))
+                    }
                 };
                 let names: Vec<String> = own(servers, is_first).iter().map(name).collect();
                 format!("was bootstrapped with {} in entry 1", names.join(", "))
@@ -111,12 +114,14 @@ impl Separation {
 
 /// Different cluster IDs, unless a restore, an uncommitted entry or a damaged byte can account for them.
 fn cluster_ids(a: Side<'_>, b: Side<'_>) -> Option<SeparationProof> {
-    let (x, y) = (a.0.cluster_id.as_ref()?, b.0.cluster_id.as_ref()?);
+    let x = a.0.cluster_id.as_ref()?;
+    let y = b.0.cluster_id.as_ref()?;
     if x.id.chars().zip(y.id.chars()).filter(|(x, y)| x != y).count() < 2 {
         return None;
     }
     // A restore replaces the ID, and leaves a hole. Logs that overlap show every hole between the two IDs.
-    let (older, newer) = (x.index.min(y.index), x.index.max(y.index));
+    let older = x.index.min(y.index);
+    let newer = x.index.max(y.index);
     let has_hole = a.0.holes.iter().chain(&b.0.holes).any(|(first, last)| *last > older && *first <= newer);
     let overlap = a.1.iter().any(|(index, print)| b.1.get(index).is_some_and(|other| other.term == print.term));
     if (x.is_in_snapshot || y.is_in_snapshot) && (has_hole || !overlap) {
@@ -197,7 +202,8 @@ pub fn difference(servers: &[ComparedServer<'_>], pairs: &[SeparatedPair<'_>]) -
 
 /// The evidence about the first server of a cluster, and the names of the others.
 fn evidence(cluster: &Holders, pairs: &[SeparatedPair<'_>]) -> Option<String> {
-    let (first, (name, others)) = (cluster.members.first()?, cluster.servers.split_first()?);
+    let first = cluster.members.first()?;
+    let (name, others) = cluster.servers.split_first()?;
     let ((a, _), separation) = pairs.iter().find(|((a, b), _)| a == first || b == first)?;
     let others = if others.is_empty() { String::new() } else { format!(" (with {})", others.join(", ")) };
     Some(format!("{name}{others} {}", separation.evidence(a == first)))

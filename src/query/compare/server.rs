@@ -178,13 +178,17 @@ pub struct ComparedServer<'g> {
 impl<'g> ComparedServer<'g> {
     /// The server, and what it holds by index.
     pub fn read(given: &'g ServerLog) -> Result<(Self, BTreeMap<Index, Print>), EvidenceError> {
-        let (log, store) = (&given.evidence.log, given.evidence.window.store);
+        let log = &given.evidence.log;
+        let store = given.evidence.window.store;
         let snapshot = given.snapshot();
         // A snapshot tells the term of its last entry (docs/nomad/storage.md 6.1); the entry itself, put later, tells more.
         let terms = given.snapshots().filter(|info| info.term > Term(0));
         let mut prints: BTreeMap<Index, Print> =
             terms.map(|info| (info.index, Print { term: info.term, content: None })).collect();
-        let (mut entries, mut last, mut holes, mut damage) = (0, None, Vec::new(), Vec::new());
+        let mut entries = 0;
+        let mut last = None;
+        let mut holes = Vec::new();
+        let mut damage = Vec::new();
         // The newest configuration after the last hole.
         let mut logged = None;
         let mut bootstrap = Vec::new();

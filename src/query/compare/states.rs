@@ -99,7 +99,8 @@ pub fn compare_states(
         }
         let count = size(&found);
         if let Some((other, _)) = closest.as_ref().filter(|_| count == 0) {
-            let (agree, differ) = (rules.version, other.version);
+            let agree = rules.version;
+            let differ = other.version;
             notes.note(format!("the states agree under Nomad {agree}, but would differ under {differ}; see --rules"));
         }
         if closest.as_ref().is_none_or(|(_, fewest)| count < size(fewest)) {
@@ -120,11 +121,10 @@ pub fn compare_states(
     comparison.differences.extend(unshared.differences(&starters, given.len(), at));
     for (other, mut jobs) in others.into_iter().zip(found).filter(|(_, jobs)| !jobs.is_empty()) {
         jobs.retain(|job, _| !unshared.0.contains_key(job));
-        let why = match was_separate(other) {
-            true => StateCause::Separation,
-            false => {
-                Upgrade::between(first, other, &rules, jobs.keys())?.map_or(StateCause::Unknown, StateCause::Upgrade)
-            }
+        let why = if was_separate(other) {
+            StateCause::Separation
+        } else {
+            Upgrade::between(first, other, &rules, jobs.keys())?.map_or(StateCause::Unknown, StateCause::Upgrade)
         };
         for (job, fields) in jobs {
             comparison.differences.push(difference([first, other], at, &job, &fields, &rules, &why));
@@ -169,7 +169,7 @@ fn starters<'g>(
                 lack: OnceCell::new(),
             }),
             None => {
-                notes.note(format!("{}: the state that it would load cannot be compared with the others", log.name))
+                notes.note(format!("{}: the state that it would load cannot be compared with the others", log.name));
             }
         }
     }
@@ -326,7 +326,8 @@ impl Upgrade {
         rules: &Rules,
         jobs: impl Iterator<Item = &'j JobKey>,
     ) -> Result<Option<Self>, Error> {
-        let (snapshot, jobs) = (kept.base.index(), jobs.collect::<BTreeSet<_>>());
+        let snapshot = kept.base.index();
+        let jobs = jobs.collect::<BTreeSet<_>>();
         if replayed.base.index() >= snapshot {
             return Ok(None);
         }
@@ -361,7 +362,8 @@ impl Subscriber for JobTrace<'_> {
         let jobs = entry.net.jobs.iter().map(|row| row.key);
         let touched: BTreeSet<&JobKey> = jobs.chain(entry.net.summaries.iter().map(|row| row.key)).collect();
         for key in touched.intersection(self.jobs) {
-            let (job, summary) = (entry.state.job(key), entry.state.summary(key));
+            let job = entry.state.job(key);
+            let summary = entry.state.summary(key);
             let view = JobView::of(job.map(|job| &**job), summary.map(|summary| &**summary));
             let form = (job.map(|job| (job.version, job.origin)), view);
             self.steps.push((EntryRef::of(entry.record, &MessageTypes::new()), (*key).clone(), form));
@@ -375,7 +377,8 @@ fn parted(a: &JobTrace<'_>, b: &JobTrace<'_>, job: &JobKey) -> Option<EntryRef> 
         [a, b].into_iter().enumerate().flat_map(|(side, trace)| trace.steps.iter().map(move |step| (side, step)));
     let mut steps: Vec<_> = steps.filter(|(_, step)| step.1 == *job).collect();
     steps.sort_by_key(|(_, step)| step.0.index);
-    let (mut forms, mut since) = ([None, None], None);
+    let mut forms = [None, None];
+    let mut since = None;
     for of_entry in steps.chunk_by(|(_, a), (_, b)| a.0.index == b.0.index) {
         for (side, (at, _, form)) in of_entry {
             if let Some(now) = forms.get_mut(*side) {

@@ -123,7 +123,8 @@ impl<'g> ComparisonTally<'g> {
 
     /// Notes what pairs have in common, where they part, and where they meet again although they must not.
     fn compare_pairs(&mut self, index: Index, row: &[Option<Print>], groups: &[Same<'_>]) {
-        let (mut is_parting, mut meeting) = (false, Vec::new());
+        let mut is_parting = false;
+        let mut meeting = Vec::new();
         for pair in &mut self.pairs {
             let (a, b) = pair.servers;
             let (Some(Some(left)), Some(Some(right))) = (row.get(a), row.get(b)) else { continue };
@@ -142,7 +143,9 @@ impl<'g> ComparisonTally<'g> {
                     is_parting = true;
                 }
                 Some((_, place)) if left.term != right.term => {
-                    self.differences.get_mut(place).into_iter().for_each(|known| known.last_index = index);
+                    if let Some(known) = self.differences.get_mut(place) {
+                        known.last_index = index;
+                    }
                 }
                 Some((since, _)) => {
                     // What lies before a hole may be stale and proves nothing (docs/nomad/storage.md 7, 2).
@@ -264,7 +267,9 @@ fn groups(row: &[Option<Print>]) -> Vec<Same<'_>> {
             None => groups.push(Same { term: print.term, content, members: vec![n] }),
         }
     }
-    groups.iter_mut().for_each(|same| same.members.sort());
+    for same in &mut groups {
+        same.members.sort();
+    }
     groups.sort_by(|a, b| a.members.cmp(&b.members));
     groups
 }

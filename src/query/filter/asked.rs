@@ -158,7 +158,8 @@ impl Filter {
         if self.is_empty() || act.is_gap() {
             return true;
         }
-        let (target, mut facts) = (act.target(), Facts::of(act.at.index, act.at.term, kind));
+        let target = act.target();
+        let mut facts = Facts::of(act.at.index, act.at.term, kind);
         let related = act.related.iter().map(|other| (other.kind, &*other.namespace, &*other.id));
         let own = (target.kind, &*target.namespace, &*target.object);
         // A shortfall names the node whose drain caused it.

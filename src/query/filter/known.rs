@@ -83,16 +83,23 @@ impl Filter {
             self.check_numbers(index, term)?;
         }
         let required = self.conditions.iter().filter(|condition| condition.must_exist);
-        let padded = Vec::from_iter(required.flat_map(|condition| &condition.values).filter_map(|value| match value {
-            Value::Padded { is_exact, .. } => Some(is_exact),
-            _ => None,
-        }));
+        let padded: Vec<_> = required
+            .flat_map(|condition| &condition.values)
+            .filter_map(|value| match value {
+                Value::Padded { is_exact, .. } => Some(is_exact),
+                _ => None,
+            })
+            .collect();
         if !padded.is_empty() {
-            padded.iter().for_each(|is_exact| is_exact.set(true));
+            for is_exact in &padded {
+                is_exact.set(true);
+            }
             if self.check_names(evidence).is_ok() {
                 return Ok(());
             }
-            padded.iter().for_each(|is_exact| is_exact.set(false));
+            for is_exact in &padded {
+                is_exact.set(false);
+            }
         }
         self.check_names(evidence)
     }
@@ -124,7 +131,8 @@ impl Filter {
         // The log has every entry before this one. A token that none of them creates cannot have sent any of them.
         let mut first_missing = Index(1);
         let needs_tokens = self.conditions.iter().any(|condition| condition.key == Key::By);
-        let (mut nodes, needs_nodes) = (BTreeSet::new(), !self.node_names().is_empty());
+        let mut nodes = BTreeSet::new();
+        let needs_nodes = !self.node_names().is_empty();
         let is_done = |sought: &[Sought<'_>]| sought.is_empty() && !needs_tokens && !needs_nodes;
         if let Some((first, last)) = evidence.log.bounds().filter(|_| !is_done(&sought)) {
             evidence.log.scan(first..=last, &mut |scanned| {
@@ -172,7 +180,9 @@ impl Filter {
                 tokens.push(token);
             }
         }
-        nodes.iter().for_each(|(id, name)| self.learn_node(id, name));
+        for (id, name) in &nodes {
+            self.learn_node(id, name);
+        }
         let names: Vec<String> = nodes.iter().map(|(_, name)| name.to_ascii_lowercase()).collect();
         sought.retain_mut(|sought| {
             sought.condition.key != Key::Node || sought.is_still_missing(names.iter().map(String::as_str))

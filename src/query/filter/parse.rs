@@ -128,7 +128,8 @@ fn type_values(value: &str, types: &MessageTypes) -> Result<Vec<Value>, String> 
     if value.parse::<u64>().is_ok() {
         return Err(format!("{value} is no message type; they run from 0 to {MAX_NUMBER}"));
     }
-    let (pattern, is_pattern) = (text(&value.to_ascii_lowercase()), value.contains('*'));
+    let pattern = text(&value.to_ascii_lowercase());
+    let is_pattern = value.contains('*');
     let fits = |name: &str| pattern.fits(&name.to_ascii_lowercase());
     let is_raft = |(_, name): &(LogType, &str)| fits(name) || fits(name.trim_start_matches("Log"));
     let is_any_command = !is_pattern && is_raft(&LogType::NAMED[0]);

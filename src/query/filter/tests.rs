@@ -7,7 +7,7 @@ fn parsed(arguments: &[&str]) -> Filter {
 }
 
 fn refused(argument: &str) -> String {
-    Filter::parse([argument], &MessageTypes::new()).expect_err(argument).to_string()
+    Filter::parse([argument], &MessageTypes::new()).expect_err(argument).clone()
 }
 
 fn job<'a>(namespace: &'a str, id: &'a str, parent: &'a str, status: &'a str) -> JobFact<'a> {

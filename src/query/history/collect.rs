@@ -257,7 +257,9 @@ impl Subscriber for ActHistory<'_> {
         self.shortfalls.entry(&entry);
         self.reader.entry(entry);
         if self.reader.scope >= Scope::Job {
-            entry.net.deployments.iter().filter_map(|row| row.after).for_each(|after| self.causes.deployment(after));
+            for after in entry.net.deployments.iter().filter_map(|row| row.after) {
+                self.causes.deployment(after);
+            }
         }
         self.collect_entry(entry.record.data);
         if let Some(mut revisions) = self.revisions.take() {

@@ -61,7 +61,7 @@ impl ErrorWords {
         let subject = words(subject);
         let is_name = |word: &String| self.is_name(word) || other.is_name(word) || subject.contains(word);
         let [own, others] = [self, other].map(|error| {
-            Vec::from_iter(error.significant.iter().filter(|word| !is_name(word) && *word != "default").cloned())
+            error.significant.iter().filter(|word| !is_name(word) && *word != "default").cloned().collect::<Vec<_>>()
         });
         let shared = self.significant.iter().filter(|word| other.has(word)).count();
         others.len() >= 2
@@ -142,7 +142,7 @@ mod tests {
 
     #[test]
     fn an_operation_has_the_words_of_its_request_type() {
-        let sorted = |name| std::collections::BTreeSet::from_iter(operation_words(name));
+        let sorted = |name| operation_words(name).into_iter().collect::<std::collections::BTreeSet<_>>();
         for (logged, request) in [
             ("DeleteACLRolesByID", "ACLRolesDeleteByIDRequestType"),
             ("DeleteNamespaces", "NamespaceDeleteRequestType"),

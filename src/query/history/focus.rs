@@ -39,10 +39,13 @@ impl JobFocus {
             let eval = earlier.max_by_key(|eval| (eval.indexes.create, &eval.id)).unwrap_or(blocked);
             return Some(JobFocus { id: eval.id.clone(), role: "the evaluation that could not place it" });
         }
-        let candidates = Vec::from_iter(state.allocs_of(key).map(|alloc| {
-            // If the row cannot be read, the statuses alone decide.
-            Candidate::new(alloc, &StateRow::Alloc(alloc.clone()).build(bodies).unwrap_or(Row::Null), job)
-        }));
+        let candidates: Vec<_> = state
+            .allocs_of(key)
+            .map(|alloc| {
+                // If the row cannot be read, the statuses alone decide.
+                Candidate::new(alloc, &StateRow::Alloc(alloc.clone()).build(bodies).unwrap_or(Row::Null), job)
+            })
+            .collect();
         let mut last_placed = BTreeMap::new();
         for Candidate { alloc, slot, .. } in &candidates {
             let last = last_placed.entry(slot).or_insert(alloc.indexes.create);

@@ -74,7 +74,8 @@ fn blank(action: &mut Action) -> Option<ActInstance> {
         Action::Summary(_, ActSummary::Restarted(restart)) => {
             restart.id.clear();
             restart.steps.clear();
-            (restart.nanos, restart.record) = (None, None);
+            restart.nanos = None;
+            restart.record = None;
             None
         }
         _ => None,
@@ -169,7 +170,8 @@ fn blank_deployment(action: &mut DeploymentAction) {
 }
 
 fn blank_shortfall(shortfall: &mut ShortfallSummary) -> Option<ActInstance> {
-    (shortfall.times, shortfall.has_varied) = (0, false);
+    shortfall.times = 0;
+    shortfall.has_varied = false;
     if let ShortfallCourse::Lasted { nanos: Some(nanos) } = &mut shortfall.course {
         *nanos = length_class(*nanos / 1_000_000_000);
     }

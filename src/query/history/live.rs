@@ -30,7 +30,8 @@ pub(super) struct Announced {
 impl ActHistory<'_> {
     /// For a store that can replace what it has saved. `state` is that of the replay.
     pub(crate) fn drain_stretches(&mut self, state: &State) -> DrainedStretches {
-        let (mut open, mut settled) = (self.stretches(), Vec::new());
+        let mut open = self.stretches();
+        let mut settled = Vec::new();
         if self.forget_settled(state) {
             settled = std::mem::replace(&mut open, self.stretches());
             let mut by_entry: HashMap<Index, Vec<&SummedUp>> = HashMap::new();

@@ -73,7 +73,7 @@ impl OperationList {
         };
         match (&operation.kind, &operation.sender) {
             (OperationKind::NodeReplacement { .. }, _) | (OperationKind::NodeUpgrade { .. }, None) => {
-                event.by = Sender::Client.to_string()
+                event.by = Sender::Client.to_string();
             }
             (_, Some(sender)) => {
                 event.by.clone_from(&sender.name);
@@ -82,7 +82,8 @@ impl OperationList {
             _ => {}
         }
         if let OperationKind::Dispatches { parent } = &operation.kind {
-            (event.namespace, event.job) = (parent.namespace.to_string(), parent.id.to_string());
+            event.namespace = parent.namespace.to_string();
+            event.job = parent.id.to_string();
         }
         event
     }

@@ -100,7 +100,8 @@ impl PanicClue {
 fn byte_list(text: &str) -> (Vec<u8>, bool) {
     // A terminal can wrap the line anywhere.
     let text: String = text.split_whitespace().collect();
-    let (mut bytes, mut rest) = (Vec::new(), text.as_str());
+    let mut bytes = Vec::new();
+    let mut rest = text.as_str();
     while let Some(number) = rest.strip_prefix("0x") {
         let (digits, after) = number.split_at(number.find(|c: char| !c.is_ascii_hexdigit()).unwrap_or(number.len()));
         let Ok(byte) = u8::from_str_radix(digits, 16) else { break };

@@ -29,7 +29,8 @@ impl SummedUp {
 
     /// A stretch that begins with the entry that ends another does not overlap it.
     pub fn overlaps(&self, other: &SummedUp) -> bool {
-        let (first, other_first) = (self.act.index(), other.act.index());
+        let first = self.act.index();
+        let other_first = other.act.index();
         first == other_first || (first < other.last && other_first < self.last)
     }
 
@@ -88,7 +89,8 @@ impl SummedUp {
         let (Action::Summary(_, first), Action::Summary(_, second)) = (&mut whole.act.action, &later.act.action) else {
             return whole;
         };
-        let (delay, ends_later) = (nanos_between(&earlier.act, &later.act), later.last > earlier.last);
+        let delay = nanos_between(&earlier.act, &later.act);
+        let ends_later = later.last > earlier.last;
         match (first, second) {
             (ActSummary::Restarted(first), ActSummary::Restarted(second)) => {
                 first.add_steps(second);
@@ -158,7 +160,7 @@ impl RestartSummary {
 
     fn add_steps(&mut self, later: &RestartSummary) {
         // Clients send their task events again, so a later replay can find a step twice.
-        let new_steps = Vec::from_iter(later.steps.iter().filter(|step| !self.has_restarted(&step.object)).cloned());
+        let new_steps: Vec<_> = later.steps.iter().filter(|step| !self.has_restarted(&step.object)).cloned().collect();
         if new_steps.is_empty() {
             return;
         }
@@ -198,7 +200,7 @@ impl RestartSummary {
     /// `delay` is the time between the starts of the two parts, in nanoseconds.
     fn take_ending(&mut self, later: &RestartSummary, delay: Option<i64>) {
         if let Some((RecordWrites { entries, .. }, later)) = self.record.as_mut().zip(later.record.as_ref()) {
-            entries.extend(Vec::from_iter(later.entries.iter().filter(|entry| !entries.contains(entry))));
+            entries.extend(later.entries.iter().filter(|entry| !entries.contains(entry)).collect::<Vec<_>>());
         }
         self.nanos = later.nanos.zip(delay).map(|(nanos, delay)| nanos.saturating_add(delay));
         // The later replay takes the allocations of the earlier part for ones that are still due, or were left out.
@@ -218,8 +220,10 @@ impl ShortfallSummary {
     fn append(&mut self, later: &ShortfallSummary, delay: Option<i64>) {
         self.has_varied |= later.has_varied || later.least != self.least;
         if is_worse(later.least, self.least) {
-            (self.least, self.group) = (later.least, later.group.clone());
-            (self.unknown, self.counts_working) = (later.unknown, later.counts_working);
+            self.least = later.least;
+            self.group = later.group.clone();
+            self.unknown = later.unknown;
+            self.counts_working = later.counts_working;
         }
         self.times = self.times.max(later.times);
         self.course = later.course;

@@ -110,7 +110,8 @@ impl SummaryRevisions {
 
     /// `history` has heard the entry.
     pub fn entry(&mut self, entry: &Replayed<'_>, history: &mut ActHistory<'_>) {
-        let (net, now) = (entry.net, history.restarts.now());
+        let net = entry.net;
+        let now = history.restarts.now();
         if std::mem::take(&mut history.reader.has_renamed_node) {
             self.reopen_shortfalls();
         }
@@ -137,7 +138,9 @@ impl SummaryRevisions {
         if matches!(entry.message, Some(Ok(Message::VarApplyState(_)))) {
             jobs.extend(history.restarts.restarted_jobs().cloned());
         }
-        jobs.into_iter().for_each(|job| self.revise(job, now.index, history));
+        for job in jobs {
+            self.revise(job, now.index, history);
+        }
     }
 
     fn revise(&mut self, job: JobKey, at: Index, history: &mut ActHistory<'_>) {

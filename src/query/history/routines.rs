@@ -36,12 +36,15 @@ struct TableLine {
 
 /// Joins the series of routine acts. Each act is in exactly one of `all_series`.
 pub(super) fn fold_routines(all_series: Vec<RepeatSeries>, acts: &[Act], patterns: &ActPatterns<'_>) -> FoldedRoutines {
-    let breaks = Vec::from_iter((0..acts.len()).filter(|&position| ends_every_period(&acts[position])));
-    let mut lines = Vec::from_iter(all_series.into_iter().map(|series| {
-        let first = series[0];
-        let breaks_before = breaks.partition_point(|&position| position <= first);
-        TableLine { object: object_of(&acts[first], breaks_before), pattern: patterns.at(first), series }
-    }));
+    let breaks: Vec<_> = (0..acts.len()).filter(|&position| ends_every_period(&acts[position])).collect();
+    let mut lines: Vec<_> = all_series
+        .into_iter()
+        .map(|series| {
+            let first = series[0];
+            let breaks_before = breaks.partition_point(|&position| position <= first);
+            TableLine { object: object_of(&acts[first], breaks_before), pattern: patterns.at(first), series }
+        })
+        .collect();
     lines.sort_unstable_by_key(|line| (line.object, line.series[0]));
     let mut folded = FoldedRoutines::default();
     for of_object in lines.chunk_by(|a, b| a.object == b.object) {

@@ -77,7 +77,11 @@ impl<'t> Search<'t> {
     fn run(mut self, haystack: Haystack<'_>) -> Result<Self, Error> {
         match haystack {
             Haystack::Log(replay) => self.log(replay)?,
-            Haystack::Ledger(events) => events.iter().for_each(|event| self.act(&Act::of_event(event.clone()))),
+            Haystack::Ledger(events) => {
+                for event in events {
+                    self.act(&Act::of_event(event.clone()));
+                }
+            }
         }
         Ok(self)
     }
@@ -116,7 +120,9 @@ impl<'t> Search<'t> {
                 self.state(replay.again(Some(*index))?.0.state(), &bodies)?;
             }
         }
-        senders.owners().for_each(|owner| self.token(&owner.accessor, &owner.name));
+        for owner in senders.owners() {
+            self.token(&owner.accessor, &owner.name);
+        }
         Ok(())
     }
 
@@ -136,14 +142,22 @@ impl<'t> Search<'t> {
 
     fn state(&mut self, state: &State, bodies: &LogBodies<'_>) -> Result<(), Error> {
         self.roster.add_state(state);
-        state.jobs().for_each(|job| self.job(&job.key.namespace, &job.key.id));
+        for job in state.jobs() {
+            self.job(&job.key.namespace, &job.key.id);
+        }
         // A printed state can have the summaries without their jobs.
         for (job, _) in state.summaries().filter(|(job, _)| state.job(job).is_none()) {
             self.job(&job.namespace, &job.id);
         }
-        state.allocs().for_each(|alloc| self.id(&alloc.id.to_string(), Subject::Alloc));
-        state.evals().for_each(|eval| self.id(&eval.id.to_string(), Subject::Eval));
-        state.deployments().for_each(|deployment| self.id(&deployment.id.to_string(), Subject::Deployment));
+        for alloc in state.allocs() {
+            self.id(&alloc.id.to_string(), Subject::Alloc);
+        }
+        for eval in state.evals() {
+            self.id(&eval.id.to_string(), Subject::Eval);
+        }
+        for deployment in state.deployments() {
+            self.id(&deployment.id.to_string(), Subject::Deployment);
+        }
         for node in state.nodes() {
             let body = bodies.body(node.origin)?;
             let name = senders::text_at(&body.bytes, body.offset as u64, b"Name").unwrap_or_default();
@@ -162,16 +176,24 @@ impl<'t> Search<'t> {
         for JobFact { namespace, job, .. } in &facts.jobs {
             self.job(namespace.as_deref().unwrap_or_default(), job.as_deref().unwrap_or_default());
         }
-        facts.allocs.iter().for_each(|id| self.id(id, Subject::Alloc));
-        facts.evals.iter().for_each(|id| self.id(id, Subject::Eval));
-        facts.deployments.iter().for_each(|id| self.id(id, Subject::Deployment));
+        for id in &facts.allocs {
+            self.id(id, Subject::Alloc);
+        }
+        for id in &facts.evals {
+            self.id(id, Subject::Eval);
+        }
+        for id in &facts.deployments {
+            self.id(id, Subject::Deployment);
+        }
         // Most entries carry an evaluation and none of the following, so they are not decoded again.
         let is_job = facts.kind == EntryType::Command(JOB_REGISTER);
         let Some(message) = (facts.evals.is_empty() || is_job).then(|| decode(record)).flatten() else { return };
         if let Message::JobRegister(register) = &message {
             self.roster.add_registration(register);
             let tasks = register.job.iter().flat_map(|job| &job.groups).flat_map(|group| &group.csi_tasks.0);
-            tasks.for_each(|task| self.object(ClusterObject::plugin(&task.id)));
+            for task in tasks {
+                self.object(ClusterObject::plugin(&task.id));
+            }
         }
         if let Message::NodeRegister(register) = &message
             && let Some(node) = &register.node
@@ -179,7 +201,9 @@ impl<'t> Search<'t> {
             self.node(&node.id, &senders::text_at(record.data, node.at, b"Name").unwrap_or_default());
             self.object(ClusterObject::pool(&node.node_pool));
             let plugins = node.csi_controllers.0.iter().chain(&node.csi_nodes.0);
-            plugins.for_each(|(id, _)| self.object(ClusterObject::plugin(id)));
+            for (id, _) in plugins {
+                self.object(ClusterObject::plugin(id));
+            }
         }
         for write in object::writes(&message, record.index) {
             self.object(ClusterObject::new(write.id.kind, &write.id.key, write.row(bodies).as_ref()));
@@ -271,9 +295,10 @@ impl<'t> Search<'t> {
             return;
         }
         self.suggest(name);
-        let fit = match [name, &*key.id].iter().any(|name| self.is_named(kind.prefix(), &key.namespace, name)) {
-            true => Some(Fit::WholeObject),
-            false => self.id_fit(&key.id).map(|_| Fit::BeginningOfObject),
+        let fit = if [name, &*key.id].iter().any(|name| self.is_named(kind.prefix(), &key.namespace, name)) {
+            Some(Fit::WholeObject)
+        } else {
+            self.id_fit(&key.id).map(|_| Fit::BeginningOfObject)
         };
         self.add(fit, || Subject::Object(object));
     }
@@ -357,7 +382,7 @@ impl<'t> Search<'t> {
                 Ok(Subject::Token(String::new(), name.clone()))
             }
             _ if self.names_several_jobs() && found.iter().all(|subject| matches!(subject, Subject::Job(_))) => {
-                let names = first_few(&Vec::from_iter(self.wholly_named_jobs().map(unambiguous_name)));
+                let names = first_few(&self.wholly_named_jobs().map(unambiguous_name).collect::<Vec<_>>());
                 Err(Error::Usage(format!("several jobs have the name `{text}`; give one of {names}")))
             }
             _ => {

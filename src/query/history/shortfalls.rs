@@ -82,7 +82,8 @@ impl ShortfallLine {
 
     /// Returns the line with its length up to `now`, or `None` if the shortfall is only an ordinary start.
     fn listed(&self, now: Stamp) -> Option<Self> {
-        let (from, end) = (mark(self.from), mark(self.until.unwrap_or(now)));
+        let from = mark(self.from);
+        let end = mark(self.until.unwrap_or(now));
         let is_notable = self.loss.is_some() || end.elapsed(from) > Some(TIME_TO_START);
         is_notable.then(|| ShortfallLine { lasted: end.since(from).map(|nanos| nanos.max(0)), ..self.clone() })
     }
@@ -99,7 +100,8 @@ impl ShortfallLine {
         let is_unbroken = last.until == Some(self.from);
         last.has_varied |=
             self.has_varied || !is_unbroken || !self.fewest.capacity().is_same_known_count(last.fewest.capacity());
-        (last.until, last.times) = (self.until, last.times + usize::from(!is_unbroken));
+        last.until = self.until;
+        last.times += usize::from(!is_unbroken);
         last.lasted = Some(last.lasted.unwrap_or(0).saturating_add(self.lasted.unwrap_or(0)));
         if self.fewest.is_worse_than(&last.fewest) {
             last.fewest = self.fewest;
@@ -177,7 +179,8 @@ impl<'b> Shortfalls<'b> {
         if is_new && (!accepts_new || shortfall.from.index != self.now.index) {
             return;
         }
-        let (from, until) = (known.map_or(self.now, |known| known.from), shortfall.until.map(|_| self.now));
+        let from = known.map_or(self.now, |known| known.from);
+        let until = shortfall.until.map(|_| self.now);
         let line = ShortfallLine::of(shortfall, from, until);
         if is_new || until.is_some() {
             self.add_edge(job, &line);
@@ -209,22 +212,26 @@ impl<'b> Shortfalls<'b> {
                 && one.from.index > self.loaded
                 && one.from.index >= settled
         });
-        let (stamps, now) =
-            (|one: &Shortfall| (self.stamp(one.from), one.until.map(|until| self.stamp(until))), self.now);
-        let new = Vec::from_iter(shortfalls.into_iter().rev().map(|one| {
-            let (from, until) = stamps(&one);
-            ShortfallLine::of(one, from, until)
-        }));
+        let stamps = |one: &Shortfall| (self.stamp(one.from), one.until.map(|until| self.stamp(until)));
+        let now = self.now;
+        let new: Vec<_> = shortfalls
+            .into_iter()
+            .rev()
+            .map(|one| {
+                let (from, until) = stamps(&one);
+                ShortfallLine::of(one, from, until)
+            })
+            .collect();
         // A correction can also join a line to the one before it.
         if let Some(first) = new.first() {
             lines.recent.retain(|line| line.until.is_some_and(|until| until.index <= first.from.index));
         }
         match new.last() {
             Some(last) if last.until.is_none() && !was_short => {
-                self.add_edge(&job, &ShortfallLine { from: now, ..last.clone() })
+                self.add_edge(&job, &ShortfallLine { from: now, ..last.clone() });
             }
             Some(last) if last.until.is_some() && was_short => {
-                self.add_edge(&job, &ShortfallLine { until: Some(now), ..last.clone() })
+                self.add_edge(&job, &ShortfallLine { until: Some(now), ..last.clone() });
             }
             _ => {}
         }

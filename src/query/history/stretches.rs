@@ -166,7 +166,8 @@ impl Causes {
 
     /// Keeps what can explain a later stretch, or one that the collector still has.
     pub fn forget_unused(&mut self, collector: &Collector, shortfalls: &[(JobKey, ShortfallLine)], state: &State) {
-        let (allocs, writes) = (collector.restarted_allocs(), collector.driver_writes());
+        let allocs = collector.restarted_allocs();
+        let writes = collector.driver_writes();
         self.interruptions.retain(|alloc, _| allocs.contains(alloc));
         self.variable_writers.keep_only(&writes);
         self.drains.retain(|node, drains| {

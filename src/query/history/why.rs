@@ -191,7 +191,9 @@ pub fn events<'b>(entry: Replayed<'_>, bodies: &'b dyn Bodies, senders: &mut Sen
     let mut reader = ActReader::new(bodies, Scope::Object);
     let placed_on = entry.net.allocs.iter().filter_map(|row| Some(row.after?.node_id.clone()));
     for id in carried::facts(entry.record).0.nodes.iter().map(|id| Id::new(id)).chain(placed_on) {
-        entry.state.node(&id).into_iter().for_each(|node| reader.learn_node(node));
+        if let Some(node) = entry.state.node(&id) {
+            reader.learn_node(node);
+        }
     }
     std::mem::swap(&mut reader.senders, senders);
     reader.entry(entry);

@@ -106,7 +106,8 @@ impl BusyTally {
         }
         let facts = carried::facts(record).0;
         for job in &facts.jobs {
-            let (namespace, id) = (job.namespace.as_deref(), job.job.as_deref());
+            let namespace = job.namespace.as_deref();
+            let id = job.job.as_deref();
             named.entry(("job", family(namespace.unwrap_or_default(), id.unwrap_or_default()))).or_default();
         }
         self.follow_allocs(record);
@@ -130,13 +131,14 @@ impl BusyTally {
         for kind in ["job", "node", "trigger"] {
             let mut rows: Vec<_> = self.names.iter().filter(|((k, _), _)| *k == kind).collect();
             rows.sort_by_key(|(_, busy)| Reverse((busy.evaluations, busy.bytes)));
-            let most_evaluated = Vec::from_iter(rows.iter().take(LISTED).map(|(key, _)| *key));
+            let most_evaluated: Vec<_> = rows.iter().take(LISTED).map(|(key, _)| *key).collect();
             rows.sort_by_key(|(_, busy)| Reverse(busy.bytes));
             let mut smaller = rows.split_off(LISTED.min(rows.len()));
             smaller.retain(|(key, _)| most_evaluated.contains(key));
             all.extend(rows.into_iter().chain(smaller).map(|((kind, name), busy)| {
                 let (since, time) = busy.entries.get(busy.entries.len() / 10).copied().unwrap_or_default();
-                let (evaluations, bytes) = (busy.evaluations, busy.bytes);
+                let evaluations = busy.evaluations;
+                let bytes = busy.bytes;
                 BusyName { kind, name: name.to_string(), evaluations, bytes, since, time, entries: Vec::new() }
             }));
         }

@@ -97,7 +97,8 @@ impl ChangeLine {
 
     /// TableName, row, change, field, before and after.
     pub fn texts(&self) -> [String; 6] {
-        let (table, row) = (self.id.table.name().to_owned(), self.id.to_string());
+        let table = self.id.table.name().to_owned();
+        let row = self.id.to_string();
         [table, row, self.change.to_owned(), self.field_text(), self.before_text(), self.after_text()]
     }
 

@@ -63,7 +63,8 @@ type ClaimNotes = HashMap<(RowKey, Id), ClaimNote>;
 
 /// The holders of the wanted CSI and host volumes, in the state that `replay` has reached.
 pub fn held_volumes(replay: &Replay, is_wanted: impl Fn(TableName, &RowKey) -> bool) -> Result<Vec<HeldVolume>, Error> {
-    let (state, bodies) = (replay.state(), LogBodies::of(&replay.evidence));
+    let state = replay.state();
+    let bodies = LogBodies::of(&replay.evidence);
     let rows = state.rows(TableName::CsiVolumes).filter(|(key, _)| is_wanted(TableName::CsiVolumes, key));
     let mut volumes: Vec<_> = rows.filter_map(|(key, row)| Some((key, row.volume()?, row.origin))).collect();
     volumes.retain(|(_, volume, _)| !holders(volume).is_empty());
@@ -183,7 +184,8 @@ fn note_requests(record: &Record<'_>, notes: &mut ClaimNotes) {
 fn note_stored(key: &RowKey, origin: Origin, bodies: &dyn Bodies, notes: &mut ClaimNotes) -> Result<(), Error> {
     let (Source::Entry(at) | Source::Snapshot(at)) = origin.source;
     let body = bodies.body(origin)?;
-    let (mut taken, mut past) = (Vec::new(), Vec::new());
+    let mut taken = Vec::new();
+    let mut past = Vec::new();
     // The replay has decoded the rest of the value. A list that cannot be read only leaves the nodes unknown.
     let _ = Reader::at(&body.bytes, body.offset).fields(|field, reader| {
         let claims = match field {

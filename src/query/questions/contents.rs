@@ -102,7 +102,8 @@ impl SnapshotContents {
         let mut jobs: BTreeMap<JobKey, JobSize> = BTreeMap::new();
         let damage = snapshot.records(&mut |record| {
             // Nomad counts the type byte too.
-            let (number, bytes) = (record.kind, record.value.len() as u64 + 1);
+            let number = record.kind;
+            let bytes = record.value.len() as u64 + 1;
             let table = tables.entry(number).or_default();
             table.records += 1;
             table.bytes += bytes;

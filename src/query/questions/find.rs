@@ -60,7 +60,9 @@ impl<'f> Finder<'f> {
             Reach::Keys(names) => (names.iter().map(table).collect::<Result<_, _>>()?, false),
             Reach::Everything => (TableName::ALL.to_vec(), false),
         };
-        let (rows, begun, known) = (BTreeMap::new(), false, changes.then(BTreeMap::new));
+        let rows = BTreeMap::new();
+        let begun = false;
+        let known = changes.then(BTreeMap::new);
         Ok(Finder {
             program,
             bodies,

@@ -32,14 +32,14 @@ impl ClusterChange {
         if evidence.window.store == StoreKind::Snapshot || own_snapshots(evidence).count() < 2 {
             return Ok(changes);
         }
-        let found = Vec::from_iter(own_snapshots(evidence).filter_map(|one| Some((one, one.cluster_id()?))));
+        let found: Vec<_> = own_snapshots(evidence).filter_map(|one| Some((one, one.cluster_id()?))).collect();
         if found.iter().zip(found.iter().skip(1)).all(|((_, older), (_, newer))| older == newer) {
             return Ok(changes);
         }
         // A damaged byte can change an ID too.
         let intact = found.into_iter().filter(|(snapshot, _)| snapshot.is_usable());
-        let clusters =
-            Vec::from_iter(intact.map(|(snapshot, id)| SnapshotCluster { index: snapshot.info().index, id }));
+        let clusters: Vec<_> =
+            intact.map(|(snapshot, id)| SnapshotCluster { index: snapshot.info().index, id }).collect();
         for (older, newer) in clusters.iter().zip(clusters.iter().skip(1)) {
             if older.id == newer.id {
                 continue;
@@ -121,7 +121,7 @@ impl UnlistedServer {
 impl fmt::Display for UnlistedServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let KnownServers { index, servers, .. } = &self.configuration;
-        let servers = Vec::from_iter(servers.iter().map(|server| format!("{} at {}", server.id, server.address)));
+        let servers: Vec<_> = servers.iter().map(|server| format!("{} at {}", server.id, server.address)).collect();
         write!(
             f,
             "this server is not a voter: its node-id is {}, but the newest raft configuration (entry {index}) lists \

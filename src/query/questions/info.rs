@@ -136,7 +136,9 @@ impl LogTally {
         self.bytes += bytes;
         let known = self.types.iter().position(|count| (count.kind, count.number) == (record.kind, number));
         let known = known.unwrap_or_else(|| {
-            let (name, first_index, last_index) = (name(), record.index, record.index);
+            let name = name();
+            let first_index = record.index;
+            let last_index = record.index;
             let (entries, bytes, largest) = Default::default();
             let kind = record.kind;
             let enterprise = is_enterprise_entry(record, names);
@@ -318,7 +320,10 @@ impl SnapshotCheck {
             Integrity::NoChecksum => ("none", None),
             Integrity::Bad(why) => ("bad", Some(why.clone())),
         };
-        let (path, index, term, size) = (info.path.clone(), info.index, info.term, info.size);
+        let path = info.path.clone();
+        let index = info.index;
+        let term = info.term;
+        let size = info.size;
         SnapshotCheck { path, index, term, size, checksum, problem }
     }
 }

@@ -78,9 +78,10 @@ impl Parting {
             let mut changed = Vec::new();
             for (side, replay) in replays.iter_mut().enumerate().filter(|(_, r)| r.reached.stopped_by.is_none()) {
                 let mut gatherer = Gatherer { tables, types, with_base, changed: Vec::new() };
-                match to == last {
-                    true => replay.run(&mut [&mut gatherer])?,
-                    false => replay.run_to(to, &mut [&mut gatherer])?,
+                if to == last {
+                    replay.run(&mut [&mut gatherer])?;
+                } else {
+                    replay.run_to(to, &mut [&mut gatherer])?;
                 }
                 changed.extend(gatherer.changed.into_iter().map(|changed| (side, changed)));
             }

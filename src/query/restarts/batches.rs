@@ -45,7 +45,8 @@ pub(super) fn in_place(signals: &[Signal], clocks: &Clocks, rough: bool) -> Vec<
     let mut sorted: Vec<(&Signal, i64)> = signals.iter().map(|s| (s, s.time(clocks))).collect();
     sorted.sort_by_key(|(signal, time)| (*time, signal.member.asked.index));
     let mut batches: Vec<Vec<&Signal>> = Vec::new();
-    let (mut last, mut ended) = (i64::MIN, i64::MIN);
+    let mut last = i64::MIN;
+    let mut ended = i64::MIN;
     for (signal, time) in sorted {
         let is_same = |s: &&Signal| s.member.alloc == signal.member.alloc && s.task == signal.task;
         let together = time < ended || time.saturating_sub(last) <= if rough { TOGETHER } else { AT_ONCE.0 };
@@ -73,7 +74,8 @@ pub(super) fn signaled(signals: &[&Signal], clocks: &Clocks) -> Batch {
     for signal in signals {
         let moment = |at| clocks.moment(&signal.node, at);
         let member = &signal.member;
-        let (down, back) = (member.down.map(moment), member.back.map(moment));
+        let down = member.down.map(moment);
+        let back = member.back.map(moment);
         match members.iter_mut().find(|m| m.alloc == member.alloc) {
             Some(known) => {
                 known.down = later(known.down, down);
@@ -96,7 +98,8 @@ fn later(one: Option<Moment>, other: Option<Moment>) -> Option<Moment> {
 /// not together with the others, begins a batch of its own all the same. The second list has stops that somebody else
 /// sent while a batch was on its way down.
 pub(super) fn reschedule(stops: &[Stop]) -> (Vec<Batch>, Vec<Batch>) {
-    let (mut batches, mut apart): (Vec<Vec<&Stop>>, _) = (Vec::new(), Vec::new());
+    let mut batches: Vec<Vec<&Stop>> = Vec::new();
+    let mut apart = Vec::new();
     for stop in stops {
         let open = batches.last().map(Vec::as_slice).unwrap_or_default();
         let asked = stop.member.asked;

@@ -88,7 +88,8 @@ impl Collector {
 
     /// The restarts so far. `min_running` asks for the time below a threshold.
     pub fn finish(&self, min_running: Option<Amount>) -> FoundRestarts {
-        let (mut restarts, mut singles) = (Vec::new(), Vec::new());
+        let mut restarts = Vec::new();
+        let mut singles = Vec::new();
         for (job, traces) in &self.jobs {
             let bench = self.bench(job, min_running);
             let runs = self.judge_job(&bench, traces, &mut restarts);
@@ -102,8 +103,8 @@ impl Collector {
     /// The restarts of one job so far, or of all jobs if `job` is `None`.
     pub(crate) fn restarts_of(&self, job: Option<&JobKey>) -> Vec<Restart> {
         let jobs = match job {
-            Some(job) => Vec::from_iter(self.jobs.get_key_value(job)),
-            None => Vec::from_iter(&self.jobs),
+            Some(job) => self.jobs.get_key_value(job).into_iter().collect::<Vec<_>>(),
+            None => self.jobs.iter().collect::<Vec<_>>(),
         };
         let mut restarts = Vec::new();
         for (job, traces) in jobs {
@@ -162,7 +163,9 @@ impl Collector {
     }
 
     fn notes(&self) -> Vec<String> {
-        let (unreadable, untraced, too_old) = (self.unreadable, self.rings.lost, self.rings.too_old);
+        let unreadable = self.unreadable;
+        let untraced = self.rings.lost;
+        let too_old = self.rings.too_old;
         let lost = [
             (
                 unreadable,

@@ -99,7 +99,9 @@ impl Counts {
 
     pub(super) fn base(&mut self, state: &State, at: Moment) {
         for counts in self.jobs.values_mut() {
-            counts.groups.values_mut().for_each(|group| *group = AllocCounts::default());
+            for group in counts.groups.values_mut() {
+                *group = AllocCounts::default();
+            }
         }
         for alloc in state.allocs() {
             self.jobs.entry(alloc.job_key.clone()).or_default().step(None, Some(alloc), at);
@@ -117,7 +119,8 @@ impl Counts {
             }
         }
         for row in &entry.net.allocs {
-            let (before, after) = (row.before.map(|a| &**a), row.after.map(|a| &**a));
+            let before = row.before.map(|a| &**a);
+            let after = row.after.map(|a| &**a);
             let Some(alloc) = after.or(before) else { continue };
             let counts = self.jobs.entry(alloc.job_key.clone()).or_insert_with(|| {
                 let mut counts = JobCounts::default();
@@ -151,8 +154,12 @@ impl JobCounts {
         let group = &alloc.task_group;
         let counts = self.groups.entry(group.clone()).or_default();
         let old = *counts;
-        before.into_iter().for_each(|alloc| counts.add(alloc, -1));
-        after.into_iter().for_each(|alloc| counts.add(alloc, 1));
+        if let Some(alloc) = before {
+            counts.add(alloc, -1);
+        }
+        if let Some(alloc) = after {
+            counts.add(alloc, 1);
+        }
         if *counts != old {
             self.samples.push((group.clone(), CountSample { at, counts: *counts }));
         }
@@ -163,7 +170,7 @@ impl JobCounts {
             Some(tenure) if is_over => _ = tenure.until.get_or_insert(at.index),
             Some(tenure) if is_linked => tenure.absences.extend(tenure.until.take().map(|left| left..at.index)),
             None if is_running(alloc) && !is_over => {
-                let absences = Vec::from_iter(is_linked.then_some(Index(0)..at.index));
+                let absences: Vec<_> = is_linked.then_some(Index(0)..at.index).into_iter().collect();
                 self.tenures
                     .insert(alloc.id.clone(), Tenure { group: group.clone(), from: at.index, until: None, absences });
             }
@@ -195,8 +202,8 @@ impl JobCounts {
 
     /// Keeps the last sample of each group.
     fn forget_samples(&mut self) {
-        let last = BTreeMap::from_iter(self.samples.drain(..));
-        self.samples = Vec::from_iter(last);
+        let last: BTreeMap<_, _> = self.samples.drain(..).collect();
+        self.samples = last.into_iter().collect();
         self.samples.sort_by_key(|(_, sample)| sample.at.index);
     }
 
@@ -223,7 +230,8 @@ impl JobCounts {
     pub(super) fn running_through(&self, groups: &[Arc<str>], first: Index, last: Index) -> Vec<Id> {
         let ran = |tenure: &Tenure| tenure.from < first && tenure.lasts_through(first, last);
         let is_wanted = |id: &&Id| self.tenures.get(*id).is_some_and(|own| ran(own) && groups.contains(&own.group));
-        let mut ids = Vec::from_iter(self.ends.range(last..).flat_map(|(_, allocs)| allocs).filter(is_wanted).cloned());
+        let mut ids: Vec<_> =
+            self.ends.range(last..).flat_map(|(_, allocs)| allocs).filter(is_wanted).cloned().collect();
         ids.sort();
         ids
     }
@@ -235,7 +243,7 @@ impl JobCounts {
         let position = self.samples.partition_point(|(_, sample)| sample.at.index < *entries.start());
         let (earlier, later) = self.samples.split_at(position);
         let last_of = |wanted: &Arc<str>| earlier.iter().rposition(|(group, _)| group == wanted);
-        let opening = BTreeSet::from_iter(groups.iter().filter_map(last_of));
+        let opening: BTreeSet<_> = groups.iter().filter_map(last_of).collect();
         let within = later.iter().take_while(|(_, sample)| entries.contains(&sample.at.index));
         let samples = opening.iter().filter_map(|&position| earlier.get(position)).chain(within);
         let mut now: BTreeMap<&Arc<str>, AllocCounts> = BTreeMap::new();

@@ -66,7 +66,8 @@ impl DriverRecord {
         bench: &Bench<'_>,
     ) -> Ending<'w> {
         let shrinkage: i64 = batch.members.iter().map(|_| START_TIME_BYTES).sum();
-        let (mut last, mut batch_end) = (intent, None);
+        let mut last = intent;
+        let mut batch_end = None;
         for write in later {
             if write.size <= intent.size - shrinkage {
                 batch_end.get_or_insert(write);

@@ -140,7 +140,8 @@ impl Bench<'_> {
         }
         closed.reverse();
         let counts = count_series(self.kind, self.counts, groups, &closed, first, last_entry(&closed));
-        let lows = Vec::from_iter(closed.iter().enumerate().map(|(i, batch)| worst(batch, closed.get(i + 1), &counts)));
+        let lows: Vec<_> =
+            closed.iter().enumerate().map(|(i, batch)| worst(batch, closed.get(i + 1), &counts)).collect();
         closed.into_iter().zip(lows).map(|(batch, worst)| Batch { worst, ..batch }).collect()
     }
 

@@ -58,7 +58,8 @@ impl ListedRestart {
 
     /// What `filter` knows its sender by.
     pub fn sender_for(&self, filter: &Filter) -> Option<&str> {
-        let (name, accessor) = (self.restart.driver.by.as_deref()?, self.restart.driver.accessor.as_deref());
+        let name = self.restart.driver.by.as_deref()?;
+        let accessor = self.restart.driver.accessor.as_deref();
         filter.learn_sender(name, accessor);
         Some(accessor.unwrap_or(name))
     }

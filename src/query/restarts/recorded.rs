@@ -54,7 +54,8 @@ impl Book {
 
     /// Whether a trace at that entry is a part of this restart.
     pub(super) fn covers(&self, trace: &Member) -> bool {
-        let (alloc, at) = (&trace.alloc, trace.asked.index);
+        let alloc = &trace.alloc;
+        let at = trace.asked.index;
         let over = self.status() != RestartStatus::Running;
         let listed = self.entries.last().is_some_and(|entry| entry.restarted.contains(alloc));
         at >= self.first() && (at <= self.last() || !over) && (listed || !over)
@@ -108,7 +109,9 @@ impl Book {
             let traced = [signaled(&signals, bench.clocks).members, stopped(&stops).members].concat();
             let members = new.iter().map(|id| {
                 let trace = traced.iter().find(|m| m.alloc == **id).cloned();
-                let (alloc, group, asked) = ((*id).clone(), bench.counts.group_of(id), entry.at);
+                let alloc = (*id).clone();
+                let group = bench.counts.group_of(id);
+                let asked = entry.at;
                 trace.unwrap_or(Member { alloc, group, asked, ..Member::default() })
             });
             let members: Vec<Member> = members.collect();

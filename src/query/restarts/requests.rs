@@ -93,7 +93,9 @@ impl DriverRecord {
                 continue;
             }
             let (own, foreign) = self.sift(candidates);
-            foreign.iter().for_each(|candidate| candidate.trace.add_to(&mut others));
+            for candidate in &foreign {
+                candidate.trace.add_to(&mut others);
+            }
             runs.extend((!own.is_empty()).then(|| batched(&own, clocks)));
         }
         runs.sort_by_key(|run| run.intents.first().copied());
@@ -136,7 +138,8 @@ impl DriverRecord {
         }
         let replaces = candidates.iter().min_by_key(|c| c.lag()).is_some_and(|c| c.trace.member().is_stop);
         candidates.sort_by_key(|candidate| (candidate.asked.time, candidate.asked.index));
-        let (mut own, mut foreign): (Vec<Candidate<'t>>, _) = (Vec::new(), Vec::new());
+        let mut own: Vec<Candidate<'t>> = Vec::new();
+        let mut foreign = Vec::new();
         for candidate in candidates {
             let is_own = candidate.trace.member().is_stop == replaces
                 && least_lags.get(&target(&candidate)) == Some(&candidate.lag())
@@ -171,7 +174,8 @@ impl DriverRecord {
 }
 
 fn batched(requests: &[Candidate<'_>], clocks: &Clocks) -> DrivenRun {
-    let (mut traces, mut intents) = (RestartTraces::default(), HashMap::new());
+    let mut traces = RestartTraces::default();
+    let mut intents = HashMap::new();
     for Candidate { trace, asked, intent } in requests {
         trace.add_to(&mut traces);
         intents.entry((&trace.member().alloc, asked.index)).or_insert(intent.at.index);

@@ -79,7 +79,9 @@ impl Rings {
         self.allocs.retain(|id, tasks| {
             let Some(alloc) = state.alloc(id) else { return false };
             if settled.contains(&alloc.job_key) {
-                tasks.values_mut().for_each(|task| task.open = None);
+                for task in tasks.values_mut() {
+                    task.open = None;
+                }
             }
             true
         });
@@ -115,7 +117,8 @@ impl Rings {
                     RestartEvent::UserSignal if oldest.is_some_and(|oldest| time < oldest) => self.too_old += 1,
                     RestartEvent::UserSignal => {
                         task.open = Some(signals.len());
-                        let (id, group) = (alloc.id.clone(), alloc.task_group.clone());
+                        let id = alloc.id.clone();
+                        let group = alloc.task_group.clone();
                         let member = Member { alloc: id, group, asked: at, ..Member::default() };
                         signals.push(Signal {
                             member,
@@ -134,7 +137,8 @@ impl Rings {
             }
             // The last of the ring, not the latest by time: a clock that was set back would hide that.
             newest = newest.max(new.last().map(|(_, time)| *time));
-            (task.ring, task.restarts) = (ring, state.restarts);
+            task.ring = ring;
+            task.restarts = state.restarts;
         }
         newest
     }

@@ -37,7 +37,8 @@ impl Stops {
             return;
         }
         self.0.insert(alloc.id.clone(), (alloc.job_key.clone(), list.len()));
-        let (id, group) = (alloc.id.clone(), alloc.task_group.clone());
+        let id = alloc.id.clone();
+        let group = alloc.task_group.clone();
         let member = Member { alloc: id, group, is_stop: true, asked, ..Member::default() };
         list.push(Stop { member, node: alloc.node_id.clone(), system });
     }

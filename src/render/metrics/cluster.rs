@@ -17,8 +17,8 @@ const NAMES: usize = 10;
 pub(super) fn add(families: &mut Families, observation: &Observation, limit: usize) {
     let report = &observation.report;
     let mut incidents = report.incidents(true);
-    let mut problems = Vec::from_iter(report.problems.iter().filter(|problem| problem.open));
-    let mut jobs = Vec::from_iter(observation.replayed.iter().flat_map(|replayed| &replayed.jobs));
+    let mut problems: Vec<_> = report.problems.iter().filter(|problem| problem.open).collect();
+    let mut jobs: Vec<_> = observation.replayed.iter().flat_map(|replayed| &replayed.jobs).collect();
     jobs.sort_by_key(|(key, job)| (std::cmp::Reverse(job.state), key));
     let is_of = |severity| move |incident: &&Incident<'_>| worst(incident) == severity;
     let totals = [ProblemSeverity::Error, ProblemSeverity::Warning].map(|severity| {
@@ -84,7 +84,7 @@ fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &D
     let described = incidents.iter().map(|incident| {
         let first = incident.problems.first();
         let text = first.filter(|_| !incident.is_whole && incident.problems.len() == 1).map(|problem| &*problem.text);
-        let mut names = Vec::from_iter(incident.problems.iter().map(|problem| problem.object_name()));
+        let mut names: Vec<_> = incident.problems.iter().map(|problem| problem.object_name()).collect();
         let mut seen = HashSet::new();
         names.retain(|name| seen.insert(name.clone()));
         // The rules of 0.3.0 print `cause` as the cause, so a suspect and its sender stay out of the released labels.
@@ -96,9 +96,9 @@ fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &D
         view.headline.time_of_count = None;
         // Without an explanation, the rules would take the series for one of 0.3.0.
         let attributions = if view.attributions.is_empty() { incident.attributions() } else { view.attributions };
-        let explanation = Vec::from_iter(attributions.iter().map(|one| one.words(None).sentence)).join(". ");
+        let explanation = attributions.iter().map(|one| one.words(None).sentence).collect::<Vec<_>>().join(". ");
         let repair = if let [only] = view.repairs[..] { Some(only) } else { None };
-        let hints = Vec::from_iter(view.hints.iter().map(ToString::to_string)).join(" ");
+        let hints = view.hints.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
         of(incident, 1.0)
             .text("text", text.unwrap_or(incident.text))
             .text("headline", &view.headline.to_string())
@@ -142,7 +142,7 @@ fn add_problems(families: &mut Families, problems: &[&Problem]) {
 /// only to the one in which it began first, so that the other incident gets a page of its own.
 fn add_errors(families: &mut Families, problems: &[&Problem], incidents: &[Incident<'_>]) {
     let pages: HashMap<_, _> = incidents.iter().map(|incident| (incident.id, incident.page)).collect();
-    let mut errors = Vec::from_iter(problems.iter().filter(|problem| problem.is_open_error()));
+    let mut errors: Vec<_> = problems.iter().filter(|problem| problem.is_open_error()).collect();
     errors.sort_by_key(|problem| (problem.since.index, &problem.id));
     let mut series = BTreeMap::new();
     for problem in errors {
@@ -163,7 +163,8 @@ fn add_errors(families: &mut Families, problems: &[&Problem], incidents: &[Incid
 fn add_jobs(families: &mut Families, jobs: &[&(JobKey, JobAvailability)]) {
     // An ID with a control character can look like another once it is escaped, and no series may appear twice.
     let mut seen = HashSet::new();
-    let jobs = Vec::from_iter(jobs.iter().filter(|(key, _)| seen.insert((visible(&key.namespace), visible(&key.id)))));
+    let jobs: Vec<_> =
+        jobs.iter().filter(|(key, _)| seen.insert((visible(&key.namespace), visible(&key.id)))).collect();
     // Prometheus gives each target a `job` label of its own.
     let series = |number: fn(&JobAvailability) -> i64| {
         jobs.iter().map(move |(key, job)| {

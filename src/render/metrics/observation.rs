@@ -41,7 +41,8 @@ pub(super) struct ReplayObservation {
 impl Observation {
     /// `report` has passed the `filter` already, which here chooses the jobs.
     pub fn of_replay(report: DoctorReport, doctor: &Doctor<'_>, replay: &Replay, filter: &Filter) -> Self {
-        let (state, reached) = (replay.state(), &replay.reached);
+        let state = replay.state();
+        let reached = &replay.reached;
         let is_wanted = |key: &JobKey| {
             let mut facts = Facts::of(reached.index, reached.term, EntryType::Snapshot);
             let [namespace, job] = [&key.namespace, &key.id].map(|text| Some(Cow::Borrowed(&**text)));
@@ -75,7 +76,8 @@ impl Observation {
 
     /// For a log without entries.
     pub fn of_nothing(report: DoctorReport) -> Self {
-        let (cluster_id, last_entry_time) = (String::new(), report.at.time);
+        let cluster_id = String::new();
+        let last_entry_time = report.at.time;
         Observation {
             cluster_id,
             report,

@@ -56,7 +56,8 @@ impl MetricsServer {
         let host = if address.starts_with(':') { "0.0.0.0" } else { "" };
         let listener = TcpListener::bind(format!("{host}{address}"))?;
         listener.set_nonblocking(true)?;
-        let (address, published) = (listener.local_addr()?, Shared::default());
+        let address = listener.local_addr()?;
+        let published = Shared::default();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let listener = {
             let _context = runtime.enter();
@@ -80,7 +81,8 @@ impl MetricsServer {
     /// After each read of the log. Without an observation, the last one still holds.
     pub fn publish(&self, observation: Option<Observation>, failed_reads: u64) {
         let mut published = self.published.lock();
-        (published.health.diagnosed, published.health.failed_reads) = (Some(Timestamp::now()), failed_reads);
+        published.health.diagnosed = Some(Timestamp::now());
+        published.health.failed_reads = failed_reads;
         let Some(mut observation) = observation else { return };
         if let Some(earlier) = published.observation.take() {
             let has_no_time = published.health.grew.is_none() && observation.last_entry_time.is_none();

@@ -133,7 +133,9 @@ impl<'w> Table<'w> {
             self.prefers_one_line = false;
         }
         if self.layout.is_none() {
-            self.columns.iter_mut().zip(&cells).for_each(|(column, cell)| column.measure(cell));
+            for (column, cell) in self.columns.iter_mut().zip(&cells) {
+                column.measure(cell);
+            }
             self.held.push(cells);
             return if self.held.len() > HELD_BACK { self.release() } else { Ok(()) };
         }

@@ -65,7 +65,7 @@ impl ReportRequest<'_> {
         let entries = entries::explain(linked, replay, &mut tracks, self.types, redactor, driver)?;
         driver.replay_to(replay, replay.range.1, &mut [&mut tracks])?;
         tracks.add_last_stretches();
-        let left_out = Vec::from_iter(tracks.finish_thinning());
+        let left_out: Vec<_> = tracks.finish_thinning().into_iter().collect();
         options.charts.check(&tracks)?;
         let reconstructed = &scope.reconstructed;
         let counted =
@@ -125,7 +125,9 @@ fn charts_of_faults(report: &AuditReport, tracks: &mut Tracks) -> Vec<Chart> {
             }
         }
     }
-    found.iter_mut().for_each(|chart| chart.findings.sort_by_key(|finding| finding.at.index));
+    for chart in &mut found {
+        chart.findings.sort_by_key(|finding| finding.at.index);
+    }
     found
 }
 

@@ -156,7 +156,8 @@ impl ReportRequest<'_> {
         let mut doubts = ledger.excerpt().map(crate::cluster::words::json_log::assumptions).unwrap_or_default();
         doubts.append(&mut diagnosis.doubts);
         let wanted = Wanted::default();
-        let (first, last) = (diagnosis.since.unwrap_or_default(), diagnosis.report.at.index);
+        let first = diagnosis.since.unwrap_or_default();
+        let last = diagnosis.report.at.index;
         let mut acts = PersonActs::new(self.filter, last);
         acts.unexamined.ranges = ledger.unexamined_ranges()?;
         acts.unexamined.is_of_ledger = true;

@@ -83,7 +83,8 @@ fn path(log: &LogView, chart: &Chart, lane: usize) -> String {
     let mut d = String::new();
     let mut last: Option<i64> = None;
     for change in &chart.changes {
-        let (x, now) = (x(change.index), value(change, lane));
+        let x = x(change.index);
+        let now = value(change, lane);
         // Writing to a String cannot fail.
         let _ = match (last, now) {
             (None, Some(now)) => write!(d, "M{x} 0V{}", now.saturating_neg()),
@@ -241,7 +242,8 @@ fn width(text: &str) -> f64 {
 fn steps(log: &LogView, number: usize, chart: &Chart, lane: &Lane, view: &ChartView) -> Markup {
     let (from, to) = view.range;
     let x = from.0.saturating_sub(log.range.0.0);
-    let (top, pad) = (lane.high as f64 + lane.pad(), lane.pad());
+    let top = lane.high as f64 + lane.pad();
+    let pad = lane.pad();
     let span = to.0.saturating_sub(from.0) + 1;
     let window = format!("{x} {:.3} {span} {:.3}", -top, lane.high.abs_diff(lane.low) as f64 + 2.0 * pad);
     let falls_below = chart.changes.iter().any(|change| value(change, lane.number).is_some_and(|n| n < 0));

@@ -20,7 +20,8 @@ type WordedFault<'f> = (&'f Fault, FaultWords);
 const ROWS: usize = 60;
 
 pub fn faults(page: &ReportPage, negatives: &NegativeChildren, explained: &EntrySet) -> Markup {
-    let (report, log) = (&page.report, &page.log);
+    let report = &page.report;
+    let log = &page.log;
     let faults = words::of_all_with(&report.faults, negatives);
     let others: Vec<&Finding> = report.findings.iter().filter(|finding| !finding.is_about_evidence()).collect();
     html! {
@@ -35,7 +36,8 @@ pub fn faults(page: &ReportPage, negatives: &NegativeChildren, explained: &Entry
 
 /// The parent jobs without a listed fault.
 pub fn other_parents(page: &ReportPage, explained: &EntrySet) -> Markup {
-    let (report, log) = (&page.report, &page.log);
+    let report = &page.report;
+    let log = &page.log;
     let is_wrong = |chart: &Chart| chart.parent.as_ref().is_some_and(|job| report.wrong_outside_filter.contains(job));
     let is_whole = report.complete && !log.others.iter().any(is_wrong) && report.lists_all_faults();
     html! {

@@ -35,14 +35,17 @@ pub fn times(log: &LogView) -> Markup {
 /// One track: `entry` and `child` hold positions in `names` (-1 for no child), `counts` three numbers for each change, or
 /// null where the parent is gone.
 pub fn track(number: usize, changes: &[CountChange]) -> Markup {
-    let (mut names, mut positions) = (Vec::new(), HashMap::new());
+    let mut names = Vec::new();
+    let mut positions = HashMap::new();
     let mut position = |name: &str| {
         *positions.entry(name.to_owned()).or_insert_with(|| {
             names.push(visible(name));
             names.len() - 1
         })
     };
-    let (mut entry, mut child, mut counts) = (Vec::new(), Vec::new(), Vec::new());
+    let mut entry = Vec::new();
+    let mut child = Vec::new();
+    let mut counts = Vec::new();
     for change in changes {
         entry.push(position(&change.entry));
         child.push(change.child.as_deref().map_or(json!(-1), |name| json!(position(name))));

@@ -39,7 +39,8 @@ pub fn of_audit(page: &ReportPage) -> Markup {
 }
 
 pub(super) fn of_problems(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'_>) -> Markup {
-    let (report, doctor) = (&page.report, &mortem.doctor);
+    let report = &page.report;
+    let doctor = &mortem.doctor;
     // A filter can select a wrong count as a problem, but not as a fault of the audit.
     let is_about_counts = mortem.is_about_counts() && report.wrong_now > 0;
     let is_unchecked = mortem.lacks_counts(report) && doctor.problems.is_empty();
@@ -145,7 +146,8 @@ fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup
 /// What is missing, and what could hide there.
 fn incomplete(page: &ReportPage) -> Markup {
     let missing: Vec<&Finding> = page.report.findings.iter().filter(|finding| finding.is_about_evidence()).collect();
-    let (evidence, range) = (&page.report.evidence, page.log.range);
+    let evidence = &page.report.evidence;
+    let range = page.log.range;
     let all = evidence.first_index.unwrap_or_default().max(Index(1))..=evidence.last_index.unwrap_or_default();
     html! {
         div.warn {

@@ -95,7 +95,7 @@ impl<'p> OverviewRow<'p> {
 
 pub fn section(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'_>) -> Markup {
     let shown = outline.shown_first(INCIDENTS);
-    let mut rows = Vec::from_iter(shown.iter().map(|one| OverviewRow::of_incident(one, outline.clock)));
+    let mut rows: Vec<_> = shown.iter().map(|one| OverviewRow::of_incident(one, outline.clock)).collect();
     if outline.has_one_incident() {
         rows.iter_mut().for_each(OverviewRow::leave_words_to_details);
     }

@@ -80,7 +80,7 @@ fn incident(
     moments: &Moments<'_>,
     room: &mut Allowance,
 ) -> Markup {
-    let mut members = Vec::from_iter(view.members());
+    let mut members: Vec<_> = view.members().collect();
     members.sort_by_key(|member| worst_first(member.problem));
     let (shown, rest) = members.split_at(members.len().min(PER_INCIDENT));
     let (folded, left_out) = room.take(rest);

@@ -214,7 +214,8 @@ impl Drawing<'_> {
     }
 
     fn bar(&self, &Bar { problem, left, width, row }: &Bar<'_>, all: &[Bar<'_>]) -> Markup {
-        let (look, top) = (look(problem), DOTS + row * ROW);
+        let look = look(problem);
+        let top = DOTS + row * ROW;
         let older = if problem.since.or_earlier || self.axis.begins_after(problem.since) { "… " } else { "" };
         let label = format!("{older}{} {}", look.sign, check_words(&problem.check));
         let letters = (label.chars().count() + 1) as f64;

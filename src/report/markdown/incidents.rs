@@ -49,7 +49,7 @@ pub(super) fn section(outline: &ReportOutline<'_>, report_title: &str, parts: us
         let more = counted(more, "more incident");
         text += &format!("\nThere is no room for {more}, {open} of them open. `raftscope doctor --all` lists them.\n");
     }
-    let drained = BTreeSet::from_iter(drains.iter().flat_map(|drain| &drain.problems).map(|problem| &problem.object));
+    let drained: BTreeSet<_> = drains.iter().flat_map(|drain| &drain.problems).map(|problem| &problem.object).collect();
     if !drained.is_empty() {
         let nodes = counted(drained.len(), "node");
         text += &format!("\nThe draining of {nodes} has ended, and is not listed as an incident.\n");
@@ -88,7 +88,7 @@ fn details(one: &NumberedIncident<'_>, told: Option<&str>, clock: ReportClock) -
     items.extend(view.ending.map(|ending| format!("**End:** {}", plain(&ending.sentence(clock.today.time)))));
     // The restarts within a crash loop would only be counted a second time.
     let is_repeated = |problem: &Problem| view.lead.is_some_and(|lead| problem.is_covered_by(lead));
-    let members = Vec::from_iter(view.members().filter(|member| !is_repeated(member.problem)).take(PROBLEMS + 1));
+    let members: Vec<_> = view.members().filter(|member| !is_repeated(member.problem)).take(PROBLEMS + 1).collect();
     match members.len() {
         0 => {}
         1..=PROBLEMS => {
@@ -104,7 +104,7 @@ fn details(one: &NumberedIncident<'_>, told: Option<&str>, clock: ReportClock) -
     if let (more @ 1.., Some(last)) = (view.hints.len().saturating_sub(HINTS), items.last_mut()) {
         *last += &format!(" `raftscope doctor --all` lists {}.", counted(more, "more hint"));
     }
-    format!("\n### {}\n\n{}", title(one), String::from_iter(items.iter().map(|item| format!("- {item}\n"))))
+    format!("\n### {}\n\n{}", title(one), items.iter().map(|item| format!("- {item}\n")).collect::<String>())
 }
 
 fn hint(hint: &ProblemHint) -> String {
@@ -138,11 +138,11 @@ fn cause(attribution: &CauseAttribution<'_>, clock: ReportClock) -> String {
 fn names(incident: &Incident<'_>) -> Vec<String> {
     let problems = incident.notable_problems().into_iter();
     let objects = problems.map(|problem| (problem.object_kind == ProblemObject::Job, problem.object_name()));
-    BTreeSet::from_iter(objects).into_iter().map(|(_, name)| name).collect()
+    objects.into_iter().collect::<BTreeSet<_>>().into_iter().map(|(_, name)| name).collect()
 }
 
 fn affected(incident: &Incident<'_>, most: usize) -> String {
-    let names = Vec::from_iter(names(incident).iter().map(|name| plain(name)));
+    let names: Vec<_> = names(incident).iter().map(|name| plain(name)).collect();
     format!("**Affected:** {}", first_of(&names, most))
 }
 
@@ -154,7 +154,7 @@ fn repair(repair: &ProblemRepair) -> String {
 }
 
 fn repairs(view: &IncidentView<'_>) -> Option<String> {
-    let commands = Vec::from_iter(view.repairs.iter().take(REPAIRS).map(|one| repair(one))).join(", ");
+    let commands = view.repairs.iter().take(REPAIRS).map(|one| repair(one)).collect::<Vec<_>>().join(", ");
     let more = match view.repairs.len().saturating_sub(REPAIRS) {
         0 => String::new(),
         more => format!("; `raftscope doctor --all` lists {}", counted(more, "more repair")),
@@ -164,15 +164,20 @@ fn repairs(view: &IncidentView<'_>) -> Option<String> {
 
 /// A nested list. A cause that several problems in a row have is spelled out for the first of them.
 fn problems(members: &[ProblemView<'_>], clock: ReportClock) -> String {
-    let (mut text, mut last_causes) = (String::new(), String::new());
+    let mut text = String::new();
+    let mut last_causes = String::new();
     for member in members {
         text += &format!("\n  - {} ({})", plain(&member.headline.to_string()), clock.span(member.period));
         text.extend(member.reason.iter().map(|reason| format!(". {}", plain(reason))));
-        let causes = String::from_iter(member.attributions.iter().map(|attribution| {
-            let words = attribution.words(clock.today.time);
-            let at = words.at.map(|at| format!(" ({})", clock.time(at))).unwrap_or_default();
-            format!(". {}{at}", plain(&words.sentence))
-        }));
+        let causes: String = member
+            .attributions
+            .iter()
+            .map(|attribution| {
+                let words = attribution.words(clock.today.time);
+                let at = words.at.map(|at| format!(" ({})", clock.time(at))).unwrap_or_default();
+                format!(". {}{at}", plain(&words.sentence))
+            })
+            .collect();
         let is_proven = matches!(&member.attributions[..], [one] if one.act().is_some_and(ProblemCause::is_proven));
         text += if is_proven && causes == last_causes { ". It has the same cause" } else { &causes };
         last_causes = causes;

@@ -52,6 +52,6 @@ pub fn post_mortem(mortem: &PostMortem, source: &ReportSource) -> String {
 
 fn impact_section(impact: &JobImpact<'_>, parts: usize) -> String {
     let Some(impact) = impact.table(parts) else { return String::new() };
-    let rows = Vec::from_iter(impact.rows.iter().map(|row| row.each_ref().map(|text| cell(text))));
+    let rows: Vec<_> = impact.rows.iter().map(|row| row.each_ref().map(|text| cell(text))).collect();
     format!("## Impact by job\n\n{}\n{}\n", table(impact.headings, &rows), impact.notes)
 }

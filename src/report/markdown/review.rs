@@ -17,6 +17,6 @@ pub fn section(review: Option<&PeriodReview>, parts: usize) -> String {
 
 fn subsection<const N: usize>(jobs: ReviewTable<N>) -> String {
     let rows = jobs.rows.into_iter().chain(jobs.folded.map(|folded| folded.shared_row));
-    let rows = Vec::from_iter(rows.map(|row| row.map(|text| cell(&text))));
+    let rows: Vec<_> = rows.map(|row| row.map(|text| cell(&text))).collect();
     format!("\n### {}\n\n{}\n{}{}\n", jobs.title, table(jobs.headings, &rows), jobs.definitions, jobs.notes)
 }

@@ -16,10 +16,11 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Strin
     if mortem.has_no_entries() {
         return String::new();
     }
-    let (incidents, clock) = (&outline.incidents, outline.clock);
+    let incidents = &outline.incidents;
+    let clock = outline.clock;
     let serious = outline.split().0.len();
     let listed = if outline.has_one_incident() { &[] } else { outline.shown_first(INCIDENTS) };
-    let items = Vec::from_iter(listed.iter().map(|one| item(one, clock)));
+    let items: Vec<_> = listed.iter().map(|one| item(one, clock)).collect();
     let mut answer = answer(mortem, outline);
     if (1..incidents.len()).contains(&items.len()) {
         answer += &match items.len() {
@@ -30,7 +31,8 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Strin
     }
     let mut scope = format!("This report {}.", mortem.extent());
     if let Some(time) = clock.today.time {
-        let (zone, date) = (TimeStyle::Zone.of(time), TimeStyle::Date.of(time));
+        let zone = TimeStyle::Zone.of(time);
+        let date = TimeStyle::Date.of(time);
         scope += &format!(" Times are in {zone}; those without a date are on {date}.");
     }
     if !mortem.doctor.is_live() && incidents.iter().any(|one| !one.is_minor && one.view.next.is_some()) {
@@ -43,8 +45,8 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Strin
     scope.extend(mortem.checks_read.iter().map(|checks| format!(" {}", plain(checks))));
     let list = if items.is_empty() { String::new() } else { items.concat() + "\n" };
     let stops = mortem.stops.iter().take(INCIDENTS);
-    let mut stops =
-        String::from_iter(stops.map(|stop| format!("{} ({}).\n\n", plain(&stop.headline(clock)), stop.span(clock))));
+    let mut stops: String =
+        stops.map(|stop| format!("{} ({}).\n\n", plain(&stop.headline(clock)), stop.span(clock))).collect();
     if let more @ 1.. = mortem.stops.len().saturating_sub(INCIDENTS) {
         stops += &format!("This summary leaves out {}.\n\n", counted(more, "more stop"));
     }
@@ -79,6 +81,6 @@ fn answer(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
 }
 
 fn item(one: &NumberedIncident<'_>, clock: ReportClock) -> String {
-    let sentences = String::from_iter(one.explanation(clock).iter().map(|sentence| format!(" {}.", plain(sentence))));
+    let sentences: String = one.explanation(clock).iter().map(|sentence| format!(" {}.", plain(sentence))).collect();
     format!("{}. {} ({}).{sentences}\n", one.number, plain(&one.view.headline.to_string()), one.when(clock))
 }

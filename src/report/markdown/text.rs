@@ -39,7 +39,7 @@ fn escaped(text: &str, context: Context) -> String {
             [before, core, after] => format!("{before}{}{after}", code(core, context)),
         }
     });
-    Vec::from_iter(words).join(" ")
+    words.into_iter().collect::<Vec<_>>().join(" ")
 }
 
 /// Splits a word into the punctuation before it, its core, and the punctuation after it. The core keeps the other half
@@ -47,12 +47,14 @@ fn escaped(text: &str, context: Context) -> String {
 fn split_punctuation(word: &str) -> [&str; 3] {
     let inner = word.trim_start_matches(['(', '"', '\'']);
     let core = inner.trim_end_matches([')', '"', '\'', '.', ',', ';', ':']);
-    let (mut start, mut end) = (word.len() - inner.len(), word.len() - inner.len() + core.len());
+    let mut start = word.len() - inner.len();
+    let mut end = word.len() - inner.len() + core.len();
     loop {
         let [before, core, after] =
             [0..start, start..end, end..word.len()].map(|part| word.get(part).unwrap_or_default());
         let count = |sign: char| core.matches(sign).count();
-        let (is_open, is_quoting) = (count('(') > count(')'), count('"') % 2 == 1);
+        let is_open = count('(') > count(')');
+        let is_quoting = count('"') % 2 == 1;
         if (is_open && after.contains(')')) || (is_quoting && after.contains('"')) {
             end += 1;
         } else if (count('(') < count(')') && before.contains('(')) || (is_quoting && before.contains('"')) {
@@ -71,7 +73,7 @@ fn can_begin_block(word: &str) -> bool {
 
 /// Whether no renderer makes anything of a word without its outer punctuation.
 fn is_inert(word: &str) -> bool {
-    let letters = Vec::from_iter(word.chars());
+    let letters: Vec<_> = word.chars().collect();
     let is = |at: Option<usize>, test: fn(char) -> bool| at.and_then(|at| letters.get(at)).is_some_and(|c| test(*c));
     let is_reference = word.to_ascii_lowercase().contains("gh-") && word.ends_with(|c: char| c.is_ascii_digit());
     !is_reference
@@ -101,7 +103,7 @@ fn code(text: &str, context: Context) -> String {
 /// `rows` are escaped already.
 pub fn table<const N: usize>(headings: [&str; N], rows: &[[String; N]]) -> String {
     let rows = rows.iter().map(|row| format!("| {} |\n", row.join(" | ")));
-    format!("| {} |\n|{}\n{}", headings.join(" | "), " --- |".repeat(N), String::from_iter(rows))
+    format!("| {} |\n|{}\n{}", headings.join(" | "), " --- |".repeat(N), rows.into_iter().collect::<String>())
 }
 
 #[cfg(test)]
@@ -117,7 +119,11 @@ mod tests {
         let [mut all, mut prose] = [String::new(), String::new()];
         for event in Parser::new_ext(markdown, Options::all() - Options::ENABLE_SMART_PUNCTUATION) {
             match event {
-                Event::Text(text) => [&mut all, &mut prose].into_iter().for_each(|seen| *seen += &text),
+                Event::Text(text) => {
+                    for seen in [&mut all, &mut prose] {
+                        *seen += &text;
+                    }
+                }
                 Event::Code(text) => (all, prose) = (all + &text, prose + " "),
                 Event::Start(Tag::Paragraph | Tag::Table(_) | Tag::TableHead | Tag::TableRow | Tag::TableCell)
                 | Event::End(
@@ -150,7 +156,7 @@ mod tests {
 
         #[test]
         fn any_text_reads_as_it_was_written(text in "([ -~\n\té]|[ a1_*`|\\\\]|@al|www\\.|http://|<b>|&amp;|:x:){0,12}") {
-            let expected = Vec::from_iter(visible(&text).split(' ').filter(|word| !word.is_empty())).join(" ");
+            let expected = visible(&text).split(' ').filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
             for markdown in [plain(&text), table([""], &[[cell(&text)]])] {
                 let [all, prose] = read(&markdown);
                 prop_assert_eq!(&all, &expected, "{}", markdown);

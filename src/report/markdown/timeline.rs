@@ -10,10 +10,13 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>, parts: u
     if rows.is_empty() {
         return String::new();
     }
-    let cells = Vec::from_iter(rows.iter().map(|row| {
-        let [time, entry, kind, text, incidents] = row.cells(outline.clock);
-        [time, entry, if row.kind.is_emphasized() { format!("**{kind}**") } else { kind }, cell(&text), incidents]
-    }));
+    let cells: Vec<_> = rows
+        .iter()
+        .map(|row| {
+            let [time, entry, kind, text, incidents] = row.cells(outline.clock);
+            [time, entry, if row.kind.is_emphasized() { format!("**{kind}**") } else { kind }, cell(&text), incidents]
+        })
+        .collect();
     let headings = TimelineTable::headings(outline.clock);
     let note = note.map(|note| format!("\n{note}\n")).unwrap_or_default();
     format!("## Timeline\n\n{}{note}", table(headings.each_ref().map(String::as_str), &cells))

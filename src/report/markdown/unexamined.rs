@@ -13,6 +13,6 @@ pub(super) fn paragraph(mortem: &PostMortem, clock: ReportClock) -> String {
 
 pub(super) fn section(mortem: &PostMortem, clock: ReportClock, parts: usize) -> String {
     let Some(list) = UnexaminedTable::of(mortem, clock, parts) else { return String::new() };
-    let rows = Vec::from_iter(list.rows.iter().map(|row| row.each_ref().map(|text| cell(text))));
+    let rows: Vec<_> = list.rows.iter().map(|row| row.each_ref().map(|text| cell(text))).collect();
     format!("## {TITLE}\n\n{}\n{}\n", table(list.headings, &rows), list.notes)
 }

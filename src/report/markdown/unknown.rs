@@ -13,11 +13,11 @@ const DOUBTS: usize = 20;
 pub(super) fn section(mortem: &PostMortem, source: &ReportSource, incidents: &[NumberedIncident<'_>]) -> String {
     let those = |test: fn(&Incident<'_>) -> bool| {
         let matching = incidents.iter().filter(|one| !one.is_minor && test(&one.incident));
-        let numbers = Vec::from_iter(matching.map(|one| one.number.to_string()));
+        let numbers: Vec<_> = matching.map(|one| one.number.to_string()).collect();
         let noun = if numbers.len() == 1 { "incident" } else { "incidents" };
         (!numbers.is_empty()).then(|| format!("{noun} {}", first_of(&numbers, 20)))
     };
-    let mut lines = Vec::from_iter(source.doubts.iter().take(DOUBTS).map(|doubt| sentence(doubt)));
+    let mut lines: Vec<_> = source.doubts.iter().take(DOUBTS).map(|doubt| sentence(doubt)).collect();
     if let more @ 1.. = source.doubts.len().saturating_sub(DOUBTS) {
         lines.push(format!("The evidence has {more} more such faults; see `raftscope info --json`."));
     }
@@ -58,7 +58,7 @@ pub(super) fn section(mortem: &PostMortem, source: &ReportSource, incidents: &[N
         lines.push("The state of the jobs and nodes that the name or the filter leaves out.".to_owned());
     }
     lines.push(mortem.basis().unseen());
-    format!("## What is unknown\n\n{}", String::from_iter(lines.iter().map(|line| format!("- {line}\n"))))
+    format!("## What is unknown\n\n{}", lines.iter().map(|line| format!("- {line}\n")).collect::<String>())
 }
 
 fn sentence(clause: &str) -> String {

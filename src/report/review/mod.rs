@@ -68,11 +68,13 @@ impl PeriodReview {
     /// Returns the phases of each service.
     fn read_course(&mut self, ledger: &LedgerFile) -> Result<BTreeMap<JobKey, PhaseLog>, LedgerError> {
         let mut runs = RunCounter::new(self.period.first.index);
-        let mut logs = BTreeMap::from_iter(self.services.keys().map(|job| (job.clone(), PhaseLog::default())));
+        let mut logs: BTreeMap<_, _> = self.services.keys().map(|job| (job.clone(), PhaseLog::default())).collect();
         ledger.course(&self.period, &mut |step| match step {
             CourseStep::Gap(gap) => {
                 let now = self.clock.advance(gap.last_known);
-                logs.values_mut().for_each(|log| log.enter(None, now));
+                for log in logs.values_mut() {
+                    log.enter(None, now);
+                }
                 runs.interrupt(gap.snapshot.index);
             }
             CourseStep::Correction { job, states } => {

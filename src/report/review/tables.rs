@@ -98,7 +98,7 @@ impl PeriodReview {
             (to.duration_since(extent.end), "at its end"),
         ];
         let unknown = unknown.iter().filter(|(time, _)| *time >= SECOND);
-        let unknown = Vec::from_iter(unknown.map(|(time, place)| format!("{} {place}", length(*time))));
+        let unknown: Vec<_> = unknown.map(|(time, place)| format!("{} {place}", length(*time))).collect();
         if unknown.is_empty() {
             sentences.push(format!("The ledger covers all of it ({}).", length(covered)));
         } else {
@@ -110,13 +110,13 @@ impl PeriodReview {
     }
 
     pub(in crate::report) fn service_table(&self, room: Allowance) -> Option<ReviewTable<8>> {
-        let mut jobs = Vec::from_iter(&self.services);
+        let mut jobs: Vec<_> = self.services.iter().collect();
         jobs.sort_by_key(|(_, job)| job.rank());
         self.table(jobs, room)
     }
 
     pub(in crate::report) fn parent_table(&self, room: Allowance) -> Option<ReviewTable<4>> {
-        let mut jobs = Vec::from_iter(&self.parents);
+        let mut jobs: Vec<_> = self.parents.iter().collect();
         jobs.sort_by_key(|(_, job)| job.rank());
         self.table(jobs, room)
     }
@@ -149,7 +149,7 @@ impl PeriodReview {
         }
         let folded = (!quiet.is_empty()).then(|| {
             let title = format!("{} without trouble", counted(quiet.len(), "job"));
-            let shared_row = J::shared_row(title.clone(), &Vec::from_iter(quiet.iter().map(|(_, job)| *job)));
+            let shared_row = J::shared_row(title.clone(), &quiet.iter().map(|(_, job)| *job).collect::<Vec<_>>());
             let (shown, rest) = room.take(&quiet);
             FoldedJobs { title, shared_row, rows: shown.iter().map(row).collect(), left_out: rest.len() }
         });
@@ -266,7 +266,7 @@ impl ReviewedJob<4> for ParentReview {
 /// Returns a count with those of its parts that are not 0, as in `5 (1 failed, 2 reverted)`.
 fn with_parts(all: usize, parts: &[(usize, &str)]) -> String {
     let parts = parts.iter().filter(|(count, _)| *count > 0);
-    let parts = Vec::from_iter(parts.map(|(count, what)| format!("{count} {what}")));
+    let parts: Vec<_> = parts.map(|(count, what)| format!("{count} {what}")).collect();
     if parts.is_empty() { all.to_string() } else { format!("{all} ({})", parts.join(", ")) }
 }
 

@@ -142,7 +142,7 @@ fn a_large_cluster_lists_its_worst_jobs_and_folds_those_without_trouble() {
     let services = (0..40).map(service).collect();
     let review = PeriodReview { clock: CoveredClock::new(&period), period, services, parents: BTreeMap::new() };
     let table = review.service_table(Allowance::new(2, 1)).unwrap();
-    assert_eq!(Vec::from_iter(table.rows.iter().map(|[name, ..]| name)), ["web-39", "web-38"]);
+    assert_eq!(table.rows.iter().map(|[name, ..]| name).collect::<Vec<_>>(), ["web-39", "web-38"]);
     assert!(table.notes.contains("no room for 1 more job."));
     assert_eq!(table.folded.unwrap().shared_row[..3], ["37 jobs without trouble", "at least 64.00%", "up to 36 s"]);
 }

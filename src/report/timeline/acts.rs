@@ -66,9 +66,12 @@ impl<'p> AffectedObjects<'p> {
 
     /// The first registration of a job causes nothing, so it is related only to a problem that it could repair.
     fn is_related(&self, act: &PersonAct) -> bool {
-        let is_near = |problem: &&Problem| match act.at.index <= problem.since.index {
-            true => !act.is_registration && (act.at.time.is_none() || problem.since.is_within(LEAD_TIME, act.at)),
-            false => problem.until.is_none_or(|until| act.at.index <= until.index),
+        let is_near = |problem: &&Problem| {
+            if act.at.index <= problem.since.index {
+                !act.is_registration && (act.at.time.is_none() || problem.since.is_within(LEAD_TIME, act.at))
+            } else {
+                problem.until.is_none_or(|until| act.at.index <= until.index)
+            }
         };
         act.is_asked || self.problems.get(&*act.target).is_some_and(|problems| problems.iter().any(is_near))
     }
@@ -86,7 +89,9 @@ pub(super) fn rows(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Vec<Post
         Some(act) if is_listed(act) => index,
         _ => mortem.line_of_cause(index),
     });
-    let (mut rows, mut asked, mut others) = (Vec::new(), Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut asked = Vec::new();
+    let mut others = Vec::new();
     for act in mortem.acts.iter().filter(|act| is_listed(act)) {
         match key_acts.remove(&act.at.index) {
             Some(key) => rows.push(KeyAct { at: act.at, text: &act.text, ..key }.into_row()),
@@ -94,7 +99,7 @@ pub(super) fn rows(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Vec<Post
             None if act.role == ActRole::Single && affected.is_routine(act) => others.push(act),
             None if act.is_asked => asked.push(act),
             None if act.role != ActRole::Single => {
-                rows.push(operation_row(act, mortem, &affected, outline.is_filtered))
+                rows.push(operation_row(act, mortem, &affected, outline.is_filtered));
             }
             None => others.push(act),
         }
@@ -115,7 +120,7 @@ impl KeyAct<'_> {
             at: self.at,
             kind: self.kind,
             text: self.text.to_owned(),
-            incidents: Vec::from_iter(self.incidents),
+            incidents: self.incidents.into_iter().collect(),
         }
     }
 }
@@ -140,7 +145,7 @@ fn key_acts<'p>(
         for cause in causes(mortem, incident) {
             add(cause.shown_at(), kind_of_cause(cause, incident), &cause.text);
         }
-        let mut endings = Vec::from_iter(view.ending.map(|view| view.ending));
+        let mut endings: Vec<_> = view.ending.map(|view| view.ending).into_iter().collect();
         let problems = incident.notable_problems();
         let own_endings = problems.iter().filter_map(|problem| problem.ending.as_deref());
         if problems.len() <= FEW_PROBLEMS {
@@ -220,7 +225,7 @@ fn folded(acts: &[&PersonAct], affected: &AffectedObjects<'_>, clock: ReportCloc
         let row = |at, text| PostMortemRow { at, kind, text, incidents: Vec::new() };
         match &acts[..] {
             [first, later @ .., last] if acts.len() > most => {
-                let targets = HashSet::<&LaneKey>::from_iter(later.iter().chain([last]).map(|act| &*act.target));
+                let targets: HashSet<&LaneKey> = later.iter().chain([last]).map(|act| &*act.target).collect();
                 let objects = match series {
                     _ if targets.len() == 1 && last.target == first.target => match *first.target {
                         LaneKey::Job(_) => "on this job".to_owned(),
@@ -232,7 +237,8 @@ fn folded(acts: &[&PersonAct], affected: &AffectedObjects<'_>, clock: ReportCloc
                     ActSeries::OnObjects(_) | ActSeries::Asked(_) => format!("on {}", counted(targets.len(), "object")),
                     _ => "of this kind".to_owned(),
                 };
-                let (more, until) = (acts.len() - 1, clock.time(last.at));
+                let more = acts.len() - 1;
+                let until = clock.time(last.at);
                 vec![row(first.at, format!("{} (then {more} more acts {objects}, the last at {until})", first.text))]
             }
             _ => acts.iter().map(|act| row(act.at, act.text.to_string())).collect(),

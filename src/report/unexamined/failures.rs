@@ -60,7 +60,7 @@ impl FailureList {
     }
 
     pub(super) fn finish(self) -> Vec<FailureSeries> {
-        let mut all = Vec::from_iter(self.0.into_values());
+        let mut all: Vec<_> = self.0.into_values().collect();
         all.sort_by_key(|series| series.first.index);
         all
     }
@@ -151,7 +151,7 @@ fn of_ending(subject: &str, ending: &RunEnding) -> Option<FailureWords> {
 
 fn of_eval(eval: &EvalAction) -> Option<FailureWords> {
     if let Some(group) = eval.unplaced.first() {
-        let reasons = Vec::from_iter(group.obstacles.iter().map(ToString::to_string)).join(", ");
+        let reasons = group.obstacles.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         return Some(FailureWords::new(format!("group {} could not be placed", group.name), Some(reasons)));
     }
     let has_failed = EvalStatus::named(eval.status.as_str()) == EvalStatus::Failed;

@@ -85,7 +85,8 @@ impl UnexaminedEntries {
     ) -> Result<(UnexaminedTime, Vec<ReportStop>), Error> {
         let mut stretches = Vec::new();
         for range in &self.ranges {
-            let (from, to) = (start.index.max(*range.start()), last.min(*range.end()));
+            let from = start.index.max(*range.start());
+            let to = last.min(*range.end());
             let is_leading = from == start.index;
             let ends_with_state = to == *range.end();
             // A period that begins with the entry of a snapshot lacks nothing.

@@ -72,7 +72,7 @@ fn changed_groups(action: &JobAction) -> Vec<String> {
             groups.insert(group.clone());
         }
     }
-    Vec::from_iter(groups)
+    groups.into_iter().collect()
 }
 
 /// Returns how a stop stands after another request about its job.

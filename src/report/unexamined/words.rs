@@ -43,7 +43,7 @@ impl UnexaminedTime {
     }
 
     pub fn notice(&self, clock: ReportClock) -> Option<UnexaminedNotice> {
-        let spans = Vec::from_iter(self.stretches.iter().map(|stretch| stretch.words(clock)));
+        let spans: Vec<_> = self.stretches.iter().map(|stretch| stretch.words(clock)).collect();
         let claim = match &spans[..] {
             [] => return None,
             [only] => format!("The time {only} was not examined."),
@@ -67,7 +67,7 @@ impl UnexaminedTime {
     /// Returns clauses about the failures, the stops and the waits, each with at most `most` names.
     fn findings(&self, most: usize) -> Vec<String> {
         let (waits, failures): (Vec<_>, Vec<_>) = self.failures.iter().partition(|series| series.is_wait);
-        let stops = Vec::from_iter(self.stops.iter().filter(|stop| stop.is_certain));
+        let stops: Vec<_> = self.stops.iter().filter(|stop| stop.is_certain).collect();
         let stopped = distinct(stops.iter().map(|stop| job_name(&stop.job)));
         let mut clauses = Vec::new();
         if !failures.is_empty() {
@@ -78,8 +78,8 @@ impl UnexaminedTime {
         }
         if !stopped.is_empty() {
             let verb = if stopped.len() == 1 { "was" } else { "were" };
-            let methods = BTreeSet::from_iter(stops.iter().map(|stop| stop.method));
-            let participles = Vec::from_iter(methods.into_iter().map(participle_of)).join(" or ");
+            let methods: BTreeSet<_> = stops.iter().map(|stop| stop.method).collect();
+            let participles = methods.into_iter().map(participle_of).collect::<Vec<_>>().join(" or ");
             clauses.push(format!("{} {verb} {participles}", enumeration(&stopped, most)));
         }
         if !waits.is_empty() {
@@ -93,7 +93,8 @@ impl UnexaminedTime {
 impl UnexaminedStretch {
     /// `from 18:18:32 to 18:20:47 (entries 28 to 77)`.
     fn words(&self, clock: ReportClock) -> String {
-        let (first, last) = (self.first.index, self.last.index);
+        let first = self.first.index;
+        let last = self.last.index;
         let entries = if first == last { format!("entry {first}") } else { format!("entries {first} to {last}") };
         if self.first.time.is_none() || self.last.time.is_none() {
             return format!("of {entries}");

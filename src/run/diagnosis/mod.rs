@@ -120,7 +120,7 @@ pub fn diagnose(
             // What is open depends on the last state alone.
             let unexamined = ledger.unexamined(if has_ended_too { first } else { last }, last)?;
             let complete = span.entries.is_some() && span.is_sure() && unexamined.is_none();
-            let mut doubts = Vec::from_iter(unexamined.or(ledger.unrecorded_revisions(last)?));
+            let mut doubts: Vec<_> = unexamined.or(ledger.unrecorded_revisions(last)?).into_iter().collect();
             for doubt in &doubts {
                 driver.warn(doubt.clone());
             }
@@ -162,7 +162,7 @@ pub fn open_and_ended(open: usize, ended: usize) -> Option<String> {
 
 /// The jobs and nodes in the state of a replay.
 fn jobs_and_nodes(replay: &Replay, bodies: &LogBodies<'_>) -> Result<Vec<Subject>, Error> {
-    let mut objects = Vec::from_iter(replay.state().jobs().map(|job| Subject::Job(job.key.clone())));
+    let mut objects: Vec<_> = replay.state().jobs().map(|job| Subject::Job(job.key.clone())).collect();
     for (id, row) in rows::all(TableName::Nodes, replay.state()) {
         objects.push(Subject::Node(Id::new(&id.key.id), row.build(bodies)?.text("Name").to_owned()));
     }
@@ -204,7 +204,7 @@ impl<'q> DiagnosisQuestion<'q> {
             Subject::Node(_, name) => Some((page_id(ProblemObject::Node, "", name), object)),
             _ => None,
         };
-        let mut found = Vec::from_iter(objects()?.into_iter().filter_map(with_page));
+        let mut found: Vec<_> = objects()?.into_iter().filter_map(with_page).collect();
         found.retain(|(page, _)| prefix.matches(page));
         prefix.check_unique(found.iter().map(|(page, _)| page))?;
         Ok(found.pop().map(|(_, object)| object))

@@ -108,7 +108,9 @@ impl ActFeed {
         let lost = self.printed.start_over(cause);
         match cause {
             StartCause::Overwritten(first) => {
-                self.withheld.iter_mut().for_each(|acts| acts.retain(|act| act.id.index < first));
+                if let Some(acts) = &mut self.withheld {
+                    acts.retain(|act| act.id.index < first);
+                }
                 return lost.into_iter().map(|line| line.retracted(first)).collect();
             }
             StartCause::Replaced => {
@@ -170,12 +172,15 @@ impl ActFeed {
             ActFate::Kept => {}
             ActFate::Pending => self.withheld = Some(std::mem::take(&mut acts)),
             ActFate::Overwritten(first) => {
-                (self.since, self.after) = (first, None);
+                self.since = first;
+                self.after = None;
                 let event = Event { index: id.index, term: id.term, text: id.to_string(), ..Event::default() };
                 news.lines.push(FeedLine::new(after, event).retracted(first));
             }
             ActFate::OtherCluster => {
-                (self.since, self.after, news.foreign) = (Index(0), None, Some(after));
+                self.since = Index(0);
+                self.after = None;
+                news.foreign = Some(after);
                 self.ids.reserve(after);
             }
         }

@@ -83,7 +83,7 @@ impl UsedIds {
     }
 
     pub fn end_cluster(&mut self) {
-        for (event, time) in HashMap::<_, _>::from_iter(std::mem::take(&mut self.current)) {
+        for (event, time) in std::mem::take(&mut self.current).into_iter().collect::<HashMap<_, _>>() {
             let uses = self.earlier_uses(event, time);
             let times = self.earlier.entry(event).or_default();
             if uses == times.len() {

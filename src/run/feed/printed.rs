@@ -36,7 +36,8 @@ impl<K: Eq + Hash, V> PrintedLines<K, V> {
 
     /// Ends a round of news.
     pub fn reach(&mut self, index: Index) {
-        (self.heard, self.repeated) = (index, Index(0));
+        self.heard = index;
+        self.repeated = Index(0);
     }
 
     /// Whether an earlier replay covered this entry. Its lines can be forgotten by now.

@@ -30,7 +30,8 @@ impl ProblemFeed {
 
     pub fn news(&mut self, problems: Vec<Problem>, now: Mark) -> Vec<Problem> {
         let (open, mut news): (Vec<_>, Vec<_>) = problems.into_iter().partition(|problem| problem.open);
-        let (heard, told) = (self.open.heard(), std::mem::take(&mut self.ended_early));
+        let heard = self.open.heard();
+        let told = std::mem::take(&mut self.ended_early);
         news.retain(|problem| {
             let until = problem.closed().unwrap_or(now.index);
             if now.index != heard {
@@ -44,7 +45,8 @@ impl ProblemFeed {
         let [ended, listed] = [&news, &open].map(|problems| problems.iter().map(Problem::key).collect::<HashSet<_>>());
         self.open.remove_if(|key, _| ended.contains(key));
         for mut gone in self.open.remove_if(|key, _| !listed.contains(key)) {
-            (gone.open, gone.until) = (false, Some(Mark { or_earlier: true, ..now }));
+            gone.open = false;
+            gone.until = Some(Mark { or_earlier: true, ..now });
             news.push(gone);
         }
         for problem in open {

@@ -53,8 +53,10 @@ mod tests {
     #[test]
     fn only_harmless_refusals_are_folded_and_only_for_a_while() {
         let refusal = |severity| Finding { severity, ..Finding::new(FindingKind::RejectedEntry, EntryRef::default()) };
-        let (harmless, harmful) = (refusal(Severity::Note), refusal(Severity::Warning));
-        let (mut refusals, start) = (HarmlessRefusals::default(), Instant::now());
+        let harmless = refusal(Severity::Note);
+        let harmful = refusal(Severity::Warning);
+        let mut refusals = HarmlessRefusals::default();
+        let start = Instant::now();
         let mut lines = |finding, now| {
             let mut findings = vec![finding; 45];
             refusals.fold(&mut findings, now).len() + findings.len()

@@ -31,7 +31,8 @@ impl StepFeed {
 
     /// `restarts` are all that are remembered after the entry `now`.
     pub fn news<'r>(&mut self, restarts: &'r [ListedRestart], now: Index) -> Vec<(&'r Restart, RestartStep)> {
-        let (mut news, mut listed) = (Vec::new(), HashSet::new());
+        let mut news = Vec::new();
+        let mut listed = HashSet::new();
         for restart in restarts {
             for step in restart.story() {
                 let key =

@@ -87,9 +87,8 @@ fn functions() -> impl Iterator<Item = native::Fun<Jaq>> {
         Box::new(std::iter::empty())
     };
     let fromjson: jaq_core::RunPtr<Jaq> = |(_, value)| {
-        let text = match &value {
-            Val::TStr(text) | Val::BStr(text) => text,
-            _ => return Box::new(std::iter::once(Err(jaq_core::Error::typ(value, "string").into()))),
+        let (Val::TStr(text) | Val::BStr(text)) = &value else {
+            return Box::new(std::iter::once(Err(jaq_core::Error::typ(value, "string").into())));
         };
         let fail = |error| jaq_core::Error::str(format_args!("cannot parse {value} as JSON: {error}")).into();
         let mut failed = false;

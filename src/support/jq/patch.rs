@@ -17,7 +17,8 @@ pub struct Expression {
 impl Expression {
     /// Compiles `code`. What `debug` and `stderr` say of a body without its secrets goes to `say`.
     pub fn compile(code: &str, say: impl Fn(&str) + 'static) -> Result<Self, CompileError> {
-        let (mute, heard) = (Program::compile(code, |_| {})?, Program::compile(code, say)?);
+        let mute = Program::compile(code, |_| {})?;
+        let heard = Program::compile(code, say)?;
         Ok(Expression { code: code.to_owned(), mute, heard })
     }
 }

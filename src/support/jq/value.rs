@@ -58,7 +58,9 @@ pub(super) fn write_value(value: &Val, out: &mut Vec<u8>) {
         }
         Val::Obj(pairs) => {
             let mut object = json_text::Object::open(out);
-            pairs.iter().for_each(|(key, item)| write_value(item, object.key(&text_of(key))));
+            for (key, item) in pairs.iter() {
+                write_value(item, object.key(&text_of(key)));
+            }
             object.close();
         }
     }

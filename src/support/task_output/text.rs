@@ -24,7 +24,7 @@ pub fn decode_log(bytes: &[u8], is_cut: bool) -> String {
         }
     }
     let text = without_colours(String::from_utf8_lossy(bytes).trim_start_matches('\u{feff}')).replace("\r\n", "\n");
-    Vec::from_iter(text.split(['\n', '\r']).map(|line| if is_binary(line) { BINARY_NOTE } else { line })).join("\n")
+    text.split(['\n', '\r']).map(|line| if is_binary(line) { BINARY_NOTE } else { line }).collect::<Vec<_>>().join("\n")
 }
 
 /// UTF-16 counts as binary too, since its secrets would not be recognised.
@@ -51,9 +51,9 @@ pub(super) fn printable(line: &str) -> String {
         }
     }
     if letters.len() <= LONGEST_LINE {
-        return String::from_iter(letters);
+        return letters.into_iter().collect();
     }
-    let part = |start: usize, length: usize| String::from_iter(letters.iter().skip(start).take(length));
+    let part = |start: usize, length: usize| letters.iter().skip(start).take(length).collect::<String>();
     let last = letters.len() - TAIL;
     let mut middles = (HEAD..last).step_by(TAIL / 4).rev();
     let start = if names_fault(&part(last, TAIL)) {

@@ -93,7 +93,8 @@ impl<'a> BodyTokens<'a> {
 
     #[inline(always)]
     fn add(&mut self, r: &mut Reader<'a>, depth: usize) -> Result<Token<'a>> {
-        let (from, own) = (r.position(), self.list.len());
+        let from = r.position();
+        let own = self.list.len();
         let token = r.short_raw().map_or_else(|| r.token(), |raw| Ok(Token::Raw(raw)))?;
         if own == MOST_TOKENS {
             return Err(DecodeError::TooLarge);
@@ -111,7 +112,8 @@ impl<'a> BodyTokens<'a> {
     /// Adds what is inside of a container. Only this calls itself: most tokens are not containers.
     #[inline(never)]
     fn add_items(&mut self, r: &mut Reader<'a>, own: usize, items: u64, is_map: bool, depth: usize) -> Result<()> {
-        let (mut sorted, mut last) = (is_map, None);
+        let mut sorted = is_map;
+        let mut last = None;
         for _ in 0..items {
             if is_map {
                 sorted &= match self.add(r, depth)? {
@@ -125,7 +127,8 @@ impl<'a> BodyTokens<'a> {
         }
         let next = self.list.len();
         if let Some(container) = self.list.get_mut(own) {
-            (container.next, container.sorted) = (next, sorted);
+            container.next = next;
+            container.sorted = sorted;
         }
         Ok(())
     }
@@ -175,7 +178,8 @@ impl<'a> BodyTokens<'a> {
 
     /// Appends the value at a position as JSON to `out`, or nothing if that fails.
     pub fn write(&self, at: usize, how: (Secrecy, Form), redactor: &mut Redactor, out: &mut Vec<u8>) -> Result<()> {
-        let (start, limit) = (out.len(), out.len().saturating_add(LARGEST));
+        let start = out.len();
+        let limit = out.len().saturating_add(LARGEST);
         let mut secrets = SecretCollector::default();
         if redactor.is_hiding() {
             self.collect_secrets(at, how, &mut secrets);
@@ -196,7 +200,9 @@ impl<'a> BodyTokens<'a> {
             Token::Int(n) if secrecy.hides_number().is_some() => secrets.add(secrecy, n.to_string().as_bytes()),
             Token::Uint(n) if secrecy.hides_number().is_some() => secrets.add(secrecy, n.to_string().as_bytes()),
             Token::Array(_) => {
-                self.items(at).for_each(|item| self.collect_secrets(item, (secrecy.item(), form), secrets))
+                for item in self.items(at) {
+                    self.collect_secrets(item, (secrecy.item(), form), secrets);
+                }
             }
             Token::Map(_) if secrecy != Secrecy::Open => {
                 for (key, value) in self.pairs(at) {

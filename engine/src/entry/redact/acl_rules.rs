@@ -36,7 +36,8 @@ mod tests {
     use crate::entry::redact::{Redactor, Secrecy};
 
     fn shown(key: &str, text: &str) -> String {
-        let (mut redactor, mut out) = (Redactor::hiding(), Vec::new());
+        let mut redactor = Redactor::hiding();
+        let mut out = Vec::new();
         redactor.marker("Meta", b"production");
         redactor.marker("SecretID", b"0b1c2d3e-aaaa-bbbb-cccc-0123456789ab");
         redactor.write(Secrecy::ROW.value(key.as_bytes()).0, text.as_bytes(), &mut out);

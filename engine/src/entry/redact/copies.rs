@@ -69,7 +69,9 @@ impl SecretCollector {
         for SecretSpan { range, name } in credentials::find(SearchMode::Setting, text.as_bytes()) {
             let credential = text.get(range).unwrap_or_default();
             let password = credential.split_once(':').map(|(_, password)| password);
-            [credential].into_iter().chain(password).for_each(|part| self.add_secret(name, part.as_bytes()));
+            for part in [credential].into_iter().chain(password) {
+                self.add_secret(name, part.as_bytes());
+            }
         }
     }
 
@@ -166,8 +168,11 @@ mod tests {
 
     /// For each byte of the text, whether it is in a copy.
     fn covered(secrets: &[String], text: &str) -> Vec<bool> {
-        let (mut collector, mut found) = (SecretCollector::default(), Vec::new());
-        secrets.iter().for_each(|secret| collector.add(Secrecy::Secret("X"), secret.as_bytes()));
+        let mut collector = SecretCollector::default();
+        let mut found = Vec::new();
+        for secret in secrets {
+            collector.add(Secrecy::Secret("X"), secret.as_bytes());
+        }
         collector.finish().find_copies(text.as_bytes(), &mut found);
         (0..text.len()).map(|at| found.iter().any(|span| span.range.contains(&at))).collect()
     }

@@ -60,17 +60,23 @@ pub(super) fn find(search: SearchMode, raw: &[u8]) -> Vec<SecretSpan> {
     let Ok(text) = std::str::from_utf8(raw) else {
         let is_secret = matches!(search, SearchMode::Address(_))
             || raw.utf8_chunks().any(|chunk| !find(search, chunk.valid().as_bytes()).is_empty());
-        return Vec::from_iter(is_secret.then_some(SecretSpan { range: 0..raw.len(), name }));
+        return is_secret.then_some(SecretSpan { range: 0..raw.len(), name }).into_iter().collect();
     };
     let mut found = SpanFinder::new(text);
     match search {
         SearchMode::Address(_) => in_unit(text, search, &mut found),
-        SearchMode::AclRules => acl_rules::suspect_parts(text).for_each(|part| in_prose(part, search, &mut found)),
+        SearchMode::AclRules => {
+            for part in acl_rules::suspect_parts(text) {
+                in_prose(part, search, &mut found);
+            }
+        }
         SearchMode::Setting | SearchMode::Reference if json_text::is_word(raw) && !text.contains("://") => {}
         SearchMode::Setting | SearchMode::Reference | SearchMode::Prose => in_prose(text, search, &mut found),
         SearchMode::UrlPath => {
             in_prose(text, SearchMode::Setting, &mut found);
-            urls::random_words(text).into_iter().for_each(|word| found.add(name, word));
+            for word in urls::random_words(text) {
+                found.add(name, word);
+            }
         }
     }
     found.spans
@@ -101,10 +107,14 @@ fn in_prose<'t>(text: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
     }
     if has_url || kinds & SIGN != 0 || (kinds & TOKEN == TOKEN && text.len() >= SHORTEST_TOKEN && has_long_word()) {
         let units = text.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`'));
-        units.for_each(|unit| in_unit(unit, search, found));
+        for unit in units {
+            in_unit(unit, search, found);
+        }
     }
     for login in std::mem::take(&mut found.logins) {
-        urls::repeats_of_login(login, text).into_iter().for_each(|part| found.add(CREDENTIAL, part));
+        for part in urls::repeats_of_login(login, text) {
+            found.add(CREDENTIAL, part);
+        }
     }
     if kinds & LABEL != 0 {
         labelled_values(text, found);
@@ -135,7 +145,8 @@ const DIGIT: u8 = 32;
 const TOKEN: u8 = UPPER_CASE | LOWER_CASE | DIGIT;
 
 static BYTE_KINDS: [u8; 256] = {
-    let (mut kinds, mut byte) = ([0; 256], 0);
+    let mut kinds = [0; 256];
+    let mut byte = 0;
     while byte < 0x7f {
         kinds[byte as usize] = match byte {
             b'@' => SIGN,
@@ -200,7 +211,9 @@ fn in_unit<'t>(unit: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
     let rest = found.add_login(name, address, is_url);
     if search != SearchMode::Reference && (is_url || matches!(search, SearchMode::Address(_))) {
         let path = urls::without_image_tag(scheme, rest.split_once('/').map_or("", |(_, path)| path));
-        urls::random_words(path).into_iter().for_each(|word| found.add(name, word));
+        for word in urls::random_words(path) {
+            found.add(name, word);
+        }
     }
     let is_query = unit.contains('?');
     for part in rest.split(|c| is_query && "?&#".contains(c)) {

@@ -221,7 +221,9 @@ impl Redactor {
         let mut spans = credentials::find(search, raw);
         let credentials = spans.len();
         if search != SearchMode::Reference {
-            self.records.iter().for_each(|record| record.find_copies(raw, &mut spans));
+            for record in &self.records {
+                record.find_copies(raw, &mut spans);
+            }
         }
         self.find_earlier_secrets(search, raw, &mut spans);
         if spans.len() > credentials
@@ -244,7 +246,9 @@ impl Redactor {
     /// Secrets of earlier records are looked for with more care: what is secret in one job is a plain word in the next.
     fn find_earlier_secrets(&self, search: SearchMode, raw: &[u8], spans: &mut Vec<SecretSpan>) {
         let mut find_in = |part: &[u8]| {
-            let (offset, mut before, mut done) = (part.as_ptr() as usize - raw.as_ptr() as usize, b' ', 0);
+            let offset = part.as_ptr() as usize - raw.as_ptr() as usize;
+            let mut before = b' ';
+            let mut done = 0;
             for (at, &byte) in part.iter().enumerate() {
                 if !std::mem::replace(&mut before, byte).is_ascii_alphanumeric()
                     && at >= done
@@ -258,7 +262,9 @@ impl Redactor {
         match search {
             SearchMode::AclRules => {
                 let rules = std::str::from_utf8(raw).unwrap_or_default();
-                acl_rules::suspect_parts(rules).for_each(|part| find_in(part.as_bytes()));
+                for part in acl_rules::suspect_parts(rules) {
+                    find_in(part.as_bytes());
+                }
             }
             SearchMode::Address(_) => find_in(raw),
             _ if json_text::is_word(raw) && !is_token(raw) => {}
@@ -270,7 +276,8 @@ impl Redactor {
     #[doc(hidden)]
     pub fn with_markers(&mut self, text: &str, mut spans: Vec<SecretSpan>) -> String {
         spans.sort_by_key(|span| (span.range.start, std::cmp::Reverse(span.range.end)));
-        let (mut out, mut done) = (String::new(), 0);
+        let mut out = String::new();
+        let mut done = 0;
         let mut spans = spans.into_iter().peekable();
         while let Some(SecretSpan { range: Range { mut start, mut end }, name }) = spans.next() {
             // A secret that is not text can begin or end inside a letter.

@@ -35,13 +35,17 @@ impl CredentialVariables {
         }
         // A flag gives a list or a map in HCL.
         if value.starts_with(['[', '{']) {
-            variable_files::credentials(value, is_secret).iter().for_each(|value| self.learn_value(value));
+            for value in &variable_files::credentials(value, is_secret) {
+                self.learn_value(value);
+            }
         }
     }
 
     /// Reads the content of a file of variables, in HCL or JSON.
     pub(crate) fn learn_file(&mut self, text: &str) {
-        variable_files::credentials(text, false).iter().for_each(|value| self.learn_value(value));
+        for value in &variable_files::credentials(text, false) {
+            self.learn_value(value);
+        }
     }
 
     /// An error can escape or cut a value at its punctuation, so its distinctive words count as values too.
@@ -111,7 +115,7 @@ mod tests {
         variables.learn_flag("release", "summer-sale");
         variables.learn_file("site = \"frankfurt\"\ndb_password = \"a\\\"b/Winter2024\"\n");
         let text = "/open sesame/summer-sale/frankfurt/a\"b/Winter2024/a%22b/Winter2024";
-        let found = Vec::from_iter(variables.find(text.as_bytes()).into_iter().map(|range| &text[range]));
+        let found: Vec<_> = variables.find(text.as_bytes()).into_iter().map(|range| &text[range]).collect();
         assert_eq!(found, ["open sesame", "a\"b/Winter2024", "Winter2024"]);
     }
 }

@@ -211,7 +211,8 @@ impl WriterSigns {
         if has_nothing || !matches!(r.clone().token()?, Token::Map(1..)) {
             return r.skip();
         }
-        let (mut present, mut has_younger): (KeySet, KeySet) = (0, 0);
+        let mut present: KeySet = 0;
+        let mut has_younger: KeySet = 0;
         let mut constant_keys = 0;
         r.fields(|key, r| {
             constant_keys += usize::from(part.constant_keys().iter().any(|constant| constant.as_bytes() == key));
@@ -317,7 +318,8 @@ mod tests {
             let job = [b"\x83\xaaVaultToken\xc0\xa2ID\xacp/periodic-1\xa6Status", status].concat();
             of_register(&[b"\x82\xa4Eval\xc0\xa3Job", &*job].concat()).unwrap()
         };
-        let (running, plain) = (child(b"\xa7running"), child(b"\xa0"));
+        let running = child(b"\xa7running");
+        let plain = child(b"\xa0");
         assert_eq!((running.at_least, running.before), (v(0, 12, 1), v(1, 0, 6)));
         assert_eq!(plain.before, v(1, 1, 3));
         assert_eq!((plain.after(Some(running)), running.after(Some(plain))), (running, running));

@@ -116,14 +116,17 @@ impl MetaReader<'_> {
 }
 
 fn parse_at(file: &MetaReader<'_>, page_offset: u64, order: ByteOrder) -> Result<Meta, String> {
-    let (mut page_id, mut body) = ([0; 8], [0; BODY_SIZE]);
+    let mut page_id = [0; 8];
+    let mut body = [0; BODY_SIZE];
     file.read_at(page_offset + HEADER_SIZE, &mut body)
         .and_then(|()| file.read_at(page_offset, &mut page_id))
         .map_err(|_| "it cannot be read")?;
     let number = u64::from(page_offset > 0);
     let u32_at = |at| order.u32(&body, at).unwrap_or_default();
     let u64_at = |at| order.u64(&body, at).unwrap_or_default();
-    let (version, sum, page_size) = (u32_at(VERSION_AT), u64_at(CHECKSUM_AT), u32_at(PAGE_SIZE_AT));
+    let version = u32_at(VERSION_AT);
+    let sum = u64_at(CHECKSUM_AT);
+    let page_size = u32_at(PAGE_SIZE_AT);
     let meta = Meta {
         page_size,
         root: u64_at(ROOT_AT),

@@ -105,7 +105,8 @@ impl Bolt {
     }
 
     pub fn pager(&self, meta: &Meta) -> Pager {
-        let (file, page_size) = (self.file.clone(), u64::from(meta.page_size));
+        let file = self.file.clone();
+        let page_size = u64::from(meta.page_size);
         let known = self.known.clone();
         Pager { file, order: self.metas.order, page_size, high_water: meta.high_water, known }
     }

@@ -144,7 +144,8 @@ impl BoltPage {
 
     /// How many elements of a branch to search for a key at or below `key`. The later ones have none.
     pub(super) fn candidates_for(&self, key: &[u8]) -> usize {
-        let (mut low, mut high) = (0, self.count);
+        let mut low = 0;
+        let mut high = self.count;
         while self.is_sorted && low < high {
             let middle = low.midpoint(high);
             if self.branch(middle).0 <= Some(key) { low = middle + 1 } else { high = middle }
@@ -384,7 +385,8 @@ impl Pager {
     }
 
     fn bytes<'p>(&self, page: &'p BoltPage, at: u64, len: u64) -> Option<Cow<'p, [u8]>> {
-        let (start, len) = (usize::try_from(at).ok()?, usize::try_from(len).ok()?);
+        let start = usize::try_from(at).ok()?;
+        let len = usize::try_from(len).ok()?;
         if let Some(held) = page.body.get(start..start.checked_add(len)?) {
             return Some(Cow::Borrowed(held));
         }

@@ -208,7 +208,8 @@ impl<'f> ContentsReader<'f> {
                 .push(format!("{repeated} entries are copies of earlier ones, and are read only once")),
         }
         for (first, other) in conflicts.iter().take(MOST_NAMED) {
-            let (kept, dropped) = (self.lines.place(first.offset), self.lines.place(other.offset));
+            let kept = self.lines.place(first.offset);
+            let dropped = self.lines.place(other.offset);
             self.remarks.doubts.push(format!(
                 "{dropped}: index {} already belongs to another entry, in {kept}; only the first is read",
                 first.index

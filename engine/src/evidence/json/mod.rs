@@ -111,7 +111,8 @@ impl Log for JsonLog {
     }
 
     fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
-        let (start, end) = (*range.start(), *range.end());
+        let start = *range.start();
+        let end = *range.end();
         let inside = self.bounds().is_some_and(|(first, _)| start > first);
         let mut sequence = Sequence::new(inside.then_some(start), end, sink);
         let mut lost = self.lost.iter().filter(|lost| !inside || lost.after >= start.prev()).peekable();
@@ -135,7 +136,9 @@ impl Log for JsonLog {
                 return Ok(());
             }
         }
-        lost.for_each(|lost| sequence.hole(lost.damage.clone()));
+        for lost in lost {
+            sequence.hole(lost.damage.clone());
+        }
         // The scan ends here, so it does not matter whether the sink asks to stop.
         let _ = sequence.finish(None);
         Ok(())

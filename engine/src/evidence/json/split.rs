@@ -36,7 +36,8 @@ impl ObjectFault {
 /// stands between them (an array's brackets, commas, line ends) is passed over. Returns how the file ends.
 pub fn objects(file: &File, mut found: impl FnMut(u64, Result<&[u8], ObjectFault>)) -> io::Result<FileEnd> {
     let mut pieces = Pieces::new(file.clone());
-    let (mut at, mut least) = (0, 1);
+    let mut at = 0;
+    let mut least = 1;
     let mut punctuation = Punctuation::default();
     let mut is_last_whole = false;
     while at < file.len() {
@@ -78,7 +79,8 @@ pub fn objects(file: &File, mut found: impl FnMut(u64, Result<&[u8], ObjectFault
                 next
             }
         };
-        (at, least) = (at + end as u64, 1);
+        at += end as u64;
+        least = 1;
     }
     // An object that breaks off has been reported, and can have swallowed the end of its array.
     Ok(if is_last_whole && punctuation.open_brackets > 0 { FileEnd::InsideArray } else { FileEnd::Closed })
@@ -131,7 +133,9 @@ enum ObjectEnd {
 
 /// Where the object ends that a text begins with.
 fn end_of(text: &[u8]) -> ObjectEnd {
-    let (mut at, mut depth, mut in_string) = (0, 0, false);
+    let mut at = 0;
+    let mut depth = 0;
+    let mut in_string = false;
     while let Some(byte) = text.get(at) {
         match byte {
             b'"' => {
@@ -171,7 +175,8 @@ mod tests {
 
     /// The whole objects, and where one does not end or is too long. Spaces before the text let pieces end elsewhere.
     fn found(text: &str, before: usize) -> (Vec<String>, Vec<u64>) {
-        let (mut all, mut rest) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut rest = Vec::new();
         let file = File::from_memory("logs.json", [" ".repeat(before).as_bytes(), text.as_bytes()].concat());
         objects(&file, |at, object| match object {
             Ok(text) => all.push(String::from_utf8(text.to_vec()).unwrap()),

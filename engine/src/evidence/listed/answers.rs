@@ -64,7 +64,9 @@ impl AnsweredState {
         let write = |record: &mut Vec<u8>| {
             record.push(0xdf);
             record.extend(parts.iter().map(|part| part.count).sum::<u32>().to_be_bytes());
-            parts.iter().for_each(|part| record.extend(&part.pairs));
+            for part in parts {
+                record.extend(&part.pairs);
+            }
             true
         };
         match self.records.add_encoded(format_of(table)?, write, 0) {

@@ -77,7 +77,8 @@ impl JsonCursor {
 
     pub fn value(&mut self) -> Result<JsonText<'_>, ListError> {
         self.peek()?;
-        let (at, end) = (self.at, self.pieces.file().len());
+        let at = self.at;
+        let end = self.pieces.file().len();
         let mut least = 1;
         let len = loop {
             let text = self.pieces.ahead(at, least)?;

@@ -129,7 +129,8 @@ fn key(record: &Record<'_>) -> Key {
 fn strangers(mut spots: Vec<CarvedSpot>, log: &dyn Log) -> Result<Vec<CarvedSpot>, EvidenceError> {
     let ends = spots.first().zip(spots.last()).map(|(first, last)| (Index(first.key.0), Index(last.key.0)));
     let Some((from, to)) = ends.filter(|_| log.bounds().is_some()) else { return Ok(spots) };
-    let (mut at, mut known) = (0, HashSet::new());
+    let mut at = 0;
+    let mut known = HashSet::new();
     log.scan(from..=to, &mut |scanned| {
         let Scanned::Entry(record) = scanned else { return ControlFlow::Continue(()) };
         let mut live = None;

@@ -34,7 +34,9 @@ pub fn probe(file: &File) -> io::Result<Option<(u32, ByteOrder)>> {
 
 /// The page size for which these bytes are a header at this offset.
 fn vote(head: &[u8], offset: u64, order: ByteOrder) -> Option<u32> {
-    let (id, flags, count) = (order.u64(head, 0)?, order.u16(head, 8)?, order.u16(head, 10)?);
+    let id = order.u64(head, 0)?;
+    let flags = order.u16(head, 8)?;
+    let count = order.u16(head, 10)?;
     if id < 2 || count == 0 || !is_page_kind(flags) || !offset.is_multiple_of(id) {
         return None;
     }

@@ -80,7 +80,8 @@ pub fn list(dir: &Dir) -> Vec<Snapshot> {
 /// The snapshot of a directory or of an unpacked archive; `None` where it holds no `state.bin` or `meta.json`.
 pub fn in_dir(dir: &Dir) -> Option<Snapshot> {
     let read = |name| dir.file(name).map(|file| file.open().map_err(|error| error.to_string()).and_then(read_text));
-    let (text, state) = (read(META), dir.file(STATE));
+    let text = read(META);
+    let state = dir.file(STATE);
     if text.is_none() && state.is_none() {
         return None;
     }
@@ -113,7 +114,8 @@ pub fn in_dir(dir: &Dir) -> Option<Snapshot> {
         // An archive whose end is missing.
         None if name.is_empty() && meta.crc.is_none() => {
             if state.len() < meta.size {
-                let (end, size) = (state.len(), meta.size);
+                let end = state.len();
+                let size = meta.size;
                 problems.push(format!("{path}: it is truncated: {STATE} ends at byte {end} of {size}"));
             }
             Promise { size: Some(meta.size), crc: None, sha256: None }
@@ -207,7 +209,8 @@ fn directory_promise(meta: &Meta, name: &str, path: &str, problems: &mut Vec<Str
         problems.push(format!("{path}: {META} says term {} and index {}", meta.term, meta.index));
     }
     if meta.configuration_index > meta.index {
-        let (index, configuration) = (meta.index, meta.configuration_index);
+        let index = meta.index;
+        let configuration = meta.configuration_index;
         problems.push(format!("{path}: its configuration is of entry {configuration}, after its own {index}"));
     }
     let crc = meta.crc.as_deref().map(|text| {

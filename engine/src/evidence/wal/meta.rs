@@ -50,7 +50,8 @@ pub fn read(file: File) -> Result<WalMeta, String> {
 
 fn read_once(bolt: &Bolt) -> Result<WalMeta, String> {
     let first = bolt.metas().active();
-    let (mut why, mut doubts) = (None, Vec::new());
+    let mut why = None;
+    let mut doubts = Vec::new();
     if let Err(error) = &bolt.metas().pages[1 - first]
         && !bolt.is_older(1 - first)
     {

@@ -104,7 +104,9 @@ impl Wal {
     /// works even if the server has deleted the segments.
     pub(super) fn read_on(&self) -> Self {
         let mut wal = self.clone();
-        wal.parts.iter_mut().for_each(|part| part.read_on_from(&self.parts));
+        for part in &mut wal.parts {
+            part.read_on_from(&self.parts);
+        }
         wal.find_bounds();
         wal
     }
@@ -122,9 +124,8 @@ impl Wal {
             bolt: None,
             remarks,
         };
-        let metadata = metadata.and_then(|meta| match meta.segments.is_empty() && !files.is_empty() {
-            true => Err("it lists no segment".into()),
-            false => Ok(meta),
+        let metadata = metadata.and_then(|meta| {
+            if meta.segments.is_empty() && !files.is_empty() { Err("it lists no segment".into()) } else { Ok(meta) }
         });
         match metadata {
             Ok(WalMeta { facts, segments, stable, doubts }) => {
@@ -141,7 +142,8 @@ impl Wal {
                 }
                 let allotted = segments.last().map_or(0, |listed| listed.size_limit);
                 if let Some(part) = parts.last() {
-                    let (name, first) = (part.name(), part.first);
+                    let name = part.name();
+                    let first = part.first;
                     wal.remarks.doubts.extend(match part.file.as_ref().map(|file| file.placed.size()) {
                         Some(len) if len < allotted => Some(format!(
                             "the newest segment, {name}, is cut short, at {len} of {allotted} bytes: entries may be missing"
@@ -153,7 +155,8 @@ impl Wal {
                         )),
                     });
                 }
-                (wal.parts, wal.orphans) = (parts, orphans);
+                wal.parts = parts;
+                wal.orphans = orphans;
             }
             Err(why) => {
                 if files.is_empty() {
@@ -167,7 +170,9 @@ impl Wal {
                 (wal.parts, wal.orphans) = parts::unlisted(files);
             }
         }
-        wal.parts.iter_mut().for_each(|part| part.read_on_from(earlier));
+        for part in &mut wal.parts {
+            part.read_on_from(earlier);
+        }
         wal.find_bounds();
         if let Some(part) = wal.parts.last().filter(|part| part.is_unwritten()) {
             wal.remarks.notes.push(format!("the newest segment, {}, has no entries yet", part.name()));
@@ -196,13 +201,15 @@ impl Wal {
             && let Ok(table) = part.content()
             && let Some(rest) = &table.rest
         {
-            let (at, index) = (rest.offset.unwrap_or_default(), rest.first.unwrap_or_default());
+            let at = rest.offset.unwrap_or_default();
+            let index = rest.first.unwrap_or_default();
             let place = format!("behind the last commit, at byte {at} of the newest segment,");
             let why = &rest.detail;
             let Remarks { notes, doubts } = &mut self.remarks;
-            match table.is_unfinished {
-                true => notes.push(format!("{place} stands a batch from entry {index} on that does not count: {why}")),
-                false => doubts.push(format!("{place} entries from {index} on may be missing: {why}")),
+            if table.is_unfinished {
+                notes.push(format!("{place} stands a batch from entry {index} on that does not count: {why}"));
+            } else {
+                doubts.push(format!("{place} entries from {index} on may be missing: {why}"));
             }
         }
     }
@@ -307,7 +314,8 @@ impl Log for Wal {
     }
 
     fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
-        let (start, end) = (*range.start(), *range.end());
+        let start = *range.start();
+        let end = *range.end();
         let inside = self.bounds.is_some_and(|(first, _)| start > first);
         let mut sequence = Sequence::new(inside.then_some(start), end, sink);
         for part in &self.parts {

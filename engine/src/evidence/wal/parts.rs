@@ -185,7 +185,8 @@ pub fn unlisted(mut files: Vec<SegmentFile>) -> (Vec<SegmentPart>, Vec<SegmentFi
     let mut parts: Vec<SegmentPart> = Vec::new();
     let mut voided = Vec::new();
     for file in files {
-        let (base, id) = (file.base, file.id);
+        let base = file.base;
+        let id = file.id;
         let whole = parts.iter().take_while(|part| part.base < base).count();
         voided.extend(parts.split_off(whole).into_iter().filter_map(|part| part.file));
         add(&mut parts, base, id, Some(file), base);

@@ -176,7 +176,8 @@ impl Segment {
                     if index > next {
                         content.broken.push(broken);
                     }
-                    (at, next) = (start, index);
+                    at = start;
+                    next = index;
                 }
                 Err(ends_in_commit) if is_end && !ends_in_commit => break,
                 Err(ends_in_commit) => {
@@ -188,7 +189,8 @@ impl Segment {
                     if count > 0 {
                         broken.last = Some(Index(next.saturating_add(count - 1)));
                     }
-                    (content.rest, content.is_unfinished) = (Some(broken), is_unfinished);
+                    content.rest = Some(broken);
+                    content.is_unfinished = is_unfinished;
                     break;
                 }
             }
@@ -307,7 +309,8 @@ pub fn is_blank(pieces: &mut Pieces, at: u64) -> bool {
 
 /// True if the first `len` bytes of a file are zeros, or all of a shorter one.
 pub(super) fn begins_with_zeros(file: File, len: u64) -> bool {
-    let (end, mut at) = (len.min(file.len()), 0);
+    let end = len.min(file.len());
+    let mut at = 0;
     let mut buffer = vec![0; end.min(16 * ZEROS) as usize];
     while at < end {
         buffer.truncate(usize::try_from(end - at).unwrap_or(usize::MAX));

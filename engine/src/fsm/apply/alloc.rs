@@ -154,7 +154,9 @@ impl Txn<'_> {
             [rows(&plan.allocs), old_preempted, stopped, updated, preempted].concat()
         };
         self.upsert_allocs(rows)?;
-        plan.updated.iter().chain(&plan.allocs).for_each(|body| self.state.note_reschedule_tracker(body));
+        for body in plan.updated.iter().chain(&plan.allocs) {
+            self.state.note_reschedule_tracker(body);
+        }
         self.nest_evals(&plan.preemption_evals);
         Ok(())
     }

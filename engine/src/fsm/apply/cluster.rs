@@ -8,7 +8,8 @@ impl Txn<'_> {
     /// Autopilot (24) and SchedulerConfig (30). The table's index does not move. With `cas`, only if the stored
     /// configuration has the ModifyIndex of the request.
     pub(super) fn set_config(&mut self, table: TableName, request: &SetConfig<'_>, detail: Detail) -> Applied {
-        let (config, key) = (&request.config, global(""));
+        let config = &request.config;
+        let key = global("");
         let stored = self.state.row(table, &key).map(|row| row.indexes.modify);
         if request.cas && stored != Some(Index(config.modify_index)) {
             let stored = stored.map_or("nothing is stored".into(), |index| format!("stored is {index}"));

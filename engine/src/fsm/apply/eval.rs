@@ -55,7 +55,8 @@ impl Txn<'_> {
             row.status = Word::new("canceled");
             let mut named = &id;
             if self.rules.cancel_takes_time {
-                (named, row.modify_time) = (&by.id, Some(body.modify_time));
+                named = &by.id;
+                row.modify_time = Some(body.modify_time);
             }
             row.description = Some(format!("evaluation {:?} successful", named.to_string()).into());
             self.write_eval(row);
@@ -101,7 +102,8 @@ impl Txn<'_> {
 
     fn delete_evals_and_allocs(&mut self, request: &EvalDelete<'_>) -> Done<usize> {
         let mut due = Due::default();
-        let (mut evals, mut allocs) = (0, 0);
+        let mut evals = 0;
+        let mut allocs = 0;
         for id in &request.evals {
             let id = Id::new(id);
             if let Some(eval) = self.state.eval(&id) {

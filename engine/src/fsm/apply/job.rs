@@ -208,7 +208,9 @@ impl Txn<'_> {
             };
         };
         if let Some(other) = rows().find(|j| j.version != version && has(j, &tag.name)) {
-            let (tag, job, version) = (&tag.name, &key.id, other.version);
+            let tag = &tag.name;
+            let job = &key.id;
+            let version = other.version;
             refuse!("tag {tag:?} already exists on a different version of job {job:?} (version {version})");
         }
         Ok(version)

@@ -257,7 +257,8 @@ impl Txn<'_> {
 }
 
 fn made_event(message: &str, subsystem: &str, timestamp: Option<GoTime>, create: Index) -> NodeEvent {
-    let (message, subsystem) = (Word::new(message), Word::new(subsystem));
+    let message = Word::new(message);
+    let subsystem = Word::new(subsystem);
     NodeEvent::Made { message, subsystem, timestamp, create_index: create }
 }
 

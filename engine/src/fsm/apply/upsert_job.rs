@@ -120,7 +120,8 @@ impl Txn<'_> {
     }
 
     fn check_namespace_and_pool(&self, job: &mut Job) -> Done {
-        let (namespace, id) = (&job.key.namespace, &job.key.id);
+        let namespace = &job.key.namespace;
+        let id = &job.key.id;
         if self.lacks(TableName::Namespaces, namespace) {
             refuse!("job {id:?} is in nonexistent namespace {namespace:?}");
         }

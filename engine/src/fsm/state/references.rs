@@ -19,16 +19,19 @@ impl State {
         let filtered = match declared.source {
             PartialSource::Print => {
                 if self.has_lost_indexes(declared) {
-                    coverage
-                        .limit_to_namespaces(BTreeSet::from_iter(self.jobs().map(|job| job.key.namespace.to_string())));
+                    coverage.limit_to_namespaces(
+                        self.jobs().map(|job| job.key.namespace.to_string()).collect::<BTreeSet<_>>(),
+                    );
                 }
-                Vec::from_iter(self.filtered_tables(&coverage))
+                self.filtered_tables(&coverage).collect::<Vec<_>>()
             }
-            PartialSource::Bundle => Vec::from_iter(self.shortened_lists(declared)),
+            PartialSource::Bundle => self.shortened_lists(declared).collect::<Vec<_>>(),
             // The reader of a cluster knows which rows it has asked for.
             PartialSource::Live => Vec::new(),
         };
-        filtered.into_iter().for_each(|table| coverage.mark_filtered(table));
+        for table in filtered {
+            coverage.mark_filtered(table);
+        }
         self.coverage = Some(Arc::new(coverage));
     }
 
@@ -45,7 +48,7 @@ impl State {
     fn shortened_lists(&self, declared: &StateCoverage) -> impl Iterator<Item = TableName> {
         let changed = &declared.of(TableName::JobSummaries).changed_jobs;
         let running = self.running_jobs(declared);
-        let without_allocs = Vec::from_iter(running.iter().filter(|job| self.allocs_of(&job.key).next().is_none()));
+        let without_allocs: Vec<_> = running.iter().filter(|job| self.allocs_of(&job.key).next().is_none()).collect();
         let lacks_allocs = without_allocs.iter().any(|job| !changed.contains(&job.key))
             || (running.len() > 1 && without_allocs.len() == running.len());
         let has_no_jobs = self.jobs().next().is_none() && self.live_allocs(TableName::Jobs, declared).next().is_some();
@@ -126,7 +129,7 @@ impl State {
     fn lacks_allocs(&self, running: &[&Arc<Job>]) -> bool {
         let without_live =
             running.iter().filter(|job| self.allocs_of(&job.key).all(|alloc| alloc.is_client_terminal()));
-        let without_live = Vec::from_iter(without_live);
+        let without_live: Vec<_> = without_live.into_iter().collect();
         without_live.iter().any(|job| self.allocs_of(&job.key).next().is_none())
             || (without_live.len() > 1 && 2 * without_live.len() > running.len())
     }
@@ -140,7 +143,7 @@ impl State {
     /// The allocations of a purged node stay live until the scheduler has seen the evaluations for that node.
     fn lacks_nodes(&self) -> bool {
         let unanswered = self.evals().filter(|eval| !eval.is_terminal()).map(|eval| &eval.node_id);
-        let unanswered = super::Set::from_iter(unanswered);
+        let unanswered: super::Set<_> = unanswered.into_iter().collect();
         self.allocs().any(|alloc| {
             !alloc.is_terminal() && self.node(&alloc.node_id).is_none() && !unanswered.contains(&alloc.node_id)
         })

@@ -211,7 +211,7 @@ impl State {
     /// What was written since the last call.
     pub(in crate::fsm) fn take_journal(&mut self) -> (Vec<RowChange>, Vec<CountMove>) {
         // The journal keeps its capacity, so that it need not grow again for each entry.
-        (Vec::from_iter(self.journal.drain(..)), std::mem::take(&mut self.moves))
+        (self.journal.drain(..).collect::<Vec<_>>(), std::mem::take(&mut self.moves))
     }
 }
 

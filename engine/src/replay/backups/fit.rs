@@ -184,7 +184,8 @@ impl<'e> LogOutline<'e> {
         marks: &SnapshotMarks,
         run: &RangeInclusive<Index>,
     ) -> Result<Option<BackupConflict>, EvidenceError> {
-        let (index, term) = (backup.info().index, backup.info().term);
+        let index = backup.info().index;
+        let term = backup.info().term;
         let Some(entry) = self.entry(index.max(*run.start()))? else { return Ok(None) };
         let is_election = entry.index > index && entry.term > term && entry.kind == LogType::Noop;
         if entry.term != term && !is_election {
@@ -260,7 +261,8 @@ impl SnapshotMarks {
     }
 
     fn add(&mut self, kind: u8, value: &[u8]) {
-        let (mut id, mut index) = (None, Index(0));
+        let mut id = None;
+        let mut index = Index(0);
         let read = Reader::new(value).fields(|key, reader| match key {
             b"ID" | b"ClusterID" => reader.text().map(|text| id = Some(text).filter(|text| !text.is_empty())),
             b"Value" | b"CreateIndex" => reader.uint().map(|number| index = Index(number)),

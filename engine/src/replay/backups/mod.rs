@@ -24,7 +24,8 @@ impl ReplaySource {
             return Ok(());
         }
         if let Some(coverage) = self.evidence.coverage() {
-            let (path, source) = (&self.evidence.window.path, coverage.source);
+            let path = &self.evidence.window.path;
+            let source = coverage.source;
             return Err(Error::Usage(format!("--backup needs a log to replay, and {path} is a {source}")));
         }
         let backups = fitting(&self.evidence, paths, notes)?;
@@ -67,7 +68,8 @@ impl ReplaySource {
 impl Replay {
     /// Replays from a backup to the next snapshot if the range ends before that, and warns if the two disagree.
     pub(super) fn check_backup(&self, notes: impl Notes) -> Result<(), EvidenceError> {
-        let (base, end) = (self.base.index(), self.range.1);
+        let base = self.base.index();
+        let end = self.range.1;
         let next = self.holdings.snapshots.iter().copied().find(|snapshot| *snapshot > base);
         let unchecked = next.filter(|next| (base..*next).contains(&end) && self.holdings.reaches(self.base, *next));
         if let Some(next) = unchecked
@@ -141,7 +143,8 @@ fn fitting_in(path: &Path, outline: &LogOutline<'_>, mut notes: impl Notes) -> R
             path.display()
         ));
     }
-    let (mut fitting, mut refusals) = (Vec::new(), Vec::new());
+    let mut fitting = Vec::new();
+    let mut refusals = Vec::new();
     for file in near {
         let backup = match file.open() {
             Ok(backup) => backup,

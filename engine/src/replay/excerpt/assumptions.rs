@@ -147,7 +147,8 @@ impl ExcerptSurvey {
     }
 
     fn assumed_rows(&self) -> Value {
-        let jobs = Vec::from_iter(self.parents.older_parents().iter().map(|(parent, kind)| parent_body(parent, *kind)));
+        let jobs: Vec<_> =
+            self.parents.older_parents().iter().map(|(parent, kind)| parent_body(parent, *kind)).collect();
         json!({"Jobs": jobs, "Namespaces": self.namespaces.bodies(), "NodePools": self.node_pools.bodies()})
     }
 

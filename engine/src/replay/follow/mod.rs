@@ -192,7 +192,8 @@ impl Follower {
             return Ok(None);
         };
         if let Some(since) = since {
-            (replay.asked.since, replay.range.0) = (Some(LogMoment::At(since.0)), since);
+            replay.asked.since = Some(LogMoment::At(since.0));
+            replay.range.0 = since;
         }
         self.bodies.read_from(&replay.evidence);
         self.renewal = Renewal::of(&replay, self.tail.bytes);
@@ -264,7 +265,7 @@ impl Follower {
                 subscriber.reconstructed(&reconstruction);
             }
         }
-        let mut all: Vec<&mut dyn Subscriber> = Vec::from_iter(is_inferred.then_some(&mut self.version as _));
+        let mut all: Vec<&mut dyn Subscriber> = is_inferred.then_some(&mut self.version as _).into_iter().collect();
         all.extend(subscribers.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
         replay.run_on(new, !holes.is_empty(), &mut all)?;
         Ok(self.grew(replay, notes))
@@ -280,7 +281,8 @@ impl Follower {
             Some(StartCause::Replaced) => self.heard = None,
             _ => {}
         }
-        let (heard, last) = (self.heard.unwrap_or_default(), self.tail.last());
+        let heard = self.heard.unwrap_or_default();
+        let last = self.tail.last();
         if last <= heard && overwritten.is_none() {
             return Ok(None);
         }
@@ -317,7 +319,8 @@ impl Follower {
         self.heard = Some(replay.range.1);
         let before = std::mem::replace(&mut self.cluster, replay.state().cluster_id().cloned());
         if let Some(before) = before.filter(|before| self.cluster.as_ref() != Some(before)) {
-            let (path, now) = (&replay.evidence.window.path, self.cluster.as_deref().unwrap_or("unknown"));
+            let path = &replay.evidence.window.path;
+            let now = self.cluster.as_deref().unwrap_or("unknown");
             notes.warn(format!("{path}: this is the log of another cluster now: its ID was {before} and is {now}"));
         }
         FollowStep::Grew
@@ -328,7 +331,7 @@ impl Replay {
     /// Switches to newer evidence of the same log, and returns the holes among its `new` entries.
     fn take_in(&mut self, evidence: Evidence, new: RangeInclusive<Index>) -> Result<Vec<Hole>, EvidenceError> {
         let front = steps::missing_front(&*evidence.log, new.start().prev(), *new.end());
-        let mut holes = Vec::from_iter(front.as_ref().and_then(Hole::of));
+        let mut holes: Vec<_> = front.as_ref().and_then(Hole::of).into_iter().collect();
         evidence.log.scan(new, &mut |scanned| {
             if let Scanned::Damaged(damage) = scanned {
                 holes.extend(Hole::of(&damage));
@@ -356,7 +359,9 @@ impl Replay {
         has_hole: bool,
         subscribers: &mut [&mut dyn Subscriber],
     ) -> Result<(), EvidenceError> {
-        let (log, at, last) = (&*self.evidence.log, (self.reached.index, self.reached.term), *new.end());
+        let log = &*self.evidence.log;
+        let at = (self.reached.index, self.reached.term);
+        let last = *new.end();
         if self.has_current_state() {
             let mut later = Later::new(at.0, &self.evidence, Cow::Borrowed(&self.chosen), SnapshotCache::default());
             let checkpoints: &mut dyn Checkpoints =

@@ -55,10 +55,12 @@ impl Renewal {
             && let Some(SnapshotInfo { index, size, .. }) = self.next(replay, tail)
         {
             tail.mirror().hold_snapshots_from(index);
-            let (chosen, evidence) = (replay.chosen.clone(), replay.evidence.clone());
+            let chosen = replay.chosen.clone();
+            let evidence = replay.evidence.clone();
             let decode =
                 move || start::under(&chosen, &evidence, Base::Snapshot(index), &mut SnapshotCache::default(), ());
-            (self.decoding, is_small) = (Some(thread::spawn(decode)), size <= SMALL_SNAPSHOT);
+            self.decoding = Some(thread::spawn(decode));
+            is_small = size <= SMALL_SNAPSHOT;
         }
         let Some(decoding) = self.decoding.take_if(|decoding| is_small || decoding.is_finished()) else {
             return Ok(true);

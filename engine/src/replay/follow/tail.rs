@@ -67,7 +67,8 @@ impl LogTail {
 
     /// Starts a thread that reads the log after each interval without a refresh. It ends with this value.
     pub fn read_ahead(&self, interval: Duration) {
-        let (mirror, is_keeping_up) = (Arc::downgrade(&self.mirror), self.is_keeping_up.clone());
+        let mirror = Arc::downgrade(&self.mirror);
+        let is_keeping_up = self.is_keeping_up.clone();
         thread::spawn(move || {
             while let Some(mirror) = mirror.upgrade() {
                 if !is_keeping_up.swap(false, Ordering::Relaxed)
@@ -89,7 +90,8 @@ impl LogTail {
             Err(error) if self.has_begun || error.is_overtaken() => Some(format!("{error}; it is tried again")),
             Err(error) => return Err(error),
         };
-        let (departure, evidence) = (mirror.departure, mirror.evidence(mirror.last()));
+        let departure = mirror.departure;
+        let evidence = mirror.evidence(mirror.last());
         if let Some(store) = mirror.new_store.take() {
             notes.note(format!("the server has changed its log store; now reading {store}"));
         }
@@ -103,7 +105,8 @@ impl LogTail {
         match departure {
             Some(Departure::Replaced) => (self.proven, self.counted, self.unproven) = Default::default(),
             Some(Departure::Overwritten(first)) => {
-                (self.proven, self.counted) = (self.proven.min(first.prev()), self.counted.min(first.prev()));
+                self.proven = self.proven.min(first.prev());
+                self.counted = self.counted.min(first.prev());
             }
             _ => {}
         }

@@ -50,7 +50,8 @@ impl VersionWatch {
     /// Whether the replay's version also fits the `new` entries, which are not replayed yet. Also extends the replay's
     /// ranges of versions to these entries.
     pub fn holds(&mut self, replay: &mut Replay, new: RangeInclusive<Index>) -> Result<bool, EvidenceError> {
-        let (version, before) = (replay.chosen.rules.version, self.hints());
+        let version = replay.chosen.rules.version;
+        let before = self.hints();
         self.read(&*replay.evidence.log, new, replay.chosen.stretches.last_mut())?;
         narrow_by_order(&mut replay.chosen.stretches);
         let (writer, client) = self.hints();
@@ -62,7 +63,8 @@ impl VersionWatch {
         let began = Instant::now();
         let inferred = choose(&replay.evidence, &replay.holdings, &self.types)?;
         self.rests_until = Some(Instant::now() + began.elapsed() * REST);
-        (self.has_refused, self.is_contradicted) = (false, false);
+        self.has_refused = false;
+        self.is_contradicted = false;
         Ok(inferred.rules.version == version)
     }
 

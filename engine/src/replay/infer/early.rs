@@ -68,7 +68,7 @@ impl Inference<'_> {
         versions: &[Version],
         decoded_as: &Rules,
     ) -> Result<bool, EvidenceError> {
-        let all_rules = Vec::from_iter(versions.iter().map(|version| self.rules(*version)));
+        let all_rules: Vec<_> = versions.iter().map(|version| self.rules(*version)).collect();
         let [first, others @ ..] = all_rules.as_slice() else { return Ok(false) };
         if others.is_empty() {
             return Ok(true);

@@ -60,7 +60,7 @@ impl Probe {
         // A state machine applies the last of its rules.
         candidates.sort_by_key(|rules| rules.version == likeliest);
         let branch = Fsm::for_all(candidates, State::default).map(|fsm| Branch { fsm, answers: Vec::new() });
-        Probe { branches: Vec::from_iter(branch), first, ..Probe::default() }
+        Probe { branches: branch.into_iter().collect(), first, ..Probe::default() }
     }
 
     pub fn go_on_from(&mut self, state: State) {

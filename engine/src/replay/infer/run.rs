@@ -59,7 +59,8 @@ pub(super) struct ProbedEntry<'e> {
 impl Inference<'_> {
     /// Brings a probe for a stretch of an era to its base.
     pub(super) fn begin(&mut self, era: &Era, stretch: RangeInclusive<Index>) -> Result<ProbeRun, EvidenceError> {
-        let (first, last) = (*stretch.start(), *stretch.end());
+        let first = *stretch.start();
+        let last = *stretch.end();
         let mut versions = candidates(&era.signs);
         let base = self.holdings.oldest_in(self.evidence).max(self.holdings.newest_for(first.prev()));
         let base = base.filter(|base| base.index() <= last && distinct(&versions).len() > 1);

@@ -83,7 +83,8 @@ impl Survey {
         // A restored backup can come from any older release.
         let is_own = |snapshot: &&Snapshot| snapshot.is_usable() && !evidence.restored_at(snapshot.info().index);
         for snapshot in evidence.snapshots.iter().filter(is_own) {
-            let (info, signs) = (snapshot.info(), signs_of(snapshot)?);
+            let info = snapshot.info();
+            let signs = signs_of(snapshot)?;
             survey.last_witness = survey.last_witness.max(info.index);
             match terms.iter_mut().find(|known| known.term == info.term) {
                 Some(term) if term.has_entries && term.signs.contradict(&signs) => {

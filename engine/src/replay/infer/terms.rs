@@ -80,7 +80,8 @@ pub(in crate::replay) fn narrow_by_order(stretches: &mut [VersionStretch]) {
     }
     // For each term, from the last to the first: the highest lower bound that it may take over from earlier terms.
     let mut limits = Vec::new();
-    let (mut limit, mut newest) = (Version::OLDEST, Version::NEWEST);
+    let mut limit = Version::OLDEST;
+    let mut newest = Version::NEWEST;
     for stretch in stretches.iter_mut().rev() {
         for term in stretch.terms.iter_mut().rev() {
             term.narrow(&stretch.fitting, |version| version <= newest);

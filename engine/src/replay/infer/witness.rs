@@ -35,15 +35,25 @@ pub(in crate::replay) fn witnesses(message: &Message<'_>, mut hear: impl FnMut(W
         Message::ApplyPlanResults(plan) => {
             // A scheduler waits for a state that includes its evaluation.
             let seen = |state: &State| state.eval(&Id::new(&plan.eval_id)).map_or(Index(0), |eval| eval.indexes.create);
-            plan.job.iter().for_each(|job| hear(&|state| of_copy(job, seen(state), state)));
+            if let Some(job) = &plan.job {
+                hear(&|state| of_copy(job, seen(state), state));
+            }
         }
         // A scaling carries the stored job.
         Message::JobRegister(request) if request.enforce_index && request.eval.is_none() => {
-            request.job.iter().for_each(|job| hear(&|state| of_copy(job, Index(0), state)));
+            if let Some(job) = &request.job {
+                hear(&|state| of_copy(job, Index(0), state));
+            }
         }
-        Message::EvalUpdate(request) => request.evals.iter().for_each(|eval| hear(&|state| of_eval(eval, state))),
+        Message::EvalUpdate(request) => {
+            for eval in &request.evals {
+                hear(&|state| of_eval(eval, state));
+            }
+        }
         Message::AllocClientUpdate(request) => {
-            request.allocs.iter().for_each(|alloc| hear(&|state| of_report(&alloc.id, state)));
+            for alloc in &request.allocs {
+                hear(&|state| of_report(&alloc.id, state));
+            }
         }
         _ => {}
     }

@@ -21,7 +21,7 @@ pub(super) fn day_and_clock(text: &str) -> Option<LogMoment> {
             Some(offset) => PartialTime::clock(time, offset).into_moment(),
         };
     }
-    let mut words = Vec::from_iter(text.split(' ').map(|word| word.trim_end_matches(',')));
+    let mut words: Vec<_> = text.split(' ').map(|word| word.trim_end_matches(',')).collect();
     if let [day @ ("today" | "yesterday"), rest @ ..] = &words[..] {
         let (time, offset) = if rest.is_empty() { (Time::midnight(), None) } else { clock(&rest.join(" "))? };
         let offset = offset.unwrap_or(if is_utc { Offset::UTC } else { IN_ZONE });

@@ -59,7 +59,7 @@ pub(super) fn count(
     anchor: Option<&CountAnchor>,
 ) -> CountedStretch {
     let mut families: BTreeMap<JobKey, ParentFamily> = BTreeMap::new();
-    let mut trails = BTreeMap::from_iter(std::mem::take(&mut scanned.trails));
+    let mut trails: BTreeMap<_, _> = std::mem::take(&mut scanned.trails).into_iter().collect();
     for job in snapshot.into_iter().flat_map(State::jobs) {
         if job.is_parent() || job.indexes.modify > scanned.span.first || trails.contains_key(&job.key) {
             trails.entry(job.key.clone()).or_default();
@@ -140,8 +140,8 @@ fn possible_parents(key: &JobKey, trail: &JobTrail) -> BTreeSet<JobKey> {
     // A job that somebody registered with a ParentID need not have the ID of a launch.
     let before_slash = key.id.rsplit_once('/').map(|(parent, _)| parent);
     let launchers = ChildId::readings(&key.id).filter(|id| id.launch_second.is_some()).map(|id| id.parent);
-    let mut parents =
-        BTreeSet::from_iter(launchers.chain(before_slash).map(|id| JobKey::new(key.namespace.clone(), id)));
+    let mut parents: BTreeSet<_> =
+        launchers.chain(before_slash).map(|id| JobKey::new(key.namespace.clone(), id)).collect();
     parents.extend(trail.moves.iter().map(|replayed| replayed.parent.clone()));
     for claim in &trail.claims {
         if let JobClaim::Parent(Some(parent)) = &claim.value {

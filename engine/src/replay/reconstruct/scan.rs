@@ -243,10 +243,10 @@ impl<'s> Scanner<'s> {
             Message::JobDeregister(request) => self.deregister(request),
             Message::JobBatchDeregister(request) => self.deregister_batch(request, record),
             Message::JobStability(request) => {
-                self.touch(JobKey::canonical(&request.namespace, &request.job_id), JobTouch::Write)
+                self.touch(JobKey::canonical(&request.namespace, &request.job_id), JobTouch::Write);
             }
             Message::JobVersionTag(request) => {
-                self.touch(JobKey::canonical(&request.namespace, &request.job_id), JobTouch::Write)
+                self.touch(JobKey::canonical(&request.namespace, &request.job_id), JobTouch::Write);
             }
             Message::EvalUpdate(request) => self.evals(&request.evals),
             Message::EvalDelete(request) => self.delete_evals(request),

@@ -116,7 +116,8 @@ impl ParentEvidence<'_> {
     }
 
     fn events(&self, index: Index) -> Vec<CountEvent> {
-        let mut events = Vec::from_iter(self.moves(index).iter().map(|own| CountEvent::ChildMoved(own.moved.clone())));
+        let mut events: Vec<_> =
+            self.moves(index).iter().map(|own| CountEvent::ChildMoved(own.moved.clone())).collect();
         if self.scanned.may_touch_any_job(index) && self.unsettled_children(index.prev()) > 0 {
             events.push(CountEvent::UnknownMoves);
         }

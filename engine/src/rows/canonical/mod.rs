@@ -40,7 +40,9 @@ fn default_with<V: Into<Row>>(object: &mut Row, key: &'static str, value: impl F
 /// A struct of the table with some of its fields set.
 fn filled(name: &str, fields: Row) -> Row {
     let mut object = zeros(name);
-    fields.fields().for_each(|(key, value)| object.set(key.clone(), value.clone()));
+    for (key, value) in fields.fields() {
+        object.set(key.clone(), value.clone());
+    }
     object
 }
 

@@ -50,7 +50,8 @@ const MAX_CORES: i64 = 1 << 16;
 
 /// A topology for a client that only knows its shares and the number of its cores.
 fn synthetic(cpu: &Row) -> Row {
-    let (shares, cores) = (cpu.int("CpuShares"), cpu.int("TotalCpuCores"));
+    let shares = cpu.int("CpuShares");
+    let cores = cpu.int("TotalCpuCores");
     if shares <= 0 || cores <= 0 {
         return zeros("Topology");
     }

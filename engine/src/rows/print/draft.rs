@@ -140,7 +140,8 @@ impl<'r> DraftWriter<'r> {
     }
 
     fn span(&mut self, write: impl FnOnce(&mut Self)) -> DraftSpan {
-        let (byte, gap) = (self.draft.bytes.len(), self.draft.gaps.len());
+        let byte = self.draft.bytes.len();
+        let gap = self.draft.gaps.len();
         write(self);
         DraftSpan { bytes: byte..self.draft.bytes.len(), gaps: gap..self.draft.gaps.len() }
     }
@@ -185,9 +186,15 @@ impl<'r> DraftWriter<'r> {
 
     fn write_gaps(&mut self, value: &Row, secrecy: Secrecy) {
         match value {
-            Row::List(items) => items.iter().for_each(|item| self.write_gaps(item, secrecy.item())),
+            Row::List(items) => {
+                for item in items {
+                    self.write_gaps(item, secrecy.item());
+                }
+            }
             Row::Object(fields) => {
-                fields.iter().for_each(|(key, value)| self.write_gaps(value, value.secrecy_in(secrecy, key)));
+                for (key, value) in fields {
+                    self.write_gaps(value, value.secrecy_in(secrecy, key));
+                }
             }
             scalar => _ = self.write_gap_or_graft(scalar, secrecy),
         }

@@ -96,7 +96,8 @@ impl<'e> TablePrinter<'e> {
             let names: Vec<Cow<'static, str>> = row.fields().map(|(name, _)| name.clone()).collect();
             (names, writer.secrets(row, table.secrecy()))
         };
-        let (mut all, mut seen) = (Vec::new(), HashSet::<_, RandomState>::default());
+        let mut all = Vec::new();
+        let mut seen = HashSet::<_, RandomState>::default();
         self.each_draft(rows, write, |draft, (names, span), redactor| {
             draft.note_secrets(&span, redactor);
             all.extend(names.into_iter().filter(|name| seen.insert(name.clone())).map(Cow::into_owned));

@@ -39,7 +39,8 @@ impl MapSorter<'_> {
     }
 
     fn map(&mut self, count: u64, depth: usize) -> Option<()> {
-        let (first, start) = (self.pairs.len(), self.reader.position());
+        let first = self.pairs.len();
+        let start = self.reader.position();
         for _ in 0..count {
             let from = self.reader.position();
             let key = self.reader.key().ok()??;

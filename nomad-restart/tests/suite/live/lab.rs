@@ -77,11 +77,13 @@ fn http_agent(tls: TlsConfig) -> ureq::Agent {
 impl Lab {
     /// No agent runs yet.
     pub fn new(version: &str) -> Lab {
-        let (nomad, ports) = (installed("nomad", version), free_ports());
+        let nomad = installed("nomad", version);
+        let ports = free_ports();
         let directory = tempfile::Builder::new().prefix("restart-").tempdir().unwrap().keep();
         let mut sweeper = Command::new("python3");
         sweeper.args(["-c", include_str!("sweep.py")]).arg(&directory).stdin(Stdio::piped()).process_group(0);
-        let (sweeper, http) = (sweeper.spawn().expect("python3"), http_agent(TlsConfig::default()));
+        let sweeper = sweeper.spawn().expect("python3");
+        let http = http_agent(TlsConfig::default());
         let lab = Lab {
             directory,
             nomad,
@@ -109,7 +111,8 @@ impl Lab {
             TlsConfig::builder().root_certs(RootCerts::new_with_certs(&certificates(CA))).client_cert(Some(client));
         #[allow(deprecated)]
         let tls = tls.unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()));
-        (self.http, self.is_secure) = (http_agent(tls.build()), true);
+        self.http = http_agent(tls.build());
+        self.is_secure = true;
         self
     }
 
@@ -179,7 +182,8 @@ impl Lab {
 
     /// Starts the client `b1` or `b2`.
     pub fn start_client(&mut self, number: u16) {
-        let (name, first) = (format!("b{number}"), self.port((number - 1) * AGENT_PORTS));
+        let name = format!("b{number}");
+        let first = self.port((number - 1) * AGENT_PORTS);
         let config = json!({
             "ports": { "http": first + 8 },
             "client": {
@@ -192,7 +196,8 @@ impl Lab {
     }
 
     fn start_agent(&mut self, name: &str, mut config: Value, is_ready: impl Fn(&Lab) -> bool) {
-        (config["name"], config["data_dir"]) = (json!(name), json!(self.directory.join(name)));
+        config["name"] = json!(name);
+        config["data_dir"] = json!(self.directory.join(name));
         self.write(&format!("{name}.json"), &config.to_string());
         let mut agent = self.command("env", "");
         // Whoever may not create a mount namespace can hardly write to the cgroups either.
@@ -260,7 +265,9 @@ impl Drop for Lab {
     fn drop(&mut self) {
         if thread::panicking() {
             let log = fs::read_to_string(self.directory.join("log")).unwrap_or_default();
-            log.lines().filter(|line| !line.contains("[INFO]")).for_each(|line| eprintln!("{line}"));
+            for line in log.lines().filter(|line| !line.contains("[INFO]")) {
+                eprintln!("{line}");
+            }
         }
         drop(self.sweeper.stdin.take());
         let _ = self.sweeper.wait();

@@ -166,7 +166,7 @@ fn with_whole_name(typed: &str, meant: &str, mut line: TypedLine, program: &Comm
 
 fn with_options(mut line: TypedLine, program: &Command) -> Option<String> {
     let command = line.command.clone().filter(|command| !COMMANDS_WITH_OWN_OPERANDS.contains(&command.as_str()))?;
-    let misplaced = Vec::from_iter(line.operands.extract_if(.., |operand| is_misplaced(operand)));
+    let misplaced: Vec<_> = line.operands.extract_if(.., |operand| is_misplaced(operand)).collect();
     if misplaced.is_empty() {
         return None;
     }
@@ -214,7 +214,7 @@ fn advice(line: &TypedLine, program: &Command) -> Option<String> {
     if lacks_evidence(line) {
         words.push("PATH".to_owned());
     }
-    Some(format!("run `{}`", Vec::from_iter(words.iter().map(|word| quoted(word))).join(" ")))
+    Some(format!("run `{}`", words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")))
 }
 
 /// Quotes a word for a shell, but leaves a plain `KEY=VALUE` as people type it.

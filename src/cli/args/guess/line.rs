@@ -62,7 +62,8 @@ impl TypedLine {
             }
             let Some(mut option) = as_option(&word) else {
                 if line.command.is_none() && line.operands.is_empty() && program.find_subcommand(&word).is_some() {
-                    (line.command, line.command_position) = (Some(word), Some(position));
+                    line.command = Some(word);
+                    line.command_position = Some(position);
                 } else {
                     line.operands.push(word);
                 }

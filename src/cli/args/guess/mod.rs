@@ -39,7 +39,7 @@ pub fn in_usual_order(mut args: Vec<OsString>, program: &Command) -> Vec<OsStrin
             args.push("--version".into());
         }
         (None, []) if line.has("live") && (line.has("version") || line.has("V")) => {
-            args.retain(|word| word != live::OPTION)
+            args.retain(|word| word != live::OPTION);
         }
         (None, [word, ..]) if word == "help" => args.retain(|word| word != live::OPTION),
         (None, operands) if words::NomadAction::of(operands).is_some() => {}

@@ -52,9 +52,9 @@ impl CorrectedLine {
     pub fn advice(&self) -> String {
         let commands = self.commands().into_iter().map(|words| {
             let words = words.iter().map(|word| quote(word).into_owned());
-            format!("`{}`", Vec::from_iter(self.variables.iter().cloned().chain(words)).join(" "))
+            format!("`{}`", self.variables.iter().cloned().chain(words).collect::<Vec<_>>().join(" "))
         });
-        format!("run {}", Vec::from_iter(commands).join(" and "))
+        format!("run {}", commands.into_iter().collect::<Vec<_>>().join(" and "))
     }
 
     /// Returns the words of one command for each name.
@@ -96,7 +96,7 @@ impl CorrectedLine {
         let mut name = match (self.line.command.take(), words::meant_command(&self.line.operands, program)) {
             (Some(name), _) => name,
             (None, Some(meant)) => {
-                let typed = Vec::from_iter(self.line.operands.drain(..meant.word_count)).join(" ");
+                let typed = self.line.operands.drain(..meant.word_count).collect::<Vec<_>>().join(" ");
                 self.note(format!("there is no command `{typed}`"));
                 meant.name.to_owned()
             }
@@ -131,7 +131,8 @@ impl CorrectedLine {
     /// Adds what corresponds to a typed option. It returns `None` if the option is unknown and may have had a value,
     /// which can be a secret and must not be repeated as a name.
     fn translate(&mut self, option: TypedOption, command: &Command, program: &Command) -> Option<()> {
-        let (name, value) = (option.name.as_str(), option.value.as_deref());
+        let name = option.name.as_str();
+        let value = option.value.as_deref();
         if let Some(known) = declared(command, name).or(declared(program, name)) {
             self.keep(known, value);
             return Some(());
@@ -164,7 +165,7 @@ impl CorrectedLine {
                 self.note("--follow needs a log, but the program `watch` can repeat a question to a cluster");
             }
             _ if option.get_long().is_some_and(options::needs_log) => {
-                self.note(options::lack_of_log(name, SourceKind::Cluster))
+                self.note(options::lack_of_log(name, SourceKind::Cluster));
             }
             Some(address) if name == "address" && address.contains('@') => {
                 self.reason = Some("an address with a login belongs in NOMAD_ADDR".to_owned());

@@ -109,7 +109,8 @@ pub(super) struct NomadAction<'w> {
 impl<'w> NomadAction<'w> {
     pub fn of(operands: &'w [String]) -> Option<Self> {
         let [noun, verb, ..] = operands else { return None };
-        let (noun, verb) = (noun.trim_end_matches('s'), verb.as_str());
+        let noun = noun.trim_end_matches('s');
+        let verb = verb.as_str();
         let is_action = ACTIONS.iter().any(|(_, verbs)| verbs.contains(&verb));
         (NOUNS.contains(&noun) && is_action).then_some(NomadAction { noun, verb })
     }

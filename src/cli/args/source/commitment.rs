@@ -14,7 +14,9 @@ use crate::cli::output::terminal::Reporter;
 pub fn open(paths: &[PathBuf], reporter: &Reporter) -> Result<Vec<ServerLog>, Error> {
     let open = |path: &PathBuf| {
         let evidence = replay::open(path)?;
-        evidence.window.notes.iter().for_each(|n| reporter.note(format!("{}: {n}", path.display())));
+        for n in &evidence.window.notes {
+            reporter.note(format!("{}: {n}", path.display()));
+        }
         super::identity::warn_of_search(&evidence, reporter);
         Ok(ServerLog { name: path.display().to_string().into(), evidence })
     };

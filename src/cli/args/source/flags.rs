@@ -98,7 +98,9 @@ impl ReplayFlags {
         json_log::note_unused(&replay, reporter);
         let reasons = replay.reached.reasons();
         std::mem::forget(replay);
-        reasons.iter().for_each(|reason| reporter.warn(reason.as_str()));
+        for reason in &reasons {
+            reporter.warn(reason.as_str());
+        }
         if (reasons.is_empty() && has_needed_tables) || self.allow_incomplete {
             Exit::Success
         } else {

@@ -13,9 +13,13 @@ use crate::cli::output::terminal::Reporter;
 /// without findings.
 pub fn judge(span: &LedgerSpan, flags: &ReplayFlags, reporter: &Reporter) -> Exit {
     const SHOWN: usize = 5;
-    span.unreplayed.reasons().into_iter().for_each(|reason| reporter.warn(reason));
+    for reason in span.unreplayed.reasons() {
+        reporter.warn(reason);
+    }
     let gaps = &span.gaps;
-    gaps.iter().take(SHOWN).for_each(|gap| reporter.warn(format!("the ledger lacks {gap}")));
+    for gap in gaps.iter().take(SHOWN) {
+        reporter.warn(format!("the ledger lacks {gap}"));
+    }
     if gaps.len() > SHOWN {
         reporter.warn(format!("there are {} gaps; `raftscope info --json` lists them all", gaps.len()));
     }
@@ -37,7 +41,8 @@ pub fn committed(ledger: &LedgerFile, range: Range, flags: &ReplayFlags, reporte
     if !flags.committed_only {
         return Ok(range);
     }
-    let (proven, asked) = (ledger.proven()?, ledger.event_span(&range, ())?.entries);
+    let proven = ledger.proven()?;
+    let asked = ledger.event_span(&range, ())?.entries;
     let Some((_, last)) = asked.filter(|(_, last)| *last > proven) else { return Ok(range) };
     reporter.note(format!("entries {} to {last} are left out: nothing proves that they were committed", proven.next()));
     Ok(Range { until: Some(LogMoment::AtMost(proven.0)), ..range })

@@ -72,7 +72,7 @@ impl ClusterTarget {
     pub fn explain_suggestions(&self, reporter: &Reporter) {
         // An address can have a password.
         let shown = |value: &str| if value.contains('@') { "…".to_owned() } else { quote(value).into_owned() };
-        let settings = String::from_iter(self.0.iter().map(|(name, value)| format!(" {name}={}", shown(value))));
+        let settings: String = self.0.iter().map(|(name, value)| format!(" {name}={}", shown(value))).collect();
         if !settings.is_empty() {
             reporter.note(format!("a suggested command reaches this cluster only after `export{settings}`"));
         }
@@ -293,7 +293,7 @@ impl LiveAnswer {
 /// Returns the error for operands that are more than a name.
 pub(super) fn misplaced_path(matches: &ArgMatches) -> Option<String> {
     let operands = ["operands", "paths"].into_iter().filter_map(|id| matches.try_get_many::<PathBuf>(id).ok()?);
-    match Vec::from_iter(operands.flatten()).as_slice() {
+    match operands.flatten().collect::<Vec<_>>().as_slice() {
         [] => None,
         [name] if !ask::is_spelled_as_path(name) && !is_url(&name.to_string_lossy()) => None,
         _ => Some(format!("{OPTION} takes the place of PATH; give at most a name")),

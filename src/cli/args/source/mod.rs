@@ -416,14 +416,18 @@ impl EvidenceSource {
         let evidence = replay::open(self.path())?;
         self.accept(&evidence, reporter)?;
         self.advice_on_gaps.get_or_init(|| json_log::advice_on_gaps(&evidence, self.path(), &self.line));
-        evidence.window.notes.iter().for_each(|note| reporter.note(note.as_str()));
+        for note in &evidence.window.notes {
+            reporter.note(note.as_str());
+        }
         Ok(evidence)
     }
 
     /// Opens the files as they are, with a carver for the entries that the log has dropped.
     pub fn open_to_carve(&self, reporter: &Reporter) -> Result<(Evidence, Option<Carver>), Error> {
         let (evidence, carver) = evidence::salvage::open(self.path(), number_of)?;
-        evidence.window.notes.iter().for_each(|note| reporter.note(note.as_str()));
+        for note in &evidence.window.notes {
+            reporter.note(note.as_str());
+        }
         identity::warn(&evidence, &self.line, reporter);
         Ok((evidence, carver))
     }
@@ -458,7 +462,7 @@ impl EvidenceSource {
 }
 
 fn refusal_of_ledger(path: &Path) -> Error {
-    let mut others = Vec::from_iter(Ability::ReadsLedger.commands());
+    let mut others: Vec<_> = Ability::ReadsLedger.commands().collect();
     let last = others.pop().unwrap_or_default();
     Error::from(OperandMistake {
         kind: OperandFlaw::Ledger,

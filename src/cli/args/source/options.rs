@@ -141,7 +141,7 @@ impl CommandLine {
     pub fn new(matches: &ArgMatches) -> Self {
         let (command, matches) = matches.subcommand().unwrap_or((FRONT_PAGE, matches));
         let typed = matches.ids().filter(|id| matches.value_source(id.as_str()) == Some(ValueSource::CommandLine));
-        let mut names = BTreeSet::from_iter(typed.map(|id| id.as_str().replace('_', "-")));
+        let mut names: BTreeSet<_> = typed.map(|id| id.as_str().replace('_', "-")).collect();
         // Every source can honour `--fail-on now`.
         if matches.try_get_one::<FailOn>("fail_on").ok().flatten() == Some(&FailOn::default()) {
             names.remove("fail-on");

@@ -27,7 +27,7 @@ pub fn require_specifications(evidence: &Evidence) -> Result<(), Error> {
 /// Fails if the evidence lacks one of these tables, which `asker` would otherwise take for empty.
 pub fn require_tables(state: &State, tables: &[TableName], asker: &str) -> Result<(), Error> {
     let Some(coverage) = state.coverage() else { return Ok(()) };
-    let missing = Vec::from_iter(tables.iter().copied().filter(|table| coverage.of(*table).is_missing()));
+    let missing: Vec<_> = tables.iter().copied().filter(|table| coverage.of(*table).is_missing()).collect();
     coverage::tables_in_words(coverage, &missing)
         .map_or(Ok(()), |lack| Err(Error::OutOfEvidence(format!("{asker}: {lack}"))))
 }
@@ -64,7 +64,7 @@ pub fn check_tables(
     };
     match coverage::tables_in_words(
         coverage,
-        &Vec::from_iter(tables.iter().copied().filter(|table| !is_whole_for_job(table))),
+        &tables.iter().copied().filter(|table| !is_whole_for_job(table)).collect::<Vec<_>>(),
     ) {
         Some(lack) if is_answered => reporter.note(lack),
         Some(lack) => reporter.warn(lack),

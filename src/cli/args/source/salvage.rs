@@ -22,7 +22,9 @@ const EVERYTHING: RangeInclusive<Index> = Index(0)..=Index(u64::MAX);
 /// Like [`ReplaySource::open`], with carved entries in the log.
 pub fn open(path: &Path, reporter: &Reporter) -> Result<ReplaySource, Error> {
     let (mut evidence, carver) = salvage::open(path, number_of)?;
-    evidence.window.notes.iter().for_each(|note| reporter.note(note.as_str()));
+    for note in &evidence.window.notes {
+        reporter.note(note.as_str());
+    }
     let mut altered = Vec::new();
     let live = live_terms(&*evidence.log)?;
     let carved = carver.as_ref().map(|carver| lost_entries(carver, &*evidence.log, &live)).transpose()?;
@@ -135,7 +137,8 @@ impl LogLayer for SalvagedEntries {
 
     fn scan(&self, log: &dyn Log, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
         let Some((first, last)) = self.bounds else { return Ok(()) };
-        let (mut next, to) = (first.max(*range.start()), last.min(*range.end()));
+        let mut next = first.max(*range.start());
+        let to = last.min(*range.end());
         let mut flow = ControlFlow::Continue(());
         if log.bounds().is_some() && next <= to {
             log.scan(next..=to, &mut |scanned| {

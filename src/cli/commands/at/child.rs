@@ -31,7 +31,8 @@ enum Listener {
 
 /// Runs the command, or a shell if there is none, and returns the exit code that a shell would report.
 pub fn run_with_api(at: &AtCommand, replay: Replay, redactor: Redactor, reporter: &Reporter) -> Result<i32, Error> {
-    let (words, place) = (&at.command, if at.tcp { "a loopback port" } else { "a temporary socket" });
+    let words = &at.command;
+    let place = if at.tcp { "a loopback port" } else { "a temporary socket" };
     let failed = |error: io::Error| Error::Room(format!("cannot serve the API on {place}: {error}").into());
     // Caught before the folder exists, so that none of them leaves it behind.
     let signals = Signals::new([SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM]).map_err(failed)?;

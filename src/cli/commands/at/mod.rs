@@ -86,8 +86,11 @@ impl AtCommand {
             opened.replay(&plan, reporter)?.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
         crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
         reporter.run(&mut replay, &mut [])?;
-        replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
-        let (reached, asked) = (replay.reached.index, replay.range.1);
+        for reason in replay.reached.reasons() {
+            reporter.warn(reason);
+        }
+        let reached = replay.reached.index;
+        let asked = replay.range.1;
         if reached < asked && !self.replay.allow_incomplete {
             return Err(Error::OutOfEvidence(format!(
                 "the replay stops at entry {reached}, before {asked}; --allow-incomplete serves that state"

@@ -49,7 +49,8 @@ pub fn on_each_change(
         Ok::<_, Error>(ends.into_iter().flatten().max_by_key(|end| (end.term, end.index)))
     };
     // Before the first look: what comes in between is looked at again.
-    let (mut last, mut failure) = (end()?, None);
+    let mut last = end()?;
+    let mut failure = None;
     let mut done = look([None, last])?;
     while done.is_none() {
         if signal.wait(interval) {
@@ -165,7 +166,7 @@ impl<'o> FindingLines<'o> {
         let mut is_new = |finding: &Finding| feed.is_new(finding);
         if output.style.format != Format::Table {
             let new = report.all_findings().into_iter().filter(|finding| is_new(finding));
-            let new = Vec::from_iter(new.map(|finding| FindingJson::new(finding, answer.negative_children())));
+            let new: Vec<_> = new.map(|finding| FindingJson::new(finding, answer.negative_children())).collect();
             return if new.is_empty() { Ok(()) } else { output.records(COLUMNS, &new) };
         }
         let mut new: Vec<&Fault> = Vec::new();
@@ -173,7 +174,7 @@ impl<'o> FindingLines<'o> {
         for fault in &report.faults {
             let is_new_fault = fault.findings.first().is_some_and(&mut is_new);
             let later = fault.later_negatives().chain(first_of_each_group(fault));
-            let later = Vec::from_iter(later.filter(|finding| is_new(finding)));
+            let later: Vec<_> = later.filter(|finding| is_new(finding)).collect();
             if is_new_fault {
                 new.push(fault);
                 continue;
@@ -187,10 +188,12 @@ impl<'o> FindingLines<'o> {
         }
         let mut text = updates
             + &text::faults(new, |fault| *fail_on == FailOn::New && fail_on.fails_by(fault), answer, &output.style);
-        let mut others = Vec::from_iter(report.findings.iter().filter(|finding| is_new(finding)));
+        let mut others: Vec<_> = report.findings.iter().filter(|finding| is_new(finding)).collect();
         let folded = refusals.fold(&mut others, Instant::now());
         text::others(&mut text, others, true, &output.style);
-        folded.iter().for_each(|sentence| text::line(&mut text, 0, sentence, &output.style));
+        for sentence in &folded {
+            text::line(&mut text, 0, sentence, &output.style);
+        }
         if text.is_empty() { Ok(()) } else { output.ready_text(&text) }
     }
 }

@@ -43,7 +43,10 @@ impl AuditCommand {
                     output.exact_text(&preview.text())?;
                 }
                 if report.has_baseline {
-                    output.exact_text(&baseline::comparison(&Vec::from_iter(&answer.report().faults), fail_on))?;
+                    output.exact_text(&baseline::comparison(
+                        &answer.report().faults.iter().collect::<Vec<_>>(),
+                        fail_on,
+                    ))?;
                 }
                 output.ready_text(&text::report(answer, fail_on, self.all, &output.style))
             }
@@ -135,7 +138,7 @@ impl AuditCommand {
             reporter.note(format!("--limit leaves out {}", counted(rows.len() - limit, "finding")));
             let faults = answer.listed().faults.iter().filter(|fault| self.fail_on.fails_by(fault));
             let new = faults.flat_map(|fault| &fault.findings).filter(|finding| !finding.known);
-            let failing = BTreeSet::from_iter(new.map(|finding| (finding.at.index, Fingerprint::of(finding))));
+            let failing: BTreeSet<_> = new.map(|finding| (finding.at.index, Fingerprint::of(finding))).collect();
             rows.sort_by_cached_key(|finding| {
                 let fails =
                     self.fail_on.fails(finding) || failing.contains(&(finding.at.index, Fingerprint::of(finding)));

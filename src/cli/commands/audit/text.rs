@@ -24,7 +24,7 @@ pub fn report(answer: &AuditAnswer, fail_on: FailOn, all: bool, style: &Style) -
     let report = answer.listed();
     let has_known_faults = fail_on == FailOn::New || report.has_baseline;
     let is_new = |fault: &Fault| has_known_faults && fail_on.fails_by(fault);
-    let mut explained = Vec::from_iter(report.faults.iter().filter(|fault| fault.wrong_now || all));
+    let mut explained: Vec<_> = report.faults.iter().filter(|fault| fault.wrong_now || all).collect();
     explained.sort_by_key(|fault| !is_new(fault));
     let mut text = faults(explained, is_new, answer, style);
     text += &hint(report, style);
@@ -115,7 +115,9 @@ pub fn faults<'f>(
         line(&mut text, 2, &words.since, style);
         for part in [&words.explanation, &words.remedy].into_iter().filter(|part| !part.is_empty()) {
             text.push('\n');
-            part.iter().for_each(|sentences| line(&mut text, 2, sentences, style));
+            for sentences in part {
+                line(&mut text, 2, sentences, style);
+            }
         }
         text.push('\n');
     }
@@ -130,7 +132,9 @@ pub fn others<'f>(text: &mut String, findings: impl IntoIterator<Item = &'f Find
     for findings in findings.chunk_by(|a, b| heading(a) == heading(b)) {
         line(text, 0, &format!("{}:", findings.first().map_or("", |finding| heading(finding))), style);
         let shown = if all { findings.len() } else { SHOWN };
-        findings.iter().take(shown).for_each(|finding| line(text, 2, &words::finding(finding), style));
+        for finding in findings.iter().take(shown) {
+            line(text, 2, &words::finding(finding), style);
+        }
         if findings.len() > shown {
             line(text, 2, &format!("{} more; use --all to list them", findings.len() - shown), style);
         }

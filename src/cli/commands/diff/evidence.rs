@@ -59,7 +59,8 @@ impl DiffCommand {
         reporter: &Reporter,
     ) -> Result<Exit, Error> {
         self.refuse_range()?;
-        let (mut old, mut new) = (self.last_state(a, line, reporter)?, self.last_state(b, line, reporter)?);
+        let mut old = self.last_state(a, line, reporter)?;
+        let mut new = self.last_state(b, line, reporter)?;
         let rows = &self.selection;
         // A job that came or went is in only one of them.
         rows.filter.check(&old.evidence).or_else(|_| rows.filter.check(&new.evidence))?;

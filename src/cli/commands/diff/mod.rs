@@ -133,7 +133,8 @@ impl DiffCommand {
         let replay = source.replay(&self.selection, Purpose::History, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to compare".into()))?;
         let [a, b] = ends.map(|end| operands::resolve(end, &mut replay, reporter));
-        let (a, b) = (a?, b?);
+        let a = a?;
+        let b = b?;
         reporter.detail(&format!("from the state after entry {a} to that after entry {b}"));
         let wanted =
             |replay: &Replay| sides::ComparedState::new(replay, &tables, &self.selection, self.output.style.format);
@@ -194,7 +195,8 @@ impl DiffCommand {
         let mut replays = [open(a, reporter)?, open(b, &reporter.muted())?];
         self.selection.filter.check(&replays[0].evidence)?;
         self.selection.look_up_name(&mut replays[0])?;
-        let (base, last) = (replays[0].reached.index, replays[0].range.1);
+        let base = replays[0].reached.index;
+        let last = replays[0].range.1;
         if last <= base {
             reporter.warn("no entry follows the state, so the two sets of rules were not put to any test");
         }
@@ -220,11 +222,13 @@ impl DiffCommand {
     ) -> Result<(), Error> {
         let [a, b] = replays.each_ref().map(|replay| replay.chosen.rules.name());
         let is_table = self.output.style.format == Format::Table;
-        let (mut redactor, bodies) =
-            (self.output.redactor_for(&replays.each_ref()), LogBodies::of(&replays[0].evidence));
+        let mut redactor = self.output.redactor_for(&replays.each_ref());
+        let bodies = LogBodies::of(&replays[0].evidence);
         let filter = &self.selection.filter;
         let choice = RowChoice { rows: &self.selection, replay: &replays[0], since: None };
-        let (mut fields, mut rows, mut left_out) = (Vec::new(), 0, 0);
+        let mut fields = Vec::new();
+        let mut rows = 0;
+        let mut left_out = 0;
         let mut unselected = 0;
         for row in parting.rows() {
             let Some((id, either)) = row.either() else { continue };
@@ -243,7 +247,8 @@ impl DiffCommand {
         }
         fields.truncate(self.selection.max_rows());
         if self.output.style.format == Format::Json {
-            let (first, last_index) = (&parting.first, replays[0].last());
+            let first = &parting.first;
+            let last_index = replays[0].last();
             let document =
                 RulesDocument { schema_version: 1, a: &a, b: &b, first, last_index, differences: &fields, jobs };
             return self.output.document(&document);

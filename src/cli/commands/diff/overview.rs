@@ -20,7 +20,8 @@ const FIELDS_SHOWN: usize = 3;
 const LONGEST_VALUE: usize = 40;
 
 pub fn text(changes: &[StateChange], new: &Replay, limit: Option<usize>) -> Result<String, Error> {
-    let (bodies, mut names) = (LogBodies::of(&new.evidence), Vec::new());
+    let bodies = LogBodies::of(&new.evidence);
+    let mut names = Vec::new();
     for table in [TableName::Nodes, TableName::AclTokens, TableName::AclRoles, TableName::HostVolumes] {
         for (id, row) in rows::all(table, new.state()) {
             names.push((id, row.build(&bodies)?.text("Name").to_owned()));
@@ -81,7 +82,8 @@ fn noun(table: TableName) -> Option<&'static str> {
 /// Describes the changes of one row.
 fn sentence(lines: &[&ChangeLine], new: &Replay, names: &[(RowId, String)]) -> Option<String> {
     let first = lines.first()?;
-    let (id, noun) = (&first.id, noun(first.id.table)?);
+    let id = &first.id;
+    let noun = noun(first.id.table)?;
     if first.field.is_empty() {
         let row: Value = serde_json::from_slice(&first.after.as_ref().or(first.before.as_ref())?.0).ok()?;
         let text = |key: &str| row.get(key)?.as_str().filter(|text| !text.is_empty() && **text != *id.key.id);
@@ -100,7 +102,9 @@ fn sentence(lines: &[&ChangeLine], new: &Replay, names: &[(RowId, String)]) -> O
 }
 
 fn field_words(line: &ChangeLine) -> String {
-    let (field, before, after) = (line.field_text(), line.before_text(), line.after_text());
+    let field = line.field_text();
+    let before = line.before_text();
+    let after = line.after_text();
     let is_short = |value: &str| (1..=LONGEST_VALUE).contains(&value.len());
     if is_short(&before) && is_short(&after) { format!("{field} {before} → {after}") } else { field }
 }

@@ -24,11 +24,14 @@ impl DoctorCommand {
             return Err(Error::Usage("--format prometheus prints once; with --follow, use --metrics-listen".into()));
         }
         check_format(&self.output, "problems")?;
-        let (rows, reporter) = (&self.selection, &reporter.immediate());
+        let rows = &self.selection;
+        let reporter = &reporter.immediate();
         let plan = self.replay.follow_plan(&self.selection)?;
         let mut following = self.replay.follow(path, plan, reporter)?;
-        let (bodies, mut feed) = (following.bodies(), None);
-        let (server, mut watch) = (self.metrics.serve(reporter)?, IncidentWatch::new(path.to_owned()));
+        let bodies = following.bodies();
+        let mut feed = None;
+        let server = self.metrics.serve(reporter)?;
+        let mut watch = IncidentWatch::new(path.to_owned());
         while let Some(mut replay) = following.start()? {
             if feed.is_none() {
                 rows.filter.check(&replay.evidence)?;
@@ -48,7 +51,9 @@ impl DoctorCommand {
                 following.advance_or_wait(&mut replay, &mut auditor.subscribers(&mut [&mut doctor]))?
             {
                 if turn == Turn::Unknown {
-                    server.iter().for_each(|server| server.publish(None, following.failed_reads()));
+                    if let Some(server) = &server {
+                        server.publish(None, following.failed_reads());
+                    }
                     continue;
                 }
                 auditor.renew_faults(&mut faults, replay.state());

@@ -160,7 +160,9 @@ impl DoctorCommand {
             live.earlier_failure =
                 cluster.quote_output(&mut diagnosis.report, &replay, self.output.secret_values(), reporter)?;
         }
-        replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
+        for reason in replay.reached.reasons() {
+            reporter.warn(reason);
+        }
         if self.all && replay.base.index() > Index(0) {
             let has_earlier_entries = replay.holdings.bounds.is_some_and(|(first, _)| first < replay.base.index());
             let hint = if has_earlier_entries { "; an older backup with --backup FILE can show more" } else { "" };
@@ -205,7 +207,8 @@ impl DoctorCommand {
 
     /// The name must have been looked up already.
     fn question<'q>(&'q self, source: &'q EvidenceSource) -> DiagnosisQuestion<'q> {
-        let (rows, wants_metrics) = (&self.selection, self.output.wants_metrics);
+        let rows = &self.selection;
+        let wants_metrics = self.output.wants_metrics;
         DiagnosisQuestion {
             filter: &rows.filter,
             path: source.path(),

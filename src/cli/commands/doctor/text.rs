@@ -86,18 +86,20 @@ impl<'t> ProblemText<'t> {
     }
 
     fn views(&self, open: bool) -> Vec<IncidentView<'t>> {
-        let mut views = Vec::from_iter(
-            self.report.incidents(open).iter().map(|incident| self.report.view_of(incident, self.clock)),
-        );
+        let mut views: Vec<_> =
+            self.report.incidents(open).iter().map(|incident| self.report.view_of(incident, self.clock)).collect();
         if !self.is_verbose {
-            views.iter_mut().for_each(|view| view.shorten(self.report));
+            for view in &mut views {
+                view.shorten(self.report);
+            }
         }
         views
     }
 
     pub fn open(&mut self, all: bool) {
         const TOTALS_AND_PROMPT: usize = 3;
-        let (mut views, start) = (self.views(true), self.text.len());
+        let mut views = self.views(true);
+        let start = self.text.len();
         let retries = retries::take_from(&mut views);
         let earlier_rows = self.rows();
         for view in &views {
@@ -142,15 +144,15 @@ impl<'t> ProblemText<'t> {
             }
             trial.rows()
         };
-        let claims = Vec::from_iter(views.iter().map(IncidentView::claim));
+        let claims: Vec<_> = views.iter().map(IncidentView::claim).collect();
         let details = share_lines(room.saturating_sub(1), &claims, height);
         for (view, detail) in views.iter().zip(&details) {
             self.incident(view, *detail);
         }
         let omitted = claims.iter().zip(&details).filter(|(_, detail)| **detail == IncidentDetail::Omitted);
-        let omitted = Vec::from_iter(omitted.map(|(claim, _)| claim.is_error));
+        let omitted: Vec<_> = omitted.map(|(claim, _)| claim.is_error).collect();
         let kind = if omitted.contains(&true) { "" } else { " with only warnings" };
-        let names = Vec::from_iter(self.report.problems.iter().filter(|one| one.open).map(Problem::object_name));
+        let names: Vec<_> = self.report.problems.iter().filter(|one| one.open).map(Problem::object_name).collect();
         let is_one_object = names.iter().all(|name| Some(name) == names.first());
         let command = if is_one_object { "--all" } else { "`doctor NAME`" };
         self.heading(&match omitted.len() {
@@ -392,12 +394,14 @@ impl<'t> ProblemText<'t> {
     /// Prints the candidates of each listed problem. Stages that have the same candidates share one list.
     pub fn reasoning(&mut self, all: bool) {
         for problem in self.report.problems.iter().filter(|problem| all || problem.open) {
-            let telling = Vec::from_iter(
-                problem.stages.iter().filter(|stage| stage.check == problem.check || !stage.candidates.is_empty()),
-            );
+            let telling: Vec<_> = problem
+                .stages
+                .iter()
+                .filter(|stage| stage.check == problem.check || !stage.candidates.is_empty())
+                .collect();
             for stages in telling.chunk_by(|a, b| a.candidates == b.candidates) {
                 let Some(first) = stages.first() else { continue };
-                let symptoms = Vec::from_iter(stages.iter().map(|stage| stage.check.replace('_', " "))).join(", ");
+                let symptoms = stages.iter().map(|stage| stage.check.replace('_', " ")).collect::<Vec<_>>().join(", ");
                 self.line(
                     0,
                     &format!("Reasoning for {} ({symptoms}; since {}):", problem.object_name(), self.mark(first.since)),

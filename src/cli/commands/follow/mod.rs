@@ -73,7 +73,8 @@ pub struct StopSignal(Arc<AtomicUsize>);
 
 impl StopSignal {
     pub fn listen() -> Result<Self, Error> {
-        let (received, is_interrupted) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
+        let received = Arc::new(AtomicUsize::new(0));
+        let is_interrupted = Arc::new(AtomicBool::new(false));
         flag::register_conditional_shutdown(SIGINT, Exit::Interrupted as i32, is_interrupted.clone())
             .and_then(|_| flag::register(SIGINT, is_interrupted))
             .and_then(|_| flag::register_usize(SIGINT, received.clone(), SIGINT as usize))
@@ -84,7 +85,8 @@ impl StopSignal {
 
     /// Sleeps; true if a signal has come.
     pub fn wait(&self, duration: Duration) -> bool {
-        let (began, has_come) = (Instant::now(), || self.0.load(Ordering::Relaxed) != 0);
+        let began = Instant::now();
+        let has_come = || self.0.load(Ordering::Relaxed) != 0;
         while let Some(rest) = duration.checked_sub(began.elapsed()).filter(|_| !has_come()) {
             thread::sleep(rest.min(INTERVAL));
         }
@@ -150,9 +152,11 @@ impl Following {
                 if let Some(source) = replay.evidence.coverage().map(|coverage| coverage.source) {
                     return Err(Error::Usage(format!("--follow cannot watch a {source}; give the server's directory")));
                 }
-                let (base, versions) = (replay.base.index(), replay.chosen.versions());
+                let base = replay.base.index();
+                let versions = replay.chosen.versions();
                 self.reporter.detail(&format!("replaying from index {base} as Nomad {versions}"));
-                (self.is_behind, self.is_over) = (true, false);
+                self.is_behind = true;
+                self.is_over = false;
                 return Ok(Some(replay));
             }
         }
@@ -195,7 +199,7 @@ impl Following {
 
     /// Warns of each gap, and of the first entry of each kind that cannot be replayed.
     fn warn_of_news(&mut self, reached: &Reached) {
-        let first = |indexes: &[Index]| Vec::from_iter(indexes.first().copied());
+        let first = |indexes: &[Index]| indexes.first().copied().into_iter().collect::<Vec<_>>();
         let firsts = Reached {
             undecodable: first(&reached.undecodable),
             unknown_type: first(&reached.unknown_type),
@@ -205,7 +209,9 @@ impl Following {
             ..*reached
         };
         let reasons = firsts.reasons();
-        reasons.iter().filter(|reason| !self.warned.contains(*reason)).for_each(|reason| self.reporter.warn(reason));
+        for reason in reasons.iter().filter(|reason| !self.warned.contains(*reason)) {
+            self.reporter.warn(reason);
+        }
         self.warned = reasons.into_iter().collect();
     }
 }
@@ -249,7 +255,8 @@ impl GrowingLog for Following {
                     if let StartCause::Overwritten(first) = self.cause() {
                         self.reporter.warn(overwritten(first));
                     }
-                    (self.is_behind, self.is_over) = (true, false);
+                    self.is_behind = true;
+                    self.is_over = false;
                     break;
                 }
             }

@@ -53,7 +53,8 @@ impl clap::Args for FollowFlag {
 impl clap::FromArgMatches for FollowFlag {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let since = matches.get_raw("since").and_then(|mut values| values.next()?.to_str());
-        let (after, lacks_id) = (since.and_then(|text| text.parse().ok()), since == Some(""));
+        let after = since.and_then(|text| text.parse().ok());
+        let lacks_id = since == Some("");
         let is_set = matches.get_flag("follow");
         if lacks_id && !is_set {
             let text = "--since is empty; give an index, a time such as 15:30, or a duration such as 10m";
@@ -98,7 +99,8 @@ impl HistoryCommand {
         self.selection.filter.check(&replay.evidence)?;
         let wanted = self.wanted_in_log(&replay)?;
         let namespace = self.namespace_of_acts(&wanted);
-        let (scope, reporter) = (wanted.scope(), reporter.immediate());
+        let scope = wanted.scope();
+        let reporter = reporter.immediate();
         let mut feed = ActFeed::new(wanted, namespace, replay.since().unwrap_or_default(), self.follow.after);
         feed.filter = self.selection.filter.clone();
         if let Some(gap) = feed.missed(&replay) {

@@ -217,7 +217,8 @@ impl<'p> EventLines<'p> {
     ) -> Result<(), Error> {
         let has_remarks = self.is_table() && matches!(self.wanted.subject, Some(Subject::Job(_) | Subject::Node(..)));
         for line in lines {
-            let (mut event, standing) = (line.event(), line.act.standing());
+            let mut event = line.event();
+            let standing = line.act.standing();
             if standing <= ActStanding::Unproven {
                 self.print_operations(event.index, namesakes)?;
             }
@@ -234,7 +235,7 @@ impl<'p> EventLines<'p> {
     /// Prints the operations that begin no later than the entry `last`.
     pub fn print_operations(&mut self, last: Index, namesakes: &Namesakes) -> Result<(), Error> {
         let Some(lines) = &mut self.operation_lines else { return Ok(()) };
-        for event in Vec::from_iter(lines.drain(..lines.partition_point(|line| line.index <= last))) {
+        for event in lines.drain(..lines.partition_point(|line| line.index <= last)).collect::<Vec<_>>() {
             self.write(event, ActStanding::Current, None, namesakes)?;
         }
         Ok(())

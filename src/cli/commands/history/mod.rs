@@ -161,7 +161,9 @@ impl HistoryCommand {
         }
         let wanted =
             self.wanted_in_ledger(ledger).map_err(|error| unless_in_gap(error, &span, &self.replay, reporter))?;
-        ledger.unrecorded_acts(&wanted)?.into_iter().for_each(|what| reporter.note(what));
+        if let Some(what) = ledger.unrecorded_acts(&wanted)? {
+            reporter.note(what);
+        }
         let asked = Wanted { subject: wanted.subject.clone(), by: wanted.by.clone(), only: None, ..wanted };
         let namesakes = ledger.namesakes(&span)?;
         let mut lines = self.lines(wanted);

@@ -16,9 +16,13 @@ const COLUMNS: &str = "path store size ledger_schema cluster_id rules first_inde
 
 pub fn print(ledger: &LedgerFile, output: &Output, reporter: &Reporter) -> Result<Exit, Error> {
     let info = ledger.info()?;
-    ledger.unrecorded()?.into_iter().for_each(|warning| reporter.warn(warning));
+    for warning in ledger.unrecorded()? {
+        reporter.warn(warning);
+    }
     let unreplayed = ledger.span(&Range::default(), ())?.unreplayed;
-    unreplayed.reasons().into_iter().for_each(|reason| reporter.warn(reason));
+    for reason in unreplayed.reasons() {
+        reporter.warn(reason);
+    }
     match output.style.format {
         Format::Json => output.document(&info),
         Format::Ndjson | Format::Csv => output.records(COLUMNS, [&info]),

@@ -104,7 +104,8 @@ impl InfoCommand {
         let (evidence, carver) =
             if self.salvage { source.open_to_carve(reporter)? } else { (source.open_unaltered(reporter)?, None) };
         let Evidence { log, window, snapshots } = &evidence;
-        let (mut tally, mut busy) = (LogTally::default(), BusyTally::default());
+        let mut tally = LogTally::default();
+        let mut busy = BusyTally::default();
         if let Some((first, last)) = log.bounds() {
             if self.types {
                 for snapshot in snapshots.iter().filter(|snapshot| snapshot.is_usable()) {

@@ -319,7 +319,9 @@ impl<'f> ParentCounts<'f> {
     /// Prints the notes that were added since the last call.
     pub fn report(&mut self, reporter: &Reporter) {
         let notes = take(&mut self.notes);
-        notes.iter().take(LISTED).for_each(|note| reporter.note(note));
+        for note in notes.iter().take(LISTED) {
+            reporter.note(note);
+        }
         if notes.len() > LISTED {
             let more = counted(notes.len() - LISTED, "more parent");
             reporter.note(format!("{more} had a negative count; see `raftscope audit --all`"));
@@ -339,7 +341,9 @@ impl DeferredNotes {
     }
 
     pub fn report(&mut self, reporter: &Reporter) {
-        take(&mut self.notes).iter().for_each(|note| reporter.note(note));
+        for note in &take(&mut self.notes) {
+            reporter.note(note);
+        }
     }
 }
 

@@ -40,7 +40,9 @@ fn follow_entries(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), 
         let (from, to) = range.into_inner();
         if pass.last == Index(0) {
             check_start(pass, &evidence, from)?;
-            evidence.window.notes.iter().for_each(|note| pass.reporter.note(note));
+            for note in &evidence.window.notes {
+                pass.reporter.note(note);
+            }
         }
         if let Some(first) = overwritten {
             pass.reporter.warn(feed::overwritten(first));

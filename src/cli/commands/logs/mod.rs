@@ -510,7 +510,9 @@ impl<'p> Pass<'p> {
     fn look_behind(&mut self, log: &dyn Log, to: Index) -> Result<(), Error> {
         let last = log.bounds().filter(|(_, last)| *last == to && self.command.selection.range.is_open(*last));
         if let Some((first, _)) = last.filter(|_| !self.is_done()) {
-            evidence::damage_outside(log, first)?.iter().for_each(|damage| self.damage(damage));
+            for damage in &evidence::damage_outside(log, first)? {
+                self.damage(damage);
+            }
         }
         Ok(())
     }

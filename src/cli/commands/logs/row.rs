@@ -173,7 +173,7 @@ impl RowDecoder {
             error,
             size: record.data.len(),
             job: named(jobs),
-            status: Vec::from_iter(status.as_deref().into_iter().chain(refusal)).join(" "),
+            status: status.as_deref().into_iter().chain(refusal).collect::<Vec<_>>().join(" "),
             carries: facts.as_ref().map(carried_ids).unwrap_or_default(),
             salvaged,
             counts: RowCounts::default(),

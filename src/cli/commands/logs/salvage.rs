@@ -60,7 +60,8 @@ fn ranges(command: &LogsCommand, evidence: &Evidence, reporter: &Reporter) -> Re
         return Ok((None, Some(plain.ok_or_else(|| Error::OutOfEvidence(words.into()))?)));
     };
     if let Some((from, to)) = plain {
-        let (from, to) = (from.max(first), to.min(last));
+        let from = from.max(first);
+        let to = to.min(last);
         return Ok(((from <= to).then_some((from, to)), plain));
     }
     let range = command.selection.range.resolve(&*evidence.log, first, last, reporter)?;

@@ -50,14 +50,14 @@ impl<'e> KnownChanges<'e> {
 
     /// Puts first the children that the entry moved from one count of their parent to another.
     pub fn lead_with_counted(self, jobs: &mut [JobFact<'_>]) {
-        let counted = BTreeSet::from_iter(self.moves().into_iter().map(|step| &*step.child.id));
+        let counted: BTreeSet<_> = self.moves().into_iter().map(|step| &*step.child.id).collect();
         jobs.sort_by_key(|job| !counted.contains(job.job.as_deref().unwrap_or_default()));
     }
 
     /// Puts first the children whose subtraction left a counter below zero, in order of their IDs.
     pub fn lead_with_subtracted(self, jobs: &mut [JobFact<'_>]) {
         let subtracted = self.moves().into_iter().filter(|step| step.is_below_zero());
-        let subtracted = BTreeSet::from_iter(subtracted.map(|step| &*step.child.id));
+        let subtracted: BTreeSet<_> = subtracted.map(|step| &*step.child.id).collect();
         jobs.sort_by_key(|job| {
             let id = job.job.as_deref().and_then(|id| subtracted.get(id).copied());
             (id.is_none(), id)

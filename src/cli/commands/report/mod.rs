@@ -120,7 +120,7 @@ impl ReportCommand {
         match reach {
             ReportReach::Complete => return Ok(Exit::Success),
             ReportReach::Incomplete => {
-                reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read")
+                reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
             }
             ReportReach::NoCounts => reporter.warn("the problems were checked, but no count was"),
             ReportReach::NothingChecked => reporter.warn("nothing was checked"),

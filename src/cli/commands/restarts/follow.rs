@@ -30,13 +30,15 @@ impl RestartsCommand {
     /// Ends with a signal, or with the restart that `--id` names.
     pub(super) fn follow(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
         follow::check_format(&self.output, "steps")?;
-        let (flags, range) = (&self.replay, self.selection.range);
+        let flags = &self.replay;
+        let range = self.selection.range;
         if let Some(id) = self.id.clone().filter(|_| !flags.can_continue(range)) {
             return self.follow_altered(source, id, reporter);
         }
         let mut following = flags.follow(source.path(), flags.follow_plan(&self.selection)?, reporter)?;
         let bodies = following.bodies();
-        let (mut id, mut feed) = (self.id.clone(), StepFeed::default());
+        let mut id = self.id.clone();
+        let mut feed = StepFeed::default();
         while let Some(mut replay) = following.start()? {
             if following.cause() == StartCause::First {
                 self.selection.filter.check(&replay.evidence)?;
@@ -61,7 +63,8 @@ impl RestartsCommand {
     }
 
     fn follow_altered(&self, source: &EvidenceSource, mut id: String, reporter: &Reporter) -> Result<Exit, Error> {
-        let (mut feed, quiet) = (StepFeed::default(), reporter.quieter());
+        let mut feed = StepFeed::default();
+        let quiet = reporter.quieter();
         audit::follow::on_each_change(audit::follow::INTERVAL, source.paths(), reporter, |[before, _]| {
             let (restart, _, replay) = self.find_one(source, &id, if before.is_none() { reporter } else { &quiet })?;
             let has_ended = self.print_one(restart, &mut id, &mut feed, replay.range.1, reporter)?;

@@ -177,9 +177,13 @@ impl RestartsCommand {
             ));
         }
         restarts.truncate(self.selection.max_rows());
-        notes.iter().for_each(|note| reporter.note(note.as_str()));
+        for note in &notes {
+            reporter.note(note.as_str());
+        }
         for ListedRestart { restart, .. } in &restarts {
-            restart.notes.iter().for_each(|note| reporter.note(format!("{}: {note}", restart.id)));
+            for note in &restart.notes {
+                reporter.note(format!("{}: {note}", restart.id));
+            }
         }
         self.print(&restarts)?;
         if !restarts.is_empty() {
@@ -203,7 +207,9 @@ impl RestartsCommand {
 
     fn one(&self, source: &EvidenceSource, id: &str, reporter: &Reporter) -> Result<Exit, Error> {
         let (listed, notes, replay) = self.find_one(source, id, reporter)?;
-        notes.iter().chain(&listed.restart.notes).for_each(|note| reporter.note(note.as_str()));
+        for note in notes.iter().chain(&listed.restart.notes) {
+            reporter.note(note.as_str());
+        }
         let steps = &listed.story()[..];
         match self.output.style.format {
             Format::Json => {
@@ -349,7 +355,8 @@ fn batches(restart: &Restart) -> String {
 /// The fewest of a group that ran at once, of how many.
 fn least(listed: &ListedRestart) -> Cell {
     let Some(least) = &listed.least else { return Cell::default() };
-    let (worst, group) = (least.value, in_group(&listed.restart, Some(&least.group)));
+    let worst = least.value;
+    let group = in_group(&listed.restart, Some(&least.group));
     let tone = if worst.running == 0 && worst.count > 0 { Tone::Bad } else { Tone::Plain };
     Cell::toned(format!("{}/{}{group}", worst.running, worst.count), tone)
 }

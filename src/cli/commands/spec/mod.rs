@@ -172,7 +172,9 @@ impl SpecCommand {
         let exit = self.replay.judge_tables(replay, is_current, reporter);
         let found = found.ok_or_else(|| self.not_found(&key))?;
         self.print(&key, &found.spec, found.version.map(|_| found.spec.version), source, reporter)?;
-        found.caveats.iter().for_each(|caveat| report_caveat(&key, *caveat, reporter));
+        for caveat in &found.caveats {
+            report_caveat(&key, *caveat, reporter);
+        }
         let unproven = unproven.behind(&found);
         if let Some(at) = unproven {
             reporter.warn(format!(
@@ -325,13 +327,13 @@ fn json(spec: &JobSpec, reporter: &Reporter) -> Vec<u8> {
 fn report_caveat(key: &JobKey, caveat: SpecCaveat, reporter: &Reporter) {
     match caveat {
         SpecCaveat::RemovedByRestore(at) => {
-            reporter.note(format!("{key} was removed by the snapshot restore at index {at}"))
+            reporter.note(format!("{key} was removed by the snapshot restore at index {at}"));
         }
         SpecCaveat::GoneBy(at) => reporter.note(format!("{key} no longer existed after index {at}")),
         SpecCaveat::FromPlan(at) => reporter
             .note(format!("{key} was registered before the log begins; this is the copy in the plan at entry {at}")),
         SpecCaveat::BeforeGap(at) => {
-            reporter.warn(format!("{key} may have changed since: the log has a gap or a restore at index {at}"))
+            reporter.warn(format!("{key} may have changed since: the log has a gap or a restore at index {at}"));
         }
         SpecCaveat::PreservedUnknown => reporter
             .warn("counts or resources may be wrong: they were preserved from a version that is not in the evidence"),

@@ -62,7 +62,8 @@ impl RowChoice<'_> {
     }
 
     fn facts<'r>(&self, table: TableName, row: &'r Row, index: Index) -> Facts<'r> {
-        let (filter, evidence) = (&self.rows.filter, &self.replay.evidence);
+        let filter = &self.rows.filter;
+        let evidence = &self.replay.evidence;
         let mut terms = evidence.window.terms.iter();
         let term = terms.find(|s| (s.first_index..=s.last_index).contains(&index)).map_or(Term(0), |s| s.term);
         let needs_entry = filter.needs_type() || filter.needs_sender();

@@ -86,7 +86,7 @@ impl KnownCounts {
 
     pub fn print(&self, output: &Output, limit: usize) -> Result<(), Error> {
         let table = TableName::JobSummaries.name();
-        let rows = Vec::from_iter(self.rows.iter().take(limit));
+        let rows: Vec<_> = self.rows.iter().take(limit).collect();
         match output.style.format {
             Format::Table => {
                 output.ready_text(&format!("{table} ({})\n\n", rows.len()))?;

@@ -109,7 +109,8 @@ fn write_document(
     let [table_break, row_break, space] = if pretty { ["\n  ", "\n    ", " "] } else { [""; 3] };
     let printed =
         tables.iter().filter(|(table, rows)| !rows.is_empty() || table.printed() == Printed::Always || is_named(table));
-    let (mut before, mut end) = ("{", "{}\n");
+    let mut before = "{";
+    let mut end = "{}\n";
     for all in printed {
         let (table, rows) = all;
         write!(out, "{before}{table_break}\"{}\":{space}[", table.name()).map_err(Error::Output)?;
@@ -127,7 +128,8 @@ fn write_document(
         })?;
         let last_break = if rows.is_empty() { "" } else { table_break };
         write!(out, "{last_break}]").map_err(Error::Output)?;
-        (before, end) = (",", if pretty { "\n}\n" } else { "}\n" });
+        before = ",";
+        end = if pretty { "\n}\n" } else { "}\n" };
     }
     for (key, rows) in limits.lists().map_err(|error| Error::Internal(error.to_string()))? {
         write!(out, "{before}{table_break}\"{key}\":{space}{rows}").map_err(Error::Output)?;

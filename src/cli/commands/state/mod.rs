@@ -143,11 +143,11 @@ impl StateCommand {
         let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
         let mut wanted = if self.output.style.jq.is_some() && self.selection.limit.is_some() {
             // The limit counts only the rows that --jq reads.
-            choice.choose(&Vec::from_iter(tables.iter().copied().filter(|table| self.jq_can_reach(*table))))?
+            choice.choose(&tables.iter().copied().filter(|table| self.jq_can_reach(*table)).collect::<Vec<_>>())?
         } else {
             choice.at_least(self.selection.max_rows(), &tables)?
         };
-        let sizes = Vec::from_iter(wanted.iter().map(|(_, rows)| rows.len()));
+        let sizes: Vec<_> = wanted.iter().map(|(_, rows)| rows.len()).collect();
         let removed = choice::keep_first(self.selection.max_rows(), &mut wanted);
         if removed > 0 && self.output.style.jq.is_some() {
             reporter.note(format!("--limit hides {} from --jq", counted(removed, "row")));
@@ -255,15 +255,15 @@ impl StateCommand {
         let Some(coverage) = state.coverage() else { return Ok(true) };
         let is_in_jq = |table: &TableName| self.output.style.jq.as_ref().is_some_and(|jq| jq.mentions(table.name()));
         if !self.replay.allow_incomplete {
-            partial::require_tables(state, &Vec::from_iter(tables.iter().copied().filter(is_in_jq)), "--jq")?;
+            partial::require_tables(state, &tables.iter().copied().filter(is_in_jq).collect::<Vec<_>>(), "--jq")?;
         }
-        let named = Vec::from_iter(tables.iter().copied().filter(|one| self.tables.contains(one) || is_in_jq(one)));
+        let named: Vec<_> = tables.iter().copied().filter(|one| self.tables.contains(one) || is_in_jq(one)).collect();
         let scope = self.selection.filter.scope();
         // A token that may not read the jobs gets hardly any state.
         let denied = [TableName::Jobs, TableName::Allocs].into_iter().filter(|table| {
             named.is_empty() && coverage.of(*table).is_missing() && coverage.of(*table).missing_right.is_some()
         });
-        let needed = Vec::from_iter(named.iter().copied().chain(denied));
+        let needed: Vec<_> = named.iter().copied().chain(denied).collect();
         let has_tables =
             partial::check_tables(state, if named.is_empty() { tables } else { &named }, &needed, scope, reporter);
         tables.retain(|table| !coverage.of(*table).is_missing());

@@ -43,9 +43,12 @@ impl UiCommand {
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
         crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
         let until = self.until.map(|moment| MomentRange::of(&replay).until(moment, &replay, reporter)).transpose()?;
-        let (mut states, at_base) = (SavedStates::new(&replay), replay.fork());
+        let mut states = SavedStates::new(&replay);
+        let at_base = replay.fork();
         reporter.run(&mut replay, &mut [&mut states])?;
-        replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
+        for reason in replay.reached.reasons() {
+            reporter.warn(reason);
+        }
         let range = MomentRange::of(&replay);
         let diagnoses = DiagnosisQueue::start(at_base.fork(), self.types.0.clone(), path.to_owned());
         let marks = PendingMarks::find(at_base, self.types.0.clone(), range.clone());

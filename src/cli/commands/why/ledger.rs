@@ -43,7 +43,8 @@ impl WhyCommand {
         reporter: &Reporter,
     ) -> Result<Exit, Error> {
         let all = ledger.event_span(&Range::default(), reporter)?;
-        let (namesakes, moment) = (ledger.namesakes(&all)?, what.parse::<LogMoment>().ok());
+        let namesakes = ledger.namesakes(&all)?;
+        let moment = what.parse::<LogMoment>().ok();
         let (last, _) = ledger.last_position()?;
         let is_name =
             !what.contains(' ') && (moment.is_none() || what.len() >= SHORT_ID || is_too_high_for_index(what, last));
@@ -55,7 +56,9 @@ impl WhyCommand {
             (Some(Ok(subject)), _) => {
                 note_id_in_place_of_entry(what, &subject, reporter);
                 let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };
-                ledger.unrecorded_acts(&wanted)?.into_iter().for_each(|what| reporter.warn(what));
+                if let Some(what) = ledger.unrecorded_acts(&wanted)? {
+                    reporter.warn(what);
+                }
                 let mut lines = self.lines(Wanted { subject: Some(subject), ..Wanted::default() });
                 ledger.acts(&wanted, &all, &mut |acts| {
                     lines.learn_entries(&acts, ledger)?;
@@ -72,9 +75,10 @@ impl WhyCommand {
             (not_a_name, None) => {
                 if !self.print_acts(ledger.refusals(what)?, ledger, &namesakes)? {
                     not_a_name.transpose().map_err(|error| unless_in_gap(error, &all, &self.replay, reporter))?;
-                    let doubt = match ledger.has_unknown_outcomes()? {
-                        true => "; how the entries that no run could replay ended is unknown",
-                        false => "",
+                    let doubt = if ledger.has_unknown_outcomes()? {
+                        "; how the entries that no run could replay ended is unknown"
+                    } else {
+                        ""
                     };
                     reporter.warn(format!("no {} in this ledger ended with such an error{doubt}", self.requests()));
                     return Ok(Exit::Findings);
@@ -106,9 +110,10 @@ impl WhyCommand {
         let mut acts = ledger.acts_at(at)?;
         let Some(entry) = ledger.entry(at, &acts)? else {
             acts.retain(|act| !act.is_gap());
-            return match self.print_acts(acts, ledger, namesakes)? {
-                true => Ok(Exit::Success),
-                false => Err(Error::OutOfEvidence(format!("the ledger lacks entry {at}"))),
+            return if self.print_acts(acts, ledger, namesakes)? {
+                Ok(Exit::Success)
+            } else {
+                Err(Error::OutOfEvidence(format!("the ledger lacks entry {at}")))
             };
         };
         let broken_counts = ledger.counts_broken_by(at)?;

@@ -184,7 +184,8 @@ impl WhyCommand {
         source: &EvidenceSource,
         reporter: &Reporter,
     ) -> Result<(), Error> {
-        let (mut wanted, mut traced) = (Wanted::default(), None);
+        let mut wanted = Wanted::default();
+        let mut traced = None;
         if matches!(subject, Subject::Alloc(_) | Subject::Eval(_) | Subject::Job(_)) {
             let mut tracer = ChainTracer::default();
             reporter.run(replay, &mut [&mut tracer])?;
@@ -357,9 +358,10 @@ impl Question {
         let subject = || subject::find(what, namespace, Haystack::Log(replay)).map(Question::Subject);
         let Ok(moment) = what.parse::<LogMoment>() else {
             // Several words are no name.
-            return Ok(match what.contains(' ') {
-                true => Question::Error { not_a_name: None },
-                false => subject().unwrap_or_else(|error| Question::Error { not_a_name: Some(error) }),
+            return Ok(if what.contains(' ') {
+                Question::Error { not_a_name: None }
+            } else {
+                subject().unwrap_or_else(|error| Question::Error { not_a_name: Some(error) })
             });
         };
         let entry = moment.resolve_with_notes(&*replay.evidence.log, replay.range.0, replay.last(), reporter);

@@ -80,8 +80,8 @@ impl WhyCommand {
         ledger: &LedgerFile,
         reporter: &Reporter,
     ) -> Result<Exit, Error> {
-        let (found, all) =
-            (ledger.panic_candidates(clue, &self.types.0)?, ledger.event_span(&Range::default(), reporter)?);
+        let found = ledger.panic_candidates(clue, &self.types.0)?;
+        let all = ledger.event_span(&Range::default(), reporter)?;
         if matches!(clue, PanicClue::Beginning(_)) {
             reporter.warn(
                 "a ledger has no bodies, so only the type and size of the entries were compared; paste all bytes up to \

@@ -114,7 +114,8 @@ impl BlameCommand {
         if let ([one], _) | ([], [one]) = (existing.as_slice(), purged.as_slice()) {
             return Ok((*one).clone());
         }
-        let (id, namespaces) = (tracer.id, tracer.parents.keys().map(|key| &*key.namespace).collect::<Vec<_>>());
+        let id = tracer.id;
+        let namespaces = tracer.parents.keys().map(|key| &*key.namespace).collect::<Vec<_>>();
         Err(Error::Usage(if namespaces.is_empty() {
             let parents = end.jobs().filter(|job| job.is_parent()).map(|job| &*job.key.id);
             format!("blame: there is no job `{id}` in this log{}", suggest::hint(id, parents))
@@ -125,7 +126,8 @@ impl BlameCommand {
 
     fn print(&self, parent: &JobKey, children: Option<Children>, units: &[CountUnit]) -> Result<(), Error> {
         if self.output.style.format == Format::Json {
-            let (namespace, job) = (&*parent.namespace, &*parent.id);
+            let namespace = &*parent.namespace;
+            let job = &*parent.id;
             return self.output.document(&BlameDocument { schema_version: 1, namespace, job, children, units });
         }
         if self.output.style.format == Format::Table {

@@ -146,7 +146,9 @@ impl UnitTracer<'_> {
 
 impl Subscriber for UnitTracer<'_> {
     fn base(&mut self, state: &State, index: Index, term: Term) {
-        state.jobs().for_each(|job| self.meet(&job.key));
+        for job in state.jobs() {
+            self.meet(&job.key);
+        }
         for (parent, accounts) in &mut self.parents {
             accounts.settle(parent, state, &EntryRef::snapshot(index, term));
         }
@@ -157,7 +159,9 @@ impl Subscriber for UnitTracer<'_> {
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
-        entry.net.summaries.iter().for_each(|row| self.meet(row.key));
+        for row in &entry.net.summaries {
+            self.meet(row.key);
+        }
         for (parent, accounts) in &mut self.parents {
             let has_moved = entry.step.moves.iter().any(|moved| moved.parent == *parent);
             if has_moved || entry.net.summaries.iter().any(|row| row.key == parent) {

@@ -173,25 +173,41 @@ impl Act {
             // The request has an act of its own.
             Action::Alloc(_, A::TaskRestart(TaskRestart { reason: Some(RestartReason::Request), .. })) => Scope::Object,
             Action::Summary(_, ActSummary::Shortfall(_))
-            | Action::Job(_, J::LaunchedLate { .. } | J::LaunchedAgain | J::Revived)
-            | Action::Job(_, J::Launched | J::LaunchForced | J::RunEnded { .. } | J::ScalingEvent(_))
-            | Action::Job(_, J::Collected | J::Restored { .. } | J::LostAllocs { .. } | J::BackOnNode { .. })
-            | Action::Alloc(_, A::TaskTrouble(_) | A::TimedOut | A::Ended { .. })
-            | Action::Alloc(_, A::TaskRestart(_) | A::Unhealthy(_))
+            | Action::Job(
+                _,
+                J::LaunchedLate { .. }
+                | J::LaunchedAgain
+                | J::Revived
+                | J::Launched
+                | J::LaunchForced
+                | J::RunEnded { .. }
+                | J::ScalingEvent(_)
+                | J::Collected
+                | J::Restored { .. }
+                | J::LostAllocs { .. }
+                | J::BackOnNode { .. },
+            )
+            | Action::Alloc(
+                _,
+                A::TaskTrouble(_) | A::TimedOut | A::Ended { .. } | A::TaskRestart(_) | A::Unhealthy(_),
+            )
             | Action::Deployment(_, D::Ended { .. } | D::AutoPromoted)
             | Action::Node(_, N::Restored(_))
             | Action::Object(_, O::Restored(_)) => Scope::Job,
             Action::Deployment(_, D::Started { .. } | D::Restored(_) | D::Removed(_))
-            | Action::Object(_, O::Serving { .. } | O::Superseded { .. })
-            | Action::Object(_, O::Claimed { .. } | O::Releasing { .. }) => Scope::Object,
+            | Action::Object(_, O::Serving { .. } | O::Superseded { .. } | O::Claimed { .. } | O::Releasing { .. }) => {
+                Scope::Object
+            }
             Action::Object(object, action) if self.is_housekeeping(object.kind, action) => Scope::Object,
             Action::Cluster(_)
             | Action::Job(..)
             | Action::Deployment(..)
             | Action::Object(..)
             | Action::Alloc(_, A::Stopped | A::Rescheduled | A::Restarted)
-            | Action::Node(_, N::DrainStarted { .. } | N::DrainDisabled { .. } | N::Eligibility(_))
-            | Action::Node(_, N::PlansRejected | N::Purged)
+            | Action::Node(
+                _,
+                N::DrainStarted { .. } | N::DrainDisabled { .. } | N::Eligibility(_) | N::PlansRejected | N::Purged,
+            )
             | Action::Refused(RefusedRequest { is_by_user: true, .. }) => Scope::Cluster,
             Action::Alloc(..) | Action::Eval(..) | Action::Node(..) | Action::Refused(_) => Scope::Object,
         }
@@ -208,8 +224,10 @@ impl Act {
             {
                 Scope::Cluster
             }
-            Action::Node(_, NodeAction::Back | NodeAction::Rejoined { is_back: true, .. })
-            | Action::Node(_, NodeAction::RejoinedUncompared)
+            Action::Node(
+                _,
+                NodeAction::Back | NodeAction::Rejoined { is_back: true, .. } | NodeAction::RejoinedUncompared,
+            )
             | Action::Job(_, JobAction::LaunchForced) => Scope::Cluster,
             Action::Eval(_, eval) if EvalStatus::named(eval.status.as_str()) == EvalStatus::Failed => Scope::Job,
             _ => self.scope(),

@@ -147,8 +147,8 @@ impl OperationFinder {
             BurstProgress::None => None,
             BurstProgress::Began(runs) => {
                 let first = *runs.first()?;
-                let (sender, kind) =
-                    (OperationSender::of(&act.sender), OperationKind::Dispatches { parent: parent.clone() });
+                let sender = OperationSender::of(&act.sender);
+                let kind = OperationKind::Dispatches { parent: parent.clone() };
                 self.operations.insert(first.index, Operation { first, last: at, sender, objects: runs.len(), kind });
                 self.members.extend(runs.iter().map(|run| (run.index, first.index)));
                 Some(first.index)
@@ -188,7 +188,7 @@ impl OperationFinder {
         let (object, name) = StepObject::of(act)?;
         let sender = OperationSender::of(&act.sender);
         let keyed = |step: OperationStep| (SeriesKey { sender: sender.clone(), pattern: step.pattern.clone() }, step);
-        let mut steps = Vec::from_iter(steps.into_iter().map(keyed));
+        let mut steps: Vec<_> = steps.into_iter().map(keyed).collect();
         for (key, _) in &steps {
             let series = self.series.entry(key.clone()).or_insert_with(|| ActSeries::new(at));
             if !series.goes_on(&key.pattern, at) {

@@ -26,7 +26,8 @@ struct SeriesPace {
 impl StepPattern {
     fn pace(&self) -> SeriesPace {
         use JobField::{Driver, Image, NodePool};
-        let (minutes, seconds) = (SignedDuration::from_mins, SignedDuration::from_secs);
+        let minutes = SignedDuration::from_mins;
+        let seconds = SignedDuration::from_secs;
         let (longest_pause, few_within) = match self {
             StepPattern::Stop => (minutes(1), seconds(30)),
             StepPattern::JobChange(SharedChange::Value { field: Image | NodePool | Driver, .. }) => {

@@ -61,7 +61,7 @@ pub(super) fn of_job(act: &Act, action: &JobAction) -> Vec<OperationStep> {
         return Vec::new();
     };
     let is_revert = matches!(action, JobAction::Changed(JobEdit::Reverted { .. }, _));
-    let mut shared = Vec::from_iter(changes.iter().filter_map(shared_change));
+    let mut shared: Vec<_> = changes.iter().filter_map(shared_change).collect();
     shared.sort_by_key(|(change, _)| !matches!(change, SharedChange::Value { field: JobField::Image, .. }));
     let step = |(change, task): (SharedChange, Option<String>)| {
         OperationStep::counted(

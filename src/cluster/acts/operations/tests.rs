@@ -96,9 +96,10 @@ fn images(old: &str, new: &str) -> [serde_json::Value; 2] {
 /// The arrival of a node whose kernel is new to its pool, or is not.
 fn with_kernel(is_new: bool) -> NodeArrival {
     let kernel = vec![NodeSetting { field: NodeField::Attribute("kernel.version".into()), value: "6.14".into() }];
-    match is_new {
-        true => NodeArrival { new_versions: kernel, ..NodeArrival::default() },
-        false => NodeArrival { known_versions: kernel, ..NodeArrival::default() },
+    if is_new {
+        NodeArrival { new_versions: kernel, ..NodeArrival::default() }
+    } else {
+        NodeArrival { known_versions: kernel, ..NodeArrival::default() }
     }
 }
 
@@ -111,7 +112,7 @@ fn one_new_image_is_an_operation_whatever_the_jobs_had_before() {
     }
     story.update(1.0, "erin", 5, images("envoy:1.0", "envoy:2.0"));
     assert_eq!(story.words(), ["ci updated the image of task proxy to 2.0 in 4 jobs"]);
-    let members = Vec::from_iter((1..=9).filter(|index| story.finder.of(Index(*index)).is_some()));
+    let members: Vec<_> = (1..=9).filter(|index| story.finder.of(Index(*index)).is_some()).collect();
     assert_eq!(members, [1, 3, 5, 7]);
     assert_eq!(story.finder.of(Index(7)).unwrap().id(), Index(1));
 }
@@ -120,7 +121,9 @@ fn one_new_image_is_an_operation_whatever_the_jobs_had_before() {
 fn an_act_with_two_shared_changes_is_part_of_one_operation() {
     let mut story = Story::default();
     let task = |n: u32| json!({"Config": {"image": format!("envoy:{n}")}, "Resources": {"MemoryMB": n * 64}});
-    (0..8).for_each(|job| story.update(1.0, "", job, [task(1), task(2)]));
+    for job in 0..8 {
+        story.update(1.0, "", job, [task(1), task(2)]);
+    }
     assert_eq!(story.words(), ["the image of task proxy was updated to 2 in 8 jobs"]);
 }
 
@@ -128,10 +131,16 @@ fn an_act_with_two_shared_changes_is_part_of_one_operation() {
 fn a_hidden_value_counts_only_if_it_is_the_same() {
     let env = |value: &str| [json!({"Env": {"DB": "old"}}), json!({"Env": {"DB": value}})];
     let mut story = Story::default();
-    (0..9).for_each(|job| story.update(1.0, "ci", job, env(&format!("own-{job}"))));
-    (0..9).for_each(|job| story.update(1.0, "ci", job, env("2")));
+    for job in 0..9 {
+        story.update(1.0, "ci", job, env(&format!("own-{job}")));
+    }
+    for job in 0..9 {
+        story.update(1.0, "ci", job, env("2"));
+    }
     assert!(story.words().is_empty());
-    (0..6).for_each(|job| story.update(20.0, "ci", job, env("shared-secret")));
+    for job in 0..6 {
+        story.update(20.0, "ci", job, env("shared-secret"));
+    }
     assert_eq!(story.words(), ["ci set env DB to the same new value in 6 jobs"]);
     let operation = story.finder.all().next().unwrap();
     let stored = serde_json::to_string(operation).unwrap();
@@ -149,9 +158,11 @@ fn drains_are_kept_apart_by_pool_and_include_what_accompanies_them() {
         story.drain(90.0, "scaler", node, "compute");
         story.node(5.0, "scaler", node, in_pool("compute"), NodeAction::Purged);
     }
-    (10..13).for_each(|node| story.drain(90.0, "scaler", node, "edge"));
+    for node in 10..13 {
+        story.drain(90.0, "scaler", node, "edge");
+    }
     assert_eq!(story.words(), ["scaler drained 5 nodes of pool compute"]);
-    let members = Vec::from_iter((1..=15).filter(|index| story.finder.of(Index(*index)).is_some()));
+    let members: Vec<_> = (1..=15).filter(|index| story.finder.of(Index(*index)).is_some()).collect();
     assert_eq!(members, [1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
 }
 
@@ -163,19 +174,29 @@ fn an_upgrade_needs_a_version_that_changed() {
             NodeChange::Value { field: NodeField::Attribute(key.into()), from, to: NodeValue::Text("2".into()) };
         story.node(600.0, "", node, in_pool("data"), NodeAction::Rejoined { changes: vec![change], is_back: true });
     };
-    (0..4).for_each(|node| rejoin(node, "consul.version", NodeValue::Unset));
-    (0..4).for_each(|node| rejoin(node, "cpu.numcores", NodeValue::Text("1".into())));
-    (0..4).for_each(|node| rejoin(node, "nomad.version", NodeValue::Text(format!("1.{node}"))));
+    for node in 0..4 {
+        rejoin(node, "consul.version", NodeValue::Unset);
+    }
+    for node in 0..4 {
+        rejoin(node, "cpu.numcores", NodeValue::Text("1".into()));
+    }
+    for node in 0..4 {
+        rejoin(node, "nomad.version", NodeValue::Text(format!("1.{node}")));
+    }
     assert_eq!(story.words(), ["4 nodes came back with nomad.version 2"]);
 }
 
 #[test]
 fn a_replacement_names_only_the_sender_whose_drains_match_it() {
     let mut story = Story::default();
-    (0..4).for_each(|node| story.join(70.0, node, with_kernel(node == 0)));
+    for node in 0..4 {
+        story.join(70.0, node, with_kernel(node == 0));
+    }
     story.drain(1.0, "erin", 20, "data");
     assert_eq!(story.words(), ["4 new nodes with kernel.version 6.14 joined pool data"]);
-    (10..12).for_each(|node| story.drain(70.0, "terraform", node, "data"));
+    for node in 10..12 {
+        story.drain(70.0, "terraform", node, "data");
+    }
     let named = "4 new nodes with kernel.version 6.14 joined pool data, where terraform drained nodes";
     assert_eq!(story.words(), [named]);
     assert_eq!(story.finder.grown_at(Index(story.index)).count(), 1);
@@ -185,8 +206,12 @@ fn a_replacement_names_only_the_sender_whose_drains_match_it() {
 fn the_first_nodes_of_a_pool_and_more_of_the_same_replace_nothing() {
     let mut story = Story::default();
     story.join(0.0, 0, NodeArrival { is_first_in_pool: true, ..NodeArrival::default() });
-    (1..9).for_each(|node| story.join(5.0, node, with_kernel(node == 1)));
-    (9..19).for_each(|node| story.join(60.0, node, with_kernel(false)));
+    for node in 1..9 {
+        story.join(5.0, node, with_kernel(node == 1));
+    }
+    for node in 9..19 {
+        story.join(60.0, node, with_kernel(false));
+    }
     assert!(story.words().is_empty());
 }
 
@@ -197,7 +222,7 @@ fn a_steady_stream_of_dispatches_is_no_burst() {
     assert!(story.words().is_empty());
     story.dispatch(300, 0.1);
     story.dispatch(500, 2.0);
-    let sizes = Vec::from_iter(story.finder.all().map(|burst| burst.objects));
+    let sizes: Vec<_> = story.finder.all().map(|burst| burst.objects).collect();
     assert!(matches!(sizes[..], [300..320]), "{sizes:?}");
 }
 
@@ -211,10 +236,16 @@ fn a_fast_stream_becomes_the_usual_pace() {
 #[test]
 fn stops_are_a_burst_only_in_quick_succession() {
     let mut story = Story::default();
-    (0..4).for_each(|job| story.job(45.0, "portal", job, JobAction::Stopped));
-    (0..9).for_each(|job| story.job(1.0, "", job, JobAction::Collected));
+    for job in 0..4 {
+        story.job(45.0, "portal", job, JobAction::Stopped);
+    }
+    for job in 0..9 {
+        story.job(1.0, "", job, JobAction::Collected);
+    }
     assert!(story.words().is_empty());
-    (10..13).for_each(|job| story.job(2.0, "script", job, JobAction::Stopped));
+    for job in 10..13 {
+        story.job(2.0, "script", job, JobAction::Stopped);
+    }
     story.job(2.0, "script", 10, JobAction::Purged);
     assert_eq!(story.words(), ["script stopped or purged 3 jobs"]);
 }
@@ -222,7 +253,9 @@ fn stops_are_a_burst_only_in_quick_succession() {
 #[test]
 fn a_gap_ends_a_series_and_old_operations_are_forgotten() {
     let mut story = Story::default();
-    (0..3).for_each(|job| story.job(1.0, "script", job, JobAction::Stopped));
+    for job in 0..3 {
+        story.job(1.0, "script", job, JobAction::Stopped);
+    }
     let gap = story.act(1.0, "", Action::Cluster(ClusterAction::Missing { first: Index(4), spans_election: false }));
     story.finder.note(&gap);
     story.job(1.0, "script", 3, JobAction::Stopped);

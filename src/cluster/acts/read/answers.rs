@@ -92,7 +92,7 @@ fn no_placement_reason(key: &JobKey, state: &State) -> Option<NoPlacementReason>
     if job.stop {
         return Some(NoPlacementReason::JobStopped);
     }
-    let mut allocs = Vec::from_iter(state.allocs_of(key));
+    let mut allocs: Vec<_> = state.allocs_of(key).collect();
     allocs.retain(|alloc| !has_replacement(alloc, |id| state.alloc(id)) && !is_withdrawn(alloc));
     allocs.retain(|alloc| {
         alloc.job.as_ref().is_some_and(|own| own.create_index == job.indexes.create && own.version == job.version)

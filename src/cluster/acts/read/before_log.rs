@@ -61,12 +61,22 @@ impl ActReader<'_> {
                 self.older_jobs(state);
             }
             Some(Subject::Job(key)) => {
-                state.job(key).into_iter().for_each(|job| self.older_versions(job, state));
+                if let Some(job) = state.job(key) {
+                    self.older_versions(job, state);
+                }
                 self.older_trouble(key, state);
                 self.older_outcomes(key, state);
             }
-            Some(Subject::Alloc(id)) => state.alloc(id).into_iter().for_each(|alloc| self.older_alloc(alloc, state)),
-            Some(Subject::Eval(id)) => state.eval(id).into_iter().for_each(|eval| self.older_eval(eval)),
+            Some(Subject::Alloc(id)) => {
+                if let Some(alloc) = state.alloc(id) {
+                    self.older_alloc(alloc, state);
+                }
+            }
+            Some(Subject::Eval(id)) => {
+                if let Some(eval) = state.eval(id) {
+                    self.older_eval(eval);
+                }
+            }
             Some(Subject::Deployment(id)) => {
                 let Some(deployment) = state.deployment(id) else { return };
                 let of = |action| Action::Deployment(JobPart::of(id, &deployment.job), action);
@@ -76,7 +86,11 @@ impl ActReader<'_> {
                     self.older(deployment.indexes.modify, 0, Sender::Unnamed, of(end));
                 }
             }
-            Some(Subject::Node(id, _)) => state.node(id).into_iter().for_each(|node| self.older_node(node)),
+            Some(Subject::Node(id, _)) => {
+                if let Some(node) = state.node(id) {
+                    self.older_node(node);
+                }
+            }
             Some(Subject::Object(object)) => self.older_object(object.kind, &object.key, state),
         }
         self.acts.sort_by_key(|act| act.at.index);
@@ -94,19 +108,26 @@ impl ActReader<'_> {
     }
 
     fn older_jobs(&mut self, state: &State) {
-        state.jobs().filter(|job| job.parent_id.is_empty()).for_each(|job| self.older_versions(job, state));
+        for job in state.jobs().filter(|job| job.parent_id.is_empty()) {
+            self.older_versions(job, state);
+        }
     }
 
     fn older_versions(&mut self, job: &Job, state: &State) {
         let rows = UncachedRows { bodies: self.bodies, variables: &self.variables };
         let history = JobHistory::new(&job.key, state.versions(&fold(&job.key)), rows);
-        let versions = Vec::from_iter(history.versions().rev().map(|version| {
-            let sender = version.submitter().map_or(Sender::Unnamed, |token| self.senders.of_accessor(token));
-            let (made_by, changes) = (version.source(), version.changes(self.secret_values));
-            let tag = version.model().version_tag().map(str::to_owned);
-            let action = JobAction::Version { number: version.number(), made_by, changes, tag };
-            (version.job().job_modify_index, version.time().unwrap_or(0), sender, action)
-        }));
+        let versions: Vec<_> = history
+            .versions()
+            .rev()
+            .map(|version| {
+                let sender = version.submitter().map_or(Sender::Unnamed, |token| self.senders.of_accessor(token));
+                let made_by = version.source();
+                let changes = version.changes(self.secret_values);
+                let tag = version.model().version_tag().map(str::to_owned);
+                let action = JobAction::Version { number: version.number(), made_by, changes, tag };
+                (version.job().job_modify_index, version.time().unwrap_or(0), sender, action)
+            })
+            .collect();
         for (index, time, sender, action) in versions {
             self.older(index, time, sender, Action::Job(JobTarget { key: job.key.clone(), parent: None }, action));
         }
@@ -176,11 +197,13 @@ impl ActReader<'_> {
 
     /// Adds how an allocation of a batch job ended, if it has.
     fn older_end(&mut self, alloc: &Alloc, tasks: &AllocTasks<'_>, state: &State) {
-        let (context, has_failed) = (AllocContext::of(alloc, state), alloc.client_status() == ClientStatus::Failed);
+        let context = AllocContext::of(alloc, state);
+        let has_failed = alloc.client_status() == ClientStatus::Failed;
         if !context.is_batch || !(has_failed || alloc.client_status() == ClientStatus::Complete) {
             return;
         }
-        let (part, order) = (JobPart::of(&alloc.id, &alloc.job_key), self.take_stop_order(&alloc.id, Some(alloc)));
+        let part = JobPart::of(&alloc.id, &alloc.job_key);
+        let order = self.take_stop_order(&alloc.id, Some(alloc));
         let description = &alloc.client_description;
         let action =
             self.end_of_work(EndedWork { alloc: &part, tasks, has_failed, description, job: context.job, order });
@@ -202,7 +225,8 @@ impl ActReader<'_> {
         let action = match run {
             Some(run) => Action::Job(run, JobAction::RunEnded { ending: RunEnding::Lost, nanos: None, cause: None }),
             None => {
-                let (node, allocs) = (Some(self.node(&alloc.node_id)), vec![alloc.id.clone()]);
+                let node = Some(self.node(&alloc.node_id));
+                let allocs = vec![alloc.id.clone()];
                 let job = JobTarget { key: alloc.job_key.clone(), parent: None };
                 Action::Job(job, JobAction::LostAllocs { node, how, allocs, is_absent: false })
             }

@@ -34,13 +34,17 @@ impl ActReader<'_> {
         }
         self.carried_deployments(request);
         if self.scope == Scope::Object {
-            carried_evals(request.record).iter().for_each(|eval| self.carried_eval(eval, request));
+            for eval in &carried_evals(request.record) {
+                self.carried_eval(eval, request);
+            }
         }
         match request.message {
             Message::ApplyPlanResults(plan) => self.carried_plan(plan, request),
             Message::AllocClientUpdate(update) => {
                 let has_signal = task_steps::has_restart_signal(request.record.data);
-                update.allocs.iter().for_each(|alloc| self.reported(alloc, has_signal, request));
+                for alloc in &update.allocs {
+                    self.reported(alloc, has_signal, request);
+                }
             }
             Message::EvalUpdate(update) if self.scope == Scope::Job => self.unsuccessful_evals(&update.evals, request),
             Message::EvalDelete(delete) => {
@@ -53,7 +57,9 @@ impl ActReader<'_> {
     }
 
     fn carried_eval(&mut self, eval: &EvalBody<'_>, request: &Request<'_>) {
-        let (id, status, trigger) = (Id::new(&eval.id), Word::new(&eval.status), Word::new(&eval.triggered_by));
+        let id = Id::new(&eval.id);
+        let status = Word::new(&eval.status);
+        let trigger = Word::new(&eval.triggered_by);
         let job = JobKey::canonical(&eval.namespace, &eval.job_id);
         self.recall.owners.insert(id.clone(), job.clone());
         self.recall.triggers.insert(id.clone(), trigger.clone());
@@ -84,7 +90,8 @@ impl ActReader<'_> {
             }
         }
         for body in plan.updated.iter().chain(&plan.allocs) {
-            let (id, job) = (Id::new(&body.id), JobKey::canonical(&body.namespace, &body.job_id));
+            let id = Id::new(&body.id);
+            let job = JobKey::canonical(&body.namespace, &body.job_id);
             self.recall.owners.insert(id.clone(), job.clone());
             let spec = body.job.as_ref().or(plan.job.as_ref());
             self.recall.reports.entry(id.clone()).or_default().job =
@@ -117,13 +124,16 @@ impl ActReader<'_> {
         }
         self.outcomes(body, request);
         self.recall.losses.remove(&alloc.id);
-        let (status, failure) = (Word::new(&body.client_status), lives::failure(&alloc.id, request));
+        let status = Word::new(&body.client_status);
+        let failure = lives::failure(&alloc.id, request);
         let before = self.recall.statuses.insert(alloc.id.clone(), status.clone());
         let action = match &before {
             None => Some(AllocAction::Reported { status, failure }),
             Some(before) => (*before != status).then_some(AllocAction::Status { status, failure }),
         };
-        action.into_iter().for_each(|action| self.add(Sender::Client, Action::Alloc(alloc.clone(), action)));
+        if let Some(action) = action {
+            self.add(Sender::Client, Action::Alloc(alloc.clone(), action));
+        }
         if let Some(is_healthy) = body.deployment_status.and_then(|health| health.healthy)
             && self.recall.health.insert(alloc.id.clone(), is_healthy) != Some(is_healthy)
             && before.is_some()

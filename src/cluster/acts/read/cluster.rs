@@ -51,7 +51,8 @@ impl ActReader<'_> {
             return self.restored(index, term, RestoreStates { before: None, after: state });
         }
         self.servers = self.servers_in_snapshot(index);
-        let (first, spans_election) = (self.at.index.next(), term > self.at.term);
+        let first = self.at.index.next();
+        let spans_election = term > self.at.term;
         self.at = Stamp { index, term: self.at.term, time: None };
         if first > Index(1) {
             self.add_with(

@@ -106,7 +106,8 @@ impl ActReader<'_> {
 
     fn note_marks(&mut self, transitions: &DesiredTransitions<'_>, request: &Request<'_>) {
         let is_trigger = |trigger: &str| transitions.evals.iter().any(|eval| eval.triggered_by == trigger);
-        let (is_drain, is_request) = (is_trigger("node-drain"), is_trigger("alloc-stop"));
+        let is_drain = is_trigger("node-drain");
+        let is_request = is_trigger("alloc-stop");
         for id in transitions.allocs.0.iter().map(|(id, _)| Id::new(id)).filter(|_| is_drain || is_request) {
             if let Some(context) = self.live_batch(&id, request) {
                 let cause = if is_drain { StopCause::Drain(self.node(&context.node)) } else { StopCause::Request };

@@ -49,9 +49,10 @@ impl ActReader<'_> {
     pub(super) fn promote(&mut self, promote: &DeploymentPromote<'_>, request: &Request<'_>) {
         self.depends_on_state(request);
         let deployment = self.deployment(&promote.deployment_id, promote.eval.as_ref(), request);
-        match request.is_internal() {
-            true => self.add(Sender::Server, Action::Deployment(deployment, DeploymentAction::AutoPromoted)),
-            false => self.sent(request, Action::Deployment(deployment, DeploymentAction::Promoted)),
+        if request.is_internal() {
+            self.add(Sender::Server, Action::Deployment(deployment, DeploymentAction::AutoPromoted));
+        } else {
+            self.sent(request, Action::Deployment(deployment, DeploymentAction::Promoted));
         }
     }
 
@@ -97,7 +98,8 @@ impl ActReader<'_> {
             _ => return,
         };
         if let Some(new) = new {
-            let (id, job) = (Id::new(&new.id), JobKey::canonical(&new.namespace, &new.job_id));
+            let id = Id::new(&new.id);
+            let job = JobKey::canonical(&new.namespace, &new.job_id);
             if self.recall.statuses.insert(id.clone(), Word::new(&new.status)).is_none() {
                 let action = DeploymentAction::Started { version: new.job_version };
                 self.add(Sender::Server, Action::Deployment(JobPart::of(&id, &job), action));

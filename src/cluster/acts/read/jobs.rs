@@ -93,9 +93,10 @@ impl ActReader<'_> {
             _ if is_launch(body) && is_new_run => self.launch(&key, body, request),
             _ if body.dispatched && is_new_run => JobAction::Dispatched,
             Some(VersionPair { before: Some(before), after }) => {
-                let edit = match is_stale_scaling(register, &before) {
-                    true => JobEdit::RevertedByScaling { to: body.version },
-                    false => edit(register, body, before.stop),
+                let edit = if is_stale_scaling(register, &before) {
+                    JobEdit::RevertedByScaling { to: body.version }
+                } else {
+                    edit(register, body, before.stop)
                 };
                 JobAction::Changed(edit, self.job_changes(edit, &before, &after, &mut values))
             }

@@ -39,7 +39,9 @@ impl ActReader<'_> {
         if let Message::AllocClientUpdate(update) = request.message
             && task_steps::has_restart_signal(request.record.data)
         {
-            update.allocs.iter().for_each(|body| self.requested_restart(body, entry));
+            for body in &update.allocs {
+                self.requested_restart(body, entry);
+            }
         }
         if self.scope >= Scope::Job {
             self.deployment_lives(entry);
@@ -89,7 +91,11 @@ impl ActReader<'_> {
     /// Failures and the ends of runs, which the history of a job shows.
     fn setbacks(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {
         match request.message {
-            Message::AllocClientUpdate(update) => update.allocs.iter().for_each(|body| self.outcomes(body, request)),
+            Message::AllocClientUpdate(update) => {
+                for body in &update.allocs {
+                    self.outcomes(body, request);
+                }
+            }
             // A wider scope has all evaluations anyway.
             Message::EvalUpdate(update) if self.scope == Scope::Job => self.unsuccessful_evals(&update.evals, request),
             Message::ApplyPlanResults(_) => {

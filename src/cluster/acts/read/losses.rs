@@ -138,7 +138,8 @@ impl ActReader<'_> {
 
     fn placed_again(&mut self, plan: &ApplyPlanResults<'_>, request: &Request<'_>) {
         for body in plan.updated.iter().chain(&plan.allocs).filter(|body| is_placement(body)) {
-            let (alloc, node) = (Id::new(&body.id), Id::new(&body.node_id));
+            let alloc = Id::new(&body.id);
+            let node = Id::new(&body.node_id);
             if request.replayed.is_none() {
                 let context = AllocContext::of_placement(body, body.job.as_ref().or(plan.job.as_ref()), self.at.index);
                 self.recall.contexts.insert(alloc.clone(), context);

@@ -270,7 +270,7 @@ impl<'b> ActReader<'b> {
             Action::Node(node, action) => act.related.extend(self.losses.awaiting(&node.id, action)),
             // The plan that answered a request can be among the missing or undone entries.
             Action::Cluster(ClusterAction::Missing { .. } | ClusterAction::Restored { .. }) => {
-                self.open_requests = OpenRequests::default()
+                self.open_requests = OpenRequests::default();
             }
             _ => {}
         }
@@ -309,7 +309,9 @@ impl Subscriber for ActReader<'_> {
     }
 
     fn refreshed(&mut self, evidence: &Arc<Evidence>) {
-        self.evidence.iter_mut().for_each(|own| own.clone_from(evidence));
+        if let Some(own) = &mut self.evidence {
+            own.clone_from(evidence);
+        }
     }
 
     fn unreplayed(&mut self, record: &Record<'_>) {

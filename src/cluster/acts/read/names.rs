@@ -64,7 +64,9 @@ impl Senders<'_> {
 impl ActReader<'_> {
     pub(super) fn learn_names(&mut self, state: &State) {
         self.senders.base(state);
-        state.nodes().for_each(|node| self.learn_node(node));
+        for node in state.nodes() {
+            self.learn_node(node);
+        }
         self.pool_members = state.nodes().map(|node| (node.id.clone(), PoolMember::of(node))).collect();
     }
 

@@ -49,7 +49,9 @@ impl ActReader<'_> {
                 self.sent(request, Action::Object(ClusterObject::pool(&key.id), created));
             }
         }
-        after.iter().for_each(|after| self.plugin_health(&id, before.as_ref(), after));
+        if let Some(after) = &after {
+            self.plugin_health(&id, before.as_ref(), after);
+        }
     }
 
     fn earlier_registration(&mut self, id: &Id, node: &NodeBody<'_>, request: &Request<'_>) -> Option<Origin> {
@@ -65,9 +67,10 @@ impl ActReader<'_> {
     }
 
     pub(super) fn node_status(&mut self, update: &NodeUpdateStatus<'_>, request: &Request<'_>) {
-        let action = match self.is_back(&Id::new(&update.node_id), &update.status) {
-            true => NodeAction::Back,
-            false => NodeAction::Status(Word::new(&update.status)),
+        let action = if self.is_back(&Id::new(&update.node_id), &update.status) {
+            NodeAction::Back
+        } else {
+            NodeAction::Status(Word::new(&update.status))
         };
         self.node_act(&update.node_id, action, request);
     }

@@ -98,7 +98,7 @@ impl ActReader<'_> {
             if task.events.iter().all(|event| event.kind != "Not Restarting") {
                 continue;
             }
-            let troubles = Vec::from_iter(TaskReader::default().read(task).into_iter().filter(is_trouble));
+            let troubles: Vec<_> = TaskReader::default().read(task).into_iter().filter(is_trouble).collect();
             if let [.., previous, last] = &troubles[..]
                 && self.is_in_log(previous.time)
                 && repeats(last, previous)
@@ -112,7 +112,8 @@ impl ActReader<'_> {
 
     /// Adds the acts for the task events that the earlier report lacks.
     fn task_acts(&mut self, alloc: &JobPart, tasks: &AllocTasks<'_>, earlier: EarlierReport, request: &Request<'_>) {
-        let (bodies, context) = (self.bodies, self.context(&alloc.id, request));
+        let bodies = self.bodies;
+        let context = self.context(&alloc.id, request);
         let body = earlier.tasks.and_then(|origin| bodies.body(origin).ok());
         let known = body.as_ref().and_then(|body| task_events::read(&body.bytes, body.offset as u64).ok());
         let known = known.unwrap_or_default().tasks.0;
@@ -143,15 +144,17 @@ impl ActReader<'_> {
     }
 
     pub(super) fn end_of_work(&self, work: EndedWork<'_>) -> Action {
-        let ending = match work.description.contains("exceeded max_run_duration") {
-            true => RunEnding::TimedOut,
-            false => self.ending(&work),
+        let ending = if work.description.contains("exceeded max_run_duration") {
+            RunEnding::TimedOut
+        } else {
+            self.ending(&work)
         };
         let cause = match work.order {
             StopOrder::Given(cause) if ending == RunEnding::Stopped || cause == Some(StopCause::LostNode) => cause,
             _ => None,
         };
-        let (alloc, nanos) = (work.alloc.clone(), duration(work.tasks));
+        let alloc = work.alloc.clone();
+        let nanos = duration(work.tasks);
         match run_of(&alloc) {
             Some(run) => Action::Job(run, JobAction::RunEnded { ending, nanos, cause }),
             None if ending == RunEnding::TimedOut => Action::Alloc(alloc, AllocAction::TimedOut),

@@ -10,7 +10,8 @@ use crate::fsm::id::Id;
 
 impl ActReader<'_> {
     pub(super) fn removals(&mut self, request: &Request<'_>) {
-        let (mut evals, mut deployments) = (Vec::new(), Vec::new());
+        let mut evals = Vec::new();
+        let mut deployments = Vec::new();
         match (request.replayed, request.message) {
             (Some(entry), _) => {
                 let gone = entry.net.evals.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before);

@@ -156,7 +156,11 @@ impl ActReader<'_> {
                 self.job_act(JobKey::canonical(&apply.namespace, &apply.job_id), action, request);
             }
             Message::ScalingEventRegister(register) => self.scaling_event(register, request),
-            Message::EvalUpdate(update) => update.evals.iter().for_each(|eval| self.resubmitted(eval, request)),
+            Message::EvalUpdate(update) => {
+                for eval in &update.evals {
+                    self.resubmitted(eval, request);
+                }
+            }
             Message::AllocUpdateDesiredTransition(transitions) => self.transitions(transitions, request),
             Message::DeploymentStatusUpdate(update) => self.deployment_status(update, request),
             Message::DeploymentPromote(promote) => self.promote(promote, request),
@@ -165,25 +169,41 @@ impl ActReader<'_> {
             Message::EvalDelete(delete) if delete.user_initiated || !delete.filter.is_empty() => {
                 self.sent(request, Action::Cluster(ClusterAction::EvalsDeleted));
             }
-            Message::NodeRegister(register) => register.node.iter().for_each(|node| self.node_register(node, request)),
+            Message::NodeRegister(register) => {
+                if let Some(node) = &register.node {
+                    self.node_register(node, request);
+                }
+            }
             Message::NodeUpdateStatus(update) => self.node_status(update, request),
             Message::NodeUpdateDrain(update) => self.node_drain(update, request),
-            Message::ApplyPlanResults(plan) => plan.ineligible_nodes.iter().for_each(|node| self.plans_rejected(node)),
+            Message::ApplyPlanResults(plan) => {
+                for node in &plan.ineligible_nodes {
+                    self.plans_rejected(node);
+                }
+            }
             Message::BatchNodeUpdateDrain(batch) => {
-                batch.updates.0.iter().for_each(|(node, _)| self.node_act(node, NodeAction::DrainFinished, request));
+                for (node, _) in &batch.updates.0 {
+                    self.node_act(node, NodeAction::DrainFinished, request);
+                }
             }
             Message::NodeUpdateEligibility(update) => {
                 self.node_act(&update.node_id, NodeAction::Eligibility(Word::new(&update.eligibility)), request);
             }
             Message::NodeDeregister(purge) => self.node_removed(&purge.node_id, NodeAction::Purged, request),
             Message::NodeBatchDeregister(batch) => {
-                batch.node_ids.iter().for_each(|node| self.node_removed(node, NodeAction::Collected, request));
+                for node in &batch.node_ids {
+                    self.node_removed(node, NodeAction::Collected, request);
+                }
             }
             Message::CsiVolumeClaim(claim) => {
                 self.depends_on_state(request);
                 self.claim(claim, request);
             }
-            Message::CsiVolumeClaimBatch(batch) => batch.claims.iter().for_each(|claim| self.claim(claim, request)),
+            Message::CsiVolumeClaimBatch(batch) => {
+                for claim in &batch.claims {
+                    self.claim(claim, request);
+                }
+            }
             _ => self.objects(request),
         }
     }

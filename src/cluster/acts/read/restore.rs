@@ -49,7 +49,9 @@ impl ActReader<'_> {
         if states.before.is_none() {
             changes.insert(0, Action::Cluster(ClusterAction::RestoreUnexplained));
         }
-        changes.into_iter().for_each(|action| self.add(Sender::Unnamed, action));
+        for action in changes {
+            self.add(Sender::Unnamed, action);
+        }
         self.recall.forget_changes();
     }
 
@@ -157,7 +159,7 @@ fn revived_runs([before, after]: [&State; 2]) -> Vec<Action> {
         job.status() != JobStatus::Dead && earlier.is_some_and(|earlier| earlier.status() == JobStatus::Dead)
     };
     let jobs = after.jobs().filter(|job| job.job_type().is_batch() && is_revived(job));
-    let keys = BTreeSet::from_iter(jobs.map(|job| &job.key));
+    let keys: BTreeSet<_> = jobs.map(|job| &job.key).collect();
     let targets = keys.into_iter().map(|key| JobTarget { key: key.clone(), parent: parent_by_name(key) });
     targets.map(|target| Action::Job(target, JobAction::Revived)).collect()
 }

@@ -31,7 +31,7 @@ fn needs(job: &str, template: &str) -> Vec<FacilityNeed> {
 fn providers(graph: &DependencyGraph, job: &str, template: &str) -> String {
     let name =
         |one: &Provider| if one.withdrawn.is_some() { format!("({})", one.job.id) } else { one.job.id.to_string() };
-    Vec::from_iter(graph.providers(&needs(job, template)[0]).into_iter().map(name)).join(" ")
+    graph.providers(&needs(job, template)[0]).into_iter().map(name).collect::<Vec<_>>().join(" ")
 }
 
 #[test]
@@ -87,7 +87,8 @@ fn a_walk_through_a_cycle_ends() {
         let own = edges.iter().filter(|(user, _)| key(user) == *job);
         own.flat_map(|(user, service)| needs(user, &format!("{service}.service.consul"))).collect()
     };
-    let upstream = |job| Vec::from_iter(graph.upstream_of(&key(job), needs_of).iter().map(|job| &*job.id)).join(" ");
+    let upstream =
+        |job| graph.upstream_of(&key(job), needs_of).iter().map(|job| &*job.id).collect::<Vec<_>>().join(" ");
     assert_eq!(["web", "api", "db", "peer"].map(upstream), ["api auth db", "api auth db", "", "peer"]);
 }
 
@@ -98,7 +99,7 @@ fn a_monolith_provides_both_parts_of_a_plugin() {
         let spec = spec(role, json!({"CSIPluginConfig": {"ID": "disk", "Type": role}}));
         graph.declare(&key(role), &JobModel::of(&spec).offers(), at(1));
     }
-    let jobs = |part: Facility| Vec::from_iter(graph.providers(&part.into()).iter().map(|one| &*one.job.id));
+    let jobs = |part: Facility| graph.providers(&part.into()).iter().map(|one| &*one.job.id).collect::<Vec<_>>();
     assert_eq!(jobs(Facility::Controller("disk".into())), ["controller", "monolith"]);
     assert_eq!(jobs(Facility::NodePlugin("disk".into())), ["monolith", "node"]);
 }

@@ -54,7 +54,7 @@ impl HealthRecord {
         let known = self.job(&job.key).allocs.groups.iter().flat_map(|group| &group.nodes);
         let removed = known.filter(|node| !self.nodes.contains_key(*node));
         let mut has_changed = false;
-        for node in Vec::from_iter(self.nodes.keys().chain(removed).cloned()) {
+        for node in self.nodes.keys().chain(removed).cloned().collect::<Vec<_>>() {
             has_changed |= self.cover_node(job, &node, &surplus);
         }
         has_changed
@@ -79,7 +79,8 @@ impl HealthRecord {
 
     /// Lets an allocation stand in for its node, if the evidence lacks that.
     pub(super) fn cover_unknown_node(&mut self, job: &Job, alloc: &Alloc) {
-        let (node, now) = (&alloc.node_id, self.now);
+        let node = &alloc.node_id;
+        let now = self.now;
         let Some(needs) = self.job(&job.key).needs.as_ref().and_then(|needs| needs.group(&alloc.task_group)) else {
             return;
         };
@@ -147,7 +148,7 @@ impl HealthRecord {
     fn surplus(&self, job: &Job) -> HashSet<GroupOnNode> {
         let groups = self.job(&job.key).needs.iter().filter_map(|needs| needs.groups()).flatten().enumerate();
         let limited = groups.filter(|(_, needs)| !needs.distinct.is_empty());
-        let mut contenders = Vec::from_iter(limited.flat_map(|(group, needs)| self.contenders(job, group, needs)));
+        let mut contenders: Vec<_> = limited.flat_map(|(group, needs)| self.contenders(job, group, needs)).collect();
         contenders.sort_by_key(|own| {
             (!own.is_live, Reverse(own.slot.map(|slot| slot.placed)), own.place.group, own.place.node.clone())
         });

@@ -112,7 +112,7 @@ impl StatelessTakedowns {
         purges.sort_by_key(|purge| purge.distance);
 
         let ids = registrations.into_iter().flat_map(|own| &own.ids);
-        let services = Vec::from_iter(ids.flat_map(|id| possible_service_names(id)));
+        let services: Vec<_> = ids.flat_map(|id| possible_service_names(id)).collect();
         let job_of = |purge: &NearbyPurge| &*self.list[purge.position].job.id;
         let namesakes = purges.iter().rev().filter(|purge| services.contains(&job_of(purge)));
         if let Some(namesake) = namesakes.max_by_key(|purge| job_of(purge).len()) {

@@ -126,7 +126,7 @@ impl HealthRecord {
                 }
             }
             Message::JobDeregister(stop) => {
-                self.run_was_stopped(JobKey::canonical(&stop.namespace, &stop.job_id), stop.purge)
+                self.run_was_stopped(JobKey::canonical(&stop.namespace, &stop.job_id), stop.purge);
             }
             Message::JobBatchDeregister(batch) => {
                 for (job, _) in &batch.jobs.0 {

@@ -99,7 +99,8 @@ impl StatelessTakedowns {
             return;
         }
         job.takedown = Some(self.list.len());
-        let (allocs, spec) = (take(&mut job.allocs), job.spec);
+        let allocs = take(&mut job.allocs);
+        let spec = job.spec;
         self.list.push(Takedown { job: key, at, is_purge, allocs, may_have_killed: false, spec, restarted: None });
     }
 
@@ -126,7 +127,8 @@ impl StatelessTakedowns {
 
 impl HealthRecord {
     pub(super) fn note_stateless_takedowns(&mut self, request: TrackedRequest<'_>) {
-        let (now, takedowns) = (self.now, &mut self.stateless.takedowns);
+        let now = self.now;
+        let takedowns = &mut self.stateless.takedowns;
         match request.message {
             Message::JobRegister(register) => {
                 if let Some(body) = register.job.as_ref().filter(|body| body.parent_id.is_empty()) {

@@ -192,8 +192,8 @@ impl Course {
     }
 
     fn follow_groups(&mut self, Step { at, groups, .. }: &Step) {
-        let mut new = foldhash::HashMap::from_iter(groups.iter().map(|group| (&*group.name, group)));
-        let removed = Vec::from_iter(self.groups.extract_if(.., |known| !new.contains_key(&*known.name)));
+        let mut new: foldhash::HashMap<_, _> = groups.iter().map(|group| (&*group.name, group)).collect();
+        let removed: Vec<_> = self.groups.extract_if(.., |known| !new.contains_key(&*known.name)).collect();
         self.groups.retain_mut(|known| {
             let Some(group) = new.remove(&*known.name).filter(|group| group.wanted > 0) else { return false };
             known.follow(group, *at);

@@ -204,7 +204,7 @@ impl Timeline {
     /// Returns the states from a moment on.
     pub fn states_from(&self, from: Mark) -> Vec<StateSince> {
         let first = self.steps.iter().position(|step| step.at == from).unwrap_or(self.steps.len());
-        let mut changes = Vec::from_iter(self.steps.iter().skip(first).map(Step::change));
+        let mut changes: Vec<_> = self.steps.iter().skip(first).map(Step::change).collect();
         changes.dedup_by_key(|change| change.state);
         changes
     }
@@ -218,11 +218,9 @@ impl Timeline {
         let goes_on = |outage: &&Outage| outage.recovery.is_none_or(|recovery| recovery.at.index > from);
         let settled = self.settled.outage.as_deref().filter(goes_on).filter(|_| first == 0);
         let mut depth = settled.map(|outage| outage.depth.clone()).unwrap_or_default();
-        self.steps
-            .iter()
-            .skip(first.max(1))
-            .take_while(|step| step.at.index <= until)
-            .for_each(|step| depth.follow(step));
+        for step in self.steps.iter().skip(first.max(1)).take_while(|step| step.at.index <= until) {
+            depth.follow(step);
+        }
         // Of the settled outages, only the last is kept.
         if self.forgotten_until.is_some_and(|until| until > from) {
             depth.mark_partial();
@@ -235,7 +233,9 @@ impl Timeline {
         let is_unchanged = seen == TimelinePosition { steps: seen.steps, ..self.position };
         if is_unchanged {
             let first = self.steps.len().saturating_sub(self.position.steps.saturating_sub(seen.steps));
-            self.steps.iter().skip(first).for_each(|step| depth.follow(step));
+            for step in self.steps.iter().skip(first) {
+                depth.follow(step);
+            }
         }
         is_unchanged
     }
@@ -243,12 +243,15 @@ impl Timeline {
     /// Corrects the past, and then adds the step if it says anything new.
     pub fn advance(&mut self, step: Step, corrections: &[Correction]) -> ShortfallNews {
         let mut news = ShortfallNews::default();
-        let starts = Vec::from_iter(corrections.iter().filter_map(|correction| self.correct(correction)));
+        let starts: Vec<_> = corrections.iter().filter_map(|correction| self.correct(correction)).collect();
         if let Some(from) = starts.into_iter().min_by_key(|from| (from.index, from.time)) {
-            (self.position.revised, self.corrected_from) = (step.at.index, Some(from));
+            self.position.revised = step.at.index;
+            self.corrected_from = Some(from);
             self.course = self.settled.clone();
             news.shortfalls.extend(self.course.outage.as_ref().and_then(|outage| outage.shortfall.clone()));
-            self.steps.iter().skip(1).for_each(|step| self.course.follow(step, &mut news.shortfalls));
+            for step in self.steps.iter().skip(1) {
+                self.course.follow(step, &mut news.shortfalls);
+            }
             news.corrected_from = Some(from.index);
         }
         let probation = self.steps.last().map(|last| last.probation).unwrap_or_default();
@@ -258,7 +261,8 @@ impl Timeline {
         if is_new {
             self.course.follow(&step, &mut news.shortfalls);
             if self.steps.is_empty() {
-                (self.position.origin, self.settled) = (step.at.index, self.course.clone());
+                self.position.origin = step.at.index;
+                self.settled = self.course.clone();
             }
             self.steps.push(step);
             self.position.steps += 1;
@@ -354,7 +358,8 @@ impl Timeline {
         let Some(last) = self.steps.last() else { return };
         change(&mut self.course, last);
         self.settled = self.course.clone();
-        (self.position.revised, self.corrected_from) = (now.index, None);
+        self.position.revised = now.index;
+        self.corrected_from = None;
     }
 
     /// Dates an outage that a snapshot shows by the earliest time that the evidence supports. The job has had its
@@ -362,7 +367,9 @@ impl Timeline {
     pub fn backdate_outage(&mut self, since: Mark, counts_since: Mark, now: Mark) {
         self.amend(now, |course, last| {
             let Some(outage) = &mut course.outage else { return };
-            (outage.since, outage.began_with_loss, outage.depth) = (since, false, OutageDepth::default());
+            outage.since = since;
+            outage.began_with_loss = false;
+            outage.depth = OutageDepth::default();
             outage.depth.follow(&Step { at: counts_since, ..last.clone() });
             outage.depth.mark_partial();
         });

@@ -142,7 +142,7 @@ fn a_refuted_run_joins_the_outage_before_it() {
     assert_eq!((timeline.outage().unwrap().since, times(&timeline, 10, 100)), (at(10), [62, 28, 0]));
     let ended = news.shortfalls.iter().filter_map(|shortfall| Some((shortfall.from, shortfall.until?)));
     assert_eq!(
-        (news.corrected_from, Vec::from_iter(ended)),
+        (news.corrected_from, ended.into_iter().collect::<Vec<_>>()),
         (Some(Index(12)), vec![(at(10), at(12)), (at(12), at(72))])
     );
     let group = timeline.current_group_outages().next().unwrap();
@@ -163,7 +163,8 @@ fn a_lost_allocation_that_ran_on_makes_its_time_unknown() {
 #[test]
 fn a_reader_adds_new_steps_until_the_past_changes() {
     let mut timeline = single(&[(0, 1), (10, 0)]);
-    let (mut depth, seen) = (timeline.depth(Index(10), Index(10)), timeline.position());
+    let mut depth = timeline.depth(Index(10), Index(10));
+    let seen = timeline.position();
     timeline.advance(step(20, &[[1, 1, 0]]), &[]);
     assert!(timeline.deepen(&mut depth, seen));
     assert_eq!(depth.measure.as_ref().unwrap().job.downtime_by(at(99)), 10 * SECOND);

@@ -190,8 +190,8 @@ impl<'j> BlockOwner<'j> {
     fn service(self, service: &Row) -> JobOffer {
         let name = self.interpolate(service.text("Name"));
         let facility = self.facility(ServiceRegistry::of(service.text("Provider")), ServiceQuery::named(&name));
-        let tags =
-            Vec::from_iter(service.list("Tags").iter().filter_map(Row::as_text).map(|tag| self.interpolate(tag)));
+        let tags: Vec<_> =
+            service.list("Tags").iter().filter_map(Row::as_text).map(|tag| self.interpolate(tag)).collect();
         // A tag such as `traefik.rule=${X}` is a setting, which no job asks for.
         let has_variable = tags.iter().any(|tag| tag.contains("${") && !tag.contains(['=', '/']));
         JobOffer {

@@ -59,7 +59,7 @@ impl<'t> ServiceQuery<'t> {
 
     /// `host` lacks its last label, `consul`.
     fn of_host(host: &'t str) -> Option<Self> {
-        let labels = Vec::from_iter(host.split('.'));
+        let labels: Vec<_> = host.split('.').collect();
         if let [name, tag, rest @ ..] = &labels[..]
             && let (Some(name), Some(tag)) = (name.strip_prefix('_'), tag.strip_prefix('_'))
         {

@@ -48,7 +48,7 @@ fn parts(constraint: &Row) -> [&str; 3] {
 
 /// A constraint is derived if it has the form that Nomad gives it, and the group has a block that asks for it.
 fn feature_behind([left, operator, right]: [&str; 3], group: &Row) -> Option<JobFeature> {
-    let attribute = Vec::from_iter(left.strip_prefix("${attr.")?.trim_end_matches('}').split('.'));
+    let attribute: Vec<_> = left.strip_prefix("${attr.")?.trim_end_matches('}').split('.').collect();
     let blocks = GroupBlocks::of(group);
     let (feature, is_used) = match (&attribute[..], operator, right) {
         (["plugins", "cni", "version", "consul-cni"], "semver", ">= 1.4.2")

@@ -79,7 +79,7 @@ pub(crate) fn prepare_for_submission(group: &mut Row) {
 /// Returns true if the versions differed in more than the servers' records.
 fn clear_fields_of_nomad(old: &mut Row, new: &mut Row, level: JobLevel) -> bool {
     let changed = differences(old, new).map(|(key, _)| key);
-    let fields = Vec::from_iter(changed.filter(|key| level.is_set_by_nomad(key)).map(str::to_owned));
+    let fields: Vec<_> = changed.filter(|key| level.is_set_by_nomad(key)).map(str::to_owned).collect();
     for field in &fields {
         clear(old, &[field]);
         clear(new, &[field]);
@@ -108,7 +108,7 @@ fn clear_derived_constraints(old: &mut Row, new: &mut Row) -> bool {
     const MAX_CONSTRAINTS: usize = 200;
     let [of_old, of_new] = [&*old, &*new].map(|group| {
         let all = PATHS.iter().flat_map(|path| values_at(&[group], path)).take(MAX_CONSTRAINTS);
-        Vec::from_iter(all.filter(|constraint| constraints::is_derived(constraint, group)).cloned())
+        all.filter(|constraint| constraints::is_derived(constraint, group)).cloned().collect::<Vec<_>>()
     });
     for group in [old, new] {
         for path in PATHS {
@@ -242,7 +242,9 @@ fn remove_items(row: &mut Row, path: &[&str], is_removed: impl Fn(&Row) -> bool)
 fn edit(row: &mut Row, path: &[&str], change: &dyn Fn(&mut Row)) {
     let Some((field, rest)) = path.split_first() else { return change(row) };
     if let Row::List(items) = row {
-        items.iter_mut().for_each(|item| edit(item, path, change));
+        for item in items.iter_mut() {
+            edit(item, path, change);
+        }
     } else if let Some(value) = row.get_mut(field) {
         edit(value, rest, change);
     }

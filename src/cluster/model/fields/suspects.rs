@@ -37,7 +37,7 @@ impl SuspectFields {
         match self {
             Self::Usual => Vec::new(),
             Self::OfTask(class) => {
-                let mut fields = Vec::from_iter(JobLevel::Task.fields_of(class));
+                let mut fields: Vec<_> = JobLevel::Task.fields_of(class).collect();
                 fields.sort_by_key(|field| USUAL.iter().take_while(|usual| *usual != field).count());
                 fields
             }

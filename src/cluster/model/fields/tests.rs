@@ -41,12 +41,12 @@ fn every_field_of_a_job_has_a_class() {
     for (name, table) in [("Job", table::JOB), ("TaskGroup", table::GROUP), ("Task", table::TASK)] {
         let classified = table.iter().filter(|(_, classes)| !classes.is_empty() && !classes.contains(&Unknown));
         assert_eq!(
-            Vec::from_iter(classified.map(|(field, _)| *field)),
-            Vec::from_iter(shapes()[name].iter().map(|field| field.name)),
+            classified.map(|(field, _)| *field).collect::<Vec<_>>(),
+            shapes()[name].iter().map(|field| field.name).collect::<Vec<_>>(),
             "src/cluster/model/fields/table.rs and shapes.txt must list the same fields of {name}"
         );
     }
-    let mut missing = Vec::from_iter(table::INSIDE_GROUP.iter().map(|(path, _)| *path));
+    let mut missing: Vec<_> = table::INSIDE_GROUP.iter().map(|(path, _)| *path).collect();
     for_each_field(|path, _, _| missing.retain(|inner| **inner != path[1..]));
     assert!(missing.is_empty(), "shapes.txt lacks {missing:?}");
 }
@@ -73,8 +73,8 @@ fn every_number_of_a_job_is_a_duration_or_is_known_not_to_be() {
             plain.insert(field.name);
         }
     });
-    let known = BTreeSet::from_iter(PLAIN_NUMBERS.split_whitespace());
-    let undecided = Vec::from_iter(plain.symmetric_difference(&known));
+    let known: BTreeSet<_> = PLAIN_NUMBERS.split_whitespace().collect();
+    let undecided: Vec<_> = plain.symmetric_difference(&known).collect();
     assert!(undecided.is_empty(), "{undecided:?} must be either in DURATIONS of blocks.rs or in PLAIN_NUMBERS");
 }
 

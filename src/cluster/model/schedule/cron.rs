@@ -80,7 +80,7 @@ impl Field {
             values.extend(self.values(item)?);
         }
         // The doctor parses a schedule at every launch, and building a set at once is much faster than inserting into it.
-        Some(BTreeSet::from_iter(values))
+        Some(values.into_iter().collect())
     }
 }
 
@@ -167,7 +167,7 @@ impl Cron {
             other => other,
         };
         let text = text.to_ascii_lowercase();
-        let [second, minute, hour, day, month, weekday, year] = match *Vec::from_iter(text.split_whitespace()) {
+        let [second, minute, hour, day, month, weekday, year] = match *text.split_whitespace().collect::<Vec<_>>() {
             [minute, hour, day, month, weekday] => ["0", minute, hour, day, month, weekday, "*"],
             [minute, hour, day, month, weekday, year] => ["0", minute, hour, day, month, weekday, year],
             [second, minute, hour, day, month, weekday, year, ..] => [second, minute, hour, day, month, weekday, year],

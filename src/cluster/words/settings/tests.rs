@@ -62,7 +62,7 @@ fn a_long_value_keeps_its_difference_and_a_long_list_is_cut() {
         |n: u8| json!({"Artifacts": [{"GetterSource": format!("https://a.test/{}v{n}", "dir/".repeat(30))}]});
     let expected = "artifact source …ir/dir/dir/dir/dir/v1 → …ir/dir/dir/dir/dir/v2";
     assert_eq!(described(&artifact(1), &artifact(2)), expected);
-    let keys = Value::from_iter((10..40).map(|n| (format!("k{n}"), "text")));
+    let keys: Value = (10..40).map(|n| (format!("k{n}"), "text")).collect();
     let changes = of_task(&json!({}), &json!({"Config": keys}));
     assert_eq!(first_job_changes(&changes, 1), ["config k10 added", "and 29 more fields"]);
 }

@@ -28,7 +28,9 @@ fn assert_only_without(job: &JobSituation, repair: RepairKind, objections: &[Var
 /// Returns a job with a suspect version for which nothing speaks but the variations.
 fn with_suspect(variations: &[Variation<RevertCandidate>]) -> JobSituation {
     let mut candidate = RevertCandidate { has_new_run_steadily: true, ..RevertCandidate::default() };
-    variations.iter().for_each(|vary| vary(&mut candidate));
+    for vary in variations {
+        vary(&mut candidate);
+    }
     JobSituation { revert: Some(candidate), version: VersionHealth::Failing, ..JobSituation::default() }
 }
 
@@ -107,7 +109,7 @@ fn a_placement_is_advised_only_if_it_spreads_no_failure() {
         |job| job.deployment = DeploymentState::Failed,
         |job| job.deployment = DeploymentState::Collected,
         |job| {
-            (job.deployment, job.version, job.outdated_allocs) = (DeploymentState::Running, VersionHealth::Failing, 2)
+            (job.deployment, job.version, job.outdated_allocs) = (DeploymentState::Running, VersionHealth::Failing, 2);
         },
     ];
     let idle = JobSituation { lacks_evaluation: true, ..Default::default() };

@@ -27,7 +27,8 @@ fn with_repair(error: &str) -> Problem {
         objection: None,
         hint: None,
     };
-    (problem.repair, problem.links.proposal) = (Some(repair), Some(Box::new(dependent)));
+    problem.repair = Some(repair);
+    problem.links.proposal = Some(Box::new(dependent));
     problem
 }
 

@@ -15,7 +15,7 @@ pub fn candidate(index: u64, evidence: &[CauseEvidence]) -> Candidate {
 
 /// Decides among acts at the entries 1, 2 and so on, and checks that the order of the list does not matter.
 fn outcome(acts: &[&[CauseEvidence]]) -> String {
-    let mut candidates = Vec::from_iter(acts.iter().zip(1..).map(|(evidence, index)| candidate(index, evidence)));
+    let mut candidates: Vec<_> = acts.iter().zip(1..).map(|(evidence, index)| candidate(index, evidence)).collect();
     let cause = decide(&mut candidates);
     candidates.reverse();
     assert_eq!(decide(&mut candidates), cause);

@@ -12,7 +12,7 @@ use crate::types::Index;
 
 /// Proposes acts for a deployment that failed at `at`, although none of its tasks did.
 pub fn of_failure<'e>(job: &'e CheckedJob<'e>, deployment: &Deployment, at: Mark) -> Vec<Candidate> {
-    let mut allocs = Vec::from_iter(job.allocs().filter(|alloc| alloc.row.deployment_id == deployment.id));
+    let mut allocs: Vec<_> = job.allocs().filter(|alloc| alloc.row.deployment_id == deployment.id).collect();
     allocs.sort_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id));
     let mut first_displacement = None;
     for alloc in allocs.iter().filter(|alloc| alloc.is_healthy() != Some(true)) {
@@ -41,13 +41,17 @@ pub fn deployed(job: &CheckedJob<'_>, deployment: &Deployment, evidence: CauseEv
     {
         return Vec::new();
     }
-    Vec::from_iter(job.history().current_at(Index(submitted)).and_then(|version| Candidate::update(version, evidence)))
+    job.history()
+        .current_at(Index(submitted))
+        .and_then(|version| Candidate::update(version, evidence))
+        .into_iter()
+        .collect()
 }
 
 /// Proposes the updates for which the scheduler can have stopped the allocations of a version. A scaling replaces none.
 pub fn of_replacement(job: &CheckedJob<'_>, stopped: u64, entry: Index) -> Vec<Candidate> {
     let history = job.history();
-    let mut updates = Vec::from_iter(history.until(entry).take_while(|version| version.number() > stopped));
+    let mut updates: Vec<_> = history.until(entry).take_while(|version| version.number() > stopped).collect();
     let has_all = updates.last().is_some_and(|oldest| oldest.number() - 1 == stopped);
     updates.retain(|version| !matches!(version.act().what.change, ActChange::Scaled { .. }));
     let evidence = if has_all && updates.len() == 1 { CauseEvidence::SetState } else { CauseEvidence::CameBefore };

@@ -47,7 +47,8 @@ fn new_versions<'e>(
     alloc: CheckedAlloc<'e>,
     symptom: &TaskSymptom<'_>,
 ) -> Option<NewVersions<'e>> {
-    let (cluster, node) = (job.cluster, job.cluster.known_node(&alloc.row.node_id)?);
+    let cluster = job.cluster;
+    let node = job.cluster.known_node(&alloc.row.node_id)?;
     let upgraded = upgrade(node).filter(|act| !act.at().is_after(symptom.since));
     let joined = node.tracked.last(&[NodeTurnKind::Joined]).filter(|turn| turn.at.index > job.row.indexes.create);
     if upgraded.is_none() && joined.is_none() {
@@ -55,12 +56,12 @@ fn new_versions<'e>(
     }
     let mut allocs = job.all_allocs(&alloc.row.task_group);
     let host = |other: &CheckedAlloc<'e>| cluster.known_node(&other.row.node_id);
-    let worked =
-        Vec::from_iter(allocs.iter().copied().filter(|other| other.has_run_well(job, symptom.task, cluster.now)));
+    let worked: Vec<_> =
+        allocs.iter().copied().filter(|other| other.has_run_well(job, symptom.task, cluster.now)).collect();
     let act = match upgraded {
         Some(act) => {
             let ActChange::Reregistered { changes } = &act.what.change else { return None };
-            let versions = Vec::from_iter(changes.iter().filter_map(new_version));
+            let versions: Vec<_> = changes.iter().filter_map(new_version).collect();
             // An allocation that started before its node was upgraded shows nothing about the new versions.
             let has_versions = |other: &CheckedAlloc<'e>| {
                 host(other).is_some_and(|host| {
@@ -75,16 +76,16 @@ fn new_versions<'e>(
             act
         }
         None => {
-            let known = HashSet::from_iter(worked.iter().filter_map(host).flat_map(|host| host.tracked.versions()));
-            let versions = Vec::from_iter(node.tracked.versions().filter(|version| !known.contains(version)));
+            let known: HashSet<_> = worked.iter().filter_map(host).flat_map(|host| host.tracked.versions()).collect();
+            let versions: Vec<_> = node.tracked.versions().filter(|version| !known.contains(version)).collect();
             let has_any = |host: KnownNode<'_>| host.tracked.versions().any(|version| versions.contains(&version));
             if versions.is_empty() || known.is_empty() {
                 return None;
             }
             allocs.retain(|other| !host(other).is_some_and(has_any));
             let last_host = worked.iter().max_by_key(|other| (other.row.indexes.create, &other.row.id)).and_then(host);
-            let mut instead_of =
-                Vec::from_iter(last_host.into_iter().flat_map(|host| host.tracked.versions()).map(str::to_owned));
+            let mut instead_of: Vec<_> =
+                last_host.into_iter().flat_map(|host| host.tracked.versions()).map(str::to_owned).collect();
             instead_of.retain(|old| node.tracked.versions().all(|own| own != old));
             let change = ActChange::Joined { versions: versions.into_iter().map(str::to_owned).collect(), instead_of };
             cluster.event(joined?.at, node.object(), change)

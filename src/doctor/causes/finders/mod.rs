@@ -29,7 +29,7 @@ use providers::RootSearch;
 pub fn candidates<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {
     match inquiry {
         Inquiry::Nothing => Vec::new(),
-        Inquiry::Act(look_up) => Vec::from_iter(look_up().map(of_state)),
+        Inquiry::Act(look_up) => look_up().map(of_state).into_iter().collect(),
         Inquiry::Claim(volume, holder, claim) => storage::of_claim(cluster, volume, holder, claim),
         Inquiry::Plugin(plugin) => storage::of_plugin(cluster, plugin, since),
         Inquiry::Job(job, inquiry) => of_job(job, inquiry, since),
@@ -61,6 +61,6 @@ fn of_job<'e>(job: &'e CheckedJob<'e>, inquiry: JobInquiry<'e>, since: Mark) -> 
         JobInquiry::BlockingRun(run) if job.cluster.health.job(&run.key).unplaced.is_some() => {
             placement::of_job(&CheckedJob::new(job.cluster, run))
         }
-        JobInquiry::BlockingRun(_) => Vec::from_iter(updates::of_long_run(job, since.index)),
+        JobInquiry::BlockingRun(_) => updates::of_long_run(job, since.index).into_iter().collect(),
     }
 }

@@ -48,7 +48,7 @@ fn of_refusal<'e>(job: &'e CheckedJob<'e>, group: RefusedGroup, since: Mark) -> 
     let resource = group.scarce_resource();
     let mut candidates = match group.closest() {
         Blocker::Resource(resource) => capacity::shortage(job, needs, *resource, since, &displaced),
-        Blocker::Port(port) => Vec::from_iter(ports::holder(job, &group.name, *port, since)),
+        Blocker::Port(port) => ports::holder(job, &group.name, *port, since).into_iter().collect::<Vec<_>>(),
         Blocker::OtherLimit => Vec::new(),
         _ => missing_need(job, needs, &group.blockers, since.index),
     };
@@ -140,7 +140,7 @@ fn missing_need<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, blockers: &[Blo
 
 /// Proposes each act that took one of these allocations off its node.
 pub fn displacements<'e>(cluster: &'e ClusterView<'e>, allocs: &[CheckedAlloc<'e>], by: Index) -> Vec<Candidate> {
-    let mut candidates = Vec::from_iter(allocs.iter().flat_map(|alloc| displacement(cluster, *alloc, by)));
+    let mut candidates: Vec<_> = allocs.iter().flat_map(|alloc| displacement(cluster, *alloc, by)).collect();
     candidates.sort_by_key(|candidate| candidate.act.index);
     candidates.dedup_by(|a, b| a.act.is_same(&b.act));
     candidates
@@ -153,7 +153,7 @@ pub fn displacement<'e>(cluster: &'e ClusterView<'e>, alloc: CheckedAlloc<'e>, b
     {
         return capacity::preemption(&CheckedJob::new(cluster, job), alloc).unwrap_or_default();
     }
-    Vec::from_iter(eviction(cluster, alloc, by).map(|act| Candidate::new(act, CauseEvidence::TookAllocation)))
+    eviction(cluster, alloc, by).map(|act| Candidate::new(act, CauseEvidence::TookAllocation)).into_iter().collect()
 }
 
 /// Returns the drain or the loss of the allocation's node. A failure to place it is written before the plan that stops it.
@@ -195,7 +195,7 @@ fn last_fitting_node<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, by: Index)
         last = last.linked(CauseLink::LastFittingNode { of: count });
     }
     let volumes = needs.host_volumes.iter().flat_map(|need| need.offers(node.tracked)).map(|(name, _)| name.to_owned());
-    let volumes = Vec::from_iter(volumes);
+    let volumes: Vec<_> = volumes.into_iter().collect();
     Some(if volumes.is_empty() { last } else { last.linked(CauseLink::VolumesOnNode { volumes }) })
 }
 

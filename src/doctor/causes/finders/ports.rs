@@ -16,9 +16,10 @@ use crate::doctor::cluster::versions::VersionHistory;
 /// Proposes the act by which another job last took the port on a suitable node. A holder is not proposed if it took the
 /// port before this job existed, or if the group asks for more nodes than fit it.
 pub fn holder<'e>(job: &'e CheckedJob<'e>, group: &str, port: i64, since: Mark) -> Option<Candidate> {
-    let (cluster, needs) = (job.cluster, job.needs());
+    let cluster = job.cluster;
+    let needs = job.needs();
     let needs = needs.group(group)?;
-    let nodes = Vec::from_iter(cluster.nodes().filter(|node| node.takes_work() && needs.may_fit(node.tracked)));
+    let nodes: Vec<_> = cluster.nodes().filter(|node| node.takes_work() && needs.may_fit(node.tracked)).collect();
     if job.group(group)?.count > nodes.len() as i64 {
         return None;
     }
@@ -51,7 +52,8 @@ pub fn holder<'e>(job: &'e CheckedJob<'e>, group: &str, port: i64, since: Mark) 
 
 /// The version that asked for the allocation or for its port. An allocation that only replaces another has none.
 fn request_for<'e>(job: &'e CheckedJob<'e>, holder: CheckedAlloc<'e>) -> Option<KnownAct> {
-    let (cluster, row) = (job.cluster, holder.row);
+    let cluster = job.cluster;
+    let row = holder.row;
     let history = VersionHistory::of(cluster, &row.job_key);
     let version = history.changes(&row.task_group, FieldClass::PortDemand, row.indexes.create).next()?;
     let is_first = match cluster.state.alloc(&row.previous) {

@@ -68,16 +68,16 @@ impl RootSearch {
         let group = &*provider.offer.group;
         let Some(row) = cluster.state.job(&provider.job).filter(|job| !job.stop) else {
             let stop = provider.withdrawn.and_then(|at| cluster.job_stop_at(&provider.job, at.index));
-            return Vec::from_iter(stop.or_else(|| cluster.job_removal(&provider.job)).map(super::of_state));
+            return stop.or_else(|| cluster.job_removal(&provider.job)).map(super::of_state).into_iter().collect();
         };
         let job = &CheckedJob::new(cluster, row);
         let history = job.history();
         if provider.withdrawn.is_some() {
-            return Vec::from_iter(history.current_at(since.index).map(|version| super::of_state(version.act())));
+            return history.current_at(since.index).map(|version| super::of_state(version.act())).into_iter().collect();
         }
         if job.group(group).is_some_and(|group| group.count == 0) {
             let version = history.changes(group, FieldClass::Count, since.index).next();
-            return Vec::from_iter(version.map(|version| super::of_state(version.act())));
+            return version.map(|version| super::of_state(version.act())).into_iter().collect();
         }
         let is_own = |alloc: &CheckedAlloc<'_>| *alloc.row.task_group == *group;
         if let Some(&failing) = job.failing_tasks().iter().find(|failing| is_own(&failing.alloc)) {
@@ -98,7 +98,7 @@ impl RootSearch {
         if let Some(missing) =
             job.all_missing_registrations().into_iter().rfind(|one| one.service == provider.offer.name)
         {
-            return or_failure(Vec::from_iter(missing.deletion.map(super::of_state)), job, since);
+            return or_failure(missing.deletion.map(super::of_state).into_iter().collect::<Vec<_>>(), job, since);
         }
         let lost = allocs.iter().filter(|alloc| alloc.row.indexes.modify >= since.index);
         lost.flat_map(|alloc| placement::displacement(cluster, *alloc, since.index)).collect()
@@ -164,7 +164,7 @@ pub fn recent_update<'e>(provider: &Provider, since: Mark, cluster: &'e ClusterV
         alloc.version() >= version.number()
             && (is_recent(version.at()) || (replaces_older && is_recent(alloc.tracked.placed)))
     };
-    let updated = Vec::from_iter(job.allocs().filter(|alloc| *alloc.row.task_group == *group && is_rollout(alloc)));
+    let updated: Vec<_> = job.allocs().filter(|alloc| *alloc.row.task_group == *group && is_rollout(alloc)).collect();
     if version.number() == 0 || updated.is_empty() {
         return None;
     }

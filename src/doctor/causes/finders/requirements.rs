@@ -63,11 +63,15 @@ pub fn of_group<'e>(
 
 /// Returns the names of what the group asks for in vain, as its job spells them.
 fn names_in_the_way<'e>(job: &'e CheckedJob<'e>, group: &RefusedGroup, needs: &GroupNeeds) -> Vec<String> {
-    let mut names = Vec::from_iter(group.blockers.iter().filter_map(|blocker| match blocker {
-        Blocker::Constraint(text) | Blocker::Claims(text) | Blocker::CsiVolume(text) => Some(text.clone()),
-        Blocker::Port(port) => Some(port.to_string()),
-        _ => None,
-    }));
+    let mut names: Vec<_> = group
+        .blockers
+        .iter()
+        .filter_map(|blocker| match blocker {
+            Blocker::Constraint(text) | Blocker::Claims(text) | Blocker::CsiVolume(text) => Some(text.clone()),
+            Blocker::Port(port) => Some(port.to_string()),
+            _ => None,
+        })
+        .collect();
     let nodes = job.cluster.nodes().filter(CheckedNode::takes_work);
     let nearest = nodes.min_by_key(|node| (needs.objections(node.tracked).count(), node.row.indexes.create));
     for need in nearest.iter().flat_map(|node| objections(needs, node.tracked)) {
@@ -159,7 +163,7 @@ impl RequirementChange<'_, '_> {
     fn exclusion(&self) -> Option<CauseEvidence> {
         let [before, after] = self.version.needs_before_and_after()?;
         let after = after.group(&self.group.name)?;
-        let nodes = Vec::from_iter(self.job.cluster.nodes().filter(CheckedNode::takes_work).map(|node| node.tracked));
+        let nodes: Vec<_> = self.job.cluster.nodes().filter(CheckedNode::takes_work).map(|node| node.tracked).collect();
         let has_node =
             nodes.iter().any(|node| after.may_fit(node)) || !self.job.cluster.state.has_all(TableName::Nodes);
         let Some(before) = before.group(&self.group.name) else {
@@ -215,7 +219,7 @@ pub fn of_misplacement<'e>(job: &'e CheckedJob<'e>, alloc: &Alloc, since: Mark) 
     let (Some(node), Some(needs)) = (job.cluster.node(&alloc.node_id), needs.group(group)) else { return Vec::new() };
     let Some(objection) = needs.exclusion(node.tracked) else { return Vec::new() };
     let change = nodes::change_behind(objection, node.into(), job, needs);
-    let mut candidates = Vec::from_iter(change.map(super::of_state));
+    let mut candidates: Vec<_> = change.map(super::of_state).into_iter().collect();
     let history = job.history();
     let excluding = history.changes(group, FieldClass::NodeChoice, since.index).find(|version| {
         let Some([before, _]) = version.needs_before_and_after() else { return false };

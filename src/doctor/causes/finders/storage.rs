@@ -41,8 +41,8 @@ pub fn of_plugin<'e>(cluster: &'e ClusterView<'e>, plugin: &Plugin, since: Mark)
     let unhealthy =
         parts.filter(|(own, half)| Some(own) == part.as_ref() || half.infos.values().any(|info| !info.healthy));
     let providers = unhealthy.flat_map(|(part, _)| cluster.providers(&part.into()));
-    let mut updates =
-        Vec::from_iter(providers.filter_map(|provider| Some(recent_update(provider, since, cluster)?.update)));
+    let mut updates: Vec<_> =
+        providers.filter_map(|provider| Some(recent_update(provider, since, cluster)?.update)).collect();
     updates.dedup_by(|a, b| a.act.is_same(&b.act));
     updates
 }
@@ -52,13 +52,13 @@ pub fn of_mounts(job: &CheckedJob<'_>, group: &str, since: Mark) -> Vec<Candidat
     let cluster = job.cluster;
     let mut candidates = Vec::<Candidate>::new();
     let volumes = csi_volumes(job, group).into_iter().filter_map(|key| cluster.csi_volume(&key));
-    for (id, volume) in BTreeMap::from_iter(volumes.map(|volume| (&*volume.plugin_id, volume))) {
+    for (id, volume) in volumes.map(|volume| (&*volume.plugin_id, volume)).collect::<BTreeMap<_, _>>() {
         // Nomad deletes a plugin together with the last of its jobs.
         let plugin = cluster.plugin_of(volume);
         let Some(part) = plugin.map_or(Some(Facility::NodePlugin(id.to_owned())), missing_part) else { continue };
         let causes = match plugin.zip(cluster.tracker.storage.unhealthy_plugins.get(&global(id))) {
             Some((plugin, unhealthy_since)) => of_plugin(cluster, plugin, *unhealthy_since),
-            None => Vec::from_iter(of_part(cluster, part, Some(&job.row.key))),
+            None => of_part(cluster, part, Some(&job.row.key)).into_iter().collect::<Vec<_>>(),
         };
         for mut cause in causes.into_iter().filter(|cause| !cause.act.at().is_after(since)) {
             // The act has set the state of the plugin, and not that of the job.
@@ -88,7 +88,9 @@ pub fn of_claim<'e>(
         && let Some(plugin) = cluster.csi_volume(volume).and_then(|volume| cluster.plugin_of(volume))
         && plugin.controller_required
     {
-        candidates.iter_mut().for_each(|candidate| candidate.add(CauseEvidence::HeldByController));
+        for candidate in &mut candidates {
+            candidate.add(CauseEvidence::HeldByController);
+        }
         if let Some(cause) = of_part(cluster, Facility::Controller(plugin.id.to_string()), None) {
             candidates.retain(|known| !known.act.is_same(&cause.act));
             let link =
@@ -117,7 +119,8 @@ fn end_of_holder<'e>(cluster: &'e ClusterView<'e>, holder: &Id, claim: &TrackedC
 pub fn of_group<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, blockers: &[Blocker]) -> Vec<Candidate> {
     let cluster = job.cluster;
     let deletion = deleted_sticky_volume(job, &needs.name).or_else(|| deleted_volume(job, needs));
-    let mut candidates = Vec::from_iter(deletion.map(|act| Candidate::new(act, CauseEvidence::RemovedNeed)));
+    let mut candidates: Vec<_> =
+        deletion.map(|act| Candidate::new(act, CauseEvidence::RemovedNeed)).into_iter().collect();
     for volume in csi_volumes(job, &needs.name) {
         candidates.extend(
             cluster

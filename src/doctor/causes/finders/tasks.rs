@@ -142,7 +142,7 @@ fn of_inputs<'e>(
     let spec = job.spec_of(failing.alloc);
     let is_suspect = |change: Mark| symptom.may_follow(change, doubtful_since);
     let property = spec.as_ref().and_then(|spec| hosts::changed_property(job, failing.alloc, spec, symptom));
-    let mut candidates = Vec::from_iter(property.filter(|change| is_suspect(change.act.at())));
+    let mut candidates: Vec<_> = property.filter(|change| is_suspect(change.act.at())).into_iter().collect();
     // What a template renders cannot keep a driver from starting a task.
     if let Some(spec) = spec
         && !matches!(&failing.run.failure, TaskFailure::Start { step, .. } if step == "driver failure")
@@ -217,7 +217,8 @@ fn add_trigger<'e>(
 /// An update is innocent if the job failed in the same way before it. This returns the failure in the oldest version
 /// from which the task has not recovered.
 fn first_like<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> FailingTask<'e> {
-    let (name, allocs) = (&*failing.task.name, job.all_allocs(&failing.alloc.row.task_group));
+    let name = &*failing.task.name;
+    let allocs = job.all_allocs(&failing.alloc.row.task_group);
     let is_unrecovered = |other: &FailingTask<'e>| {
         let mut later = allocs.iter().filter(|alloc| alloc.row.indexes.create > other.run.first.index);
         let is_recent = failing.run.first.is_within(UNRELATED_FAILURES, other.run.latest);
@@ -281,7 +282,7 @@ pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark, 
         let history = job.history();
         let update =
             history.current_at(alloc.row.indexes.create).filter(|version| previous.version() < version.number());
-        return Vec::from_iter(update.and_then(|version| Candidate::update(version, CauseEvidence::CameBefore)));
+        return update.and_then(|version| Candidate::update(version, CauseEvidence::CameBefore)).into_iter().collect();
     }
     let pending = tasks.iter().find(|task| task.pending.is_some());
     let (Some(task), Some(spec)) = (pending.or(tasks.first()), job.spec_of(alloc)) else { return Vec::new() };

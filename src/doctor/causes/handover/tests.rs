@@ -17,7 +17,8 @@ fn chosen(stored: &CauseExplanation, found: &CauseExplanation, is_same_symptom: 
 
 #[test]
 fn a_stored_cause_stays_for_as_long_as_its_symptom() {
-    let (stored, found) = (blaming(90, NotWorkedSince), blaming(95, NamedInError));
+    let stored = blaming(90, NotWorkedSince);
+    let found = blaming(95, NamedInError);
     assert_eq!(chosen(&stored, &CauseExplanation::default(), true), Some(90));
     assert_eq!(chosen(&stored, &found, true), Some(90));
     assert_eq!(chosen(&stored, &found, false), Some(95));

@@ -89,7 +89,7 @@ impl FailureScope {
         let has_moved = self.share.as_ref().is_some_and(|share| share.failing == 1 && self.nodes.len() > 1);
         let when = if has_moved && wording.tense == Tense::Past { " at different times" } else { "" };
         let nodes = (!self.nodes.is_empty()).then(|| format!("on {}{when}", self.nodes));
-        let mut text = Vec::from_iter(share.into_iter().chain(nodes)).join(", ");
+        let mut text = share.into_iter().chain(nodes).collect::<Vec<_>>().join(", ");
         if !text.is_empty() {
             text.insert_str(0, "; ");
         }
@@ -115,7 +115,7 @@ impl<'e> CheckedJob<'e> {
                 || failing.alloc.tracked.phase != Some(AllocPhase::Working)
         };
         let allocs =
-            BTreeSet::from_iter(tasks.iter().filter(is_affected).map(|failing| &failing.alloc.row.id)).len() as i64;
+            tasks.iter().filter(is_affected).map(|failing| &failing.alloc.row.id).collect::<BTreeSet<_>>().len() as i64;
         let name = &first.alloc.row.task_group;
         let group = self
             .group(name)
@@ -182,7 +182,8 @@ impl<'e> CheckedJob<'e> {
 
     /// The nodes on which the task has failed in a row, also in the allocations before this one.
     fn nodes_of_run(&self, failing: FailingTask<'e>) -> impl Iterator<Item = &'e Id> + use<'e> {
-        let (cluster, first) = (self.cluster, failing.run.first.index);
+        let cluster = self.cluster;
+        let first = failing.run.first.index;
         let has_run = move |task: &TrackedTask| {
             task.has_failed_here && task.run.as_ref().is_some_and(|run| run.first.index == first)
         };
@@ -202,7 +203,8 @@ impl<'e> CheckedJob<'e> {
 
     /// An error that a client reported of this task.
     pub fn reported_error(&self, text: &str, alloc: CheckedAlloc<'e>, task: &str) -> SharedError {
-        let (key, host) = (&self.row.key, self.cluster.host_of(alloc.row));
+        let key = &self.row.key;
+        let host = self.cluster.host_of(alloc.row);
         SharedError::reported(
             text,
             &self.cluster.error(text),

@@ -49,7 +49,8 @@ impl<'e> CheckedJob<'e> {
 
     /// Explains what Nomad does about a task that has failed. A row that the evidence lacks only costs the explanation.
     pub fn setting_for_failure(&self, failing: FailingTask<'e>) -> Option<DecidingSetting> {
-        let (settings, group) = (self.settings_of(failing.alloc)?, &failing.alloc.row.task_group);
+        let settings = self.settings_of(failing.alloc)?;
+        let group = &failing.alloc.row.task_group;
         let current = settings.of_task(&failing.task.name)?;
         let explain = |reaction| self.decide(reaction, current, group);
         if failing.run.failure == TaskFailure::CLEAN_EXIT
@@ -91,7 +92,8 @@ impl<'e> CheckedJob<'e> {
         current: &TaskSettings,
         is_delayed: bool,
     ) -> Option<DecidingSetting> {
-        let (group, is_given_up) = (&alloc.row.task_group, alloc.row.is_terminal());
+        let group = &alloc.row.task_group;
+        let is_given_up = alloc.row.is_terminal();
         let is_restarted = task.running_since.is_some() || matches!(task.pending, Some(TaskWait::Restart { .. }));
         // Some errors at the start fail an allocation whatever its policy says.
         if !task.has_failed_here || is_given_up == is_restarted || (is_given_up && run.failure.is_at_start()) {

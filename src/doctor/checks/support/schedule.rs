@@ -27,7 +27,7 @@ impl WrittenSchedule {
 }
 
 fn spec_words(spec: &str) -> String {
-    let fields = Vec::from_iter(spec.split_whitespace());
+    let fields: Vec<_> = spec.split_whitespace().collect();
     let is_every_second = fields.len() == FIELDS_WITH_SECONDS && matches!(fields.first(), Some(&("*" | "*/1")));
     let remark = if is_every_second { " (the first of its seven fields means every second)" } else { "" };
     format!("\"{spec}\"{remark}")

@@ -54,7 +54,8 @@ impl UnsoundCheck {
         let code = self.http_code.map(|code| format!(" (HTTP {code})")).unwrap_or_default();
         let place =
             if allocs.len() == 1 { format!("allocation {allocs}") } else { counted(allocs.len(), "allocation") };
-        let (has, status) = (tense.has(), self.status.name());
+        let has = tense.has();
+        let status = self.status.name();
         let is = tense.is();
         let mut text = match &self.kind {
             CheckKind::OfService | CheckKind::Ambiguous => {

@@ -46,7 +46,8 @@ pub(crate) enum AllocWait {
 
 impl AllocWait {
     pub fn of<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Self {
-        let (needs, tasks) = (job.needs(), &alloc.tracked.tasks);
+        let needs = job.needs();
+        let tasks = &alloc.tracked.tasks;
         let stage = |task: &str| needs.group(&alloc.row.task_group)?.stage(task);
         let pending =
             || tasks.iter().filter(|task| task.pending.is_some() && stage(&task.name) != Some(TaskStage::Poststop));
@@ -93,7 +94,8 @@ impl AllocWait {
 
     pub fn words(&self, wording: Wording) -> String {
         let tense = wording.tense;
-        let (has, waits) = (tense.has(), tense.pick("waits", "waited"));
+        let has = tense.has();
+        let waits = tense.pick("waits", "waited");
         match self {
             AllocWait::Unreported { alloc } => format!("its client {has} not reported on allocation {alloc}"),
             AllocWait::Unstarted { alloc } => {

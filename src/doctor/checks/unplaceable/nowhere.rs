@@ -153,10 +153,12 @@ fn effect<'e>(job: &'e CheckedJob<'e>, update: Option<ExcludingUpdate>) -> Sympt
         return SymptomEffect::Stuck;
     }
     let needs = job.needs();
-    let groups = Vec::from_iter(enabled_groups(job.row).filter_map(|group| needs.group(&group.name)));
-    let mut nodes = Vec::from_iter(
-        job.cluster.nodes().filter(|node| node.takes_work() && groups.iter().any(|own| own.reaches(node.tracked))),
-    );
+    let groups: Vec<_> = enabled_groups(job.row).filter_map(|group| needs.group(&group.name)).collect();
+    let mut nodes: Vec<_> = job
+        .cluster
+        .nodes()
+        .filter(|node| node.takes_work() && groups.iter().any(|own| own.reaches(node.tracked)))
+        .collect();
     // A sysbatch job without a failed evaluation had no node in its pool when it was tried.
     if nodes.is_empty() || job.row.job_type().is_batch() {
         return SymptomEffect::Nothing;

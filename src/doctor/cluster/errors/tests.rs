@@ -10,7 +10,7 @@ const MESSAGES: &str = include_str!("messages.tsv");
 fn real_errors_mean_the_same_with_any_name() {
     for name in ["app", "timeout", "denied", "unauthorized", "vault", "consul", "missing", "toomanyrequests", "eof"] {
         for line in MESSAGES.replace("app", name).lines() {
-            let [step, reason, subjects, message] = Vec::from_iter(line.split('\t'))[..] else { panic!("{line}") };
+            let [step, reason, subjects, message] = line.split('\t').collect::<Vec<_>>()[..] else { panic!("{line}") };
             let error = ClientError::parse(message);
             assert_eq!(json!(error.kind), json!({"step": step, "reason": reason}), "{message}");
             assert_eq!(error.subjects.join(" "), subjects, "{message}");

@@ -141,11 +141,17 @@ impl Tracker {
             }
             Message::VolumeClaimDelete(_) => self.claim_deleted = now.index,
             Message::CsiVolumeClaim(claim) => self.claim_requested(claim),
-            Message::CsiVolumeClaimBatch(batch) => batch.claims.iter().for_each(|claim| self.claim_requested(claim)),
+            Message::CsiVolumeClaimBatch(batch) => {
+                for claim in &batch.claims {
+                    self.claim_requested(claim);
+                }
+            }
             Message::AclTokenUpsert(_) => {
                 let is_login = senders.of_entry(Some(request.message), request.data) == Sender::Server;
                 let upserted: UpsertedTokens<'_> = read_at(request.data, 1);
-                upserted.tokens.iter().for_each(|token| self.token_written(token, is_login));
+                for token in &upserted.tokens {
+                    self.token_written(token, is_login);
+                }
             }
             _ => {}
         }
@@ -157,7 +163,8 @@ impl Tracker {
         if self.voters.read(entry.record, now) {
             self.touched.push(CheckTarget::Servers);
         }
-        let (state, data) = (entry.state, entry.record.data);
+        let state = entry.state;
+        let data = entry.record.data;
         let Some(Ok(message)) = entry.message.filter(|_| !entry.step.changes.is_empty()) else { return };
         self.request(TrackedRequest { message, data, state: Some(state), stored }, senders);
         for change in &entry.step.changes {
@@ -166,7 +173,7 @@ impl Tracker {
                     if before.status() == NodeStatus::Ready
                         && state.node(id).is_some_and(|node| node.status() != NodeStatus::Ready) =>
                 {
-                    self.node_lost(id, state, now)
+                    self.node_lost(id, state, now);
                 }
                 RowChange::Row { table: TableName::CsiVolumes, key, .. } => self.volume_changed(key, state, now),
                 RowChange::Row { table: TableName::CsiPlugins, key, .. } => self.plugin_changed(key, state, now),

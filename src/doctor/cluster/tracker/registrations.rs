@@ -44,8 +44,8 @@ impl Tracker {
             && may_have_had_registrations(state);
         let (true, Some(job)) = (should_have_some, &alloc.job) else { return BTreeSet::new() };
         let rows = state.services_of(&alloc.id).filter_map(|key| state.row(TableName::ServiceRegistrations, key));
-        let names =
-            Vec::from_iter(rows.map(|row| stored.value(row.origin).read::<ServiceDetails<'_>>().name.to_string()));
+        let names: Vec<_> =
+            rows.map(|row| stored.value(row.origin).read::<ServiceDetails<'_>>().name.to_string()).collect();
         let offers = stored.offers(job.origin);
         let own = offers.iter().filter(|offer| offer.is_nomad_service() && offer.group == *alloc.task_group);
         own.filter(|offer| !names.iter().any(|name| offer.may_be_named(name))).map(|offer| offer.name.clone()).collect()

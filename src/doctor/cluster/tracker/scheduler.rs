@@ -41,7 +41,7 @@ impl TrackedScheduler {
         let row = state.row(TableName::SchedulerConfig, &global(""));
         let written = Mark::at(row.map(|row| row.indexes.modify).unwrap_or_default(), 0);
         self.configure(&stored.value(row.and_then(|row| row.origin)).read(), written.at_the_latest(), None);
-        let mut pending = Vec::from_iter(state.evals().filter(|eval| is_pending(eval)));
+        let mut pending: Vec<_> = state.evals().filter(|eval| is_pending(eval)).collect();
         self.pending_evals = pending.len();
         pending.sort_by_key(|eval| eval.indexes.create);
         self.backlog_since = pending

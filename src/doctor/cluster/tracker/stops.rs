@@ -58,8 +58,8 @@ impl TrackedStops {
 
     /// Returns the jobs that a burst has stopped and that the state no longer has, in the order of their stops.
     pub fn removed_in_bursts(&self, state: &State) -> Vec<JobKey> {
-        let mut stops =
-            Vec::from_iter(self.jobs.iter().filter(|(job, stop)| stop.is_in_burst && state.job(job).is_none()));
+        let mut stops: Vec<_> =
+            self.jobs.iter().filter(|(job, stop)| stop.is_in_burst && state.job(job).is_none()).collect();
         stops.sort_by_key(|(_, stop)| stop.at.index);
         stops.into_iter().map(|(job, _)| job.clone()).collect()
     }
@@ -118,7 +118,7 @@ impl Tracker {
         let operation_of = |index| self.operations.of(index).map(Operation::id);
         let Some(id) = operation_of(index) else { return };
         let stops = self.stops.jobs.iter_mut().filter(|(_, stop)| operation_of(stop.at.index) == Some(id));
-        let stops = Vec::from_iter(stops);
+        let stops: Vec<_> = stops.into_iter().collect();
         if stops.len() < FEWEST_IN_BURST {
             return;
         }

@@ -93,8 +93,9 @@ impl Tracker {
         let volume = state.row(TableName::CsiVolumes, key).and_then(|row| row.volume());
         let holders =
             volume.into_iter().flat_map(|v| v.read_allocs.iter().chain(&v.write_allocs).chain(&v.past_claims));
-        let (mut old, mut claims) = (self.storage.claims.remove(key).unwrap_or_default(), BTreeMap::new());
-        for id in BTreeSet::from_iter(holders) {
+        let mut old = self.storage.claims.remove(key).unwrap_or_default();
+        let mut claims = BTreeMap::new();
+        for id in holders.into_iter().collect::<BTreeSet<_>>() {
             let alloc = state.alloc(id);
             let mut claim = old.remove(id).unwrap_or_else(|| TrackedClaim {
                 taken: if at.or_earlier && alloc.is_some() {
@@ -141,8 +142,8 @@ impl Tracker {
     }
 
     pub(super) fn claim_requested(&mut self, request: &CsiVolumeClaim<'_>) {
-        let (volume, alloc) =
-            (JobKey::canonical(&request.namespace, &request.volume_id), Id::new(&request.allocation_id));
+        let volume = JobKey::canonical(&request.namespace, &request.volume_id);
+        let alloc = Id::new(&request.allocation_id);
         let claim = self.storage.claims.get_mut(&volume).and_then(|claims| claims.get_mut(&alloc));
         if let Some(claim) = claim.filter(|_| ClaimState::of(request.state) != ClaimState::Taken) {
             claim.first_release.get_or_insert(self.health.now());
@@ -165,7 +166,7 @@ impl Tracker {
     pub(super) fn load_storage(&mut self, state: &State) {
         let at = self.health.now().at_the_latest();
         let keys = |table| state.rows(table).map(|(key, _)| key);
-        for key in Vec::from_iter(keys(TableName::CsiVolumes).chain(self.storage.claims.keys()).cloned()) {
+        for key in keys(TableName::CsiVolumes).chain(self.storage.claims.keys()).cloned().collect::<Vec<_>>() {
             self.volume_changed(&key, state, at);
         }
         self.storage.unhealthy_plugins.retain(|key, _| state.row(TableName::CsiPlugins, key).is_some());

@@ -54,7 +54,8 @@ impl TrackedTokens {
 
     fn learn(&mut self, token: &TokenDetails<'_>) {
         if !token.expires.is_zero() {
-            let (name, expires) = (token.name.to_string(), Mark::of_go_time(Index(0), token.expires));
+            let name = token.name.to_string();
+            let expires = Mark::of_go_time(Index(0), token.expires);
             self.tokens.entry(token.accessor.to_ascii_lowercase().into()).or_insert(TrackedToken {
                 name,
                 expires,

@@ -73,7 +73,8 @@ impl TrackedVoters {
     fn configure(&mut self, servers: &[Server], at: Mark) {
         let old = std::mem::replace(&mut self.voters, voters_among(servers));
         self.written = at.index;
-        let (before, count) = (old.len(), self.count());
+        let before = old.len();
+        let count = self.count();
         if count < before {
             let gone = old.into_iter().filter(|(id, _)| !self.voters.contains_key(id)).map(|(_, address)| address);
             self.loss.get_or_insert(VoterLoss { since: at, addresses: Vec::new(), before }).addresses.extend(gone);

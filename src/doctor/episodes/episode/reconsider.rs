@@ -101,7 +101,8 @@ impl Episode {
                 && stage.latest.explanation.cause().is_none_or(|cause| cause.operation.is_none())
         });
         let Some(stage) = shortage else { return false };
-        (stage.known_operation, stage.is_cause_outdated) = (operation.id(), true);
+        stage.known_operation = operation.id();
+        stage.is_cause_outdated = true;
         true
     }
 

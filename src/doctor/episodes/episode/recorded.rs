@@ -30,7 +30,8 @@ pub(super) struct ProblemAlias {
 impl ProblemAlias {
     /// Narrows the problem of the whole outage to the alias's own symptom, for as long as that is true.
     fn describe(&self, mut problem: Problem) -> Problem {
-        (problem.id, problem.since) = (self.id.clone(), self.since);
+        problem.id = self.id.clone();
+        problem.since = self.since;
         let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) else { return problem };
         let own = facts.stages.iter().find(|stage| Some(stage.symptom.check()) == self.check).cloned();
         facts.older_check = self.check;
@@ -103,9 +104,12 @@ impl Episode {
 
     /// Gives the episode the ID and the start of a recorded problem. `is_first` is false if it has those of another.
     pub fn identify_as(&mut self, recorded: &Problem, older_check: Option<CheckId>, is_first: bool) {
-        let (id, since) = (recorded.id.clone(), recorded.since);
+        let id = recorded.id.clone();
+        let since = recorded.since;
         if is_first {
-            (self.id, self.since, self.older_check) = (id, since, older_check);
+            self.id = id;
+            self.since = since;
+            self.older_check = older_check;
         } else if !self.has_id(&id) {
             self.aliases.push(ProblemAlias { id, since, check: older_check });
         }
@@ -113,7 +117,7 @@ impl Episode {
 
     /// Returns a problem of this episode, and a copy of it for each alias.
     pub fn with_aliases(&self, problem: Problem) -> Vec<Problem> {
-        let copies = Vec::from_iter(self.aliases.iter().map(|alias| alias.describe(problem.clone())));
+        let copies: Vec<_> = self.aliases.iter().map(|alias| alias.describe(problem.clone())).collect();
         std::iter::once(problem).chain(copies).collect()
     }
 
@@ -154,12 +158,12 @@ impl Episode {
             self.add_error(error);
         }
         // Another stage may have judged the act that an earlier release stored for this one.
-        let judged = Vec::from_iter(
-            self.stages
-                .iter()
-                .map(|stage| stage.latest.explanation.clone())
-                .filter(|one| !one.is_from_earlier_release()),
-        );
+        let judged: Vec<_> = self
+            .stages
+            .iter()
+            .map(|stage| stage.latest.explanation.clone())
+            .filter(|one| !one.is_from_earlier_release())
+            .collect();
         for description in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
             if let Some(better) = judged.iter().find(|other| other.supersedes(&description.explanation)) {
                 description.explanation = better.clone();

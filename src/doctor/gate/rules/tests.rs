@@ -39,11 +39,13 @@ fn problem(topic: GateTopic, is_error: bool, since: u64) -> GateProblem {
 
 /// Lets the first task crash at `second`, after a run of `lasted` seconds, and start again five seconds later.
 fn crash(job: &mut DeployMoment, second: i64, lasted: i64) {
-    let (now, task) = (job.now, &mut job.allocs[0].tasks[0]);
+    let now = job.now;
+    let task = &mut job.allocs[0].tasks[0];
     if now >= at(second) {
         let longest_run = SignedDuration::from_secs(lasted);
         task.crashes = Some(TaskCrashes { version: 1, count: 1, last: at(second), longest_run });
-        (task.interrupted, task.running_since) = (Some(at(second)), Some(at(second + 5)).filter(|start| *start <= now));
+        task.interrupted = Some(at(second));
+        task.running_since = Some(at(second + 5)).filter(|start| *start <= now);
         job.allocs[0].stage = if now < at(second + 5) { Starting } else { Running };
     }
 }
@@ -200,7 +202,9 @@ fn only_a_single_crash_after_two_minutes_needs_no_longer_run() {
     let with_crashes = |crashes: &[[i64; 2]]| {
         run_within(900, |job, second| {
             job.scheduling = if second < 200 { SchedulingStage::Pending } else { SchedulingStage::Done };
-            crashes.iter().for_each(|[time, lasted]| crash(job, *time, *lasted));
+            for [time, lasted] in crashes {
+                crash(job, *time, *lasted);
+            }
         })
     };
     assert_eq!(with_crashes(&[[200, 200]]), (205 + 30, PASSED));
@@ -214,7 +218,9 @@ fn a_crash_before_the_deploy_lengthens_the_watch_but_cannot_fail_it() {
     assert_eq!(run_within(60, |job, _| crash(job, -17, 217)), (30, PASSED));
     let of_older_version = run(|job, _| {
         crash(job, 0, 20);
-        job.allocs[0].tasks[0].crashes.iter_mut().for_each(|crashes| crashes.version = 0);
+        for crashes in &mut job.allocs[0].tasks[0].crashes {
+            crashes.version = 0;
+        }
     });
     assert_eq!(of_older_version, (5 + 30, PASSED));
 }
@@ -279,7 +285,9 @@ fn a_batch_job_is_awaited_until_its_end_or_the_time_limit() {
 fn a_parent_fails_only_for_the_runs_of_its_new_version() {
     let with = |is_untried, topic| {
         run(|job, _| {
-            (job.shape, job.allocs, job.deployments) = (JobShape::Parent { is_untried }, Vec::new(), Vec::new());
+            job.shape = JobShape::Parent { is_untried };
+            job.allocs = Vec::new();
+            job.deployments = Vec::new();
             job.problems.push(problem(topic, false, 50));
         })
     };
@@ -338,7 +346,7 @@ fn only_a_successful_deployment_stands_in_for_checks_that_cannot_be_read() {
     assert_eq!(run(|job, _| job.allocs[0].checks = CheckFacts::Unread), (30, vouched));
     let without_deployment = |checks, was_healthy| {
         run(|job, _| {
-            (job.deployments, job.allocs[0].checks, job.allocs[0].was_healthy) = (Vec::new(), checks, was_healthy)
+            (job.deployments, job.allocs[0].checks, job.allocs[0].was_healthy) = (Vec::new(), checks, was_healthy);
         })
     };
     assert_eq!(without_deployment(CheckFacts::Unreadable, true), (30, vouched));

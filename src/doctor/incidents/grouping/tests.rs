@@ -14,11 +14,14 @@ const FAILED_CHECK: &str = "healthcheck: check \"ready\" unhealthy";
 fn incidents(mut problems: Vec<Problem>) -> String {
     let words = |problems: &[Problem]| {
         let members = members::of(problems);
-        let mut all = Vec::from_iter(group(&members).iter().map(|group| {
-            let mut names = Vec::from_iter(group.members.iter().map(|member| &*member.problem.object));
-            names.sort_unstable();
-            names.join(" ")
-        }));
+        let mut all: Vec<_> = group(&members)
+            .iter()
+            .map(|group| {
+                let mut names: Vec<_> = group.members.iter().map(|member| &*member.problem.object).collect();
+                names.sort_unstable();
+                names.join(" ")
+            })
+            .collect();
         all.sort();
         all.join(" | ")
     };
@@ -92,7 +95,7 @@ fn a_proven_cause_joins_its_jobs_and_no_others() {
 #[test]
 fn nodes_that_go_down_in_one_minute_need_more_in_common() {
     let nodes = |pools: [&str; 3], racks: [&str; 3]| {
-        incidents(Vec::from_iter((0..3).map(|at| silent_node(&format!("n{at}"), pools[at], racks[at]))))
+        incidents((0..3).map(|at| silent_node(&format!("n{at}"), pools[at], racks[at])).collect::<Vec<_>>())
     };
     assert_eq!(nodes(["web", "gpu", "edge"], ["r1", "r2", "r3"]), "n0 | n1 | n2");
     assert_eq!(nodes(["web", "gpu", "edge"], ["r1"; 3]), "n0 n1 n2");

@@ -20,7 +20,7 @@ pub fn add_late_reports(problems: &mut [Problem]) {
         }
     }
     for problem in problems {
-        let own = Vec::from_iter(problem.failing_nodes().filter_map(|node| reports.get(node)).flatten());
+        let own: Vec<_> = problem.failing_nodes().filter_map(|node| reports.get(node)).flatten().collect();
         // Tasks end with any exit code when their driver dies, so the error of one stage speaks for the others.
         if own.is_empty()
             || !problem

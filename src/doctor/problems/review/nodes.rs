@@ -11,9 +11,9 @@ use crate::doctor::types::terms::ProblemObject;
 /// A job that cannot be placed may wait for any node. Another job misses the node whose loss is its cause or suspect.
 pub fn withdraw_all_clears(problems: &mut [Problem]) {
     let jobs = problems.iter().filter(|problem| problem.open && problem.object_kind == ProblemObject::Job);
-    let stages = Vec::from_iter(jobs.flat_map(Problem::stage_facts));
+    let stages: Vec<_> = jobs.flat_map(Problem::stage_facts).collect();
     let is_any_unplaced = stages.iter().any(|stage| stage.symptom.check() == CheckId::Unplaceable);
-    let blamed = HashSet::from_iter(stages.iter().filter_map(|stage| Some(stage.cause()?.index)));
+    let blamed: HashSet<_> = stages.iter().filter_map(|stage| Some(stage.cause()?.index)).collect();
     for node in problems.iter_mut().filter(|problem| problem.open && problem.object_kind == ProblemObject::Node) {
         if (is_any_unplaced || node.cause.as_ref().is_some_and(|loss| blamed.contains(&loss.index)))
             && let Some(facts) = node.links.facts.as_mut().map(Arc::make_mut)

@@ -79,7 +79,7 @@ fn of_tasks<'e>(job: &CheckedJob<'e>) -> Option<PlainFact> {
             !alloc.row.client_status().is_out_of_contact()
         }
     };
-    let mut allocs = Vec::from_iter(job.allocs().filter(is_current));
+    let mut allocs: Vec<_> = job.allocs().filter(is_current).collect();
     allocs.sort_by_key(|alloc| (!alloc.row.is_client_terminal(), alloc.row.indexes.create, &alloc.row.id));
     allocs.into_iter().rev().find_map(|alloc| tasks::overview(job, alloc))
 }

@@ -53,10 +53,13 @@ pub fn overview(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<PlainFa
     let states = value.read::<AllocTasks<'_>>().tasks.0;
     let is_batch = job.row.job_type().is_batch();
     let should_run_on = !is_batch && !alloc.row.is_terminal();
-    let mut tasks = Vec::from_iter(group.tasks().filter_map(|task| {
-        let (_, state) = states.iter().find(|(name, _)| **name == *task.name())?;
-        Some(TaskFact::of(task, state, &secrets, should_run_on))
-    }));
+    let mut tasks: Vec<_> = group
+        .tasks()
+        .filter_map(|task| {
+            let (_, state) = states.iter().find(|(name, _)| **name == *task.name())?;
+            Some(TaskFact::of(task, state, &secrets, should_run_on))
+        })
+        .collect();
     let has_main = |course| tasks.iter().any(|task| task.is_main && task.course == course);
     let is_held_open = is_batch
         && !group.tasks().any(TaskModel::is_leader)
@@ -70,7 +73,7 @@ pub fn overview(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<PlainFa
     if tasks.first()?.is_usual {
         return None;
     }
-    let mut clauses = Vec::from_iter(tasks.iter().take(MOST_TASKS).map(|task| task.words(job.cluster.now)));
+    let mut clauses: Vec<_> = tasks.iter().take(MOST_TASKS).map(|task| task.words(job.cluster.now)).collect();
     if let more @ 1.. = tasks.len().saturating_sub(MOST_TASKS) {
         clauses.push(format!("it has {}", counted(more, "more task")));
     }
@@ -109,7 +112,8 @@ impl TaskFact {
     }
 
     fn words(&self, now: Mark) -> String {
-        let (name, at) = (&self.name, timed("at", self.at, now));
+        let name = &self.name;
+        let at = timed("at", self.at, now);
         let quoted = |event: &Option<String>| event.as_ref().map(|text| format!(" (\"{text}\")")).unwrap_or_default();
         match &self.course {
             TaskCourse::Running if self.is_usual || self.at.time.is_none() => format!("{name} runs"),

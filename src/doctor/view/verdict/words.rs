@@ -48,7 +48,7 @@ impl Verdict {
             (Some(standing), ..) => standing.words(healthy_since, self.allocs, clock),
             (_, Some(holders), _) if holders.is_empty() => "is not in use".to_owned(),
             (_, Some(holders), _) => {
-                format!("is held by {}", first_few(&Vec::from_iter(holders.iter().map(ToString::to_string))))
+                format!("is held by {}", first_few(&holders.iter().map(ToString::to_string).collect::<Vec<_>>()))
             }
             (.., Subject::Token(..)) => "has no problem; --by shows the problems that it caused".to_owned(),
             (.., Subject::Object(_)) => {
@@ -120,7 +120,8 @@ fn earlier_end(restore: Option<Mark>, clock: ViewClock) -> String {
 fn remarks_on(end: &RunEnd, clock: ViewClock) -> String {
     let mut text = earlier_end(end.revived, clock);
     if let Some(duplicate) = &end.duplicate {
-        let (alloc, at) = (short(&duplicate.alloc), moment(duplicate.at, clock));
+        let alloc = short(&duplicate.alloc);
+        let at = moment(duplicate.at, clock);
         text += &format!(
             "; work was done twice: allocation {alloc} reported success at {at}, and its replacement succeeded too"
         );
@@ -215,7 +216,8 @@ impl Working {
         }
         if let Some(LastRestart { task, alloc, restarts, trigger }) = &self.restart {
             let often = if *restarts > 1 { format!(" {restarts} times, the last time") } else { String::new() };
-            let (at, reason) = (moment(trigger.at, clock), trigger.words());
+            let at = moment(trigger.at, clock);
+            let reason = trigger.words();
             text += &format!("; task {task} of allocation {alloc} was restarted{often} at {at}, because {reason}");
         }
         text + &self.checks.remark()

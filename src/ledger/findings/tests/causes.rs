@@ -6,9 +6,9 @@ use crate::audit::finding::Rule::{Base, LostParent, ParentRecreated};
 /// Returns the rules and the guilty entries of each fault.
 fn causes(faults: &[FaultRow]) -> Vec<String> {
     let text = |cause: &FaultCause| {
-        format!("{} {:?}", cause.first.rule.name(), Vec::from_iter(cause.entries.iter().map(|entry| entry.0)))
+        format!("{} {:?}", cause.first.rule.name(), cause.entries.iter().map(|entry| entry.0).collect::<Vec<_>>())
     };
-    faults.iter().map(|fault| Vec::from_iter(fault.causes.iter().map(text)).join(", ")).collect()
+    faults.iter().map(|fault| fault.causes.iter().map(text).collect::<Vec<_>>().join(", ")).collect()
 }
 
 fn cause_of(row: &FindingRow) -> String {
@@ -36,7 +36,7 @@ fn guilty_entries_that_were_not_read_count_once() {
     stored.causes[0].times = 2000;
     let merged =
         merged_faults(RUN_INSIDE_GAP, &[stored, fault(state(15)).until(entry(18)).caused_by(LostParent, &[16])]);
-    assert_eq!(Vec::from_iter(merged.iter().map(|fault| fault.causes.last().unwrap().times)), [2000, 1]);
+    assert_eq!(merged.iter().map(|fault| fault.causes.last().unwrap().times).collect::<Vec<_>>(), [2000, 1]);
 }
 
 #[test]

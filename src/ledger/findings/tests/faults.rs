@@ -188,7 +188,7 @@ fn a_repaired_fault_does_not_get_the_worst_count_of_a_later_one() {
     let rows = [fault(state(15)).running(-9).stored_as(1), fault(entry(5)).until(entry(22)).running(-1)];
     let merged = merged_faults(&[(Run, 0, 14), (Ledger, 15, 16), (Run, 17, 25), (Ledger, 30, 40)], &rows);
     assert_eq!(fault_periods(&merged), ["5..22", "~30.."]);
-    assert_eq!(Vec::from_iter(merged.iter().map(|fault| fault.counters["Running"].worst)), [-1, -9]);
+    assert_eq!(merged.iter().map(|fault| fault.counters["Running"].worst).collect::<Vec<_>>(), [-1, -9]);
 }
 
 #[test]
@@ -196,7 +196,7 @@ fn the_last_numbers_of_a_group_stay_with_the_later_part_of_a_split_fault() {
     let mut stored = fault(entry(5)).running(-9).stored_as(1);
     stored.groups.insert("web".into(), std::mem::take(&mut stored.counters));
     let merged = merged_faults(RUN_INSIDE_GAP, &[stored]);
-    assert_eq!(Vec::from_iter(merged.iter().map(|fault| fault.groups.len())), [0, 1]);
+    assert_eq!(merged.iter().map(|fault| fault.groups.len()).collect::<Vec<_>>(), [0, 1]);
 }
 
 #[test]

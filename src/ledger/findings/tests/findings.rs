@@ -81,7 +81,7 @@ fn the_side_that_has_replayed_an_entry_decides_its_findings() {
         (GAP_REMAINS, &both[..1], Some("stored")),
     ] {
         let merged = merged_findings(states, rows);
-        let details = Vec::from_iter(merged.iter().filter_map(|row| row.finding.detail.as_deref()));
+        let details: Vec<_> = merged.iter().filter_map(|row| row.finding.detail.as_deref()).collect();
         assert_eq!(details, expected.as_slice(), "{states:?}");
         assert!(merged.iter().all(|row| row.id == Some(1)));
     }
@@ -92,7 +92,7 @@ fn neither_part_of_a_split_finding_keeps_the_lowest_value() {
     let mut stored = negative(entry(5), -1).stored_as(1);
     stored.finding.min_value = Some(-9);
     let merged = merged_findings(RUN_INSIDE_GAP, &[stored]);
-    assert_eq!(Vec::from_iter(merged.iter().map(|row| row.finding.min_value)), [Some(-1), None]);
+    assert_eq!(merged.iter().map(|row| row.finding.min_value).collect::<Vec<_>>(), [Some(-1), None]);
 }
 
 #[test]

@@ -175,7 +175,7 @@ impl StoredCounts<'_> {
         }
         let mut parents = self.parents(conn)?;
         parents.extend(found.iter().filter_map(Finding::parent_key));
-        let jobs = BTreeSet::from_iter(found.iter().filter_map(job_of));
+        let jobs: BTreeSet<_> = found.iter().filter_map(job_of).collect();
         let mut history = CountHistory::of_jobs(&jobs, self.reconstructed.clone());
         if !jobs.is_empty() {
             history.plain_jobs = self.plain_jobs(conn, end.is_some())?;
@@ -281,7 +281,8 @@ impl StoredCounts<'_> {
         if has_match {
             return Ok(true);
         }
-        let (end, parents) = (EntryRef::snapshot(self.reached, term_at(conn, self.reached)?), self.parents(conn)?);
+        let end = EntryRef::snapshot(self.reached, term_at(conn, self.reached)?);
+        let parents = self.parents(conn)?;
         Ok(jobs.iter().any(|(key, job)| {
             // Findings about a parent name it as both job and parent.
             let parent = job.parent.as_deref().unwrap_or(if parents.contains(key) { &key.id } else { "" });

@@ -34,7 +34,7 @@ impl StoredCounts<'_> {
 
     /// Adds the gaps between two copies of the log, which the audit of neither copy has seen.
     pub(super) fn add_gaps(&self, findings: &mut Vec<Finding>) -> Sqlite<()> {
-        let known = BTreeSet::from_iter(findings.iter().filter(|f| f.is_about_evidence()).map(|f| f.at.index));
+        let known: BTreeSet<_> = findings.iter().filter(|f| f.is_about_evidence()).map(|f| f.at.index).collect();
         for gap in &self.gaps {
             if known.contains(&gap.first_index) {
                 continue;

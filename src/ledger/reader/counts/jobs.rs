@@ -86,7 +86,7 @@ impl StoredCounts<'_> {
                     WHERE idx <= ?1
                       AND (?2 IS NULL OR job IN family OR job IN (SELECT job FROM job_row WHERE parent IN family))
                     ORDER BY idx, from_snapshot, namespace, job, id";
-        let names = families.map(|jobs| serde_json::Value::from_iter(jobs.iter().map(|job| &*job.id)).to_string());
+        let names = families.map(|jobs| jobs.iter().map(|job| &*job.id).collect::<serde_json::Value>().to_string());
         let mut statement = self.ledger.conn.prepare(sql)?;
         let mut jobs = HashMap::new();
         for change in statement.query_map(params![int(self.to.0), names], change_in)? {

@@ -60,7 +60,7 @@ impl LedgerFile {
         if reached < to && self.excerpt().is_none() {
             gaps.push(gap_after(reached, to));
         }
-        let known = EntryRanges::from_iter(gaps.iter().map(|gap| gap.first_index..=gap.last_index));
+        let known: EntryRanges = gaps.iter().map(|gap| gap.first_index..=gap.last_index).collect();
         let later = span.gaps.into_iter().filter(|gap| gap.first_index > base);
         gaps.extend(later.filter(|gap| !known.touches(gap.first_index, gap.last_index)));
         gaps.sort_by_key(|gap| gap.first_index);

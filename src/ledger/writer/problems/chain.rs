@@ -72,7 +72,7 @@ impl ProblemChain {
         let mut open = self.stored.iter().filter(|row| row.holds_at(end.idx)).cloned();
         let Some(later) = open.next() else { return LaterRows::Consistent };
         // An older release can have stored several problems for one outage.
-        let others = Vec::from_iter(open.filter(|other| self.due.iter().all(|own| own.id != other.id)));
+        let others: Vec<_> = open.filter(|other| self.due.iter().all(|own| own.id != other.id)).collect();
         self.due.splice(..0, others);
 
         if let Some(own) = self.due.last_mut()

@@ -63,7 +63,8 @@ impl<'r> UnseenProblems<'r> {
     /// Returns the entry by which the problem had ended, or `None` if it is open at the ledger's end. If it is open
     /// although its job was collected, this records the collection in `problem`.
     fn follow_to_end(&mut self, problem: &mut Problem) -> Sqlite<Option<Index>> {
-        let (conn, run_end) = (self.run.conn(), self.run.ranges.end);
+        let conn = self.run.conn();
+        let run_end = self.run.ranges.end;
         let ended = self.end_after(problem, run_end)?;
         if !problem.is_about_allocations_of_job() || problem.job_collected().is_some() {
             return Ok(ended);

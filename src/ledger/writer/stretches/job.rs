@@ -91,7 +91,7 @@ impl JobStretches {
         let mut joined = self.parts.clone();
         let open = join_to_parts(run, &mut joined, open)?;
 
-        let mut due = Vec::from_iter(joined.into_iter().map(|part| DueRow::new(part, parts_can_change)));
+        let mut due: Vec<_> = joined.into_iter().map(|part| DueRow::new(part, parts_can_change)).collect();
         due.extend(settled.into_iter().map(|own| DueRow::new(own, false)));
         due.extend(open.into_iter().map(|own| DueRow::new(own, true)));
         Ok(due)
@@ -142,9 +142,9 @@ fn apply_stored_writes(run: &Run<'_>, stretch: &mut KnownStretch) -> Sqlite<()> 
 fn join_to_parts(run: &Run<'_>, parts: &mut Vec<KnownStretch>, found: Vec<KnownStretch>) -> Sqlite<Vec<KnownStretch>> {
     let mut separate = Vec::new();
     for own in found {
-        let same = Vec::from_iter(
-            parts.extract_if(.., |part| !part.is_within(&run.ranges) && part.summary.is_same_stretch(&own.summary)),
-        );
+        let same: Vec<_> = parts
+            .extract_if(.., |part| !part.is_within(&run.ranges) && part.summary.is_same_stretch(&own.summary))
+            .collect();
         if same.is_empty() {
             separate.push(own);
             continue;
@@ -161,7 +161,7 @@ fn join_to_parts(run: &Run<'_>, parts: &mut Vec<KnownStretch>, found: Vec<KnownS
 /// Removes the shortfalls that a restart stands for. A replay that missed the start of the restart lists them.
 fn remove_covered_shortfalls(due: &mut Vec<DueRow>) {
     let summaries = due.iter().map(|row| &row.stretch.summary);
-    let mut restarts = Vec::from_iter(summaries.filter(|summary| summary.restart().is_some()).cloned());
+    let mut restarts: Vec<_> = summaries.filter(|summary| summary.restart().is_some()).cloned().collect();
     restarts.sort_by_key(|restart| restart.act.index());
     // Once no restart lies within an earlier one, the last to begin before a shortfall is also the last to end.
     restarts.dedup_by(|later, earlier| later.last <= earlier.last);

@@ -24,7 +24,8 @@ const SUPPLIES: &str = "
 
 /// Lowers the count of a partly seen restart to the worst that the ledger shows up to the entry `last`.
 pub(super) fn add_recorded(conn: &Connection, stretch: &mut KnownStretch, last: Index) -> Sqlite<()> {
-    let (job, first) = (stretch.job(), stretch.first());
+    let job = stretch.job();
+    let first = stretch.first();
     let Some(restart) = stretch.summary.restart_mut().filter(|restart| restart.least.is_none()) else { return Ok(()) };
     let values = params![stored(first), stored(last), &*job.namespace, &*job.id];
     let rows =

@@ -60,9 +60,10 @@ impl KnownStretch {
         if !self.is_within(ranges) {
             return false;
         }
-        let rivals = Vec::from_iter(
-            found.iter().filter(|own| self.summary.overlaps(&own.summary) && !ranges.is_past_ledger(own.first())),
-        );
+        let rivals: Vec<_> = found
+            .iter()
+            .filter(|own| self.summary.overlaps(&own.summary) && !ranges.is_past_ledger(own.first()))
+            .collect();
         ranges.supplied.contains(self.first())
             || self.is_outdated_by(&rivals)
             || rivals.iter().any(|rival| rival.rests_on_new_entries(ranges, self.first()))

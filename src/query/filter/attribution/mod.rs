@@ -132,7 +132,9 @@ impl Attribution {
         }
         let named_jobs = jobs.facts.jobs.len();
         if let Some(entry) = replayed {
-            entry.step.changes.iter().for_each(|change| jobs.add_written(change, entry.state));
+            for change in &entry.step.changes {
+                jobs.add_written(change, entry.state);
+            }
         }
         let are_targets_known = jobs.add_targets(record);
         let is_complete = are_targets_known && !jobs.lack_owner_of(&orphans);
@@ -207,14 +209,24 @@ impl<'a, 's> FoundJobs<'a, 's> {
             }
             RowChange::Summary { key, .. } => self.add(key),
             RowChange::Version { key, version, before } => {
-                before.iter().chain(state.version(key, *version)).for_each(|row| self.add(&row.key));
+                for row in before.iter().chain(state.version(key, *version)) {
+                    self.add(&row.key);
+                }
             }
-            RowChange::Eval { id, before } => before.iter().chain(state.eval(id)).for_each(|row| self.add(&row.job)),
+            RowChange::Eval { id, before } => {
+                for row in before.iter().chain(state.eval(id)) {
+                    self.add(&row.job);
+                }
+            }
             RowChange::Alloc { id, before } => {
-                before.iter().chain(state.alloc(id)).for_each(|row| self.add(&row.job_key));
+                for row in before.iter().chain(state.alloc(id)) {
+                    self.add(&row.job_key);
+                }
             }
             RowChange::Deployment { id, before } => {
-                before.iter().chain(state.deployment(id)).for_each(|row| self.add(&row.job));
+                for row in before.iter().chain(state.deployment(id)) {
+                    self.add(&row.job);
+                }
             }
             RowChange::Row { table, key, before } => {
                 for row in before.iter().chain(state.row(*table, key)) {
@@ -278,11 +290,15 @@ impl<'a, 's> FoundJobs<'a, 's> {
             _ if has_state => {}
             Message::EvalDelete(request) => return request.filter.is_empty(),
             Message::ReconcileJobSummaries(_) => {
-                attribution.survey.jobs_at(record.index).into_iter().for_each(|job| self.add(job));
+                for job in attribution.survey.jobs_at(record.index) {
+                    self.add(job);
+                }
                 return false;
             }
             _ if attribution.survey.node_losing_services(record.index, &message).is_some() => {
-                attribution.survey.jobs_losing_services(record.index).for_each(|job| self.add(job));
+                for job in attribution.survey.jobs_losing_services(record.index) {
+                    self.add(job);
+                }
                 return false;
             }
             _ => {}
@@ -294,7 +310,9 @@ impl<'a, 's> FoundJobs<'a, 's> {
     fn add_parents(&mut self) {
         let parent_of = |job: &JobFact<'_>| Some(JobKey::canonical(job.namespace.as_deref()?, job.parent.as_deref()?));
         let parents: Vec<JobKey> = self.facts.jobs.iter().filter_map(parent_of).collect();
-        parents.iter().for_each(|parent| self.add(parent));
+        for parent in &parents {
+            self.add(parent);
+        }
     }
 
     /// True if one of these rows, whose owners are unknown, can belong to a job that was not found.

@@ -113,14 +113,16 @@ impl Owners {
                 self.add_parent(&key, parent);
             }
         }
-        for eval in carried_evals(record).iter() {
+        for eval in &carried_evals(record) {
             let job = JobKey::canonical(&eval.namespace, &eval.job_id);
             self.add(OwnedRow::Eval(Id::new(&eval.id)), &job);
             self.add(OwnedRow::Deployment(Id::new(&eval.deployment_id)), &job);
         }
         match decode(record) {
             Some(Message::AllocUpdate(request) | Message::AllocClientUpdate(request)) => {
-                request.allocs.iter().for_each(|alloc| self.add_alloc(alloc));
+                for alloc in &request.allocs {
+                    self.add_alloc(alloc);
+                }
             }
             Some(Message::ApplyPlanResults(plan)) => self.add_plan(&plan),
             Some(
@@ -131,7 +133,9 @@ impl Owners {
             ) => {
                 let mut jobs = facts.jobs.iter().filter_map(key_of);
                 if let Some(job) = jobs.next().filter(|first| jobs.all(|other| other == *first)) {
-                    OwnedRow::all_in(facts).into_iter().for_each(|row| self.add(row, &job));
+                    for row in OwnedRow::all_in(facts) {
+                        self.add(row, &job);
+                    }
                 }
             }
             _ => {}

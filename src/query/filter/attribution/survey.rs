@@ -189,7 +189,8 @@ mod tests {
         let row = || OwnedRow::Alloc(Id::new("alloc"));
         survey.owners.add(row(), &job);
 
-        let (mut recent, state) = (Owners::default(), State::default());
+        let mut recent = Owners::default();
+        let state = State::default();
         recent.add_older(survey.release(&state), &state);
         assert_eq!([recent.owner(&row()), survey.owners.owner(&row())], [Some(&job), None]);
         assert_eq!([survey.lifetimes.len(), survey.service_nodes.len(), survey.service_losses.len()], [0; 3]);

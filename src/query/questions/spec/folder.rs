@@ -41,7 +41,8 @@ pub fn write_jobs(jobs: &[RunnableJob], root: &Path) -> Result<Vec<PathBuf>, Err
 fn relative_path(runnable: &RunnableJob, taken: &mut HashSet<String>) -> String {
     let key = &runnable.job.key;
     let plain = format!("{}/{}", file_name(&key.namespace), file_name(&key.id));
-    let (mut stem, mut number) = (plain.clone(), 1);
+    let mut stem = plain.clone();
+    let mut number = 1;
     while !taken.insert(stem.to_lowercase()) {
         number += 1;
         stem = format!("{plain}~{number}");

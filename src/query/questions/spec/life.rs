@@ -136,7 +136,8 @@ impl Life {
                 _ => break,
             }
         }
-        let (mut hidden, mut shown) = (Vec::new(), Vec::new());
+        let mut hidden = Vec::new();
+        let mut shown = Vec::new();
         job.row.write(Secrecy::ROW, &mut Redactor::hiding(), &mut hidden);
         job.row.write(Secrecy::Open, &mut Redactor::showing(), &mut shown);
         let was_child = !job.row["ParentID"].is_empty();
@@ -149,7 +150,7 @@ impl Life {
             row.set("Name", id);
             row = without(row, "ParameterizedJob Periodic");
         }
-        let mut caveats = Vec::from_iter((!job.is_exact).then_some(SpecCaveat::PreservedUnknown));
+        let mut caveats: Vec<_> = (!job.is_exact).then_some(SpecCaveat::PreservedUnknown).into_iter().collect();
         if let JobContent::Planned(Origin { source: Source::Entry(plan), .. }) = revision.content
             && revision.index < self.seen_from
         {

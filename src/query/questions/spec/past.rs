@@ -46,7 +46,11 @@ impl JobPasts {
             Message::JobRegister(request) => self.register(request.job.as_ref(), Some(request), record),
             Message::DeploymentStatusUpdate(request) => self.register(request.job.as_ref(), None, record),
             Message::DeploymentAllocHealth(request) => self.register(request.job.as_ref(), None, record),
-            Message::ApplyPlanResults(plan) => plan.job.iter().for_each(|job| self.planned(job, index)),
+            Message::ApplyPlanResults(plan) => {
+                if let Some(job) = &plan.job {
+                    self.planned(job, index);
+                }
+            }
             Message::JobDeregister(request) => {
                 self.deregister(&JobKey::canonical(&request.namespace, &request.job_id), request.purge, record);
             }
@@ -161,7 +165,8 @@ impl JobPasts {
 
     /// The job's present life, or a new one.
     fn life(&mut self, key: &JobKey) -> &mut Life {
-        let (seen_from, lives) = (self.seen_from, self.lives.entry(key.clone()).or_default());
+        let seen_from = self.seen_from;
+        let lives = self.lives.entry(key.clone()).or_default();
         if lives.last().is_none_or(|life| life.end.is_some()) {
             let is_new = seen_from <= Index(1) || lives.last().is_some_and(|life| life.seen_from == seen_from);
             lives.push(Life { key: key.clone(), seen_from, is_new, revisions: Vec::new(), current: None, end: None });
@@ -205,7 +210,8 @@ impl JobPasts {
         if self.only.as_ref().is_some_and(|only| only != key) {
             return;
         }
-        let (index, life) = (record.index, self.life(key));
+        let index = record.index;
+        let life = self.life(key);
         if purge {
             life.end = Some(LifeEnd { index, kind: EndKind::Purged(EntryTime::of_record(record)) });
         } else if !(life.is_new && life.revisions.is_empty()) {
@@ -217,7 +223,8 @@ impl JobPasts {
     /// A plan carries the job as it was stored, with its number. It can arrive after the purge of that job.
     fn planned(&mut self, job: &JobBody<'_>, plan: Index) {
         let Some(key) = self.wanted(job).filter(|_| !job.groups.is_empty() && job.job_modify_index > 0) else { return };
-        let (index, seen_from) = (Index(job.job_modify_index), self.seen_from);
+        let index = Index(job.job_modify_index);
+        let seen_from = self.seen_from;
         self.life(&key);
         let mut lives = self.lives.get_mut(&key).into_iter().flatten().filter(|life| life.seen_from == seen_from);
         let Some(life) = lives.find(|life| life.end.is_none_or(|end| index < end.index)) else { return };

@@ -139,7 +139,8 @@ const DEEPEST: usize = 32;
 
 impl<'b> Evaluator<'b> {
     fn of(file: &'b Body) -> Result<Self, FileFlaw> {
-        let (mut variables, mut locals) = (BTreeMap::new(), BTreeMap::new());
+        let mut variables = BTreeMap::new();
+        let mut locals = BTreeMap::new();
         for block in file.blocks() {
             let mut attributes = block.body.attributes().map(|attribute| (attribute.key(), attribute.expr()));
             match (block.identifier(), block.labels()) {

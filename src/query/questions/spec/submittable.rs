@@ -47,7 +47,8 @@ pub(super) fn without(value: Row, keys: &str) -> Row {
 /// but further inside.
 pub(super) fn without_tokens(source: &str) -> String {
     const TOKENS: &[&str] = &["vault_token", "consul_token", "VaultToken", "ConsulToken"];
-    let (mut kept, mut rest) = (String::with_capacity(source.len()), source);
+    let mut kept = String::with_capacity(source.len());
+    let mut rest = source;
     while let Some((at, name)) = TOKENS.iter().filter_map(|name| Some((rest.find(name)?, name))).min() {
         let (before, after) = rest.split_at(at + name.len());
         kept.push_str(before);

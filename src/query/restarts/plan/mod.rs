@@ -91,7 +91,8 @@ pub fn plan(state: &State, index: Index, request: &RestartRequest) -> Result<Res
     let mut allocs: Vec<&Arc<Alloc>> = state.allocs_of(&request.job).collect();
     // The command takes them in the order in which the server lists them.
     allocs.sort_by(|a, b| a.id.cmp(&b.id));
-    let (mut restarted, mut skipped) = (Vec::new(), Vec::new());
+    let mut restarted = Vec::new();
+    let mut skipped = Vec::new();
     for alloc in &allocs {
         match request.reason_to_skip(alloc).or_else(|| refused.clone()) {
             None => restarted.push(alloc),

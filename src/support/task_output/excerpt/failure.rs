@@ -95,10 +95,10 @@ impl<'l> StreamFailure<'l> {
         let later = || self.after(self.position);
         let previous = earlier().take(2).filter(|(_, line)| is_unmarked(line) || line.weight == LineWeight::Hint);
         let following = later().take_while(|(_, line)| line.is_prose()).take(3).filter(|(_, line)| is_unmarked(line));
-        let mut errors = Vec::from_iter(earlier().chain(later()).filter(|(_, line)| line.is_error()));
+        let mut errors: Vec<_> = earlier().chain(later()).filter(|(_, line)| line.is_error()).collect();
         errors.retain(|(_, line)| !line.is_heading() || line.signs.has(WordSign::Fault));
         errors.sort_by_key(|(at, line)| (!line.signs.has(WordSign::Fault), at.abs_diff(self.position)));
-        let mut found = Vec::from_iter(errors.into_iter().take(4));
+        let mut found: Vec<_> = errors.into_iter().take(4).collect();
         if self.best.weight < LineWeight::Error || !(self.best.has_exception || self.best.signs.has(WordSign::Fault)) {
             found.extend(previous);
         }
@@ -148,11 +148,11 @@ impl<'l> StreamFailure<'l> {
 
     fn frame(&self) -> Option<usize> {
         let heading = self.before(self.position).take(3).filter(|(_, line)| line.is_position());
-        let mut frames = Vec::from_iter(heading);
+        let mut frames: Vec<_> = heading.into_iter().collect();
         if !frames.iter().any(|(_, line)| line.is_heading()) {
             frames.splice(..0, self.trace());
         }
-        let own = own_frame(&Vec::from_iter(frames.iter().map(|(_, line)| line.text.as_str())))?;
+        let own = own_frame(&frames.iter().map(|(_, line)| line.text.as_str()).collect::<Vec<_>>())?;
         frames.get(own).map(|(at, _)| *at)
     }
 

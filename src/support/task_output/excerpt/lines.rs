@@ -60,8 +60,12 @@ pub(super) fn judge_lines(text: &str) -> Vec<JudgedLine> {
         // A stack trace begins by repeating the error.
         let statement = record.statement();
         let is_repeat = |line: &&str| line.split_once(": ").is_some_and(|(_, message)| statement.ends_with(message));
-        record.further_lines().skip_while(is_repeat).for_each(|further| reader.add(further));
-        reader.lines.iter_mut().skip(first).for_each(|line| line.weight = line.weight.min(most));
+        for further in record.further_lines().skip_while(is_repeat) {
+            reader.add(further);
+        }
+        for line in reader.lines.iter_mut().skip(first) {
+            line.weight = line.weight.min(most);
+        }
     }
     reader.lines
 }

@@ -75,7 +75,7 @@ pub fn choose_excerpt(streams: BothStreams<&str>, run: Option<RunPeriod>) -> Bot
     let (first, second) = if stdout.says_more_than(&stderr) { (stdout, stderr) } else { (stderr, stdout) };
     let mut seen = HashSet::default();
     let distinct = ranked_lines(&first, &second).into_iter().filter(|one| seen.insert(shape_of(&one.line.text)));
-    let mut chosen = Vec::from_iter(distinct.take(MOST_LINES).enumerate());
+    let mut chosen: Vec<_> = distinct.take(MOST_LINES).enumerate().collect();
     chosen.sort_by_key(|(_, one)| one.position);
     let excerpt_of = |name: StreamName, text: &str| {
         let own = chosen.iter().filter(|(_, one)| one.stream == name);
@@ -95,10 +95,12 @@ pub fn choose_excerpt(streams: BothStreams<&str>, run: Option<RunPeriod>) -> Bot
 /// Returns the first lines of a check's response whose secrets are hidden. Those that mention trouble rank best.
 pub fn first_lines(response: &str, most: usize) -> Vec<RankedLine> {
     let lines = response.lines().filter(|line| !line.trim().is_empty()).take(most);
-    let mut lines = Vec::from_iter(lines.map(|line| RankedLine { text: printable(line), rank: 0 }));
+    let mut lines: Vec<_> = lines.map(|line| RankedLine { text: printable(line), rank: 0 }).collect();
     let mut best = Vec::from_iter(&mut lines);
     best.sort_by_key(|line| !TextSigns::of(&line.text).reports_trouble());
-    best.into_iter().enumerate().for_each(|(rank, line)| line.rank = rank);
+    for (rank, line) in best.into_iter().enumerate() {
+        line.rank = rank;
+    }
     lines
 }
 
@@ -113,7 +115,7 @@ fn end_of(text: &str) -> &str {
 }
 
 fn last_lines(text: &str) -> Vec<String> {
-    let last = Vec::from_iter(text.lines().rev().filter(|line| !line.trim().is_empty()).take(LAST_LINES));
+    let last: Vec<_> = text.lines().rev().filter(|line| !line.trim().is_empty()).take(LAST_LINES).collect();
     last.into_iter().rev().map(printable).collect()
 }
 
@@ -121,7 +123,7 @@ fn last_lines(text: &str) -> Vec<String> {
 fn condensed_lines(text: &str) -> Vec<String> {
     let mut seen = HashSet::default();
     let lines = text.lines().rev().map(str::trim_end).filter(|line| !line.is_empty());
-    let mut last = Vec::from_iter(lines.filter(|line| seen.insert(line.replace(char::is_numeric, ""))));
+    let mut last: Vec<_> = lines.filter(|line| seen.insert(line.replace(char::is_numeric, ""))).collect();
     let is_indented = |line: &&str| line.starts_with(char::is_whitespace);
     if last.len() > LAST_LINES && !last.iter().all(is_indented) {
         last.retain(|line| !is_indented(line));
@@ -130,7 +132,8 @@ fn condensed_lines(text: &str) -> Vec<String> {
 }
 
 fn ranked_lines<'l>(first: &JudgedStream<'l>, second: &JudgedStream<'l>) -> Vec<ChosenLine<'l>> {
-    let mut ends = Vec::from_iter([first, second].into_iter().flat_map(|stream| stream.end().into_iter().enumerate()));
+    let mut ends: Vec<_> =
+        [first, second].into_iter().flat_map(|stream| stream.end().into_iter().enumerate()).collect();
     ends.sort_by_key(|(distance, _)| *distance);
     let ends = ends.into_iter().map(|(_, line)| line);
     let Some(failure) = &first.failure else { return ends.collect() };

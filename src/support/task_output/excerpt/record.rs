@@ -118,7 +118,11 @@ impl StructuredLine {
 
     /// Returns the message and the error.
     pub fn statement(&self) -> String {
-        Vec::from_iter(self.values(FieldRole::Message).chain(self.values(FieldRole::Error)).map(first_line)).join(": ")
+        self.values(FieldRole::Message)
+            .chain(self.values(FieldRole::Error))
+            .map(first_line)
+            .collect::<Vec<_>>()
+            .join(": ")
     }
 
     /// Returns the stack trace, and the further lines of the message and the error.

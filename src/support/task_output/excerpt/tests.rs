@@ -72,7 +72,7 @@ fn a_structured_line_begins_with_its_level_message_and_error() {
 
 #[test]
 fn the_last_lines_are_quoted_if_nothing_stands_out() {
-    let log = String::from_iter((1..30).map(|second| format!("{second} polling\r\n\n{second} idle\n")));
+    let log: String = (1..30).map(|second| format!("{second} polling\r\n\n{second} idle\n")).collect();
     assert_eq!(best_first("", &log, None), ["29 idle", "29 polling"]);
     assert!(!quoted(b"", log.as_bytes(), None).stdout.has_reason);
 }

@@ -217,8 +217,16 @@ impl JobSecrets {
                 }
             }
             Row::Number(number) => self.known.add_even_if_short(place.marker(), &number.to_string()),
-            Row::List(items) => items.iter().for_each(|item| self.add_payload_fields(item, place)),
-            Row::Object(fields) => fields.iter().for_each(|(key, own)| self.add_payload_fields(own, place.under(key))),
+            Row::List(items) => {
+                for item in items {
+                    self.add_payload_fields(item, place);
+                }
+            }
+            Row::Object(fields) => {
+                for (key, own) in fields {
+                    self.add_payload_fields(own, place.under(key));
+                }
+            }
             Row::Null | Row::Bool(_) => {}
         }
     }

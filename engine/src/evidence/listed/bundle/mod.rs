@@ -60,7 +60,9 @@ fn choose_capture(
     bundle: &Dir,
     remarks: &mut Remarks,
 ) -> Result<(Dir, CaptureCounts, Option<CaptureCounts>), EvidenceError> {
-    let (mut last_error, mut without_allocations, mut chosen) = (None, None, None);
+    let mut last_error = None;
+    let mut without_allocations = None;
+    let mut chosen = None;
     for capture in captures(bundle).into_iter().rev() {
         match CaptureCounts::read(&capture) {
             Ok(counts) if counts.has_allocations() => match chosen {

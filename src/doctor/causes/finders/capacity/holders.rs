@@ -37,12 +37,13 @@ impl CapacityHolder<'_> {
 }
 
 fn count_runs(allocs: &[CheckedAlloc<'_>]) -> usize {
-    HashSet::from_iter(allocs.iter().map(|alloc| &alloc.row.job_key)).len()
+    allocs.iter().map(|alloc| &alloc.row.job_key).collect::<HashSet<_>>().len()
 }
 
 impl<'e> CapacitySearch<'_, 'e> {
     pub(super) fn holders(&self) -> Vec<CapacityHolder<'e>> {
-        let (cluster, mut holders) = (self.job.cluster, BTreeMap::new());
+        let cluster = self.job.cluster;
+        let mut holders = BTreeMap::new();
         let nodes = self.nodes.iter().filter(|node| self.is_usable(**node));
         let allocs = nodes.flat_map(|node| cluster.allocs_on(node.id));
         for alloc in allocs.filter(|alloc| !alloc.row.is_terminal() && alloc.row.indexes.create <= self.since.index) {
@@ -52,7 +53,7 @@ impl<'e> CapacitySearch<'_, 'e> {
             let job = job.parent().and_then(|parent| cluster.state.job(&parent)).unwrap_or(job);
             holders.entry(&job.key).or_insert_with(|| CapacityHolder { job, allocs: Vec::new() }).allocs.push(alloc);
         }
-        let mut holders = Vec::from_iter(holders.into_values());
+        let mut holders: Vec<_> = holders.into_values().collect();
         for holder in &mut holders {
             holder.allocs.sort_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id));
         }
@@ -71,7 +72,8 @@ impl<'e> CapacitySearch<'_, 'e> {
 
     /// The bursts of dispatches, and the runs that should have ended long ago.
     pub(super) fn piled_up_runs(&self, holders: &[CapacityHolder<'e>]) -> Vec<CapacityChange> {
-        let (cluster, mut changes) = (self.job.cluster, Vec::new());
+        let cluster = self.job.cluster;
+        let mut changes = Vec::new();
         for holder in holders.iter().filter(|holder| holder.job.is_parent()) {
             let mut by_burst = BTreeMap::<Option<Index>, Vec<CheckedAlloc<'e>>>::new();
             for alloc in &holder.allocs {
@@ -137,7 +139,7 @@ impl<'e> CapacitySearch<'_, 'e> {
         let is_recent = |holder: &&CapacityHolder<'_>| {
             !holder.job.is_parent() && holder.allocs.last().is_some_and(|alloc| self.is_recent(alloc.tracked.placed))
         };
-        let mut recent = Vec::from_iter(holders.iter().filter(is_recent));
+        let mut recent: Vec<_> = holders.iter().filter(is_recent).collect();
         recent.sort_by_cached_key(|holder| {
             let has_preempted = self.displaced.iter().any(|alloc| alloc.row.job_key == holder.job.key);
             Reverse((has_preempted, self.held(holder.job, &holder.allocs)))
@@ -150,7 +152,7 @@ impl<'e> CapacitySearch<'_, 'e> {
         let history = VersionHistory::of(self.job.cluster, &holder.job.key);
         let version = history.until(self.since.index).find(|version| self.added_demand(*version, group) > 0)?;
         let at = Some(version.at()).filter(|at| self.is_recent(*at))?;
-        let added = Vec::from_iter(holder.allocs.iter().copied().filter(|alloc| alloc.row.indexes.create > at.index));
+        let added: Vec<_> = holder.allocs.iter().copied().filter(|alloc| alloc.row.indexes.create > at.index).collect();
         // An update also replaces the allocations that the job had before, and only a part of those is growth.
         let grown = self.held(holder.job, &holder.allocs).saturating_mul(self.added_demand(version, group));
         let amount = self.held(holder.job, &added).min(grown.checked_div(self.total_demand(version.row(), group))?);
@@ -167,7 +169,8 @@ impl<'e> CapacitySearch<'_, 'e> {
         version: JobVersion<'_>,
         added: &[CheckedAlloc<'_>],
     ) -> Option<ShortageEvidence> {
-        let (cluster, at) = (self.job.cluster, version.at());
+        let cluster = self.job.cluster;
+        let at = version.at();
         // An allocation that was moved off a node would have needed the capacity in any version.
         let is_asked_for = |alloc: &&CheckedAlloc<'_>| {
             cluster.state.alloc(&alloc.row.previous).is_none_or(|previous| {

@@ -62,7 +62,7 @@ impl CapacitySearch<'_, '_> {
             .nodes
             .iter()
             .filter_map(|node| if self.is_usable(*node) { self.shrinkage_of(*node) } else { self.loss_of(*node) });
-        let mut changes = Vec::from_iter(by_reason(lost.collect()).map(|nodes| self.change_by(nodes)));
+        let mut changes: Vec<_> = by_reason(lost.collect()).map(|nodes| self.change_by(nodes)).collect();
         let mut gained = sum(self.nodes.iter().filter(|node| self.is_new(**node)).map(|node| self.capacity_of(*node)));
         changes.sort_by_key(|change| (change.evidence, change.amount));
         for change in &mut changes {

@@ -76,7 +76,7 @@ pub fn shortage<'e>(
 ) -> Vec<Candidate> {
     let cluster = job.cluster;
     let fits = |node: &KnownNode<'_>| needs.may_fit(node.tracked) || nodes::unfitness(*node, job, needs).is_some();
-    let mut nodes = Vec::from_iter(cluster.known_nodes().filter(fits));
+    let mut nodes: Vec<_> = cluster.known_nodes().filter(fits).collect();
     nodes.sort_by_key(|node| node.id);
     let winners = displaced.iter().filter_map(|alloc| cluster.alloc(&alloc.row.preempted_by));
     let displaced = displaced.iter().copied().chain(winners).collect();
@@ -111,21 +111,21 @@ impl<'e> CapacitySearch<'_, 'e> {
             // Not even one allocation fits, so only the version that outgrew the nodes matters.
             let size = |job: &Row| self.size(job, &self.needs.name);
             let growth = self.own_growth(|version| version.previous().is_none_or(|previous| size(previous) <= largest));
-            return Vec::from_iter(growth.and_then(|growth| growth.candidate));
+            return growth.and_then(|growth| growth.candidate).into_iter().collect();
         }
         let own = self.own_growth(|version| self.added_demand(version, &self.needs.name) > 0);
         let capacity = sum(self.nodes.iter().map(|node| self.capacity_of(*node)));
         let holders = self.holders();
-        let others =
-            Vec::from_iter(self.losses().into_iter().chain(self.piled_up_runs(&holders)).chain(self.growth(&holders)));
+        let others: Vec<_> =
+            self.losses().into_iter().chain(self.piled_up_runs(&holders)).chain(self.growth(&holders)).collect();
         let taken =
             sum(others.iter().filter(|other| other.evidence >= ShortageEvidence::Earlier).map(|other| other.amount));
         let mut changes = relevant(others, own.as_ref(), capacity);
         changes.extend(own);
         changes
             .sort_by_key(|change| (change.amount, change.evidence, change.candidate.as_ref().map(|one| one.act.index)));
-        let Some(first) = changes.pop() else { return Vec::from_iter(self.ordinary_runs(&holders, capacity)) };
-        let mut candidates = Vec::from_iter(self.largest(first, changes.last(), taken));
+        let Some(first) = changes.pop() else { return self.ordinary_runs(&holders, capacity).into_iter().collect() };
+        let mut candidates: Vec<_> = self.largest(first, changes.last(), taken).into_iter().collect();
         let objection = if candidates.is_empty() { CauseEvidence::NeverFitted } else { CauseEvidence::LargerChange };
         candidates.extend(changes.into_iter().filter_map(|change| Some(change.candidate?.with(objection))));
         candidates
@@ -184,7 +184,8 @@ impl<'e> CapacitySearch<'_, 'e> {
 
     /// How much more a version asks for than the one before it, in all or for each allocation.
     fn added_demand(&self, version: JobVersion<'_>, group: &str) -> i64 {
-        let (before, after) = (version.previous().unwrap_or(&Row::Null), version.row());
+        let before = version.previous().unwrap_or(&Row::Null);
+        let after = version.row();
         let in_all = self.total_demand(after, group).saturating_sub(self.total_demand(before, group));
         in_all.max(self.size(after, group).saturating_sub(self.size(before, group)))
     }

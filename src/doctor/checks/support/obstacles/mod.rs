@@ -88,7 +88,9 @@ impl Obstacles {
     fn of_version<'e>(job: &'e CheckedJob<'e>, origin: Origin, groups: Vec<UnplacedGroup>, evaluated: Mark) -> Self {
         let cluster = job.cluster;
         let all_needs = if origin == job.row.origin { job.needs() } else { cluster.stored.needs(origin) };
-        let (mut found, mut needed, mut later_acts) = (Vec::new(), None, Vec::new());
+        let mut found = Vec::new();
+        let mut needed = None;
+        let mut later_acts = Vec::new();
         if job.row.job_modify_index > evaluated.index {
             later_acts.push(LaterAct::Version { number: job.row.version, entry: job.row.job_modify_index });
         }
@@ -143,12 +145,13 @@ impl Obstacles {
     pub fn words(&self, wording: Wording) -> String {
         let tense = wording.tense;
         let reasons_tense = if self.later_acts.is_empty() { tense } else { Tense::Past };
-        let mut words = Vec::from_iter(self.groups.iter().map(|group| group.words(reasons_tense, tense))).join("; ");
+        let mut words =
+            self.groups.iter().map(|group| group.words(reasons_tense, tense)).collect::<Vec<_>>().join("; ");
         if !self.later_acts.is_empty() {
             let time = self.evaluated.time.map(|time| wording.time(time));
             let cites_entry = time.is_none() || wording.audience.cites_entries();
             let entry = cites_entry.then(|| format!("entry {}", self.evaluated.index));
-            let when = Vec::from_iter(time.into_iter().chain(entry)).join(", ");
+            let when = time.into_iter().chain(entry).collect::<Vec<_>>().join(", ");
             let acts = self.later_acts.words(|act| act.words(wording));
             words += &format!("; that reason {} old: the scheduler gave it at {when}, before {acts}", tense.is());
         }
@@ -204,7 +207,8 @@ fn absent_nodes(fits: &[NodeFit<'_>]) -> NameList<AbsentNode> {
 }
 
 fn broken_storage(job: &CheckedJob<'_>, group: &str) -> Option<NeededObject> {
-    let (cluster, storage) = (job.cluster, &job.cluster.tracker.storage);
+    let cluster = job.cluster;
+    let storage = &job.cluster.tracker.storage;
     for volume in csi_volumes(job, group) {
         let plugin = global(&cluster.state.row(TableName::CsiVolumes, &volume)?.volume()?.plugin_id);
         if storage.claims(&volume).any(|(_, claim)| claim.ended.is_some()) {
@@ -275,7 +279,7 @@ impl GroupObstacles {
         let quoted = self.reasons.iter().map(|reason| reason.words(of_reasons));
         let words = match &self.compared {
             Some(compared) => compared.nodes.words(of_reasons),
-            None => Vec::from_iter(quoted.chain(Some(absent).filter(|absent| !absent.is_empty()))).join(", "),
+            None => quoted.chain(Some(absent).filter(|absent| !absent.is_empty())).collect::<Vec<_>>().join(", "),
         };
         match (self.canary_of, &self.name) {
             (Some(version), Some(name)) => format!("for a canary of version {version} in group {name}, {words}"),

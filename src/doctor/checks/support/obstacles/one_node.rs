@@ -38,16 +38,18 @@ impl UnfitNode {
     ) -> Option<Self> {
         let unmet = job.with_next_alloc(job.row.origin, group, |next| {
             let fit = next.compare(node);
-            Vec::from_iter(
-                fit.unmet.iter().filter(|own| matters(own)).map(|own| NeedReason::of(own, [&fit], ReasonScope::Some)),
-            )
+            fit.unmet
+                .iter()
+                .filter(|own| matters(own))
+                .map(|own| NeedReason::of(own, [&fit], ReasonScope::Some))
+                .collect::<Vec<_>>()
         })?;
         (!unmet.is_empty()).then_some(UnfitNode::Compared { unmet })
     }
 
     pub fn words(&self, tense: Tense) -> String {
         match self {
-            UnfitNode::Compared { unmet } => Vec::from_iter(unmet.iter().map(|one| one.words(tense))).join("; "),
+            UnfitNode::Compared { unmet } => unmet.iter().map(|one| one.words(tense)).collect::<Vec<_>>().join("; "),
             UnfitNode::Stored { node, reason } => format!("{node} {}", reason.words(tense)),
         }
     }
