@@ -4,7 +4,7 @@
 //!
 //! | stage | module | what it does |
 //! | --- | --- | --- |
-//! | follow | `subscriber`, `stateless` | An [`Audit`] passes each replayed or reconstructed entry to the detectors. |
+//! | follow | `subscriber`, `unreplayed` | An [`Audit`] passes each replayed or reconstructed entry to the detectors. |
 //! | detect | `detect` | A detector opens a [`finding`] when something becomes wrong, and names its [`mechanism`]. |
 //! | keep | `list`, [`fault`] | The findings about one job and one period form a fault, which is kept up to date. |
 //! | sum up | `results`, `changes` | A caller gets all faults, or only those that have changed. |
@@ -30,7 +30,7 @@ pub mod report;
 pub mod restarts;
 pub mod restore;
 mod results;
-mod stateless;
+mod unreplayed;
 mod subscriber;
 pub(crate) mod verdict;
 pub mod words;

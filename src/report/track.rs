@@ -73,7 +73,7 @@ pub struct Tracks {
     /// True if the replay starts from nothing. The counts of parents then come only from the reconstruction.
     lacks_base: bool,
     /// The first index since the last state, while the entries have none.
-    stateless_from: Option<Index>,
+    unreplayed_from: Option<Index>,
     pub parents: BTreeMap<JobKey, Vec<CountChange>>,
     /// Jobs that are not dead, allocations that run, and evaluations that wait.
     pub cluster: Vec<CountChange>,
@@ -142,7 +142,7 @@ impl Tracks {
         };
         let reached = self.reached.unwrap_or_default();
         if self.lacks_base {
-            self.stateless_from = Some(first.start.index);
+            self.unreplayed_from = Some(first.start.index);
             for stretch in reconstruction.between(Index(0), reached) {
                 self.add_counts(stretch, last.end.index);
             }
@@ -190,14 +190,14 @@ impl Tracks {
 
     /// A parent that first appears after entries without a state can have had any counts in them.
     fn add_change(&mut self, parent: &JobKey, change: CountChange) {
-        let earlier = self.stateless_from.filter(|first| *first < change.index).map(CountChange::unknown_from);
+        let earlier = self.unreplayed_from.filter(|first| *first < change.index).map(CountChange::unknown_from);
         let track = self.parents.entry(parent.clone()).or_insert_with(|| earlier.into_iter().collect::<Vec<_>>());
         note(track, change, Some(parent), &mut self.thinning);
     }
 
     /// No count is known from an index on.
     fn interrupt(&mut self, index: Index) {
-        self.stateless_from.get_or_insert(index);
+        self.unreplayed_from.get_or_insert(index);
         let change = CountChange::unknown_from(index);
         for (key, track) in &mut self.parents {
             note(track, change.clone(), Some(key), &mut self.thinning);
@@ -284,7 +284,7 @@ impl Tracks {
         for (key, summary) in state.summaries() {
             self.note_parent(key, change(summary.children.map(|children| children.as_array())), state);
         }
-        self.stateless_from = None;
+        self.unreplayed_from = None;
         let jobs = state.jobs().filter(|job| is_live(job)).count();
         let allocs = state.allocs().filter(|alloc| runs(alloc)).count();
         let evals = state.evals().filter(|eval| waits(eval)).count();

@@ -211,11 +211,11 @@ impl TimelineCommand {
         self.print(&rows)?;
         let exit = if damage.is_empty() || self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete };
         if let Some(last) = damage.iter().map(|finding| finding.at.index).max() {
-            let unreplayed = file.unreplayed_up_to(last)?;
-            for reason in unreplayed.reasons() {
+            let unreadable = file.unreadable_up_to(last)?;
+            for reason in unreadable.reasons() {
                 reporter.warn(reason);
             }
-            let named: HashSet<_> = unreplayed.undecodable.iter().chain(&unreplayed.unknown_type).collect();
+            let named: HashSet<_> = unreadable.undecodable.iter().chain(&unreadable.unknown_type).collect();
             damage.retain(|finding| !named.contains(&finding.at.index));
         }
         for finding in damage.iter().take(MAX_WARNINGS) {

@@ -36,7 +36,7 @@ impl HealthRecord {
         }
         self.only_job = replayed.only_job;
         self.listener = replayed.listener;
-        self.stateless = replayed.stateless;
+        self.unreplayed = replayed.unreplayed;
     }
 
     /// Keeps only what stays true while entries without a state change the cluster: what the requests have shown, and
@@ -53,7 +53,7 @@ impl HealthRecord {
             only_job,
             listener,
             now,
-            stateless,
+            unreplayed,
             ..
         } = self;
         for alloc in allocs.values_mut() {
@@ -77,7 +77,7 @@ impl HealthRecord {
             acts,
             restore,
             now,
-            stateless,
+            unreplayed,
             ..HealthRecord::new(only_job, listener)
         }
     }

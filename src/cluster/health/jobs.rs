@@ -214,7 +214,7 @@ impl HealthRecord {
         let mut jobs: Vec<_> = state.jobs().filter(|job| self.covers(&job.key)).collect();
         jobs.sort_by_key(|job| job.indexes.create);
         let removed_runs = self.take_removed_runs(state);
-        if let Some(known_after) = self.stateless.began_after {
+        if let Some(known_after) = self.unreplayed.began_after {
             self.note_unknown_runs(&jobs, &removed_runs, known_after, state);
         }
         let mut removed_runs = removed_runs.into_iter().peekable();

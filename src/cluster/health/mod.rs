@@ -16,7 +16,7 @@
 //! - `fit/` compares what a group needs with what a node has.
 //! - `graph.rs` says which jobs provide each service and CSI plugin.
 //!
-//! Requests fill the record, so entries that are older than every snapshot count too. `stateless/` keeps what they show
+//! Requests fill the record, so entries that are older than every snapshot count too. `unreplayed/` keeps what they show
 //! of jobs that are gone by the snapshot, and `backdating.rs` adds what a snapshot shows of the past. A ledger stores
 //! the record in its checkpoints, within the limits of `checkpoint.rs`.
 
@@ -47,7 +47,7 @@ pub mod rollouts;
 pub mod run_tally;
 pub mod runs;
 pub mod series;
-mod stateless;
+mod unreplayed;
 pub mod stored;
 pub mod tasks;
 pub mod thresholds;
@@ -79,7 +79,7 @@ use jobs::TrackedJob;
 use live_checks::LiveChecks;
 use nodes::{RemovedNode, TrackedNode};
 use outages::ShortfallQueue;
-use stateless::{StatelessRecord, WorkingTakedown};
+use unreplayed::{UnreplayedRecord, WorkingTakedown};
 use stored::StoredValues;
 use thresholds::{RECENT_CHANGE, WITHDRAWN_SERVICE_MEMORY};
 
@@ -134,7 +134,7 @@ pub struct HealthRecord {
     only_job: Option<JobKey>,
     now: Mark,
     #[serde(skip)]
-    stateless: StatelessRecord,
+    unreplayed: UnreplayedRecord,
     #[serde(skip)]
     blank_alloc: TrackedAlloc,
     #[serde(skip)]
@@ -213,7 +213,7 @@ impl HealthRecord {
         if !self.has_reached(entry.index.prev()) {
             self.start_over();
         }
-        self.stateless.began_after.get_or_insert(entry.index.prev());
+        self.unreplayed.began_after.get_or_insert(entry.index.prev());
         self.now = entry;
     }
 
@@ -235,7 +235,7 @@ impl HealthRecord {
             _ => {}
         }
         if request.state.is_none() {
-            self.note_stateless(request);
+            self.note_unreplayed(request);
         }
     }
 
@@ -352,7 +352,7 @@ impl HealthRecord {
     pub fn load(&mut self, state: &State, stored: &StoredValues<'_>, now: Mark) {
         if !self.has_reached(now.index) {
             self.start_over();
-            self.stateless.began_after = Some(now.index);
+            self.unreplayed.began_after = Some(now.index);
         }
         self.now = now;
         self.replayed_from = now;
@@ -369,7 +369,7 @@ impl HealthRecord {
         let collected_runs = self.collected_runs(removed_jobs, state);
         let takedowns = self.judge_takedowns(state, stored);
         self.allocs.retain(|id, _| state.alloc(id).is_some());
-        self.stateless = StatelessRecord::default();
+        self.unreplayed = UnreplayedRecord::default();
         self.changes = HealthChanges {
             node_differences: NodeDifferences::ANY,
             takedowns,

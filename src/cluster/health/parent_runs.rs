@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::run_tally::RunTally;
 use super::runs::{RunEnd, RunOutcome};
-use super::stateless::RemovedRun;
+use super::unreplayed::RemovedRun;
 use super::{HealthRecord, Mark};
 use crate::cluster::acts::{Act, Action, JobAction, JobTarget};
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, JobStatus};

@@ -60,7 +60,7 @@ impl LedgerFile {
             self.undone_acts(&super::LedgerSpan {
                 entries: Some((Index(0), self.last)),
                 gaps: Vec::new(),
-                unreplayed: Reached::default(),
+                unreadable: Reached::default(),
                 range: all,
                 cutoffs: [None; 2],
             })

@@ -18,7 +18,7 @@ mod stops;
 mod summaries;
 mod times;
 mod unexamined;
-mod unreplayed;
+mod unreadable;
 mod whole;
 
 use std::path::Path;
@@ -62,7 +62,7 @@ pub struct LedgerSpan {
     pub gaps: Vec<LedgerGap>,
     /// Lists the entries that bear on the range and could not be replayed.
     #[doc(hidden)]
-    pub unreplayed: Reached,
+    pub unreadable: Reached,
     /// As it was asked for.
     range: Range,
     /// The last instant before the range and its own last instant, for the ends that were given as times.
@@ -73,7 +73,7 @@ impl LedgerSpan {
     /// Returns true if the range has no gap, and no entry that could not be replayed.
     #[doc(hidden)]
     pub fn is_sure(&self) -> bool {
-        self.gaps.is_empty() && self.unreplayed.is_sure()
+        self.gaps.is_empty() && self.unreadable.is_sure()
     }
 }
 
@@ -148,7 +148,7 @@ impl LedgerFile {
         let cutoffs = range.cutoffs(&times);
         let mut gaps = self.gaps_around_times(range, &times);
         let Some((from, to)) = entries else {
-            return Ok(LedgerSpan { entries, gaps, unreplayed: Reached::default(), range: asked, cutoffs });
+            return Ok(LedgerSpan { entries, gaps, unreadable: Reached::default(), range: asked, cutoffs });
         };
         gaps.retain(|gap| gap.first_index > to);
         gaps.splice(0..0, self.gaps.iter().filter(|gap| gap.touches(from, to)).copied());
@@ -157,8 +157,8 @@ impl LedgerFile {
         } else if range.since.is_some() && from < self.first {
             notes.note(format!("the ledger begins at entry {}", self.first));
         }
-        let unreplayed = self.unreplayed_up_to(to)?;
-        Ok(LedgerSpan { entries, gaps, unreplayed, range: asked, cutoffs })
+        let unreadable = self.unreadable_up_to(to)?;
+        Ok(LedgerSpan { entries, gaps, unreadable, range: asked, cutoffs })
     }
 
     /// As [`LedgerFile::read`], for what can only fail in SQLite.

@@ -7,7 +7,7 @@ use rusqlite::Result as Sqlite;
 
 use super::rules::RulesFit;
 use super::run::{NEVER, Run, RunRanges};
-use super::stateless;
+use super::unreplayed;
 use crate::ledger::findings::{Authority, FindingBatch, MergeScope, Side, SideRange};
 use crate::ledger::handover::CountHandover;
 use crate::ledger::ranges::lies_in;
@@ -26,8 +26,8 @@ pub(super) fn merge_scope<'h>(
     let first = last_settled(run, batch)?;
     let first_better = first_known_better(run, batch.complete_from, resumes)?;
     let last_state = if resumes.is_some() { NEVER } else { ranges.end };
-    let stateless = stateless::ranges(run.conn(), first, resumes.unwrap_or(ranges.end))?;
-    let states = share_states(last_state, &stateless, first_better.unwrap_or(NEVER)..=ranges.end, ranges.gaps.ranges());
+    let unreplayed = unreplayed::ranges(run.conn(), first, resumes.unwrap_or(ranges.end))?;
+    let states = share_states(last_state, &unreplayed, first_better.unwrap_or(NEVER)..=ranges.end, ranges.gaps.ranges());
 
     let withdrawn = |side| move |indexes| SideRange { side, indexes };
     let of_run = ranges.stale.ranges().iter().chain(&ranges.undone).cloned().map(withdrawn(Side::Run));
@@ -94,17 +94,17 @@ fn first_known_better(run: &Run<'_>, complete_from: Index, resumes: Option<Index
 /// Divides the states up to `last` between the two sides. The run gets those in `better` that it has itself.
 fn share_states(
     last: Index,
-    stateless: &[RangeInclusive<Index>],
+    unreplayed: &[RangeInclusive<Index>],
     better: RangeInclusive<Index>,
     gaps_of_run: &[RangeInclusive<Index>],
 ) -> Vec<SideRange> {
-    let all = stateless.iter().chain(gaps_of_run).chain([&better]);
+    let all = unreplayed.iter().chain(gaps_of_run).chain([&better]);
     let mut edges: BTreeSet<_> = all.flat_map(|range| [*range.start(), range.end().next()]).collect();
     edges.retain(|edge| *edge <= last);
     edges.extend([Index(0), last.next()]);
 
     let mut states: Vec<SideRange> = Vec::new();
-    for (&first, next) in edges.iter().zip(edges.iter().skip(1)).filter(|(first, _)| !lies_in(stateless, **first)) {
+    for (&first, next) in edges.iter().zip(edges.iter().skip(1)).filter(|(first, _)| !lies_in(unreplayed, **first)) {
         let side = if better.contains(&first) && !lies_in(gaps_of_run, first) { Side::Run } else { Side::Ledger };
         let continued = states.pop_if(|earlier| earlier.side == side && earlier.indexes.end().next() == first);
         let first = continued.map_or(first, |earlier| *earlier.indexes.start());

@@ -34,7 +34,7 @@ mod rules;
 mod run;
 mod sources;
 mod specs;
-mod stateless;
+mod unreplayed;
 mod states;
 mod stretches;
 mod tokens;

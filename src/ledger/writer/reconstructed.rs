@@ -12,7 +12,7 @@ use super::count_rows::{CountRow, CountRows, MovedChild};
 use super::entries::shares_entry;
 use super::rules::RulesFit;
 use super::run::Run;
-use super::stateless;
+use super::unreplayed;
 use super::states::insert_count;
 use crate::fsm::id::Word;
 use crate::fsm::outcome::CountMove;
@@ -58,7 +58,7 @@ pub(super) fn write(conn: &Connection, stretches: &[&CountedStretch], last: Inde
     let counts = CountRows::reconstructed(stretches);
     let mut first_changed = None;
     let known = state_before(conn, first.start.index)?;
-    for range in stateless::ranges(conn, known, end.end.index.next().min(last))? {
+    for range in unreplayed::ranges(conn, known, end.end.index.next().min(last))? {
         let has_new_counts = add_counts(conn, &counts, &range)?;
         if add_jobs(conn, stretches, &range)? || has_new_counts {
             first_changed.get_or_insert(*range.start());
@@ -85,7 +85,7 @@ impl DisplacedCounts {
     /// Writes the counts again wherever the ledger still has no state. Returns true if it has added a row.
     pub fn put_back(self, conn: &Connection) -> Sqlite<bool> {
         let mut has_changed = false;
-        for range in stateless::ranges(conn, self.range.start().prev(), *self.range.end())? {
+        for range in unreplayed::ranges(conn, self.range.start().prev(), *self.range.end())? {
             has_changed |= add_counts(conn, &self.rows, &range)?;
         }
         Ok(has_changed)

@@ -9,31 +9,31 @@ use crate::replay::base::{Base, Holdings};
 use crate::types::Index;
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct StatelessRange {
+pub(super) struct UnreplayedRange {
     pub entries: RangeInclusive<Index>,
     /// True if a snapshot has the state at the end of the range. The log can lack the entries just before it.
     pub has_snapshot: bool,
 }
 
 /// Returns the ranges in order. `last` is the last entry of the replay, which shortens only a range without a snapshot.
-pub(super) fn stateless_ranges(holdings: &Holdings, base: Base, last: Index) -> Vec<StatelessRange> {
+pub(super) fn unreplayed_ranges(holdings: &Holdings, base: Base, last: Index) -> Vec<UnreplayedRange> {
     let Some((first, _)) = holdings.bounds else { return Vec::new() };
     if let Base::Nothing(_) = base {
-        return vec![StatelessRange { entries: first..=last, has_snapshot: false }];
+        return vec![UnreplayedRange { entries: first..=last, has_snapshot: false }];
     }
     let mut ranges = Vec::new();
     let mut next = first;
     for &snapshot in holdings.snapshots.iter().filter(|snapshot| (first..=base.index()).contains(snapshot)) {
-        ranges.push(StatelessRange { entries: next..=snapshot, has_snapshot: true });
+        ranges.push(UnreplayedRange { entries: next..=snapshot, has_snapshot: true });
         next = snapshot.next();
     }
     let mut state = base.index();
     while let Some(hole) = next_hole(holdings, state).filter(|hole| *hole.start() <= last) {
         let Some(&snapshot) = holdings.snapshots.iter().find(|snapshot| *snapshot >= hole.end()) else {
-            ranges.push(StatelessRange { entries: *hole.start()..=last, has_snapshot: false });
+            ranges.push(UnreplayedRange { entries: *hole.start()..=last, has_snapshot: false });
             break;
         };
-        ranges.push(StatelessRange { entries: *hole.start()..=snapshot, has_snapshot: true });
+        ranges.push(UnreplayedRange { entries: *hole.start()..=snapshot, has_snapshot: true });
         state = snapshot;
     }
     ranges
@@ -62,7 +62,7 @@ mod tests {
             holes: holes.iter().map(hole).collect(),
             snapshots: snapshots.iter().copied().map(Index).collect(),
         };
-        let ranges = stateless_ranges(&holdings, base, Index(100));
+        let ranges = unreplayed_ranges(&holdings, base, Index(100));
         ranges.iter().map(|range| (range.entries.start().0, range.entries.end().0, range.has_snapshot)).collect()
     }
 

@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use self::gaps::{StatelessRange, stateless_ranges};
+use self::gaps::{UnreplayedRange, unreplayed_ranges};
 use super::base::Base;
 use super::{Replay, committed, start};
 use crate::evidence::Log;
@@ -54,7 +54,7 @@ pub struct AnchoredJob {
 
 /// Entries without a state, and what is known around them.
 #[derive(Clone)]
-pub struct StatelessEntries<'e> {
+pub struct UnreplayedEntries<'e> {
     pub log: &'e dyn Log,
     pub range: RangeInclusive<Index>,
     /// The state at the end of the range.
@@ -62,7 +62,7 @@ pub struct StatelessEntries<'e> {
     pub anchor: Option<&'e CountAnchor>,
 }
 
-impl StatelessEntries<'_> {
+impl UnreplayedEntries<'_> {
     /// Counts each unbroken run of the entries, with the rules of an empty state machine. The snapshot proves nothing
     /// of a run that ends before it.
     pub fn reconstruct(&self, fsm: &Fsm) -> Vec<CountedStretch> {
@@ -87,7 +87,7 @@ impl Replay {
     #[doc(hidden)]
     pub fn reconstruction_with(&self, anchor: Option<&CountAnchor>) -> Arc<Reconstruction> {
         let reconstruct =
-            || self.reconstruct(stateless_ranges(&self.holdings, self.base, self.range.1), self.range.1, anchor);
+            || self.reconstruct(unreplayed_ranges(&self.holdings, self.base, self.range.1), self.range.1, anchor);
         self.reconstruction.get_or_init(|| Arc::new(reconstruct())).clone()
     }
 
@@ -98,7 +98,7 @@ impl Replay {
             return None;
         }
         self.reconstruction.take()?;
-        let mut ranges = stateless_ranges(&self.holdings, Base::Snapshot(self.reached.index), last);
+        let mut ranges = unreplayed_ranges(&self.holdings, Base::Snapshot(self.reached.index), last);
         ranges.retain(|range| *range.entries.end() > self.reached.index);
         Some(self.reconstruction.get_or_init(|| Arc::new(self.reconstruct(ranges, last, None))).clone())
     }
@@ -114,7 +114,7 @@ impl Replay {
         Some(hole.last.next())
     }
 
-    fn reconstruct(&self, ranges: Vec<StatelessRange>, last: Index, anchor: Option<&CountAnchor>) -> Reconstruction {
+    fn reconstruct(&self, ranges: Vec<UnreplayedRange>, last: Index, anchor: Option<&CountAnchor>) -> Reconstruction {
         let mut reconstruction = Reconstruction::default();
         // An excerpt has no unbroken runs to count.
         if self.evidence.log.facts().excerpt.is_some() {
@@ -132,9 +132,9 @@ impl Replay {
         reconstruction
     }
 
-    fn count_range(&self, range: &StatelessRange, anchor: Option<&CountAnchor>) -> Vec<CountedStretch> {
+    fn count_range(&self, range: &UnreplayedRange, anchor: Option<&CountAnchor>) -> Vec<CountedStretch> {
         let log = &*self.evidence.log;
-        let mut entries = StatelessEntries { log, range: range.entries.clone(), snapshot: None, anchor };
+        let mut entries = UnreplayedEntries { log, range: range.entries.clone(), snapshot: None, anchor };
         if !range.has_snapshot {
             return self.count_entries(&entries);
         }
@@ -162,7 +162,7 @@ impl Replay {
 
     /// If the log lacks the entry of a snapshot, a new leader may have sent that snapshot, and replaced the last entries
     /// before it.
-    fn last_entry_to_trust(&self, range: &StatelessRange) -> Index {
+    fn last_entry_to_trust(&self, range: &UnreplayedRange) -> Index {
         let snapshot = *range.entries.end();
         let hole = self.holdings.holes.iter().find(|hole| (hole.first..=hole.last).contains(&snapshot));
         let last = hole.map_or(self.evidence.window.last_index, |hole| Some(hole.first.prev()));
@@ -171,7 +171,7 @@ impl Replay {
         replaced.map_or(snapshot, |replaced| replaced.start().prev())
     }
 
-    fn count_entries(&self, entries: &StatelessEntries<'_>) -> Vec<CountedStretch> {
+    fn count_entries(&self, entries: &UnreplayedEntries<'_>) -> Vec<CountedStretch> {
         let first = *entries.range.start();
         let state = State::new(self.chosen.rules_at(first).node_pools);
         let mut stretches = entries.reconstruct(&start::with_state(&self.chosen, Base::Empty, state, first));
@@ -185,7 +185,7 @@ impl Replay {
 
     /// The version is inferred from the entries that have a state. Nomad 1.0.4 changed how a new child is counted and
     /// nothing else that a stretch shows, so its counts stay unknown if the other rule would explain them better.
-    fn fits_other_rule_better(&self, entries: &StatelessEntries<'_>, stretch: &CountedStretch) -> bool {
+    fn fits_other_rule_better(&self, entries: &UnreplayedEntries<'_>, stretch: &CountedStretch) -> bool {
         if stretch.opening_error() == 0 {
             return false;
         }
@@ -196,7 +196,7 @@ impl Replay {
         let Some(rival) = fitting.rfind(|rival| rival.new_job_status_kept != rules.new_job_status_kept) else {
             return false;
         };
-        let again = StatelessEntries { range: first..=*entries.range.end(), ..entries.clone() };
+        let again = UnreplayedEntries { range: first..=*entries.range.end(), ..entries.clone() };
         let recounted = again.reconstruct(&Fsm::new(rival));
         recounted.first().is_none_or(|recounted| recounted.opening_error() < stretch.opening_error())
     }

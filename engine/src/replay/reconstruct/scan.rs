@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use foldhash::{HashMap, HashSet};
 
-use super::StatelessEntries;
+use super::UnreplayedEntries;
 use super::periods::StateSpan;
 use super::trail::{IndexedMove, JobClaim, JobTouch, JobTrail};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
@@ -99,7 +99,7 @@ impl ScannedEntries {
 
 /// Scans each unbroken run of the entries. An entry that cannot be read may have done anything, so it ends a run as a
 /// hole does.
-pub(super) fn each_run(entries: &StatelessEntries<'_>, empty: &Fsm, take: &mut dyn FnMut(ScannedEntries)) {
+pub(super) fn each_run(entries: &UnreplayedEntries<'_>, empty: &Fsm, take: &mut dyn FnMut(ScannedEntries)) {
     let mut scanner = Scanner::new(empty, entries.snapshot);
     // The replay reports a log that cannot be read. The entries before the error still count.
     let _ = entries.log.scan(entries.range.clone(), &mut |scanned| {

@@ -13,7 +13,7 @@ use crate::cli::output::terminal::Reporter;
 /// without findings.
 pub fn judge(span: &LedgerSpan, flags: &ReplayFlags, reporter: &Reporter) -> Exit {
     const SHOWN: usize = 5;
-    for reason in span.unreplayed.reasons() {
+    for reason in span.unreadable.reasons() {
         reporter.warn(reason);
     }
     let gaps = &span.gaps;

@@ -19,8 +19,8 @@ pub fn print(ledger: &LedgerFile, output: &Output, reporter: &Reporter) -> Resul
     for warning in ledger.unrecorded()? {
         reporter.warn(warning);
     }
-    let unreplayed = ledger.span(&Range::default(), ())?.unreplayed;
-    for reason in unreplayed.reasons() {
+    let unreadable = ledger.span(&Range::default(), ())?.unreadable;
+    for reason in unreadable.reasons() {
         reporter.warn(reason);
     }
     match output.style.format {
@@ -29,7 +29,7 @@ pub fn print(ledger: &LedgerFile, output: &Output, reporter: &Reporter) -> Resul
         _ => output.exact_text(&summary(&info)),
     }?;
     // As in a log, an entry of an unknown type is not damage.
-    Ok(if info.complete && unreplayed.undecodable.is_empty() { Exit::Success } else { Exit::Incomplete })
+    Ok(if info.complete && unreadable.undecodable.is_empty() { Exit::Success } else { Exit::Incomplete })
 }
 
 fn summary(info: &LedgerInfo) -> String {

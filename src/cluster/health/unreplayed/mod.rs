@@ -17,23 +17,23 @@ mod takedowns;
 use super::{HealthRecord, TrackedRequest};
 use crate::types::Index;
 pub(super) use runs::RemovedRun;
-use runs::StatelessRuns;
-use takedowns::StatelessTakedowns;
+use runs::UnreplayedRuns;
+use takedowns::UnreplayedTakedowns;
 pub use takedowns::WorkingTakedown;
 
 /// It is empty whenever the record has a state, so a checkpoint does not hold it.
 #[derive(Default)]
-pub(super) struct StatelessRecord {
+pub(super) struct UnreplayedRecord {
     /// The entry or the snapshot after which the record has seen every request, if it has had no state since.
     pub began_after: Option<Index>,
-    runs: StatelessRuns,
-    takedowns: StatelessTakedowns,
+    runs: UnreplayedRuns,
+    takedowns: UnreplayedTakedowns,
 }
 
 impl HealthRecord {
     /// Takes a request without a state, after the records of its allocations have.
-    pub(super) fn note_stateless(&mut self, request: TrackedRequest<'_>) {
-        self.note_stateless_runs(request.message);
-        self.note_stateless_takedowns(request);
+    pub(super) fn note_unreplayed(&mut self, request: TrackedRequest<'_>) {
+        self.note_unreplayed_runs(request.message);
+        self.note_unreplayed_takedowns(request);
     }
 }

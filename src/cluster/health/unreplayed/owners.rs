@@ -8,7 +8,7 @@
 
 use jiff::SignedDuration;
 
-use super::takedowns::StatelessTakedowns;
+use super::takedowns::UnreplayedTakedowns;
 use crate::cluster::health::thresholds::{CLOCK_TOLERANCE, TIME_TO_NOTICE_PURGE, TIME_TO_STOP};
 use crate::cluster::health::{HealthRecord, Mark};
 use crate::cluster::model::registrations::possible_service_names;
@@ -50,7 +50,7 @@ impl NearbyPurge {
     }
 }
 
-impl StatelessTakedowns {
+impl UnreplayedTakedowns {
     pub fn find_owners(&mut self, record: &HealthRecord, state: &State) {
         if self.list.iter().all(|takedown| !takedown.is_purge) {
             return;

@@ -23,7 +23,7 @@ use crate::fsm::state::State;
 use crate::types::{Index, JobKey};
 
 #[derive(Default)]
-pub(super) struct StatelessRuns {
+pub(super) struct UnreplayedRuns {
     placed: HashMap<JobKey, PlacedRun>,
     removed: Vec<RemovedRun>,
     /// The failed jobs without a parent that were collected, and have not been registered again.
@@ -62,7 +62,7 @@ pub(in crate::cluster::health) struct RemovedRun {
     node: Id,
 }
 
-impl StatelessRuns {
+impl UnreplayedRuns {
     fn note_plan(&mut self, plan: &ApplyPlanResults<'_>) {
         for body in &plan.preempted {
             let winner = plan.job.as_ref().map(|job| job_name(&JobKey::canonical(&job.namespace, &job.id)));
@@ -116,13 +116,13 @@ impl StatelessRuns {
 }
 
 impl HealthRecord {
-    pub(super) fn note_stateless_runs(&mut self, message: &Message<'_>) {
+    pub(super) fn note_unreplayed_runs(&mut self, message: &Message<'_>) {
         match message {
-            Message::ApplyPlanResults(plan) => self.stateless.runs.note_plan(plan),
-            Message::AllocClientUpdate(update) => self.stateless.runs.note_reports(update),
+            Message::ApplyPlanResults(plan) => self.unreplayed.runs.note_plan(plan),
+            Message::AllocClientUpdate(update) => self.unreplayed.runs.note_reports(update),
             Message::JobRegister(register) => {
                 if let Some(job) = &register.job {
-                    self.stateless.runs.collected_jobs.remove(&JobKey::canonical(&job.namespace, &job.id));
+                    self.unreplayed.runs.collected_jobs.remove(&JobKey::canonical(&job.namespace, &job.id));
                 }
             }
             Message::JobDeregister(stop) => {
@@ -139,10 +139,10 @@ impl HealthRecord {
 
     /// A run that somebody stops counts only if it had ended before. A stopped job without a parent never counts.
     fn run_was_stopped(&mut self, key: JobKey, is_purge: bool) {
-        let Some(run) = self.stateless.runs.placed.remove(&key) else { return };
+        let Some(run) = self.unreplayed.runs.placed.remove(&key) else { return };
         if !run.awaits_retry && !run.parent_id.is_empty() {
             let removed = self.judge_run(key, &run);
-            self.stateless.runs.removed.extend(removed);
+            self.unreplayed.runs.removed.extend(removed);
         }
         if is_purge {
             self.forget_ended_allocs(&run);
@@ -150,14 +150,14 @@ impl HealthRecord {
     }
 
     fn run_was_collected(&mut self, key: JobKey) {
-        let Some(run) = self.stateless.runs.placed.remove(&key) else { return };
+        let Some(run) = self.unreplayed.runs.placed.remove(&key) else { return };
         let removed = self.judge_run(key.clone(), &run);
         if !run.parent_id.is_empty() {
-            self.stateless.runs.removed.extend(removed);
+            self.unreplayed.runs.removed.extend(removed);
         } else if let Some(RemovedRun { run: ChildRun { end, .. }, .. }) = removed
             && end.outcome != RunOutcome::Succeeded
         {
-            self.stateless.runs.collected_jobs.insert(key, CollectedRun { end, job_collected: Some(self.now) });
+            self.unreplayed.runs.collected_jobs.insert(key, CollectedRun { end, job_collected: Some(self.now) });
         }
         self.forget_ended_allocs(&run);
     }
@@ -181,7 +181,7 @@ impl HealthRecord {
                 .get(&place)
                 .is_some_and(|(last, end)| last.version == alloc.version && end.as_ref().is_some_and(has_succeeded));
             if !is_done {
-                places.insert(place, (alloc, self.end_of(self.stateless_ending(alloc))));
+                places.insert(place, (alloc, self.end_of(self.unreplayed_ending(alloc))));
             }
         }
         // A new version runs again whatever has failed and is still wanted.
@@ -198,15 +198,15 @@ impl HealthRecord {
         })
     }
 
-    fn stateless_ending<'a>(&self, alloc: &'a RunAlloc) -> AllocEnding<'a> {
+    fn unreplayed_ending<'a>(&self, alloc: &'a RunAlloc) -> AllocEnding<'a> {
         let tracked = self.alloc(&alloc.id);
         AllocEnding {
             id: &alloc.id,
             node: &alloc.node,
             status: tracked.client_status(),
-            has_timed_out: self.stateless.runs.timed_out.contains(&alloc.id),
+            has_timed_out: self.unreplayed.runs.timed_out.contains(&alloc.id),
             was_told_to_stop: tracked.stopped.is_some(),
-            preemption: self.stateless.runs.preemptors.get(&alloc.id).cloned().map(KillReason::Preemption),
+            preemption: self.unreplayed.runs.preemptors.get(&alloc.id).cloned().map(KillReason::Preemption),
             last_change: tracked.changed,
         }
     }
@@ -214,15 +214,15 @@ impl HealthRecord {
     /// Returns the failed jobs without a parent that have no allocation in the state. It also notes the collected
     /// allocations of the jobs that remain, so the record must still have those.
     pub(in crate::cluster::health) fn take_removed_jobs(&mut self, state: &State) -> BTreeMap<JobKey, CollectedRun> {
-        let mut jobs = take(&mut self.stateless.runs.collected_jobs);
+        let mut jobs = take(&mut self.unreplayed.runs.collected_jobs);
         jobs.retain(|key, _| self.covers(key) && state.job(key).is_none());
-        let mut placed = take(&mut self.stateless.runs.placed);
+        let mut placed = take(&mut self.unreplayed.runs.placed);
         for (key, run) in &placed {
             let Some(job) = state.job(key).filter(|job| self.covers(key) && job.indexes.create == run.launch) else {
                 continue;
             };
             for alloc in run.allocs.iter().filter(|alloc| state.alloc(&alloc.id).is_none()) {
-                if let Some(end) = self.end_of(self.stateless_ending(alloc)) {
+                if let Some(end) = self.end_of(self.unreplayed_ending(alloc)) {
                     let placed = self.alloc(&alloc.id).placed.index;
                     let collected = CollectedAlloc { version: alloc.version, placed, end };
                     self.note_collected(job, &alloc.group, &alloc.node, collected);
@@ -241,16 +241,16 @@ impl HealthRecord {
             }
         }
         placed.retain(|_, run| !run.parent_id.is_empty());
-        self.stateless.runs.placed = placed;
+        self.unreplayed.runs.placed = placed;
         jobs
     }
 
     /// Returns the runs whose ends the state does not show, in the order of their launches. The record must have the
     /// nodes of the state, and must still have the allocations that the state lacks.
     pub(in crate::cluster::health) fn take_removed_runs(&mut self, state: &State) -> Vec<RemovedRun> {
-        let mut removed = take(&mut self.stateless.runs.removed);
+        let mut removed = take(&mut self.unreplayed.runs.removed);
         // Garbage collection removes the allocations of a run before its job.
-        for (key, run) in take(&mut self.stateless.runs.placed) {
+        for (key, run) in take(&mut self.unreplayed.runs.placed) {
             if state.job(&key).is_some_and(|job| !is_live(job)) && state.allocs_of(&key).next().is_none() {
                 removed.extend(self.judge_run(key, &run));
             }

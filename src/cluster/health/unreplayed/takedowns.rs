@@ -23,7 +23,7 @@ use crate::fsm::state::State;
 use crate::types::{Index, JobKey};
 
 #[derive(Default)]
-pub(super) struct StatelessTakedowns {
+pub(super) struct UnreplayedTakedowns {
     /// The jobs without a parent that a request has named.
     jobs: HashMap<JobKey, RequestedJob>,
     /// The takedowns in the order of their entries.
@@ -81,7 +81,7 @@ impl RequestedSpec {
     }
 }
 
-impl StatelessTakedowns {
+impl UnreplayedTakedowns {
     fn note_register(&mut self, body: &JobBody<'_>, now: Mark) {
         let key = JobKey::canonical(&body.namespace, &body.id);
         let job = self.jobs.entry(key.clone()).or_default();
@@ -126,9 +126,9 @@ impl StatelessTakedowns {
 }
 
 impl HealthRecord {
-    pub(super) fn note_stateless_takedowns(&mut self, request: TrackedRequest<'_>) {
+    pub(super) fn note_unreplayed_takedowns(&mut self, request: TrackedRequest<'_>) {
         let now = self.now;
-        let takedowns = &mut self.stateless.takedowns;
+        let takedowns = &mut self.unreplayed.takedowns;
         match request.message {
             Message::JobRegister(register) => {
                 if let Some(body) = register.job.as_ref().filter(|body| body.parent_id.is_empty()) {
@@ -160,18 +160,18 @@ impl HealthRecord {
 
     fn note_registration(&mut self, service: &ServiceBody<'_>, data: &[u8]) {
         let alloc = Id::new(&service.alloc_id);
-        if self.alloc(&alloc).placed.index == Index(0) && self.stateless.takedowns.linked.insert(alloc.clone()) {
+        if self.alloc(&alloc).placed.index == Index(0) && self.unreplayed.takedowns.linked.insert(alloc.clone()) {
             let key = JobKey::canonical(&service.namespace, &read_at::<ServiceDetails<'_>>(data, service.at).job_id);
-            self.stateless.takedowns.jobs.entry(key).or_default().allocs.push(alloc);
+            self.unreplayed.takedowns.jobs.entry(key).or_default().allocs.push(alloc);
         }
     }
 
     fn note_deregistration(&mut self, delete: &ServiceDeleteById<'_>) {
         let Some(alloc) = registered_alloc(&delete.id).map(Id::new) else { return };
         let tracked = self.alloc(&alloc);
-        let was_replaced = tracked.stopped.is_some() && !self.stateless.takedowns.linked.contains(&alloc);
+        let was_replaced = tracked.stopped.is_some() && !self.unreplayed.takedowns.linked.contains(&alloc);
         if tracked.placed.index == Index(0) && !was_replaced {
-            self.stateless.takedowns.registrations.entry(alloc).or_default().add(delete);
+            self.unreplayed.takedowns.registrations.entry(alloc).or_default().add(delete);
         }
     }
 
@@ -182,7 +182,7 @@ impl HealthRecord {
         state: &State,
         stored: &StoredValues<'_>,
     ) -> Vec<WorkingTakedown> {
-        let mut takedowns = take(&mut self.stateless.takedowns);
+        let mut takedowns = take(&mut self.unreplayed.takedowns);
         takedowns.find_owners(self, state);
         let mut working = Vec::new();
         for takedown in &takedowns.list {
@@ -212,7 +212,7 @@ impl HealthRecord {
 
     /// Without a version of the job, only the IDs of its registrations show its services. If an ID can be read in several
     /// ways, a name that another job provides is left out.
-    fn offers_of(&self, takedown: &Takedown, all: &StatelessTakedowns, stored: &StoredValues<'_>) -> Vec<JobOffer> {
+    fn offers_of(&self, takedown: &Takedown, all: &UnreplayedTakedowns, stored: &StoredValues<'_>) -> Vec<JobOffer> {
         if let Some(spec) = takedown.spec {
             return if spec.job_type.is_long_running() { stored.offers(spec.origin).to_vec() } else { Vec::new() };
         }
