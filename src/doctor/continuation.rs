@@ -25,15 +25,16 @@ struct SavedMemory<T, E, S, L> {
     tracker: T,
     episodes: E,
     schedule: S,
-    standings: L,
+    #[serde(rename = "standings")]
+statuses: L,
 }
 
 impl Doctor<'_> {
     /// Returns the doctor's memory, without the problems that have ended. `state` is that of the replay.
     pub(crate) fn checkpoint(&mut self, state: &State) -> impl Serialize {
         self.tracker.health.redact_messages(state, &self.stored);
-        let Doctor { tracker, episodes, schedule, standings, .. } = &*self;
-        SavedMemory { tracker, episodes, schedule, standings }
+        let Doctor { tracker, episodes, schedule, statuses, .. } = &*self;
+        SavedMemory { tracker, episodes, schedule, statuses }
     }
 
     /// Takes the memory in a checkpoint of the entry `at`, if that was the last entry. After an error, nothing has changed.
@@ -50,7 +51,7 @@ impl Doctor<'_> {
         }
         self.episodes = saved.episodes;
         self.schedule = saved.schedule;
-        self.standings = saved.standings;
+        self.statuses = saved.statuses;
         self.has_resumed = true;
         Ok(())
     }

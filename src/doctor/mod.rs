@@ -16,7 +16,7 @@
 //! | `endings/` | Which act ended a problem, if any did? |
 //! | `episodes/` | When does a problem begin, change and end? |
 //! | `incidents/` | Which problems belong together? |
-//! | `standing/` | How is a job or a node doing, apart from its problems? |
+//! | `status/` | How is a job or a node doing, apart from its problems? |
 //! | `view/` | How is it said? |
 //! | `gate/` | Does a deploy work? |
 //!
@@ -37,7 +37,7 @@ mod limits;
 mod problems;
 mod settings;
 mod severity;
-mod standing;
+mod status;
 mod types;
 mod view;
 mod watch;
@@ -106,10 +106,10 @@ pub use problems::repair::ProblemRepair;
 pub use problems::repair::RepairKind;
 pub(crate) use problems::running_counts::RunningCounts;
 pub(crate) use problems::wrong_count;
-use standing::StandingLog;
-pub(crate) use standing::gaps::{EndEvidence, StateGap};
-pub(crate) use standing::stops::{JobStop, StopLog};
-pub(crate) use standing::{HealthStanding, IdleAct, IdleReason, StandingChange};
+use status::StatusLog;
+pub(crate) use status::gaps::{EndEvidence, StateGap};
+pub(crate) use status::stops::{JobStop, StopLog};
+pub(crate) use status::{HealthStatus, IdleAct, IdleReason, StatusChange};
 pub use types::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 pub(crate) use view::attribution::check_words;
 #[doc(hidden)]
@@ -145,7 +145,7 @@ pub struct Doctor<'b> {
     episodes: Episodes,
     now: Mark,
     /// `None` unless somebody wants verdicts.
-    standings: Option<StandingLog>,
+    statuses: Option<StatusLog>,
     /// `None` unless somebody wants the times in which jobs were stopped.
     pub(crate) stops: Option<StopLog>,
     snapshots: Vec<SnapshotInfo>,
@@ -171,7 +171,7 @@ impl<'b> Doctor<'b> {
             tracker,
             episodes: Episodes::default(),
             now: Mark::default(),
-            standings: None,
+            statuses: None,
             stops: None,
             snapshots: snapshots_of(&replay.evidence),
             schedule: Schedule::default(),
@@ -231,11 +231,11 @@ impl<'b> Doctor<'b> {
     /// From now on, notes each change in the facts of a problem, and in the standing of a job or a node.
     pub(crate) fn keep_revisions(&mut self) {
         self.episodes.revisions = Some(Revisions::default());
-        self.standings = Some(StandingLog::default());
+        self.statuses = Some(StatusLog::default());
     }
 
-    pub(crate) fn take_standings(&mut self) -> Vec<StandingChange> {
-        self.standings.as_mut().map(|log| std::mem::take(&mut log.changes)).unwrap_or_default()
+    pub(crate) fn take_statuses(&mut self) -> Vec<StatusChange> {
+        self.statuses.as_mut().map(|log| std::mem::take(&mut log.changes)).unwrap_or_default()
     }
 
     /// From now on, passes each shortfall of a service to a history, which then needs no record of its own.
@@ -250,28 +250,28 @@ impl<'b> Doctor<'b> {
 
     /// From now on, follows the standing of the subject, so that [`Doctor::verdict`] can answer.
     pub(crate) fn watch(&mut self, subject: &Subject) {
-        self.standings = match subject {
-            Subject::Job(key) => Some(StandingLog::of(CheckTarget::Job(key.clone()))),
-            Subject::Node(id, _) => Some(StandingLog::of(CheckTarget::Node(id.clone()))),
+        self.statuses = match subject {
+            Subject::Job(key) => Some(StatusLog::of(CheckTarget::Job(key.clone()))),
+            Subject::Node(id, _) => Some(StatusLog::of(CheckTarget::Node(id.clone()))),
             _ => None,
         };
     }
 
     /// What is true of the watched subject apart from its problems. `state` is that of the replay.
     pub(crate) fn verdict(&mut self, subject: Subject, state: &State) -> Option<Verdict> {
-        let standing = self.take_standings().pop().map(|change| change.standing);
+        let status = self.take_statuses().pop().map(|change| change.status);
         let cluster =
             ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
         if self.gap_of(&subject, state) == CheckGap::OwnSymptoms {
             return None;
         }
-        cluster.state.known(|| Verdict::in_cluster(subject, standing, &cluster))?
+        cluster.state.known(|| Verdict::in_cluster(subject, status, &cluster))?
     }
 
     fn is_taken_down(&self, job: &JobKey, state: &State) -> bool {
         let cluster =
             ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
-        cluster.state.known(|| standing::derive::of_job(job, &cluster).is_taken_down()) == Some(true)
+        cluster.state.known(|| status::derive::of_job(job, &cluster).is_taken_down()) == Some(true)
     }
 
     /// Returns what the gate needs to know of a job, or `None` if the evidence lacks the job or one of its tables.
@@ -337,9 +337,9 @@ impl<'b> Doctor<'b> {
                 stops.examine(target, &cluster);
             }
         }
-        if let Some(standings) = &mut self.standings {
+        if let Some(statuses) = &mut self.statuses {
             for target in due.iter().chain(&postponed) {
-                if cluster.state.known(|| standings.note(target, &cluster)).is_none() {
+                if cluster.state.known(|| statuses.note(target, &cluster)).is_none() {
                     self.episodes.gaps.insert(target.clone(), CheckGap::OwnSymptoms);
                 }
             }
@@ -356,8 +356,8 @@ impl<'b> Doctor<'b> {
         let time = heard.time.filter(|_| heard.index == index).or(taken).or(self.now.time);
         let time = time.or_else(|| Mark::at(index, state.allocs().map(|alloc| alloc.modify_time).max()?).time);
         self.now = Mark { index, time, or_earlier: false };
-        if let Some(standings) = &mut self.standings {
-            standings.is_after_gap = heard.index != index;
+        if let Some(statuses) = &mut self.statuses {
+            statuses.is_after_gap = heard.index != index;
         }
         self.tracker.load(state, &self.stored, self.now);
         if let Some(snapshot) = snapshot {
@@ -368,8 +368,8 @@ impl<'b> Doctor<'b> {
     fn examine_all(&mut self, state: &State, occasion: Occasion) {
         let mut due = targets::all(state, &self.tracker);
         due.extend(self.episodes.targets());
-        if let Some(standings) = &self.standings {
-            due.extend(standings.removed_targets(state, &self.tracker.health));
+        if let Some(statuses) = &self.statuses {
+            due.extend(statuses.removed_targets(state, &self.tracker.health));
         }
         self.schedule.all_examined();
         self.examine(Agenda { due, postponed: Vec::new() }, state, occasion);
@@ -471,7 +471,7 @@ impl Subscriber for Doctor<'_> {
         let mut touched = targets::touched(&entry, &mut self.tracker);
         touched.extend(self.episodes.outdated_runs(&entry));
         let mut agenda = self.schedule.agenda(touched, &self.tracker.health, self.now);
-        if self.standings.is_some() {
+        if self.statuses.is_some() {
             agenda.also_count(targets::parents_of_changed_runs(&entry));
         }
         let occasion = match entry.message {

@@ -9,7 +9,7 @@ use super::postmortem::{ActRole, LaneKey, PersonAct, mark};
 use super::unexamined::{ReportedFailure, UnexaminedEntries};
 use crate::cluster::acts::operations::{Operation, OperationKind};
 use crate::cluster::acts::senders::{Namesakes, Sender};
-use crate::cluster::acts::{Act, ActStanding, Action, JobAction, Scope};
+use crate::cluster::acts::{Act, ActValidity, Action, JobAction, Scope};
 use crate::cluster::words::Event;
 use crate::doctor::Mark;
 use crate::evidence::Record;
@@ -79,7 +79,7 @@ impl PersonActs {
             self.namesakes.add(&event.by, &event.accessor);
         }
         // The timeline is in order of index, so it has room for one history only.
-        if act.is_gap() || act.standing > ActStanding::Unproven {
+        if act.is_gap() || act.validity > ActValidity::Unproven {
             return;
         }
         self.acts.push(UnsignedAct {

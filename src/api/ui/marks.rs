@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::moments::MomentRange;
 use super::writers::VariableWriters;
 use crate::cluster::acts::senders::{Namesakes, Sender};
-use crate::cluster::acts::{Act, ActStanding};
+use crate::cluster::acts::{Act, ActValidity};
 use crate::cluster::words::Event;
 use crate::cluster::words::times::TimeStyle;
 use crate::doctor::{Doctor, DoctorQuestion, DoctorReport, Incident, Mark, ProblemSeverity, ViewClock};
@@ -130,7 +130,7 @@ impl TimeMarks {
         let is_marked = |act: &&Act| {
             !matches!(act.sender, Sender::Server | Sender::Client)
                 && !act.is_gap()
-                && act.standing <= ActStanding::Unproven
+                && act.validity <= ActValidity::Unproven
                 && range.contains(act.index())
         };
         let act_mark = |act: &Act| {

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::cluster::acts::object::ObjectKind;
 use crate::cluster::acts::senders::Namesakes;
-use crate::cluster::acts::{Act, ActStanding, Action, Mark};
+use crate::cluster::acts::{Act, ActValidity, Action, Mark};
 use crate::cluster::words::Event;
 use crate::render::text::visible;
 use crate::types::Index;
@@ -28,7 +28,7 @@ impl VariableWriters {
         let mut writes = HashMap::new();
         for act in acts {
             let Action::Object(object, _) = &act.action else { continue };
-            if object.kind != ObjectKind::Variable || act.standing > ActStanding::Unproven {
+            if object.kind != ObjectKind::Variable || act.validity > ActValidity::Unproven {
                 continue;
             }
             let event = Event::from(act);

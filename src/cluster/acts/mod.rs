@@ -45,7 +45,7 @@ pub(crate) mod trouble;
 pub(crate) mod versions;
 
 pub(crate) use act::*;
-pub use act::{Act, ActStanding, Scope};
+pub use act::{Act, ActValidity, Scope};
 pub use facts::{EntryType, Facts, JobFact};
 pub(crate) use mark::Mark;
 pub(crate) use message::message;

@@ -15,7 +15,7 @@ use super::nodes::TrackedNode;
 use super::restart_history::RestartTally;
 use super::runs::FailedTaskFacts;
 use super::tasks::TrackedTask;
-use super::timeline::{AllocStanding, Correction, GroupAllocs};
+use super::timeline::{AllocAvailability, Correction, GroupAllocs};
 use crate::cluster::acts::trouble::Trouble;
 use crate::cluster::model::needs::GroupNeeds;
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus, JobType};
@@ -56,11 +56,11 @@ impl AllocPhase {
         }
     }
 
-    pub fn standing(self) -> AllocStanding {
+    pub fn availability(self) -> AllocAvailability {
         match self {
-            AllocPhase::Working => AllocStanding::Working,
-            AllocPhase::Unhealthy | AllocPhase::Doubtful | AllocPhase::Unknown => AllocStanding::Unknown,
-            _ => AllocStanding::NotWorking,
+            AllocPhase::Working => AllocAvailability::Working,
+            AllocPhase::Unhealthy | AllocPhase::Doubtful | AllocPhase::Unknown => AllocAvailability::Unknown,
+            _ => AllocAvailability::NotWorking,
         }
     }
 
@@ -179,7 +179,7 @@ impl PhaseCounts {
         self.pending += step * i64::from(phase == AllocPhase::Pending);
         self.running += step * i64::from(phase.is_running());
         self.working += step * i64::from(phase == AllocPhase::Working);
-        self.unknown += step * i64::from(phase.standing() == AllocStanding::Unknown);
+        self.unknown += step * i64::from(phase.availability() == AllocAvailability::Unknown);
     }
 
     pub fn placed(self) -> i64 {

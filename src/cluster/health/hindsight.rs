@@ -17,8 +17,8 @@ use super::counts::AllocPhase;
 use super::losses::{Loss, LossKind};
 use super::tasks::{FailureRun, TrackedTask};
 use super::thresholds::{TIME_TO_REPORT, UNRELATED_FAILURES};
-use super::timeline::AllocStanding::{NotWorking, Unknown, Working};
-use super::timeline::{AllocStanding, Correction};
+use super::timeline::AllocAvailability::{NotWorking, Unknown, Working};
+use super::timeline::{AllocAvailability, Correction};
 use crate::cluster::acts::tasks::TaskFailure;
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::fsm::row::Alloc;
@@ -27,7 +27,7 @@ use crate::fsm::row::Alloc;
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Doubt {
     pub since: Mark,
-    counted_as: AllocStanding,
+    counted_as: AllocAvailability,
     /// Set if the allocation or its predecessor failed a check. Only a run that lasts until then is known to work.
     pub(super) end_of_trial: Option<Mark>,
 }
@@ -36,12 +36,12 @@ pub struct Doubt {
 pub(super) struct AllocUpdate<'a> {
     pub row: &'a Alloc,
     pub tracked: &'a TrackedAlloc,
-    pub was: AllocStanding,
+    pub was: AllocAvailability,
     pub has_checks: bool,
     pub now: Mark,
 }
 
-fn correction(row: &Alloc, from: Mark, was: AllocStanding, is: AllocStanding, loss: Option<LossKind>) -> Correction {
+fn correction(row: &Alloc, from: Mark, was: AllocAvailability, is: AllocAvailability, loss: Option<LossKind>) -> Correction {
     let loss = loss.map(|kind| Loss { kind, object: row.id.clone() });
     Correction { group: row.task_group.clone(), from, until: None, was, is, loss }
 }
@@ -68,8 +68,8 @@ impl Doubt {
 }
 
 impl AllocUpdate<'_> {
-    fn standing(&self) -> AllocStanding {
-        self.tracked.phase.map_or(NotWorking, AllocPhase::standing)
+    fn availability(&self) -> AllocAvailability {
+        self.tracked.phase.map_or(NotWorking, AllocPhase::availability)
     }
 
     /// Returns the tasks that have failed in this allocation since a moment, by the servers' clock.
@@ -106,11 +106,11 @@ impl AllocUpdate<'_> {
     }
 
     fn of_unfinished_trial(&self, doubt: Doubt) -> Option<Correction> {
-        (self.standing() != Working && doubt.is_on_trial(self.now)).then(|| doubt.as_unknown(self.row))
+        (self.availability() != Working && doubt.is_on_trial(self.now)).then(|| doubt.as_unknown(self.row))
     }
 
     /// Only a task that was gone proves that a client with contact has been away. Otherwise its clock may be wrong.
-    fn of_late_failure(&self, since: Mark, was: AllocStanding) -> Option<Correction> {
+    fn of_late_failure(&self, since: Mark, was: AllocAvailability) -> Option<Correction> {
         let (task, run) = self.failures_since(since).find(|(_, run)| {
             self.is_dated_earlier(run) && (was == Unknown || run.failure == TaskFailure::NotRestored)
         })?;
@@ -133,12 +133,12 @@ impl AllocUpdate<'_> {
 
     /// Returns what remains in doubt after the entry. `is_corrected` is true if it has ended the `earlier` doubt.
     pub fn doubt(&self, earlier: Option<Doubt>, is_corrected: bool) -> Option<Doubt> {
-        let standing = self.standing();
+        let availability = self.availability();
         let earlier = earlier.filter(|_| !is_corrected);
-        let unchanged = earlier.filter(|earlier| earlier.counted_as == standing);
+        let unchanged = earlier.filter(|earlier| earlier.counted_as == availability);
         let new = || {
-            let end_of_trial = if standing == Working { self.tracked.end_of_trial(self.now) } else { None };
-            Doubt { since: self.now, counted_as: standing, end_of_trial }
+            let end_of_trial = if availability == Working { self.tracked.end_of_trial(self.now) } else { None };
+            Doubt { since: self.now, counted_as: availability, end_of_trial }
         };
         let is_now = |at: Option<Mark>| at.is_some_and(|at| at.index == self.now.index);
         match self.tracked.phase? {

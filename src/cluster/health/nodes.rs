@@ -27,7 +27,8 @@ pub struct TrackedNode {
     pub pool: Arc<str>,
     pub takes_work: bool,
     /// The word that says why the node takes no work, such as `down` or `draining`.
-    pub standing: String,
+    #[serde(rename = "standing")]
+pub status_word: String,
     /// True if it is down or disconnected.
     pub is_down: bool,
     /// The last entry by which its client was back, after the node had been down or disconnected.
@@ -127,7 +128,7 @@ impl TrackedNode {
             takes_work: node.status() == NodeStatus::Ready
                 && NodeEligibility::of(node) != NodeEligibility::Ineligible
                 && node.drain.is_none(),
-            standing: standing(node).to_owned(),
+            status_word: status_word(node).to_owned(),
             is_down: node.status().is_lost(),
             contact_regained: None,
             is_ineligible: NodeEligibility::of(node) == NodeEligibility::Ineligible,
@@ -212,7 +213,7 @@ fn capacity(NodeDetails { resources, reserved, .. }: &NodeDetails<'_>) -> Resour
     }
 }
 
-fn standing(node: &Node) -> &str {
+fn status_word(node: &Node) -> &str {
     match node.drain {
         _ if node.status() != NodeStatus::Ready => node.status.as_str(),
         Some(_) => "draining",

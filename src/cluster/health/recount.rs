@@ -12,7 +12,7 @@ use super::live_checks::CheckVerdict;
 use super::losses::{Loss, Recurrence};
 use super::rollouts::Rollout;
 use super::stored::StoredValues;
-use super::timeline::AllocStanding;
+use super::timeline::AllocAvailability;
 use super::{HealthRecord, Mark};
 use crate::cluster::coverage::topics::lacks_only_nodes;
 use crate::cluster::model::TaskStage;
@@ -163,7 +163,7 @@ impl HealthRecord {
             _ => {}
         }
         if let Some(needs) = &of_job.needs {
-            let was = before.map_or(AllocStanding::NotWorking, AllocPhase::standing);
+            let was = before.map_or(AllocAvailability::NotWorking, AllocPhase::availability);
             let has_checks = needs.group(&row.task_group).is_some_and(|group| group.checks.exist());
             reconsider(&mut of_job.allocs, &AllocUpdate { row, tracked, was, has_checks, now });
         }

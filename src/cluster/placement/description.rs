@@ -68,7 +68,7 @@ impl PlacementRequest<'_> {
             });
         }
         self.require(Need::ReadyNode, |node, _| {
-            if node.takes_work { NeedAnswer::Met } else { NeedAnswer::unmet(Lack::Unavailable, [&node.standing]) }
+            if node.takes_work { NeedAnswer::Met } else { NeedAnswer::unmet(Lack::Unavailable, [&node.status_word]) }
         });
     }
 }

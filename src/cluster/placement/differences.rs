@@ -40,7 +40,7 @@ impl NodeDifferences {
 fn differ_only_in_properties(a: &TrackedNode, b: &TrackedNode) -> bool {
     (&a.name, &a.datacenter, &a.pool) == (&b.name, &b.datacenter, &b.pool)
         && (a.takes_work, a.is_down, a.is_ineligible) == (b.takes_work, b.is_down, b.is_ineligible)
-        && a.standing == b.standing
+        && a.status_word == b.status_word
         && a.turns == b.turns
         && a.capacity == b.capacity
         && a.host_volumes == b.host_volumes

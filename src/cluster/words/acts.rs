@@ -11,7 +11,7 @@ use crate::cluster::acts::node_changes::significant;
 use crate::cluster::acts::object::{ClusterObject, ObjectKind};
 use crate::cluster::acts::storage::ClaimState;
 use crate::cluster::acts::{
-    Act, ActStanding, Action, AllocAction, Changes, ClusterAction, DeploymentAction, Effect, EvalAction, Grants,
+    Act, ActValidity, Action, AllocAction, Changes, ClusterAction, DeploymentAction, Effect, EvalAction, Grants,
     GroupCount, JobAction, JobEdit, JobPart, JobTarget, NoPlacementReason, NodeAction, NodeLoss, NodeTarget,
     ObjectAction, PartRemoval, RefusedRequest, RunEnding, ScalingReport, SchedulerAnswer, SchedulerRequest, Stamp,
     StopCause, Target, VersionSource, parent_by_name, short,
@@ -67,11 +67,11 @@ impl From<&Act> for Event {
                 }
             }
         }
-        event.text += match act.standing {
-            ActStanding::Current => "",
-            ActStanding::Unproven => " (unproven: the cluster may not have committed it)",
-            ActStanding::Undone => " (undone by the restore)",
-            ActStanding::Replaced => " (undone: the cluster has another entry at this index now)",
+        event.text += match act.validity {
+            ActValidity::Current => "",
+            ActValidity::Unproven => " (unproven: the cluster may not have committed it)",
+            ActValidity::Undone => " (undone by the restore)",
+            ActValidity::Replaced => " (undone: the cluster has another entry at this index now)",
         };
         let Stamp { index, term, time } = act.at;
         let Target { namespace, job, object, .. } = act.target();

@@ -25,14 +25,14 @@ use crate::doctor::checks::support::unsound_check::UnsoundCheck;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::problems::problem::Problem;
-use crate::doctor::standing::{HealthStanding, derive};
+use crate::doctor::status::{HealthStatus, derive};
 use crate::doctor::types::terms::ProblemObject;
 use crate::fsm::row::Deployment;
 
 impl DeployMoment {
     /// `problems` can include those of other objects.
     pub(crate) fn of(job: &CheckedJob<'_>, problems: &[Problem], now: Timestamp) -> Self {
-        let standing = derive::of_job(&job.row.key, job.cluster);
+        let status = derive::of_job(&job.row.key, job.cluster);
         let is_own = |problem: &&Problem| {
             let key = problem.object_key();
             let parent = job.cluster.state.job(&key).and_then(|run| run.parent());
@@ -48,14 +48,14 @@ impl DeployMoment {
             job_changed: job.row.indexes.modify,
             versions: job.own_history().versions().map(|own| version(job, own, &requests, now)).collect(),
             requests,
-            shape: shape(job, &standing),
+            shape: shape(job, &status),
             scheduling: scheduling(job),
             deployments: job.deployments().into_iter().map(deployment).collect(),
             has_manual_health: job.needs().groups().is_some_and(|all| all.iter().any(|group| group.has_manual_health)),
             lacks_allocs: job.unplaced_group().is_some(),
             allocs: job.allocs().map(|one| alloc(job, one)).collect(),
             groups: groups(job),
-            problems: problems.iter().filter(is_own).filter_map(|one| problem(one, &standing)).collect(),
+            problems: problems.iter().filter(is_own).filter_map(|one| problem(one, &status)).collect(),
             has_unknown_nodes: !topics::can_judge_health(job.row, job.cluster.state.untraced().coverage()),
         }
     }
@@ -114,19 +114,19 @@ fn only_scales(version: JobVersion<'_>) -> bool {
     })
 }
 
-fn shape(job: &CheckedJob<'_>, standing: &HealthStanding) -> JobShape {
-    match standing {
+fn shape(job: &CheckedJob<'_>, status: &HealthStatus) -> JobShape {
+    match status {
         _ if job.row.stop => JobShape::Stopped,
         _ if job.row.groups.iter().all(|group| group.count == 0) => JobShape::WithoutCount,
-        HealthStanding::Parent(parent) => JobShape::Parent { is_untried: parent.trial.is_some() },
+        HealthStatus::Parent(parent) => JobShape::Parent { is_untried: parent.trial.is_some() },
         _ if job.row.job_type().is_long_running() => JobShape::LongRunning,
-        HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobShape::SucceededBatch,
-        HealthStanding::Ended(None) => match job.traces().has_completed() {
+        HealthStatus::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobShape::SucceededBatch,
+        HealthStatus::Ended(None) => match job.traces().has_completed() {
             Some(true) => JobShape::SucceededBatch,
             Some(false) => JobShape::FailedBatch,
             None => JobShape::CollectedBatch,
         },
-        HealthStanding::Ended(_) | HealthStanding::NeverPlaced => JobShape::FailedBatch,
+        HealthStatus::Ended(_) | HealthStatus::NeverPlaced => JobShape::FailedBatch,
         _ => JobShape::UnfinishedBatch,
     }
 }
@@ -320,12 +320,12 @@ fn task(task: &TrackedTask, slot: TaskSlot, collected_crashes: Option<TaskCrashe
 }
 
 /// Returns `None` for a warning that only says that allocations were replaced.
-fn problem(problem: &Problem, standing: &HealthStanding) -> Option<GateProblem> {
+fn problem(problem: &Problem, status: &HealthStatus) -> Option<GateProblem> {
     let check = CheckId::named(&problem.check);
     let is_error = problem.is_open_error();
     let topic = match check {
         Some(check) if check.is_replacement() && !is_error => return None,
-        _ if matches!(standing, HealthStanding::Parent(_)) && standing.may_repair(problem) => GateTopic::OlderRuns,
+        _ if matches!(status, HealthStatus::Parent(_)) && status.may_repair(problem) => GateTopic::OlderRuns,
         Some(CheckId::CrashLoop | CheckId::FrequentRestarts | CheckId::DeploymentFailed | CheckId::CheckFailing) => {
             GateTopic::Allocations
         }

@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 
 use super::{
-    DisconnectedCopies, FailedChild, HealthStanding, HeldRun, Idle, IdleAct, IdleReason, LastRestart, NoLaunch,
-    ParentStanding, VersionTrial, Working, WorkingChecks,
+    DisconnectedCopies, FailedChild, HealthStatus, HeldRun, Idle, IdleAct, IdleReason, LastRestart, NoLaunch,
+    ParentStatus, VersionTrial, Working, WorkingChecks,
 };
 use crate::cluster::acts::object::{ClusterObject, ObjectKind};
 use crate::cluster::acts::short;
@@ -28,7 +28,7 @@ use crate::fsm::row::{Alloc, Job};
 use crate::fsm::table::TableName;
 use crate::types::{Index, JobKey};
 
-pub(crate) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
+pub(crate) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStatus {
     let Some(row) = cluster.state.job(key) else { return of_removed_job(key, cluster) };
     if row.stop || has_only_zeros(row) {
         return of_idle_job(row, cluster);
@@ -51,22 +51,22 @@ fn idle_act(act: &RecentAct) -> IdleAct {
     IdleAct { at: act.at, by: act.by.as_ref().map(ToString::to_string) }
 }
 
-fn of_removed_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
+fn of_removed_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStatus {
     let target = ActTarget::Job(key.clone());
     let last = cluster.health.acts.on(&target).last();
     match cluster.health.acts.deletion(&target) {
-        _ if cluster.occasion == Occasion::Restore => HealthStanding::idle(IdleReason::Gone, None),
-        Some(purge) => HealthStanding::idle(IdleReason::Purged, Some(idle_act(purge))),
+        _ if cluster.occasion == Occasion::Restore => HealthStatus::idle(IdleReason::Gone, None),
+        Some(purge) => HealthStatus::idle(IdleReason::Purged, Some(idle_act(purge))),
         None if last.is_some_and(|act| matches!(act.reason, Some(ActReason::JobStopped))) => {
-            HealthStanding::idle(IdleReason::Stopped, last.map(idle_act))
+            HealthStatus::idle(IdleReason::Stopped, last.map(idle_act))
         }
-        None if cluster.occasion == Occasion::Snapshot => HealthStanding::idle(IdleReason::Gone, None),
-        None => HealthStanding::idle(IdleReason::Collected, Some(IdleAct { at: cluster.now, by: None })),
+        None if cluster.occasion == Occasion::Snapshot => HealthStatus::idle(IdleReason::Gone, None),
+        None => HealthStatus::idle(IdleReason::Collected, Some(IdleAct { at: cluster.now, by: None })),
     }
 }
 
 /// The act is the one that made the first of the job's last versions that all run nothing for the same reason.
-fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
+fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
     let is_alike = |job: &Job| job.stop == row.stop && (row.stop || has_only_zeros(job));
     let history = cluster.state.as_far_as_known(|| VersionHistory::of(cluster, &row.key));
     let first = history.versions().rev().take_while(|version| is_alike(version.job())).last();
@@ -87,10 +87,10 @@ fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     let runs = cluster.health.job(&row.key).runs();
     let live_children = runs.under_way() + runs.schedules.len();
     let hold = if row.stop { CheckedJob::new(cluster, row).status_hold() } else { None };
-    HealthStanding::Idle(Box::new(Idle { reason, act, stopping, live_children, end: None, hold }))
+    HealthStatus::Idle(Box::new(Idle { reason, act, stopping, live_children, end: None, hold }))
 }
 
-fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
+fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
     let tracked = cluster.health.job(&row.key);
     let replayed_from = cluster.health.replayed_from;
     let runs = tracked.runs();
@@ -115,7 +115,7 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         (Some(periodic), None) => next_launch(scheduled, periodic),
         _ => None,
     };
-    HealthStanding::Parent(Box::new(ParentStanding {
+    HealthStatus::Parent(Box::new(ParentStatus {
         since: failed.iter().fold(submitted, |since, failed| since.max_by_entry(failed.end.at)),
         live_runs: runs.under_way(),
         revived: cluster.health.revived_children(&row.key, cluster.state.untraced()),
@@ -163,7 +163,7 @@ pub(in crate::doctor) fn next_in_schedule(key: &JobKey, cluster: &ClusterView<'_
     job.model()?.periodic().launches_after(cluster.now.time?).next()
 }
 
-fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>) -> HealthStanding {
+fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>) -> HealthStatus {
     let tracked = cluster.health.job(&row.key);
     let supply = tracked.timeline.supply();
     let job = CheckedJob::new(cluster, row);
@@ -179,26 +179,26 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
         cluster.state.depend_on_job(TableName::Allocs, &row.key);
         let watched = job.allocs_in(&tracked.allocs.without_verdict).next();
         let setting = watched.and_then(|alloc| job.setting_of(alloc, reaction));
-        return HealthStanding::Deploying { version: row.version, submitted: row.job_modify_index, supply, setting };
+        return HealthStatus::Deploying { version: row.version, submitted: row.job_modify_index, supply, setting };
     }
     if let Some(outage) = outage.filter(|_| capacity.is_short()) {
         let is_placed = job.unplaced_group().is_none();
         let is_untroubled = job.failing_tasks().is_empty() && (is_placed || job.pending_evals().next().is_some());
         if is_untroubled && is_placed && is_between_runs(&job) {
-            return HealthStanding::BetweenRuns(supply);
+            return HealthStatus::BetweenRuns(supply);
         }
         if is_untroubled && !outage.began_with_loss && !job.has_failed_alloc() {
-            return HealthStanding::Starting(supply);
+            return HealthStatus::Starting(supply);
         }
-        return HealthStanding::Degraded { since: outage.since, supply };
+        return HealthStatus::Degraded { since: outage.since, supply };
     }
     // An ineligible node does not count while a task of the system job restarts there.
     if capacity.wanted == 0 && tracked.allocs.groups.iter().all(|group| group.count.running == 0) {
-        return HealthStanding::idle(IdleReason::WithoutNodes, None);
+        return HealthStatus::idle(IdleReason::WithoutNodes, None);
     }
     let recovery = outage.and_then(|outage| outage.recovery).filter(|recovery| recovery.probation.is_positive());
     let rollback = deployment_reverted::rolled_back(&job).map(|failed| DeploymentReverted::of(&job, failed));
-    HealthStanding::Working(Box::new(Working {
+    HealthStatus::Working(Box::new(Working {
         since: tracked.allocs.whole_since.unwrap_or(cluster.now.at_the_latest()),
         steady: recovery.map(|recovery| recovery.at.after(recovery.probation.unsigned_abs())),
         supply,
@@ -287,12 +287,12 @@ fn last_restart(job: &CheckedJob<'_>) -> Option<LastRestart> {
     Some(LastRestart { task: name, alloc: short(&alloc.row.id), restarts, trigger: history.last.clone() })
 }
 
-fn of_ended_job(job: &CheckedJob<'_>) -> HealthStanding {
+fn of_ended_job(job: &CheckedJob<'_>) -> HealthStatus {
     let CheckedJob { cluster, row, tracked, .. } = *job;
     let end = tracked.ended.clone().or_else(|| cluster.health.run_end(row, cluster.state.untraced()).map(Box::new));
     let Some(mut end) = end else {
         let is_unplaced = cluster.state.known(|| was_never_placed(job)) == Some(true);
-        return if is_unplaced { HealthStanding::NeverPlaced } else { HealthStanding::Ended(None) };
+        return if is_unplaced { HealthStatus::NeverPlaced } else { HealthStatus::Ended(None) };
     };
     if tracked.rollout.resubmitted > end.at.index.max(row.job_modify_index)
         && job.unfinished_evals().next().is_none()
@@ -302,7 +302,7 @@ fn of_ended_job(job: &CheckedJob<'_>) -> HealthStanding {
     }
     end.revived = cluster.health.revived(row).map(|run| run.restore);
     end.hold = job.status_hold().map(Box::new);
-    HealthStanding::Ended(Some(end))
+    HealthStatus::Ended(Some(end))
 }
 
 /// Garbage collection removes allocations together with their evaluation, and the summary still counts them.
@@ -314,47 +314,47 @@ fn was_never_placed(job: &CheckedJob<'_>) -> bool {
         && state.evals_of(&job.row.key).any(|eval| (created..=created.next()).contains(&eval.indexes.create))
 }
 
-fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
+fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
     let job = CheckedJob::new(cluster, row);
     if cluster.health.has_ended(row, cluster.state.untraced()) && cluster.health.stopping(&row.key).next().is_none() {
         return of_ended_job(&job);
     }
     cluster.state.depend_on_job(TableName::Allocs, &row.key);
     if let Some(run) = job.only_revived() {
-        return HealthStanding::Revived(Box::new(run));
+        return HealthStatus::Revived(Box::new(run));
     }
     if let Some(failing) = job.failing_tasks().iter().find(|failing| failing.task.running_since.is_none()) {
-        return HealthStanding::Degraded { since: failing.run.first, supply: None };
+        return HealthStatus::Degraded { since: failing.run.first, supply: None };
     }
     if job.tracked.allocs.groups.iter().any(|group| group.count.running > 0) {
         let since = job.tracked.allocs.starts.first().map(|start| cluster.health.alloc(&start.alloc).changed);
         let revived = cluster.health.revived(row).map(|run| run.restore);
-        return HealthStanding::Running { since: since.unwrap_or(cluster.now), revived };
+        return HealthStatus::Running { since: since.unwrap_or(cluster.now), revived };
     }
     let has_lost_one = job.rows().any(|alloc| {
         alloc.is_terminal() && (alloc.client_status() != ClientStatus::Complete || alloc.is_server_terminal())
     });
     if has_lost_one && let Some(since) = job.allocs().map(|alloc| alloc.tracked.changed).max_by_key(|at| at.index) {
-        return HealthStanding::Degraded { since, supply: None };
+        return HealthStatus::Degraded { since, supply: None };
     }
-    HealthStanding::Starting(None)
+    HealthStatus::Starting(None)
 }
 
-pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStanding {
+pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStatus {
     let Some(node) = cluster.node(id) else {
         let removal = cluster.health.acts.deletion(&ActTarget::Node(id.clone())).map(idle_act);
         let is_seen = !matches!(cluster.occasion, Occasion::Snapshot | Occasion::Restore);
         let act = removal.or(is_seen.then_some(IdleAct { at: cluster.now, by: None }));
-        return HealthStanding::idle(IdleReason::Gone, act.filter(|_| cluster.occasion != Occasion::Restore));
+        return HealthStatus::idle(IdleReason::Gone, act.filter(|_| cluster.occasion != Occasion::Restore));
     };
     match node.row.status() {
         NodeStatus::Ready => {
             let arrival = node.tracked.ready_since();
             let base = cluster.health.replayed_from;
             let is_backdated = arrival.is_some_and(|at| !cluster.has_seen_all_since(at.index));
-            HealthStanding::ReadyNode { since: arrival.unwrap_or(base.at_the_latest()), is_backdated }
+            HealthStatus::ReadyNode { since: arrival.unwrap_or(base.at_the_latest()), is_backdated }
         }
-        _ => HealthStanding::UnreadyNode { status: node.row.status.to_string(), is_retired: node.is_down() },
+        _ => HealthStatus::UnreadyNode { status: node.row.status.to_string(), is_retired: node.is_down() },
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use jiff::SignedDuration;
 
-use super::{HealthStanding, IdleReason};
+use super::{HealthStatus, IdleReason};
 use crate::cluster::health::Mark;
 use crate::cluster::health::runs::RunOutcome;
 use crate::cluster::health::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
@@ -96,7 +96,7 @@ impl StateGap {
 /// therefore proven only if the object has been well for as long as each of the problem's symptoms can stay hidden.
 pub(crate) struct EndEvidence {
     /// The standing of the job or the node at the snapshot, if the ledger has one.
-    pub standing: Option<HealthStanding>,
+    pub status: Option<HealthStatus>,
     /// The object is known to have kept its standing until this moment.
     pub unchanged_until: Mark,
     /// True if the object was a service or a system job before the gap.
@@ -128,13 +128,13 @@ impl EndEvidence {
 
     /// Returns the least time for which the object has been well. That has no limit if a job has nothing left to run.
     fn time_well(&self) -> Option<SignedDuration> {
-        match self.standing.as_ref()? {
-            HealthStanding::Working(working) => working.steady_time(self.unchanged_until),
-            HealthStanding::ReadyNode { since, .. } => {
+        match self.status.as_ref()? {
+            HealthStatus::Working(working) => working.steady_time(self.unchanged_until),
+            HealthStatus::ReadyNode { since, .. } => {
                 Some(self.unchanged_until.elapsed(*since).unwrap_or_default().max(SignedDuration::ZERO))
             }
-            HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => Some(SignedDuration::MAX),
-            HealthStanding::Idle(idle) if idle.live_children == 0 && self.is_deliberate(idle.reason) => {
+            HealthStatus::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => Some(SignedDuration::MAX),
+            HealthStatus::Idle(idle) if idle.live_children == 0 && self.is_deliberate(idle.reason) => {
                 Some(SignedDuration::MAX)
             }
             _ => None,
@@ -171,9 +171,9 @@ mod tests {
         Mark::at(Index(1), (10_000 - seconds) * 1_000_000_000)
     }
 
-    fn evidence(standing: HealthStanding) -> EndEvidence {
+    fn evidence(status: HealthStatus) -> EndEvidence {
         EndEvidence {
-            standing: Some(standing),
+            status: Some(status),
             unchanged_until: ago(0),
             is_long_running: true,
             has_new_version: false,
@@ -186,7 +186,7 @@ mod tests {
     }
 
     fn idle(reason: IdleReason) -> EndEvidence {
-        evidence(HealthStanding::idle(reason, None))
+        evidence(HealthStatus::idle(reason, None))
     }
 
     #[test]
@@ -201,13 +201,13 @@ mod tests {
             (CrashLoop, EndEvidence { is_long_running: false, ..idle(IdleReason::Gone) }, false),
             (Unplaceable, working(14), false),
             (Unplaceable, working(15), true),
-            (Unplaceable, evidence(HealthStanding::Starting(None)), false),
-            (Unplaceable, EndEvidence { standing: None, ..working(600) }, false),
+            (Unplaceable, evidence(HealthStatus::Starting(None)), false),
+            (Unplaceable, EndEvidence { status: None, ..working(600) }, false),
             (DeploymentFailed, working(600), false),
             (DeploymentFailed, EndEvidence { has_new_version: true, ..working(60) }, true),
-            (NodeDown, evidence(HealthStanding::ReadyNode { since: ago(1), is_backdated: false }), true),
-            (NodeFlapping, evidence(HealthStanding::ReadyNode { since: ago(1), is_backdated: false }), false),
-            (SchedulerPaused, EndEvidence { standing: None, ..working(0) }, true),
+            (NodeDown, evidence(HealthStatus::ReadyNode { since: ago(1), is_backdated: false }), true),
+            (NodeFlapping, evidence(HealthStatus::ReadyNode { since: ago(1), is_backdated: false }), false),
+            (SchedulerPaused, EndEvidence { status: None, ..working(0) }, true),
             (FrequentRestarts, working(600), false),
         ];
         for (row, (check, evidence, expected)) in cases.into_iter().enumerate() {

@@ -1,6 +1,6 @@
 //! How a job, a node or a volume is doing, apart from its problems.
 //!
-//! A [`HealthStanding`] is a function of the record of health, and `derive.rs` computes it. The doctor notes it whenever
+//! A [`HealthStatus`] is a function of the record of health, and `derive.rs` computes it. The doctor notes it whenever
 //! it changes, and a ledger stores these notes, so a log and its ledger give the same verdict.
 
 pub mod derive;
@@ -34,7 +34,7 @@ use crate::types::Index;
 /// How an object stands. Ledgers store this type, so a new field needs a default.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum HealthStanding {
+pub(crate) enum HealthStatus {
     /// Everything that a service or a system job wants works.
     Working(Box<Working>),
     Deploying {
@@ -67,7 +67,7 @@ pub(crate) enum HealthStanding {
     NeverPlaced,
     /// A batch job looks unfinished only because of a restore, and nothing has happened to its allocations since.
     Revived(Box<RevivedRun>),
-    Parent(Box<ParentStanding>),
+    Parent(Box<ParentStatus>),
     Idle(Box<Idle>),
     ReadyNode {
         since: Mark,
@@ -143,7 +143,7 @@ pub(crate) struct LastRestart {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct ParentStanding {
+pub(crate) struct ParentStatus {
     pub since: Mark,
     pub live_runs: usize,
     pub schedules: NameList,
@@ -242,10 +242,10 @@ pub(crate) enum IdleReason {
 }
 
 /// The standing that a job or a node has had since an entry.
-pub(crate) struct StandingChange {
+pub(crate) struct StatusChange {
     pub at: Mark,
     pub object: Subject,
-    pub standing: HealthStanding,
+    pub status: HealthStatus,
     pub availability: Option<JobAvailability>,
     /// If the entry has corrected the past, these are the job's states from the first corrected moment on.
     pub correction: Vec<StateSince>,
@@ -253,82 +253,82 @@ pub(crate) struct StandingChange {
 
 /// Notes the standing of jobs and nodes whenever it changes.
 #[derive(Default, Serialize, Deserialize)]
-pub(crate) struct StandingLog {
+pub(crate) struct StatusLog {
     /// The one object to follow; `None` for all.
     only: Option<CheckTarget>,
     #[serde(with = "crate::cluster::acts::pairs")]
-    latest: HashMap<CheckTarget, (HealthStanding, Option<JobAvailability>)>,
+    latest: HashMap<CheckTarget, (HealthStatus, Option<JobAvailability>)>,
     #[serde(skip)]
-    pub changes: Vec<StandingChange>,
+    pub changes: Vec<StatusChange>,
     /// The entries before the last snapshot were not seen.
     pub is_after_gap: bool,
 }
 
-impl HealthStanding {
+impl HealthStatus {
     pub fn idle(reason: IdleReason, act: Option<IdleAct>) -> Self {
-        HealthStanding::Idle(Box::new(Idle { reason, act, stopping: 0, live_children: 0, end: None, hold: None }))
+        HealthStatus::Idle(Box::new(Idle { reason, act, stopping: 0, live_children: 0, end: None, hold: None }))
     }
 
     pub fn is_idle(&self) -> bool {
-        matches!(self, HealthStanding::Idle(_))
+        matches!(self, HealthStatus::Idle(_))
     }
 
     /// Returns true if somebody has stopped the job, purged it or scaled it to 0. Garbage collection does not count.
     pub fn is_taken_down(&self) -> bool {
         use IdleReason::{HasZero, Purged, ScaledToZero, Stopped};
-        matches!(self, HealthStanding::Idle(idle) if matches!(idle.reason, Stopped | Purged | ScaledToZero | HasZero))
+        matches!(self, HealthStatus::Idle(idle) if matches!(idle.reason, Stopped | Purged | ScaledToZero | HasZero))
     }
 
     /// Says whether a job has health checks. Only the standing of one whose tasks all run can show that.
     pub fn has_checks(&self) -> Option<bool> {
-        let HealthStanding::Working(working) = self else { return None };
+        let HealthStatus::Working(working) = self else { return None };
         (working.checks != WorkingChecks::Unrecorded).then_some(working.checks != WorkingChecks::None)
     }
 
     /// The word for the column `condition` of a ledger.
     pub fn name(&self) -> &'static str {
         match self {
-            HealthStanding::Working(_) => "working",
-            HealthStanding::Deploying { .. } => "deploying",
-            HealthStanding::Starting(_) | HealthStanding::BetweenRuns(_) => "starting",
-            HealthStanding::Degraded { .. } => "degraded",
-            HealthStanding::Running { .. } | HealthStanding::Revived(_) => "running",
-            HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => "succeeded",
-            HealthStanding::Ended(Some(_)) => "failed",
-            HealthStanding::Ended(None) | HealthStanding::NeverPlaced => "ended",
-            HealthStanding::Parent(_) => "parent",
-            HealthStanding::Idle(_) => "idle",
-            HealthStanding::ReadyNode { .. } => "ready",
-            HealthStanding::UnreadyNode { .. } => "unready",
-            HealthStanding::Unrecorded { .. } => "unrecorded",
+            HealthStatus::Working(_) => "working",
+            HealthStatus::Deploying { .. } => "deploying",
+            HealthStatus::Starting(_) | HealthStatus::BetweenRuns(_) => "starting",
+            HealthStatus::Degraded { .. } => "degraded",
+            HealthStatus::Running { .. } | HealthStatus::Revived(_) => "running",
+            HealthStatus::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => "succeeded",
+            HealthStatus::Ended(Some(_)) => "failed",
+            HealthStatus::Ended(None) | HealthStatus::NeverPlaced => "ended",
+            HealthStatus::Parent(_) => "parent",
+            HealthStatus::Idle(_) => "idle",
+            HealthStatus::ReadyNode { .. } => "ready",
+            HealthStatus::UnreadyNode { .. } => "unready",
+            HealthStatus::Unrecorded { .. } => "unrecorded",
         }
     }
 
     /// Adds what an earlier standing of the same object knew, and what garbage collection or a snapshot has lost since.
     /// `is_unbroken` is false if entries between the two are missing.
-    pub fn after(self, earlier: &HealthStanding, is_unbroken: bool) -> HealthStanding {
+    pub fn after(self, earlier: &HealthStatus, is_unbroken: bool) -> HealthStatus {
         let older = |own: Mark, earlier: Mark| if own.or_earlier && earlier.index <= own.index { earlier } else { own };
         match (self, earlier) {
-            (HealthStanding::Idle(own), HealthStanding::Idle(known)) if own.reason.follows(known.reason) => {
+            (HealthStatus::Idle(own), HealthStatus::Idle(known)) if own.reason.follows(known.reason) => {
                 let entry = |idle: &Idle| idle.act.as_ref().map(|act| act.at.index);
                 if !is_unbroken && entry(&own) != entry(known) {
-                    return HealthStanding::Idle(own);
+                    return HealthStatus::Idle(own);
                 }
                 let act = known.act.clone().or(own.act.filter(|_| own.reason == known.reason));
-                HealthStanding::Idle(Box::new(Idle { reason: known.reason, act, end: known.end.clone(), ..*own }))
+                HealthStatus::Idle(Box::new(Idle { reason: known.reason, act, end: known.end.clone(), ..*own }))
             }
             (own, _) if !is_unbroken => own,
-            (HealthStanding::Idle(own), HealthStanding::Ended(end)) => {
-                HealthStanding::Idle(Box::new(Idle { end: end.clone(), ..*own }))
+            (HealthStatus::Idle(own), HealthStatus::Ended(end)) => {
+                HealthStatus::Idle(Box::new(Idle { end: end.clone(), ..*own }))
             }
-            (HealthStanding::Ended(None), HealthStanding::Ended(Some(_)) | HealthStanding::NeverPlaced) => {
+            (HealthStatus::Ended(None), HealthStatus::Ended(Some(_)) | HealthStatus::NeverPlaced) => {
                 earlier.clone()
             }
-            (HealthStanding::Working(own), HealthStanding::Working(known)) => {
-                HealthStanding::Working(Box::new(Working { since: older(own.since, known.since), ..*own }))
+            (HealthStatus::Working(own), HealthStatus::Working(known)) => {
+                HealthStatus::Working(Box::new(Working { since: older(own.since, known.since), ..*own }))
             }
-            (HealthStanding::Parent(own), HealthStanding::Parent(known)) => {
-                HealthStanding::Parent(Box::new(ParentStanding {
+            (HealthStatus::Parent(own), HealthStatus::Parent(known)) => {
+                HealthStatus::Parent(Box::new(ParentStatus {
                     since: older(own.since, known.since),
                     has_succeeded: own.has_succeeded || (own.since.or_earlier && known.has_succeeded),
                     last_success: if own.schedule.is_none() && own.live_runs > 0 {
@@ -339,23 +339,23 @@ impl HealthStanding {
                     ..*own
                 }))
             }
-            (HealthStanding::Running { .. }, HealthStanding::Running { .. }) => earlier.clone(),
+            (HealthStatus::Running { .. }, HealthStatus::Running { .. }) => earlier.clone(),
             (
-                HealthStanding::ReadyNode { since, is_backdated: true },
-                HealthStanding::ReadyNode { since: known, .. },
+                HealthStatus::ReadyNode { since, is_backdated: true },
+                HealthStatus::ReadyNode { since: known, .. },
             ) if since == *known => earlier.clone(),
             (own, _) => own,
         }
     }
 
-    /// Whether [`HealthStanding::after`] can learn anything from an earlier standing.
+    /// Whether [`HealthStatus::after`] can learn anything from an earlier standing.
     pub fn may_continue(&self) -> bool {
         match self {
-            HealthStanding::Working(own) => own.since.or_earlier,
-            HealthStanding::Parent(own) => own.since.or_earlier,
-            HealthStanding::ReadyNode { is_backdated, .. } => *is_backdated,
+            HealthStatus::Working(own) => own.since.or_earlier,
+            HealthStatus::Parent(own) => own.since.or_earlier,
+            HealthStatus::ReadyNode { is_backdated, .. } => *is_backdated,
             other => {
-                matches!(other, HealthStanding::Ended(None) | HealthStanding::Idle(_) | HealthStanding::Running { .. })
+                matches!(other, HealthStatus::Ended(None) | HealthStatus::Idle(_) | HealthStatus::Running { .. })
             }
         }
     }
@@ -373,15 +373,15 @@ impl IdleReason {
     }
 }
 
-impl StandingLog {
+impl StatusLog {
     pub fn of(only: CheckTarget) -> Self {
-        StandingLog { only: Some(only), ..StandingLog::default() }
+        StatusLog { only: Some(only), ..StatusLog::default() }
     }
 
     /// At a snapshot, this also repeats a standing that has not changed, because a ledger may lack the time before it.
     pub fn note(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let is_snapshot = matches!(cluster.occasion, Occasion::Snapshot | Occasion::Restore);
-        let (object, standing, timeline) = match target {
+        let (object, status, timeline) = match target {
             _ if self.only.as_ref().is_some_and(|only| only != target) => return,
             CheckTarget::Job(key) => {
                 (Subject::Job(key.clone()), derive::of_job(key, cluster), Some(&cluster.health.job(key).timeline))
@@ -397,19 +397,19 @@ impl StandingLog {
         if !exists && earlier.is_none() && !is_snapshot {
             return;
         }
-        let standing =
-            earlier.iter().fold(standing, |own, (earlier, _)| own.after(earlier, !(is_snapshot && self.is_after_gap)));
-        let has_changed = earlier.is_none_or(|earlier| (&earlier.0, earlier.1) != (&standing, availability));
+        let status =
+            earlier.iter().fold(status, |own, (earlier, _)| own.after(earlier, !(is_snapshot && self.is_after_gap)));
+        let has_changed = earlier.is_none_or(|earlier| (&earlier.0, earlier.1) != (&status, availability));
         if is_snapshot || has_changed || corrected.is_some() {
             if self.only.is_some() {
                 self.changes.clear();
             }
             let at = cluster.now;
-            let standing = standing.clone();
+            let status = status.clone();
             let correction = corrected.unwrap_or_default();
-            self.changes.push(StandingChange { at, object, standing, availability, correction });
+            self.changes.push(StatusChange { at, object, status, availability, correction });
         }
-        self.latest.extend(exists.then(|| (target.clone(), (standing, availability))));
+        self.latest.extend(exists.then(|| (target.clone(), (status, availability))));
     }
 
     /// The jobs and nodes that the record or this log knows, and that the state of a snapshot lacks.

@@ -4,7 +4,7 @@
 
 use foldhash::HashMap;
 
-use super::{HealthStanding, IdleAct, IdleReason, derive};
+use super::{HealthStatus, IdleAct, IdleReason, derive};
 use crate::cluster::acts::operations::StopMethod;
 use crate::cluster::acts::parent_by_name;
 use crate::cluster::health::Mark;
@@ -51,8 +51,8 @@ impl StopLog {
     }
 
     /// The stops of single runs do not count.
-    pub fn note_idle(&mut self, job: &JobKey, standing: HealthStanding) {
-        let (HealthStanding::Idle(idle), None) = (standing, parent_by_name(job)) else { return };
+    pub fn note_idle(&mut self, job: &JobKey, status: HealthStatus) {
+        let (HealthStatus::Idle(idle), None) = (status, parent_by_name(job)) else { return };
         let method = match idle.reason {
             IdleReason::Stopped => StopMethod::Stopped,
             IdleReason::Purged => StopMethod::Purged,

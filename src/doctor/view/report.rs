@@ -23,7 +23,7 @@ use crate::doctor::problems::operations::complete_operations;
 use crate::doctor::problems::output::RolledBackOutput;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::wrong_count;
-use crate::doctor::standing::stops::JobStop;
+use crate::doctor::status::stops::JobStop;
 use crate::doctor::types::terms::ProblemObject;
 use crate::evidence::EvidenceError;
 use crate::evidence::coverage::PartialSource;

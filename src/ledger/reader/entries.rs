@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::LedgerFile;
-use crate::cluster::acts::{Act, ActStanding, Action};
+use crate::cluster::acts::{Act, ActValidity, Action};
 use crate::cluster::words::Event;
 use crate::error::Error;
 use crate::ledger::LedgerError;
@@ -70,7 +70,7 @@ impl LedgerFile {
         let moment = Some(LogMoment::At(at.0));
         let span = self.event_span(&Range { since: moment, until: moment }, ())?;
         self.acts(&Wanted { all: true, ..Wanted::default() }, &span, &mut |page| {
-            let is_own = |act: &Act| act.at.index == at && act.standing <= ActStanding::Unproven;
+            let is_own = |act: &Act| act.at.index == at && act.validity <= ActValidity::Unproven;
             acts.extend(page.into_iter().filter(|act| is_own(act) && !matches!(act.action, Action::Summary(..))));
             Ok(())
         })?;
@@ -80,7 +80,7 @@ impl LedgerFile {
     /// `None` if the ledger lacks it. `acts` are those at its index.
     #[doc(hidden)]
     pub fn entry(&self, index: Index, acts: &[Act]) -> Result<Option<StoredEntry>, LedgerError> {
-        let events: Vec<_> = acts.iter().filter(|act| act.standing <= ActStanding::Unproven).map(Event::from).collect();
+        let events: Vec<_> = acts.iter().filter(|act| act.validity <= ActValidity::Unproven).map(Event::from).collect();
         let Event { by, accessor, .. } = events.first().cloned().unwrap_or_default();
         self.read(|conn| {
             let moves = "SELECT namespace, parent, child, coalesce(old_status, ''), new_status, pending, running, dead

@@ -9,7 +9,7 @@ use super::problems::problem_at;
 use super::{LedgerFile, LedgerSpan};
 use crate::cluster::acts::object::ObjectKind;
 use crate::cluster::acts::released::ReleasedEvent;
-use crate::cluster::acts::{Act, ActStanding, Action, Scope, Stamp, Subject, Target, TargetKind, senders::Sender};
+use crate::cluster::acts::{Act, ActValidity, Action, Scope, Stamp, Subject, Target, TargetKind, senders::Sender};
 use crate::cluster::words::{Event, kind};
 use crate::error::Error;
 use crate::fsm::id::Id;
@@ -108,10 +108,10 @@ impl LedgerFile {
         let others = others.chain(silences).map(|act| PlacedAct { place: act.at.index, act });
         more.splice(0..0, others.filter(|other| (from..=to).contains(&other.place)));
         self.each_page(subject, wanted.scope(), from..=to, more, &mut |mut page| {
-            page.retain(|act| act.standing != ActStanding::Current || !summaries.stand_for(act));
-            for act in page.iter_mut().filter(|act| act.standing == ActStanding::Current && !act.is_gap()) {
+            page.retain(|act| act.validity != ActValidity::Current || !summaries.stand_for(act));
+            for act in page.iter_mut().filter(|act| act.validity == ActValidity::Current && !act.is_gap()) {
                 if unproven.contains(act.at.index) {
-                    act.standing = ActStanding::Unproven;
+                    act.validity = ActValidity::Unproven;
                 }
             }
             take(page)

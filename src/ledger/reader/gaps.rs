@@ -115,17 +115,17 @@ fn end_evidence(
     seen_through: Index,
 ) -> Sqlite<EndEvidence> {
     let snapshot = int(gap.snapshot.index.0);
-    let mut standing = None;
+    let mut status = None;
     let mut unchanged_until = gap.snapshot;
     if let Some(object) = health_object(problem) {
-        standing = health::recorded(conn, &object, snapshot)?;
+        status = health::recorded(conn, &object, snapshot)?;
         let last = health::next_change(conn, &object, gap.snapshot.index, seen_through)?.unwrap_or(seen_through);
         unchanged_until = gap.snapshot.max_by_entry(mark(conn, last)?);
     }
     let before = job_at(conn, problem, gap.last_known.index)?;
     let after = job_at(conn, problem, gap.snapshot.index)?;
     Ok(EndEvidence {
-        standing,
+        status,
         unchanged_until,
         is_long_running: before.is_some_and(|job| job.is_long_running),
         has_new_version: before.zip(after).is_some_and(|(before, after)| before.version != after.version),

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 
 use super::LedgerFile;
 use crate::cluster::acts::Subject;
-use crate::doctor::{HealthStanding, IdleReason};
+use crate::doctor::{HealthStatus, IdleReason};
 use crate::error::Error;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
@@ -34,21 +34,21 @@ impl<'s> HealthObject<'s> {
 
 struct HealthRow {
     idx: i64,
-    standing: HealthStanding,
+    status: HealthStatus,
 }
 
 impl LedgerFile {
     /// `None` if the subject had no standing by that entry.
-    pub(crate) fn standing(&self, subject: &Subject, at: Index) -> Result<Option<HealthStanding>, Error> {
+    pub(crate) fn status(&self, subject: &Subject, at: Index) -> Result<Option<HealthStatus>, Error> {
         let Some(object) = HealthObject::of(subject) else { return Ok(None) };
         let unrecorded = self.read(|conn| Ok(Unrecorded::Health.through(conn)?))?;
         let recorded =
             if unrecorded >= Some(at) { None } else { self.read(|conn| Ok(recorded(conn, &object, int(at.0))?))? };
-        let Some(through) = unrecorded.filter(|_| recorded.as_ref().is_none_or(HealthStanding::is_idle)) else {
+        let Some(through) = unrecorded.filter(|_| recorded.as_ref().is_none_or(HealthStatus::is_idle)) else {
             return Ok(recorded);
         };
         // Only the acts show who stopped a job before the ledger had this table.
-        Ok(match (recorded, self.standing_by_acts(subject, through.min(at))?) {
+        Ok(match (recorded, self.status_by_acts(subject, through.min(at))?) {
             (Some(recorded), Some(earlier)) => Some(recorded.after(&earlier, false)),
             (None, earlier) => earlier.filter(|earlier| through >= at || earlier.is_idle()),
             (recorded, None) => recorded,
@@ -57,7 +57,7 @@ impl LedgerFile {
 }
 
 /// A run that began from a snapshot knows less of the past than the rows before its own, so those are added to its last.
-pub(super) fn recorded(conn: &Connection, object: &HealthObject<'_>, at: i64) -> Sqlite<Option<HealthStanding>> {
+pub(super) fn recorded(conn: &Connection, object: &HealthObject<'_>, at: i64) -> Sqlite<Option<HealthStatus>> {
     let has_gap = |after: i64, through: i64| {
         conn.has("SELECT 1 FROM snapshot WHERE role IN ('gap', 'restored') AND idx > ? AND idx <= ?", [after, through])
     };
@@ -65,22 +65,22 @@ pub(super) fn recorded(conn: &Connection, object: &HealthObject<'_>, at: i64) ->
                 ORDER BY idx DESC, id DESC";
     let mut statement = conn.prepare(sql)?;
     let mut rows = statement.query_map(params![at, object.id, object.namespace, object.kind], health_row)?;
-    let Some(HealthRow { mut idx, mut standing }) = rows.next().transpose()? else { return Ok(None) };
+    let Some(HealthRow { mut idx, mut status }) = rows.next().transpose()? else { return Ok(None) };
     // Every object that exists after a gap has a row there.
     if has_gap(idx, at)? {
-        return Ok(Some(HealthStanding::idle(IdleReason::Gone, None).after(&standing, true)));
+        return Ok(Some(HealthStatus::idle(IdleReason::Gone, None).after(&status, true)));
     }
-    while standing.may_continue()
-        && let Some(earlier) = rows.next().transpose()?.filter(|earlier| earlier.standing.name() == standing.name())
+    while status.may_continue()
+        && let Some(earlier) = rows.next().transpose()?.filter(|earlier| earlier.status.name() == status.name())
     {
         let is_unbroken = !has_gap(earlier.idx, idx)?;
-        standing = standing.after(&earlier.standing, is_unbroken);
+        status = status.after(&earlier.status, is_unbroken);
         idx = earlier.idx;
         if !is_unbroken {
             break;
         }
     }
-    Ok(Some(standing))
+    Ok(Some(status))
 }
 
 /// Returns the first entry after `after`, and up to `through`, at which the object's standing may have changed.
@@ -96,7 +96,7 @@ pub(super) fn next_change(
 }
 
 fn health_row(row: &Row<'_>) -> Sqlite<HealthRow> {
-    Ok(HealthRow { idx: row.get(0)?, standing: json_at(row, 1)? })
+    Ok(HealthRow { idx: row.get(0)?, status: json_at(row, 1)? })
 }
 
 pub(super) fn json_at<T: DeserializeOwned>(row: &Row<'_>, column: usize) -> Sqlite<T> {

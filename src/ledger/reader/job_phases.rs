@@ -14,7 +14,7 @@ use super::period::RecordedPeriod;
 use crate::cluster::acts::Act;
 use crate::cluster::health::runs::RunOutcome;
 use crate::cluster::health::timeline::{Capacity, ServiceState, StateSince, Supply};
-use crate::doctor::{HealthStanding, IdleReason, Mark, StateGap};
+use crate::doctor::{HealthStatus, IdleReason, Mark, StateGap};
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
 use crate::ledger::{LedgerError, act_row};
 use crate::types::{Index, JobKey};
@@ -76,7 +76,7 @@ impl LedgerFile {
                     take(CourseStep::Correction { job: job_at(row, 2)?, states: json_at(row, 9)? });
                 }
                 if row.get_ref(4)?.as_str()? == "working"
-                    && let Some(exist) = json_at::<HealthStanding>(row, 7)?.has_checks()
+                    && let Some(exist) = json_at::<HealthStatus>(row, 7)?.has_checks()
                 {
                     take(CourseStep::Checks { job: job_at(row, 2)?, since: index, exist });
                 }
@@ -172,26 +172,26 @@ fn phase(row: &Row<'_>, at: Mark) -> Sqlite<JobPhase> {
     })
 }
 
-fn phase_at_rest(standing: HealthStanding, at: Mark) -> JobPhase {
-    match standing {
-        HealthStanding::Idle(idle) => match idle.reason {
+fn phase_at_rest(status: HealthStatus, at: Mark) -> JobPhase {
+    match status {
+        HealthStatus::Idle(idle) => match idle.reason {
             IdleReason::WithoutNodes => JobPhase::WithoutNodes,
             IdleReason::Collected | IdleReason::Gone => JobPhase::Gone,
             _ => JobPhase::Stopped,
         },
-        HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobPhase::Succeeded(end.at),
+        HealthStatus::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobPhase::Succeeded(end.at),
         // The facts date a failed run by its first failure, which is all that a snapshot shows of its end.
-        HealthStanding::Ended(Some(end)) => JobPhase::Failed(if at.or_earlier { end.at } else { at }),
+        HealthStatus::Ended(Some(end)) => JobPhase::Failed(if at.or_earlier { end.at } else { at }),
         _ => JobPhase::Ended,
     }
 }
 
-fn supply_of(standing: HealthStanding) -> Option<Supply> {
-    match standing {
-        HealthStanding::Deploying { supply, .. }
-        | HealthStanding::Degraded { supply, .. }
-        | HealthStanding::Starting(supply)
-        | HealthStanding::BetweenRuns(supply) => supply,
+fn supply_of(status: HealthStatus) -> Option<Supply> {
+    match status {
+        HealthStatus::Deploying { supply, .. }
+        | HealthStatus::Degraded { supply, .. }
+        | HealthStatus::Starting(supply)
+        | HealthStatus::BetweenRuns(supply) => supply,
         _ => None,
     }
 }

@@ -13,7 +13,7 @@ mod operations;
 pub(super) mod period;
 pub(super) mod problems;
 mod specs;
-mod standing;
+mod validity;
 mod stops;
 mod summaries;
 mod times;

@@ -7,15 +7,15 @@ use std::collections::HashMap;
 use super::LedgerFile;
 use crate::cluster::acts::job_changes::JobChange;
 use crate::cluster::acts::senders::Sender;
-use crate::cluster::acts::{Act, ActStanding, Action, Effect, JobAction, JobEdit, NodeAction, Subject, VersionSource};
-use crate::doctor::{HealthStanding, IdleAct, IdleReason, Mark};
+use crate::cluster::acts::{Act, ActValidity, Action, Effect, JobAction, JobEdit, NodeAction, Subject, VersionSource};
+use crate::doctor::{HealthStatus, IdleAct, IdleReason, Mark};
 use crate::error::Error;
 use crate::query::history::Wanted;
 use crate::replay::range::{LogMoment, Range};
 use crate::types::{Index, JobKey};
 
 impl LedgerFile {
-    pub(super) fn standing_by_acts(&self, subject: &Subject, at: Index) -> Result<Option<HealthStanding>, Error> {
+    pub(super) fn status_by_acts(&self, subject: &Subject, at: Index) -> Result<Option<HealthStatus>, Error> {
         let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };
         let span = self.event_span(&Range { since: None, until: Some(LogMoment::AtMost(at.0)) }, ())?;
         let mut acts = Vec::new();
@@ -23,7 +23,7 @@ impl LedgerFile {
             acts.extend(page.into_iter().filter(|act| wanted.takes_act(act)));
             Ok(())
         })?;
-        acts.retain(|act| act.effect != Effect::Nothing && act.standing <= ActStanding::Unproven);
+        acts.retain(|act| act.effect != Effect::Nothing && act.validity <= ActValidity::Unproven);
         let (idle, start) = match subject {
             Subject::Job(job) => job_course(job, &acts),
             _ => (
@@ -33,7 +33,7 @@ impl LedgerFile {
         };
         let examined = self.first_examined()?;
         let since = start.map(mark).filter(|start| start.index > examined.index).unwrap_or(examined.at_the_latest());
-        Ok(idle.or((!acts.is_empty()).then_some(HealthStanding::Unrecorded { since })))
+        Ok(idle.or((!acts.is_empty()).then_some(HealthStatus::Unrecorded { since })))
     }
 }
 
@@ -43,8 +43,8 @@ fn mark(act: &Act) -> Mark {
 
 /// Returns the job's standing if it runs nothing, and otherwise the act that last started it. The acts show that every
 /// count is 0 only if they include the registration.
-fn job_course<'a>(job: &JobKey, acts: &'a [Act]) -> (Option<HealthStanding>, Option<&'a Act>) {
-    let mut idle = None::<HealthStanding>;
+fn job_course<'a>(job: &JobKey, acts: &'a [Act]) -> (Option<HealthStatus>, Option<&'a Act>) {
+    let mut idle = None::<HealthStatus>;
     let mut start = None;
     let mut counts = None;
     for act in acts {
@@ -80,7 +80,7 @@ fn job_course<'a>(job: &JobKey, acts: &'a [Act]) -> (Option<HealthStanding>, Opt
             _ => continue,
         };
         let by = Some(&act.sender).filter(|sender| !matches!(sender, Sender::Unnamed | Sender::Server));
-        let own = HealthStanding::idle(reason, Some(IdleAct { at: mark(act), by: by.map(ToString::to_string) }));
+        let own = HealthStatus::idle(reason, Some(IdleAct { at: mark(act), by: by.map(ToString::to_string) }));
         idle = Some(idle.iter().fold(own, |own, earlier| own.after(earlier, true)));
     }
     (idle, start)

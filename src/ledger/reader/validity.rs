@@ -6,7 +6,7 @@ use rusqlite::{Connection, Result as Sqlite};
 
 use super::events::PlacedAct;
 use super::{LedgerFile, LedgerSpan};
-use crate::cluster::acts::ActStanding;
+use crate::cluster::acts::ActValidity;
 use crate::ledger::LedgerError;
 use crate::ledger::ranges::EntryRanges;
 use crate::ledger::sql::{CachedQueries, index, indexes, int};
@@ -81,7 +81,7 @@ impl LedgerFile {
             let wanted = by_time.among(times, Index(1), after, ()).ok().flatten();
             rows.retain(|row| wanted.is_some_and(|(first, last)| (first..=last).contains(&row.act.at.index)));
             for mut row in rows {
-                row.act.standing = if is_restore { ActStanding::Undone } else { ActStanding::Replaced };
+                row.act.validity = if is_restore { ActValidity::Undone } else { ActValidity::Replaced };
                 acts.push(PlacedAct { place, act: row.act });
             }
         }

@@ -233,7 +233,7 @@ impl<'b> Recorder<'b> {
         self.writer.write_acts_ahead(&mut self.history.acts);
         let mut revisions = self.doctor.take_revisions();
         revisions.append(&mut self.count_revisions.borrow_mut());
-        self.writer.write_observations(revisions, self.doctor.take_standings());
+        self.writer.write_observations(revisions, self.doctor.take_statuses());
     }
 
     /// Gives the writer the job restarts and shortfalls that have become final, and returns the others.

@@ -7,7 +7,7 @@ use super::sources::{self, SourceWriter};
 use super::tokens::TokenWriter;
 use super::undone::RebuildWriter;
 use crate::cluster::acts::senders::Sender;
-use crate::cluster::acts::{Act, ActStanding, Action, ClusterAction};
+use crate::cluster::acts::{Act, ActValidity, Action, ClusterAction};
 use crate::cluster::words::{Event, kind};
 use crate::ledger::act_row::{self, ActTable, VerbFacts};
 use crate::ledger::sql::{CachedQueries, indexes, stored};
@@ -23,7 +23,7 @@ impl ActWriter<'_> {
     pub fn merge(&self, mut acts: Vec<Act>) -> Sqlite<()> {
         // Readers work out the standing, which a later copy can change.
         for act in &mut acts {
-            act.standing = ActStanding::Current;
+            act.validity = ActValidity::Current;
         }
         acts.chunk_by(|a, b| a.at.index == b.at.index).try_for_each(|acts| self.write_acts_at(acts))
     }

@@ -4,21 +4,21 @@ use rusqlite::{Connection, Result as Sqlite, params};
 use serde::Serialize;
 
 use super::run::Run;
-use crate::doctor::StandingChange;
+use crate::doctor::StatusChange;
 use crate::ledger::reader::health::HealthObject;
 use crate::ledger::sql::{CachedQueries, indexes, stored, time_text};
 use crate::types::Index;
 
 /// Replaces the rows from the entry `first` to the run's end.
-pub(super) fn replace(run: &Run<'_>, first: Index, changes: &[StandingChange]) -> Sqlite<()> {
+pub(super) fn replace(run: &Run<'_>, first: Index, changes: &[StatusChange]) -> Sqlite<()> {
     if !run.ranges.is_past_ledger(first) {
         run.conn().run("DELETE FROM health WHERE idx BETWEEN ? AND ?", indexes([first, run.ranges.end]))?;
     }
     changes.iter().try_for_each(|change| insert(run.conn(), change))
 }
 
-fn insert(conn: &Connection, change: &StandingChange) -> Sqlite<()> {
-    let StandingChange { at, object, standing, availability, correction } = change;
+fn insert(conn: &Connection, change: &StatusChange) -> Sqlite<()> {
+    let StatusChange { at, object, status, availability, correction } = change;
     let Some(HealthObject { kind, namespace, id }) = HealthObject::of(object) else { return Ok(()) };
     let correction = (!correction.is_empty()).then(|| json(correction)).transpose()?;
     let capacity = availability.map(|job| job.capacity);
@@ -31,10 +31,10 @@ fn insert(conn: &Connection, change: &StandingChange) -> Sqlite<()> {
         kind,
         namespace,
         id,
-        standing.name(),
+        status.name(),
         capacity.map(|capacity| capacity.working),
         capacity.map(|capacity| capacity.wanted),
-        json(standing)?,
+        json(status)?,
         capacity.map(|capacity| capacity.unknown),
         availability.map(|job| job.state.name()),
         correction,

@@ -54,7 +54,7 @@ use super::{Durability, FindingBatch, Ledger, LedgerError, LedgerProblem, Ledger
 use crate::audit::Audited;
 use crate::cluster::acts::Act;
 use crate::cluster::words::Event;
-use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StandingChange};
+use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StatusChange};
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::excerpt::Excerpt;
 use crate::query::history::SummedUp;
@@ -261,7 +261,7 @@ impl<'b> LedgerWriter<'b> {
     }
 
     /// Takes what the doctor has noted since the last call, at any point of the replay.
-    pub(crate) fn write_observations(&mut self, revisions: Vec<ProblemRevision>, health: Vec<StandingChange>) {
+    pub(crate) fn write_observations(&mut self, revisions: Vec<ProblemRevision>, health: Vec<StatusChange>) {
         self.attempt(|writer| Ok(writer.problems.write_observations(&writer.run, revisions, health)?));
     }
 

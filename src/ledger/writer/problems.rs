@@ -15,7 +15,7 @@ use rusqlite::Result as Sqlite;
 use super::health;
 use super::problem_rows::outlasts;
 use super::run::Run;
-use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StandingChange};
+use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StatusChange};
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::reader::problems::problem_at;
 use crate::ledger::revisions;
@@ -33,7 +33,7 @@ pub(super) struct ProblemWriter {
     saved: Option<SavedProblems>,
     ended: EndedProblems,
     revisions: PendingRows<ProblemRevision>,
-    health: PendingRows<StandingChange>,
+    health: PendingRows<StatusChange>,
 }
 
 /// What the last commit saved.
@@ -131,7 +131,7 @@ impl ProblemWriter {
         &mut self,
         run: &Run<'_>,
         revisions: Vec<ProblemRevision>,
-        health: Vec<StandingChange>,
+        health: Vec<StatusChange>,
     ) -> Sqlite<()> {
         self.revisions.rows.extend(revisions);
         self.health.rows.extend(health);

@@ -245,7 +245,7 @@ fn repeats(act: &Act, last: &Act) -> bool {
         }
         (action, last) => action == last,
     };
-    is_same && (&act.sender, act.effect, act.standing) == (&last.sender, last.effect, last.standing)
+    is_same && (&act.sender, act.effect, act.validity) == (&last.sender, last.effect, last.validity)
 }
 
 fn is_answer(act: &Act) -> bool {

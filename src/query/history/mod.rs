@@ -39,7 +39,7 @@ pub use crate::cluster::acts::object::ClusterObject;
 #[doc(hidden)]
 pub use crate::cluster::acts::revealed_values::SecretValues;
 #[doc(hidden)]
-pub use crate::cluster::acts::{Act, ActStanding};
+pub use crate::cluster::acts::{Act, ActValidity};
 pub use crate::cluster::words::Event;
 #[doc(hidden)]
 pub use collect::ActHistory;

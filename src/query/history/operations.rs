@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use crate::cluster::acts::operations::{Operation, OperationFinder, OperationKind};
 use crate::cluster::acts::senders::{Namesakes, Sender};
-use crate::cluster::acts::{Act, ActStanding, Action, NodeAction};
+use crate::cluster::acts::{Act, ActValidity, Action, NodeAction};
 use crate::cluster::words::Event;
 use crate::replay::clock::EntryTime;
 use crate::types::Index;
@@ -37,7 +37,7 @@ impl OperationList {
     /// The operation that the act is part of. The other acts of its entry, such as its effects, are not.
     pub(crate) fn of(&self, act: &Act) -> Option<&Operation> {
         let is_request = matches!(act.action, Action::Job(..) | Action::Node(..)) && act.sender != Sender::Server;
-        self.of_entry(act.index()).filter(|_| is_request && act.standing <= ActStanding::Unproven)
+        self.of_entry(act.index()).filter(|_| is_request && act.validity <= ActValidity::Unproven)
     }
 
     /// The index of the first act of the operation that the act is part of.
@@ -54,7 +54,7 @@ impl OperationList {
     /// unproven, or that a lost node is back.
     pub fn stands_for(&self, act: &Act) -> bool {
         let is_return = matches!(act.action, Action::Node(_, NodeAction::Rejoined { is_back: true, .. }));
-        act.standing == ActStanding::Current && !is_return && self.of(act).is_some()
+        act.validity == ActValidity::Current && !is_return && self.of(act).is_some()
     }
 
     /// One line for each operation that overlaps the entries, in order of index.

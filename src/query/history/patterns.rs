@@ -29,7 +29,7 @@ impl<'a> ActPatterns<'a> {
             let mut action = act.action.clone();
             blank(&mut action);
             // Actions have no `Hash`, but their debug form has every field.
-            hash_of(format!("{:?}", (action, &act.sender, act.effect, act.standing)))
+            hash_of(format!("{:?}", (action, &act.sender, act.effect, act.validity)))
         })
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::cluster::acts::trouble::Trouble;
 use crate::cluster::acts::{
-    Act, ActStanding, Action, AllocAction, DeploymentAction, EvalAction, JobAction, NodeAction, NodeLoss, RunEnding,
+    Act, ActValidity, Action, AllocAction, DeploymentAction, EvalAction, JobAction, NodeAction, NodeLoss, RunEnding,
     TaskRestart, job_name, parent_by_name,
 };
 use crate::cluster::model::statuses::{DeploymentStatus, EvalStatus, NodeStatus};
@@ -68,7 +68,7 @@ impl FailureList {
 
 impl ReportedFailure {
     pub fn of(act: &Act) -> Option<Self> {
-        if !act.effect.has_entry() || act.standing > ActStanding::Unproven {
+        if !act.effect.has_entry() || act.validity > ActValidity::Unproven {
             return None;
         }
         let (words, object) = match &act.action {

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use crate::cluster::acts::job_changes::JobChange;
 use crate::cluster::acts::operations::StopMethod;
 use crate::cluster::acts::{
-    Act, ActStanding, Action, ClusterAction, Effect, GroupCount, JobAction, JobEdit, JobTarget,
+    Act, ActValidity, Action, ClusterAction, Effect, GroupCount, JobAction, JobEdit, JobTarget,
 };
 use crate::doctor::Mark;
 use crate::report::postmortem::mark;
@@ -22,7 +22,7 @@ pub(super) struct StopFinder {
 impl StopFinder {
     /// The stops of single runs do not count, and the doctor finds those in the entries that were examined.
     pub fn note(&mut self, act: &Act, is_unexamined: bool) {
-        if act.standing > ActStanding::Unproven {
+        if act.validity > ActValidity::Unproven {
             return;
         }
         if act.is_gap() || matches!(act.action, Action::Cluster(ClusterAction::Restored { .. })) {
@@ -35,7 +35,7 @@ impl StopFinder {
             return;
         }
         let at = mark(act.index(), act.at.time.map(|at| at.time));
-        let is_certain = act.effect == Effect::Applied && act.standing == ActStanding::Current;
+        let is_certain = act.effect == Effect::Applied && act.validity == ActValidity::Current;
         let mut stops = self.open.remove(key).unwrap_or_default();
         for stop in &mut stops {
             stop.end = match end_after(stop, action, at) {

@@ -129,7 +129,7 @@ pub fn diagnose(
             let mut report =
                 DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, question.path);
             for job in report.jobs_with_repeats() {
-                if ledger.standing(&Subject::Job(job.clone()), last)?.is_some_and(|standing| standing.is_taken_down()) {
+                if ledger.status(&Subject::Job(job.clone()), last)?.is_some_and(|status| status.is_taken_down()) {
                     report.taken_down.insert(job);
                 }
             }
@@ -138,7 +138,7 @@ pub fn diagnose(
             }
             let paged = question.paged_object(|| Ok([ledger.jobs()?, ledger.nodes()?].concat()))?;
             let verdict = match question.subject(|name, namespace| ledger.find_job(name, namespace)).or(paged.clone()) {
-                Some(subject) => Verdict::new(subject.clone(), ledger.standing(&subject, last)?),
+                Some(subject) => Verdict::new(subject.clone(), ledger.status(&subject, last)?),
                 None => None,
             };
             let answer = question.answer(report, verdict, paged, ProblemSource::Ledger(ledger))?;

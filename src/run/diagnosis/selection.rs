@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use crate::audit::answer::selection::AuditedEvidence;
-use crate::cluster::acts::ActStanding;
+use crate::cluster::acts::ActValidity;
 use crate::doctor::{DoctorReport, Problem};
 use crate::error::Error;
 use crate::ledger::LedgerFile;
@@ -62,7 +62,7 @@ impl ProblemSource<'_> {
                 acts => acts?,
             },
         };
-        let first = acts.iter().find(|act| act.standing <= ActStanding::Unproven && !act.is_gap());
+        let first = acts.iter().find(|act| act.validity <= ActValidity::Unproven && !act.is_gap());
         Ok(first.map(|act| filter.shown_sender(&act.sender.to_string(), act.sender.accessor())))
     }
 }

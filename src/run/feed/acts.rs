@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::ids::{LineId, UsedIds};
 use super::printed::PrintedLines;
 use super::resume::ActFate;
-use crate::cluster::acts::{Act, ActStanding};
+use crate::cluster::acts::{Act, ActValidity};
 use crate::cluster::words::Event;
 use crate::query::filter::{EntryType, Filter};
 use crate::query::history::{EventId, Wanted};
@@ -21,8 +21,8 @@ pub struct FeedLine {
     id: LineId,
     #[serde(flatten)]
     pub event: Event,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    standing: Option<ActStanding>,
+    #[serde(rename = "standing", skip_serializing_if = "Option::is_none")]
+    validity: Option<ActValidity>,
     #[serde(flatten)]
     retraction: Option<Retraction>,
 }
@@ -35,7 +35,7 @@ struct Retraction {
 
 impl FeedLine {
     fn new(id: LineId, event: Event) -> Self {
-        FeedLine { id, event, standing: None, retraction: None }
+        FeedLine { id, event, validity: None, retraction: None }
     }
 
     fn retracted(self, first: Index) -> Self {
@@ -57,7 +57,7 @@ pub struct ActNews {
 struct Candidate {
     id: EventId,
     event: Event,
-    standing: ActStanding,
+    validity: ActValidity,
     is_wanted: bool,
 }
 
@@ -131,14 +131,14 @@ impl ActFeed {
         let candidates = self.resume(candidates, replay, &mut news);
         let after = self.after.map(|after| after.event);
         let resumed = candidates.iter().position(|act| Some(act.id) == after).map_or(0, |place| place + 1);
-        for (place, Candidate { id, event, standing, is_wanted }) in candidates.into_iter().enumerate() {
+        for (place, Candidate { id, event, validity, is_wanted }) in candidates.into_iter().enumerate() {
             // Also the acts that this run skips: another one can have printed them.
             let line_id = self.ids.assign(id, event.time.map(|at| at.time));
             if place < resumed || id.index < self.since || !is_wanted || self.printed.contains(&id) {
                 continue;
             }
-            let standing = Some(standing).filter(|standing| *standing != ActStanding::Current);
-            let line = FeedLine { standing, ..FeedLine::new(line_id, event) };
+            let validity = Some(validity).filter(|validity| *validity != ActValidity::Current);
+            let line = FeedLine { validity, ..FeedLine::new(line_id, event) };
             self.printed.insert(id, id.index, line.clone());
             self.printed.keep_last(RETRACTABLE);
             news.lines.push(line);
@@ -157,7 +157,7 @@ impl ActFeed {
                 || is_in_namespace
                     && self.wanted.takes_act(&act)
                     && self.filter.matches_act(&act, EntryType::Snapshot, last);
-            Candidate { id, event, standing: act.standing(), is_wanted }
+            Candidate { id, event, validity: act.validity(), is_wanted }
         };
         acts.into_iter().zip(events).zip(ids).map(candidate).collect()
     }

@@ -9,7 +9,7 @@ use raftscope::evidence::Record;
 use raftscope::fsm::state::State;
 use raftscope::query::history::senders::Namesakes;
 use raftscope::query::history::subject::Subject;
-use raftscope::query::history::{Act, ActHistory, ActStanding, Event, Folded, OperationList, Scope, Wanted, fold};
+use raftscope::query::history::{Act, ActHistory, ActValidity, Event, Folded, OperationList, Scope, Wanted, fold};
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
@@ -34,8 +34,8 @@ const BATCH: usize = 1024;
 struct Line {
     #[serde(flatten)]
     event: Event,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    standing: Option<ActStanding>,
+    #[serde(rename = "standing", skip_serializing_if = "Option::is_none")]
+    validity: Option<ActValidity>,
     /// The first entry of the operation that the act is part of.
     #[serde(skip_serializing_if = "Option::is_none")]
     operation: Option<Index>,
@@ -218,8 +218,8 @@ impl<'p> EventLines<'p> {
         let has_remarks = self.is_table() && matches!(self.wanted.subject, Some(Subject::Job(_) | Subject::Node(..)));
         for line in lines {
             let mut event = line.event();
-            let standing = line.act.standing();
-            if standing <= ActStanding::Unproven {
+            let validity = line.act.validity();
+            if validity <= ActValidity::Unproven {
                 self.print_operations(event.index, namesakes)?;
             }
             let operation = operations.id_of(&line.act);
@@ -227,7 +227,7 @@ impl<'p> EventLines<'p> {
                 let is_repeated = !self.described.insert(id);
                 event.text.extend(operations.remark(&line.act, is_repeated, namesakes));
             }
-            self.write(event, standing, operation, namesakes)?;
+            self.write(event, validity, operation, namesakes)?;
         }
         Ok(())
     }
@@ -236,7 +236,7 @@ impl<'p> EventLines<'p> {
     pub fn print_operations(&mut self, last: Index, namesakes: &Namesakes) -> Result<(), Error> {
         let Some(lines) = &mut self.operation_lines else { return Ok(()) };
         for event in lines.drain(..lines.partition_point(|line| line.index <= last)).collect::<Vec<_>>() {
-            self.write(event, ActStanding::Current, None, namesakes)?;
+            self.write(event, ActValidity::Current, None, namesakes)?;
         }
         Ok(())
     }
@@ -244,16 +244,16 @@ impl<'p> EventLines<'p> {
     fn write(
         &mut self,
         event: Event,
-        standing: ActStanding,
+        validity: ActValidity,
         operation: Option<Index>,
         namesakes: &Namesakes,
     ) -> Result<(), Error> {
         let time = event.time.map(|at| times::beside(at.time, self.shown_time.replace(at.time))).unwrap_or_default();
-        let standing = Some(standing).filter(|standing| *standing != ActStanding::Current);
+        let validity = Some(validity).filter(|validity| *validity != ActValidity::Current);
         self.lacks_sender |= event.by.is_empty();
         self.any = true;
         let sender = namesakes.distinct(&event.by, &event.accessor);
-        self.rows.row(&Line { event, standing, operation, time, sender })
+        self.rows.row(&Line { event, validity, operation, time, sender })
     }
 
     /// How far back the evidence reaches: the log of a busy server has minutes.

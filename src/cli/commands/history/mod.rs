@@ -10,7 +10,7 @@ use clap::Args;
 use raftscope::error::Error;
 use raftscope::ledger::LedgerFile;
 use raftscope::query::history::subject::{self, Haystack, Subject};
-use raftscope::query::history::{ActHistory, ActStanding, OperationList, Wanted};
+use raftscope::query::history::{ActHistory, ActValidity, OperationList, Wanted};
 use raftscope::replay::Replay;
 use raftscope::replay::range::LogMoment;
 use raftscope::rows::LogBodies;
@@ -174,7 +174,7 @@ impl HistoryCommand {
         }
         ledger.acts(&asked, &span, &mut |mut acts| {
             acts.retain(|act| {
-                !self.replay.committed_only || matches!(act.standing(), ActStanding::Current | ActStanding::Undone)
+                !self.replay.committed_only || matches!(act.validity(), ActValidity::Current | ActValidity::Undone)
             });
             lines.learn_entries(&acts, ledger)?;
             lines.print_with(acts, &operations, &namesakes)

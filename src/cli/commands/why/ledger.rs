@@ -9,7 +9,7 @@ use raftscope::error::Error;
 use raftscope::fsm::outcome::Outcome;
 use raftscope::ledger::{LedgerFile, LedgerSpan, StoredEntry};
 use raftscope::query::history::senders::Namesakes;
-use raftscope::query::history::{Act, ActStanding, Wanted};
+use raftscope::query::history::{Act, ActValidity, Wanted};
 use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::types::JobKey;
@@ -124,7 +124,7 @@ impl WhyCommand {
                 for count in broken_counts {
                     self.output.text(&count.to_string())?;
                 }
-                acts.retain(|act| act.standing() > ActStanding::Unproven);
+                acts.retain(|act| act.validity() > ActValidity::Unproven);
                 if !acts.is_empty() {
                     self.output.text("\nAn earlier history had this index too:\n")?;
                     self.print_acts(acts, ledger, namesakes)?;

@@ -32,7 +32,7 @@ pub struct Act {
     pub(crate) sender: Sender,
     pub(crate) action: Action,
     pub(crate) effect: Effect,
-    pub(crate) standing: ActStanding,
+    pub(crate) validity: ActValidity,
     /// Other things whose history includes it.
     pub(crate) related: Vec<ObjectRef>,
     /// The facts about the node, if the act is a request about a node that the evidence has.
@@ -57,7 +57,7 @@ pub enum Scope {
 /// Whether an act is part of the cluster's history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum ActStanding {
+pub enum ActValidity {
     Current,
     /// A later leader may have overwritten its entry.
     Unproven,
@@ -133,7 +133,7 @@ impl Act {
             sender,
             action,
             effect: Effect::Applied,
-            standing: ActStanding::Current,
+            validity: ActValidity::Current,
             related: Vec::new(),
             node: None,
             repeated_values: Vec::new(),
@@ -144,8 +144,8 @@ impl Act {
         self.at.index
     }
 
-    pub fn standing(&self) -> ActStanding {
-        self.standing
+    pub fn validity(&self) -> ActValidity {
+        self.validity
     }
 
     /// Empty for what has no namespace.

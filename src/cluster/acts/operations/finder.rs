@@ -13,7 +13,7 @@ use super::{Operation, OperationKind, OperationSender};
 use crate::cluster::acts::Mark;
 use crate::cluster::acts::node_facts::NodeArrival;
 use crate::cluster::acts::senders::Sender;
-use crate::cluster::acts::{Act, ActStanding, Action, ClusterAction, Effect, JobAction};
+use crate::cluster::acts::{Act, ActValidity, Action, ClusterAction, Effect, JobAction};
 use crate::types::{Index, JobKey};
 
 /// An operation is forgotten this long after its last act.
@@ -77,7 +77,7 @@ impl OperationFinder {
             self.series.clear();
             self.streams.clear();
         }
-        let is_in_history = matches!(act.standing, ActStanding::Current | ActStanding::Unproven);
+        let is_in_history = matches!(act.validity, ActValidity::Current | ActValidity::Unproven);
         if act.effect != Effect::Applied || !is_in_history || act.sender == Sender::Server {
             return None;
         }

@@ -38,7 +38,7 @@ use super::hidden_values::RecentValues;
 use super::job_secrets::JobSecretsCache;
 use super::object::ObjectId;
 use super::senders::{Sender, Senders};
-use super::{Act, ActStanding, Action, ClusterAction, Effect, Scope, Stamp};
+use super::{Act, ActValidity, Action, ClusterAction, Effect, Scope, Stamp};
 use crate::cluster::acts::revealed_values::SecretValues;
 use crate::entry::message::Message;
 use crate::entry::redact::CredentialVariables;
@@ -258,7 +258,7 @@ impl<'b> ActReader<'b> {
 
     fn push(&mut self, mut act: Act) {
         if act.effect.has_entry() && self.unproven.iter().any(|range| range.contains(&act.at.index)) {
-            act.standing = ActStanding::Unproven;
+            act.validity = ActValidity::Unproven;
         }
         match &act.action {
             Action::Object(object, action) => {

@@ -9,7 +9,7 @@ use crate::cluster::words::names::named_enum;
 
 /// Whether one allocation does its work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum AllocStanding {
+pub enum AllocAvailability {
     Working,
     NotWorking,
     Unknown,
@@ -60,12 +60,12 @@ impl GroupAllocs {
     }
 
     /// Counts one allocation as `is` that was counted as `was`.
-    pub(super) fn recount(&mut self, was: AllocStanding, is: AllocStanding) {
-        for (standing, step) in [(was, -1), (is, 1)] {
-            match standing {
-                AllocStanding::Working => self.working = (self.working + step).max(0),
-                AllocStanding::Unknown => self.unknown = (self.unknown + step).max(0),
-                AllocStanding::NotWorking => {}
+    pub(super) fn recount(&mut self, was: AllocAvailability, is: AllocAvailability) {
+        for (availability, step) in [(was, -1), (is, 1)] {
+            match availability {
+                AllocAvailability::Working => self.working = (self.working + step).max(0),
+                AllocAvailability::Unknown => self.unknown = (self.unknown + step).max(0),
+                AllocAvailability::NotWorking => {}
             }
         }
     }

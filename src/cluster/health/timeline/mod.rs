@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use super::Mark;
 use super::losses::{Loss, LossKind};
 use crate::types::Index;
-pub use counts::{AllocStanding, Capacity, GroupAllocs, ServiceState};
+pub use counts::{AllocAvailability, Capacity, GroupAllocs, ServiceState};
 use course::{Course, GroupCourse};
 pub use course::{GroupOutage, Outage, Recovery, Shortfall};
 pub use depth::{JobMeasure, OutageDepth};
@@ -64,8 +64,8 @@ pub struct Correction {
     pub from: Mark,
     /// `None` if the allocation was counted wrongly until now.
     pub until: Option<Mark>,
-    pub was: AllocStanding,
-    pub is: AllocStanding,
+    pub was: AllocAvailability,
+    pub is: AllocAvailability,
     /// Set if the job lost the allocation at `from`.
     pub loss: Option<Loss>,
 }
@@ -295,7 +295,7 @@ impl Timeline {
         }
         let first = steps.first_mut()?;
         first.loss = correction.loss.clone().or(first.loss.take());
-        first.has_run_on |= correction.was == AllocStanding::NotWorking && correction.is == AllocStanding::Unknown;
+        first.has_run_on |= correction.was == AllocAvailability::NotWorking && correction.is == AllocAvailability::Unknown;
         Some(first.at)
     }
 

@@ -1,4 +1,4 @@
-use super::AllocStanding::{NotWorking, Unknown, Working};
+use super::AllocAvailability::{NotWorking, Unknown, Working};
 use super::*;
 use crate::fsm::id::Id;
 
@@ -34,7 +34,7 @@ fn single(steps: &[(u32, i64)]) -> Timeline {
     timeline(steps.iter().map(|&(second, working)| step(second, &[[1, working, 0]])))
 }
 
-fn correction(from: u32, was: AllocStanding, is: AllocStanding) -> Correction {
+fn correction(from: u32, was: AllocAvailability, is: AllocAvailability) -> Correction {
     let loss = (was == Working).then(|| Loss { kind: LossKind::FailedChecks, object: Id::new("x") });
     Correction { group: "a".into(), from: at(from), until: None, was, is, loss }
 }

@@ -5,7 +5,7 @@ use serde::Serialize;
 use crate::cluster::health::runs::RunOutcome;
 use crate::doctor::checks::CheckId;
 use crate::doctor::problems::problem::Problem;
-use crate::doctor::standing::{HealthStanding, IdleReason, VersionTrial, WorkingChecks};
+use crate::doctor::status::{HealthStatus, IdleReason, VersionTrial, WorkingChecks};
 use crate::doctor::view::report::DoctorReport;
 
 /// The state of one job in a word, for programs such as the gate of a deploy pipeline.
@@ -27,7 +27,7 @@ pub enum JobCondition {
     Untried,
 }
 
-impl HealthStanding {
+impl HealthStatus {
     /// The condition of the job in a report that has its problems. `None` if a problem could hide in missing evidence.
     pub(super) fn condition(&self, report: &DoctorReport) -> Option<JobCondition> {
         let own = report.problems.iter().filter(|problem| problem.open && problem.is_of_job());
@@ -37,7 +37,7 @@ impl HealthStanding {
         });
         let (older, current): (Vec<_>, Vec<_>) = own.partition(|problem| self.may_repair(problem));
         Some(match (self, current.into_iter().map(Problem::is_open_error).max()) {
-            (HealthStanding::Idle(idle), has_error)
+            (HealthStatus::Idle(idle), has_error)
                 if idle.reason != IdleReason::WithoutNodes || has_error != Some(true) =>
             {
                 JobCondition::Idle
@@ -45,8 +45,8 @@ impl HealthStanding {
             (_, Some(true)) => JobCondition::Error,
             (_, Some(false)) => JobCondition::Warning,
             _ if !report.complete => return None,
-            (HealthStanding::Working(working), _) if !working.is_steady(report.at) => JobCondition::Warning,
-            (HealthStanding::Parent(_), _) if older.is_empty() => JobCondition::Healthy,
+            (HealthStatus::Working(working), _) if !working.is_steady(report.at) => JobCondition::Warning,
+            (HealthStatus::Parent(_), _) if older.is_empty() => JobCondition::Healthy,
             _ => self.condition_without_problems()?,
         })
     }
@@ -54,21 +54,21 @@ impl HealthStanding {
     /// What the job's allocations, deployments and runs show now, whatever went wrong before.
     pub(super) fn condition_without_problems(&self) -> Option<JobCondition> {
         Some(match self {
-            HealthStanding::Idle(_) => JobCondition::Idle,
-            HealthStanding::Working(working) if working.rollback.is_some() && !working.is_resubmitted => {
+            HealthStatus::Idle(_) => JobCondition::Idle,
+            HealthStatus::Working(working) if working.rollback.is_some() && !working.is_resubmitted => {
                 JobCondition::RolledBack
             }
-            HealthStanding::Working(working) if working.checks == WorkingChecks::Starting => JobCondition::Starting,
-            HealthStanding::Parent(parent) if parent.trial.is_some() => JobCondition::Untried,
-            HealthStanding::Working(_)
-            | HealthStanding::Running { .. }
-            | HealthStanding::Revived(_)
-            | HealthStanding::Parent(_) => JobCondition::Healthy,
-            HealthStanding::Deploying { .. } => JobCondition::Deploying,
-            HealthStanding::Starting(_) | HealthStanding::BetweenRuns(_) => JobCondition::Starting,
-            HealthStanding::Degraded { .. } => JobCondition::Warning,
-            HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobCondition::Finished,
-            HealthStanding::Ended(Some(_)) => JobCondition::Error,
+            HealthStatus::Working(working) if working.checks == WorkingChecks::Starting => JobCondition::Starting,
+            HealthStatus::Parent(parent) if parent.trial.is_some() => JobCondition::Untried,
+            HealthStatus::Working(_)
+            | HealthStatus::Running { .. }
+            | HealthStatus::Revived(_)
+            | HealthStatus::Parent(_) => JobCondition::Healthy,
+            HealthStatus::Deploying { .. } => JobCondition::Deploying,
+            HealthStatus::Starting(_) | HealthStatus::BetweenRuns(_) => JobCondition::Starting,
+            HealthStatus::Degraded { .. } => JobCondition::Warning,
+            HealthStatus::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobCondition::Finished,
+            HealthStatus::Ended(Some(_)) => JobCondition::Error,
             _ => return None,
         })
     }
@@ -76,12 +76,12 @@ impl HealthStanding {
     /// Whether the problem is older than a version that has yet to show whether it works.
     pub(crate) fn may_repair(&self, problem: &Problem) -> bool {
         match self {
-            &HealthStanding::Deploying { version, submitted, .. } => {
+            &HealthStatus::Deploying { version, submitted, .. } => {
                 let mut causes = problem.stages.iter().map(|stage| &stage.cause).chain([&problem.cause]).flatten();
                 causes.all(|cause| cause.version != Some(version))
                     && (problem.since.index < submitted || problem.since.or_earlier)
             }
-            HealthStanding::Parent(parent) => match (parent.trial, CheckId::named(&problem.check)) {
+            HealthStatus::Parent(parent) => match (parent.trial, CheckId::named(&problem.check)) {
                 (Some(_), Some(CheckId::RunsFailing)) => true,
                 // Only runs have allocations, and all of them are older than the version.
                 (Some(VersionTrial::NotLaunched), Some(check)) => check.info().role.is_about_allocations(),

@@ -1,11 +1,11 @@
 //! What to say of a job, a node or a volume apart from its problems.
 //!
-//! `words.rs` turns its [`HealthStanding`] into a sentence, and `condition.rs` reduces it to one word.
+//! `words.rs` turns its [`HealthStatus`] into a sentence, and `condition.rs` reduces it to one word.
 
 mod condition;
 mod words;
 
-use crate::doctor::standing::{HealthStanding, derive};
+use crate::doctor::status::{HealthStatus, derive};
 
 use jiff::Timestamp;
 
@@ -24,7 +24,7 @@ pub use condition::JobCondition;
 /// What is true of the object that somebody asked about.
 pub(crate) struct Verdict {
     subject: Subject,
-    standing: Option<HealthStanding>,
+    status: Option<HealthStatus>,
     /// A log also shows how many allocations a node has.
     allocs: Option<usize>,
     /// Set for a volume.
@@ -35,26 +35,26 @@ pub(crate) struct Verdict {
 }
 
 impl Verdict {
-    /// `standing` is `None` if the object has never been in the state. `None` if the subject has no verdict of its own.
-    pub(crate) fn new(subject: Subject, standing: Option<HealthStanding>) -> Option<Self> {
+    /// `status` is `None` if the object has never been in the state. `None` if the subject has no verdict of its own.
+    pub(crate) fn new(subject: Subject, status: Option<HealthStatus>) -> Option<Self> {
         let is_known =
-            standing.is_some() || matches!(subject, Subject::Job(_) | Subject::Node(..) | Subject::Token(..));
-        let verdict = Verdict { subject, standing, allocs: None, holders: None, facts: Vec::new(), scheduled: None };
+            status.is_some() || matches!(subject, Subject::Job(_) | Subject::Node(..) | Subject::Token(..));
+        let verdict = Verdict { subject, status, allocs: None, holders: None, facts: Vec::new(), scheduled: None };
         (is_known || !verdict.is_examined()).then_some(verdict)
     }
 
     /// Adds what only a replay knows: the holders of a volume, and the allocations of a node or a job.
     pub(crate) fn in_cluster(
         subject: Subject,
-        standing: Option<HealthStanding>,
+        status: Option<HealthStatus>,
         cluster: &ClusterView<'_>,
     ) -> Option<Self> {
         if let Subject::Object(object) = &subject
             && let holders @ Some(_) = derive::holders(object, cluster)
         {
-            return Some(Verdict { subject, standing, allocs: None, holders, facts: Vec::new(), scheduled: None });
+            return Some(Verdict { subject, status, allocs: None, holders, facts: Vec::new(), scheduled: None });
         }
-        let mut verdict = Verdict::new(subject, standing)?;
+        let mut verdict = Verdict::new(subject, status)?;
         if let Subject::Node(id, _) = &verdict.subject {
             verdict.allocs = cluster.state.known(|| cluster.allocs_on(id).count());
         } else if let Subject::Job(key) = &verdict.subject {
@@ -71,7 +71,7 @@ impl Verdict {
     /// Adds the verdict to a report that has the problems of this object alone. `has_all_problems` is false if a filter
     /// may have hidden some of them.
     pub(crate) fn add_to(&self, report: &mut DoctorReport, has_all_problems: bool) {
-        let is_idle = self.standing.as_ref().is_some_and(HealthStanding::is_idle);
+        let is_idle = self.status.as_ref().is_some_and(HealthStatus::is_idle);
         report.is_examined = self.is_examined();
         report.answer.is_about_job = matches!(self.subject, Subject::Job(_));
         if !is_idle && !has_all_problems && report.is_examined {
@@ -81,12 +81,12 @@ impl Verdict {
         self.add_facts(report);
         // An all-clear needs complete evidence.
         let is_clear = report.complete && report.problems.iter().all(|problem| !problem.open);
-        let of_job = if matches!(self.subject, Subject::Job(_)) { self.standing.as_ref() } else { None };
-        report.answer.condition = of_job.and_then(|standing| standing.condition(report));
+        let of_job = if matches!(self.subject, Subject::Job(_)) { self.status.as_ref() } else { None };
+        report.answer.condition = of_job.and_then(|status| status.condition(report));
         // Few tokens may read every table, and the job's own rows are enough to say how it stands.
-        let is_standing_known = report.complete || (report.is_live() && report.is_answered());
+        let is_status_known = report.complete || (report.is_live() && report.is_answered());
         report.answer.standing =
-            if is_standing_known { of_job.and_then(HealthStanding::condition_without_problems) } else { None };
+            if is_status_known { of_job.and_then(HealthStatus::condition_without_problems) } else { None };
         if report.answer.standing == Some(JobCondition::Healthy) {
             let stop = self.facts.iter().find(|fact| matches!(fact.kind, PlainFactKind::Stop { .. }));
             report.answer.routine_fact = stop.map(|fact| fact.text.clone());
@@ -98,7 +98,7 @@ impl Verdict {
             let since = self.healthy_since(report);
             report.answer.summary = Some(self.sentence(since, clock));
             report.answer.healthy_since =
-                if matches!(self.standing, Some(HealthStanding::Unrecorded { .. })) { None } else { since };
+                if matches!(self.status, Some(HealthStatus::Unrecorded { .. })) { None } else { since };
         }
     }
 
@@ -112,18 +112,18 @@ impl Verdict {
             report.answer.facts = news.map(|fact| fact.text.clone()).collect();
             report.answer.do_facts_answer = self.facts.iter().any(|fact| fact.kind == PlainFactKind::Wait);
         }
-        match (first, &self.standing) {
-            (Some(problem), Some(HealthStanding::Parent(parent))) => {
+        match (first, &self.status) {
+            (Some(problem), Some(HealthStatus::Parent(parent))) => {
                 report.answer.do_facts_answer |=
                     parent.revived.as_ref().is_some_and(|runs| problem.evidence.jobs.contains(&runs.example.id));
                 report.answer.facts.extend(parent.revival(report.clock()).map(|clause| capitalized(&clause) + "."));
                 report.answer.facts.extend(parent.outlook(self.scheduled, report.clock()));
             }
-            (Some(_), Some(HealthStanding::Revived(run))) => {
+            (Some(_), Some(HealthStatus::Revived(run))) => {
                 report.answer.facts.push(format!("{} {}.", run.id, words::revival(run, report.clock())));
                 report.answer.do_facts_answer = true;
             }
-            (Some(_), Some(HealthStanding::Ended(Some(end)))) => {
+            (Some(_), Some(HealthStatus::Ended(Some(end)))) => {
                 if let Some(hold) = &end.hold {
                     report.answer.facts.push(capitalized(&words::holding(hold, "the job", report.clock())) + ".");
                 }
@@ -134,11 +134,11 @@ impl Verdict {
 
     /// The end of the object's last outage or problem, if it is healthy now or an older ledger shows no problem.
     fn healthy_since(&self, report: &DoctorReport) -> Option<Mark> {
-        let since = match self.standing.as_ref()? {
-            HealthStanding::Working(working) if working.is_steady(report.at) => working.since,
-            HealthStanding::Parent(parent) if parent.has_succeeded => parent.since,
-            HealthStanding::ReadyNode { since, .. } => *since,
-            HealthStanding::Unrecorded { since } => *since,
+        let since = match self.status.as_ref()? {
+            HealthStatus::Working(working) if working.is_steady(report.at) => working.since,
+            HealthStatus::Parent(parent) if parent.has_succeeded => parent.since,
+            HealthStatus::ReadyNode { since, .. } => *since,
+            HealthStatus::Unrecorded { since } => *since,
             _ => return None,
         };
         let own = report.problems.iter().filter(|problem| match self.subject {

@@ -12,8 +12,8 @@ use crate::cluster::health::runs::{RunEnd, RunOutcome};
 use crate::cluster::health::timeline::Supply;
 use crate::cluster::words::{Tense, counted, first_few, time_span, times};
 use crate::doctor::checks::Symptom;
-use crate::doctor::standing::{
-    DisconnectedCopies, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, NoLaunch, ParentStanding, Working,
+use crate::doctor::status::{
+    DisconnectedCopies, HealthStatus, Idle, IdleAct, IdleReason, LastRestart, NoLaunch, ParentStatus, Working,
     WorkingChecks,
 };
 use crate::doctor::types::wording::{Audience, Wording};
@@ -22,11 +22,11 @@ use crate::doctor::view::incident::ViewClock;
 impl Verdict {
     /// Says how a job stands without calling it healthy, because a warning could hide in a table that was not read.
     pub(super) fn sentence_without_all_clear(&self, clock: ViewClock) -> String {
-        match (&self.subject, self.standing.as_ref()) {
-            (Subject::Job(key), Some(HealthStanding::Working(working))) if working.is_steady(clock.now) => {
+        match (&self.subject, self.status.as_ref()) {
+            (Subject::Job(key), Some(HealthStatus::Working(working))) if working.is_steady(clock.now) => {
                 format!("{} {}", job_name(key), working.words(Some(working.since), false, clock))
             }
-            (Subject::Job(key), Some(HealthStanding::Parent(parent))) => {
+            (Subject::Job(key), Some(HealthStatus::Parent(parent))) => {
                 format!("{} {}", job_name(key), parent.words(Some("has no known problem".to_owned()), clock))
             }
             _ => self.sentence(None, clock),
@@ -44,8 +44,8 @@ impl Verdict {
             }
             other => other.to_string(),
         };
-        let rest = match (&self.standing, &self.holders, &self.subject) {
-            (Some(standing), ..) => standing.words(healthy_since, self.allocs, clock),
+        let rest = match (&self.status, &self.holders, &self.subject) {
+            (Some(status), ..) => status.words(healthy_since, self.allocs, clock),
             (_, Some(holders), _) if holders.is_empty() => "is not in use".to_owned(),
             (_, Some(holders), _) => {
                 format!("is held by {}", first_few(&holders.iter().map(ToString::to_string).collect::<Vec<_>>()))
@@ -137,35 +137,35 @@ fn remarks_on(end: &RunEnd, clock: ViewClock) -> String {
     text
 }
 
-impl HealthStanding {
+impl HealthStatus {
     fn words(&self, healthy_since: Option<Mark>, allocs: Option<usize>, clock: ViewClock) -> String {
         let healthy = healthy_since.map(|since| lasting("healthy", since, clock));
         match self {
-            HealthStanding::Working(working) => working.words(healthy_since, true, clock),
-            HealthStanding::Deploying { supply, setting, .. } => {
+            HealthStatus::Working(working) => working.words(healthy_since, true, clock),
+            HealthStatus::Deploying { supply, setting, .. } => {
                 let setting = setting.as_ref().map(|setting| format!("; {}", setting.words())).unwrap_or_default();
                 with_supply("is being deployed", supply.as_ref()) + &setting
             }
-            HealthStanding::Starting(supply) => with_supply("is starting", supply.as_ref()),
-            HealthStanding::BetweenRuns(supply) => {
+            HealthStatus::Starting(supply) => with_supply("is starting", supply.as_ref()),
+            HealthStatus::BetweenRuns(supply) => {
                 with_supply("waits for the restart of a task that exited with 0", supply.as_ref())
             }
-            HealthStanding::Degraded { since, supply: None } => {
+            HealthStatus::Degraded { since, supply: None } => {
                 format!("has not completed: it was interrupted at {}, and has not run again", moment(*since, clock))
             }
-            HealthStanding::Degraded { since, supply } => {
+            HealthStatus::Degraded { since, supply } => {
                 with_supply(&format!("has lacked working allocations since {}", moment(*since, clock)), supply.as_ref())
             }
-            HealthStanding::Running { since, revived } => {
+            HealthStatus::Running { since, revived } => {
                 format!("has been running since {}, and has not finished", moment(*since, clock))
                     + &earlier_end(*revived, clock)
             }
-            HealthStanding::Revived(run) => revival(run, clock),
-            HealthStanding::NeverPlaced => "never ran: it has ended without an allocation on any node".to_owned(),
-            HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => {
+            HealthStatus::Revived(run) => revival(run, clock),
+            HealthStatus::NeverPlaced => "never ran: it has ended without an allocation on any node".to_owned(),
+            HealthStatus::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => {
                 format!("has finished: it succeeded at {}{}", moment(end.at, clock), remarks_on(end, clock))
             }
-            HealthStanding::Ended(Some(end)) => {
+            HealthStatus::Ended(Some(end)) => {
                 format!(
                     "did not complete, and has not run again: at {}, it {}{}",
                     moment(end.at, clock),
@@ -173,18 +173,18 @@ impl HealthStanding {
                     remarks_on(end, clock)
                 )
             }
-            HealthStanding::Ended(None) => "has ended, but no allocation shows whether it did its work".to_owned(),
-            HealthStanding::Parent(parent) => parent.words(healthy, clock),
-            HealthStanding::Idle(idle) => idle.words(clock),
-            HealthStanding::ReadyNode { since, is_backdated } => {
+            HealthStatus::Ended(None) => "has ended, but no allocation shows whether it did its work".to_owned(),
+            HealthStatus::Parent(parent) => parent.words(healthy, clock),
+            HealthStatus::Idle(idle) => idle.words(clock),
+            HealthStatus::ReadyNode { since, is_backdated } => {
                 let is_unexamined = *is_backdated && healthy_since == Some(*since);
                 let healthy = if is_unexamined { Some(healthy_now("ready", *since, clock)) } else { healthy };
                 let allocs = allocs.map(|count| format!(": it has {}", counted(count, "allocation")));
                 healthy.unwrap_or_default() + &allocs.unwrap_or_default()
             }
-            HealthStanding::UnreadyNode { status, is_retired: true } => format!("was drained, and is {status}"),
-            HealthStanding::UnreadyNode { status, .. } => format!("is {status}"),
-            HealthStanding::Unrecorded { since } => {
+            HealthStatus::UnreadyNode { status, is_retired: true } => format!("was drained, and is {status}"),
+            HealthStatus::UnreadyNode { status, .. } => format!("is {status}"),
+            HealthStatus::Unrecorded { since } => {
                 let since = moment(healthy_since.unwrap_or(*since), clock);
                 format!("is of unknown health, which this ledger did not record; it has had no problem since {since}")
             }
@@ -251,7 +251,7 @@ impl NoLaunch {
     }
 }
 
-impl ParentStanding {
+impl ParentStatus {
     /// Returns the clause about the runs that a restore has brought back.
     pub(super) fn revival(&self, clock: ViewClock) -> Option<String> {
         let revived = self.revived.as_ref()?;

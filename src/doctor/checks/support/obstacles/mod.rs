@@ -61,7 +61,8 @@ struct GroupObstacles {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct AbsentNode {
     name: String,
-    standing: String,
+    #[serde(rename = "standing")]
+status_word: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -203,7 +204,7 @@ fn version_at(job: &CheckedJob<'_>, evaluated: Mark) -> Origin {
 
 fn absent_nodes(fits: &[NodeFit<'_>]) -> NameList<AbsentNode> {
     let absent = fits.iter().filter(|fit| !fit.node.takes_work && fit.is_certainly_right_kind());
-    NameList::of(absent.map(|fit| AbsentNode { name: fit.node.name.clone(), standing: fit.node.standing.clone() }))
+    NameList::of(absent.map(|fit| AbsentNode { name: fit.node.name.clone(), status_word: fit.node.status_word.clone() }))
 }
 
 fn broken_storage(job: &CheckedJob<'_>, group: &str) -> Option<NeededObject> {
@@ -275,7 +276,7 @@ impl GroupObstacles {
     }
 
     fn words(&self, of_reasons: Tense, of_nodes: Tense) -> String {
-        let absent = self.absent.words(|node| format!("{} {} {}", node.name, of_nodes.is(), node.standing));
+        let absent = self.absent.words(|node| format!("{} {} {}", node.name, of_nodes.is(), node.status_word));
         let quoted = self.reasons.iter().map(|reason| reason.words(of_reasons));
         let words = match &self.compared {
             Some(compared) => compared.nodes.words(of_reasons),
