@@ -16,7 +16,7 @@ use super::thresholds::UNRELATED_FAILURES;
 use super::{HealthRecord, TrackedRequest};
 use crate::cluster::acts::tasks::{ClientMessage, TaskWait};
 use crate::cluster::acts::trouble::Trouble;
-use crate::cluster::model::TaskStage;
+use crate::cluster::model::LifecyclePhase;
 use crate::cluster::model::needs::{GroupNeeds, JobNeeds};
 use crate::cluster::model::replacements::{is_withdrawn, kept_original};
 use crate::cluster::model::settings::DEFAULT_HEALTHY_DEADLINE;
@@ -261,7 +261,7 @@ impl TrackedAlloc {
                 let needs = stored.needs(self.job);
                 let has_run_long_enough = |group: &GroupNeeds, task: &TrackedTask| {
                     let ran = task.last_start().and_then(|start| at.since(start));
-                    group.stage(&task.name) != Some(TaskStage::Main)
+                    group.lifecycle_phase(&task.name) != Some(LifecyclePhase::Main)
                         || (!task.has_failed_here && ran > Some(group.min_healthy_time))
                 };
                 let is_due_to_checks = needs.group(&row.task_group).is_some_and(|group| {

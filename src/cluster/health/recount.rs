@@ -15,7 +15,7 @@ use super::stored::StoredValues;
 use super::timeline::AllocAvailability;
 use super::{HealthRecord, Mark};
 use crate::cluster::coverage::topics::lacks_only_nodes;
-use crate::cluster::model::TaskStage;
+use crate::cluster::model::LifecyclePhase;
 use crate::cluster::model::needs::JobNeeds;
 use crate::cluster::model::replacements::kept_original;
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus, JobType};
@@ -41,8 +41,8 @@ fn phase(row: &Alloc, tracked: &TrackedAlloc, needs: impl FnOnce() -> Rc<JobNeed
         tracked.tasks.iter().filter(|task| task.pending.is_some() || task.is_stopped_by_check()).peekable();
     let is_waiting = || {
         let needs = pending.peek().map(|_| needs());
-        let stage = |task: &str| needs.as_ref()?.group(&row.task_group)?.stage(task);
-        pending.any(|task| stage(&task.name).is_some_and(TaskStage::is_essential))
+        let lifecycle_phase = |task: &str| needs.as_ref()?.group(&row.task_group)?.lifecycle_phase(task);
+        pending.any(|task| lifecycle_phase(&task.name).is_some_and(LifecyclePhase::is_essential))
     };
     match AllocPhase::of_row(row) {
         AllocPhase::Working => match tracked.check_verdict {

@@ -43,7 +43,7 @@ pub mod texts;
 
 pub use group::GroupModel;
 pub use job::JobModel;
-pub use task::{TaskModel, TaskStage};
+pub use task::{TaskModel, LifecyclePhase};
 
 #[cfg(test)]
 mod tests;

@@ -2,7 +2,7 @@
 
 use jiff::SignedDuration;
 
-use super::TaskStage;
+use super::LifecyclePhase;
 use super::checks::GroupChecks;
 use super::constraints::{Constraint, DistinctHosts, DistinctProperty, is_glob_match};
 use super::devices::DeviceNeed;
@@ -52,7 +52,7 @@ pub struct GroupNeeds {
 pub struct TaskNeeds {
     pub name: String,
     pub driver: String,
-    pub stage: TaskStage,
+    pub lifecycle_phase: LifecyclePhase,
 }
 
 #[derive(Debug)]
@@ -72,7 +72,7 @@ impl JobNeeds {
 
     /// Returns true if the allocations of a group are known to work without this task.
     pub fn works_without(&self, group: &str, task: &str) -> bool {
-        self.group(group).and_then(|group| group.stage(task)).is_some_and(|stage| !stage.is_essential())
+        self.group(group).and_then(|group| group.lifecycle_phase(task)).is_some_and(|lifecycle_phase| !lifecycle_phase.is_essential())
     }
 
     /// The time within which a check stops a task that fails it from its start. `alloc` is a name such as `web.api[0]`.
@@ -148,7 +148,7 @@ impl GroupNeeds {
         let tasks = group.tasks.iter().map(|task| TaskNeeds {
             name: task.name.to_string(),
             driver: task.driver.to_string(),
-            stage: TaskStage::of(&task.lifecycle.hook, task.lifecycle.is_sidecar),
+            lifecycle_phase: LifecyclePhase::of(&task.lifecycle.hook, task.lifecycle.is_sidecar),
         });
         let [host_volumes, csi_volumes] = [false, true].map(|is_csi| {
             let volumes =
@@ -197,8 +197,8 @@ impl GroupNeeds {
     }
 
     /// `None` for a task of another version.
-    pub fn stage(&self, task: &str) -> Option<TaskStage> {
-        self.tasks.iter().find(|own| own.name == task).map(|task| task.stage)
+    pub fn lifecycle_phase(&self, task: &str) -> Option<LifecyclePhase> {
+        self.tasks.iter().find(|own| own.name == task).map(|task| task.lifecycle_phase)
     }
 
     pub fn has_pool(&self, pool: &str) -> bool {

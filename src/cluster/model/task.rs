@@ -49,8 +49,8 @@ impl<'j> TaskModel<'j> {
         self.row["Lifecycle"]["Hook"].as_text().filter(|hook| !hook.is_empty())
     }
 
-    pub fn stage(self) -> TaskStage {
-        TaskStage::of(self.hook().unwrap_or_default(), self.is_sidecar())
+    pub fn lifecycle_phase(self) -> LifecyclePhase {
+        LifecyclePhase::of(self.hook().unwrap_or_default(), self.is_sidecar())
     }
 
     pub fn is_leader(self) -> bool {
@@ -84,7 +84,7 @@ fn mentions(value: &Row, property: &str) -> bool {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TaskStage {
+pub enum LifecyclePhase {
     /// The main tasks start when it has finished.
     Prestart,
     /// Sidecars count as main tasks.
@@ -94,19 +94,19 @@ pub enum TaskStage {
     Poststop,
 }
 
-impl TaskStage {
+impl LifecyclePhase {
     /// Reads the two fields of a `lifecycle` block.
     pub(super) fn of(hook: &str, is_sidecar: bool) -> Self {
         match hook {
-            "prestart" if !is_sidecar => TaskStage::Prestart,
-            "poststart" if !is_sidecar => TaskStage::Poststart,
-            "poststop" => TaskStage::Poststop,
-            _ => TaskStage::Main,
+            "prestart" if !is_sidecar => LifecyclePhase::Prestart,
+            "poststart" if !is_sidecar => LifecyclePhase::Poststart,
+            "poststop" => LifecyclePhase::Poststop,
+            _ => LifecyclePhase::Main,
         }
     }
 
     /// Returns true if an allocation does not work while a task of this stage waits or fails.
     pub fn is_essential(self) -> bool {
-        matches!(self, TaskStage::Prestart | TaskStage::Main)
+        matches!(self, LifecyclePhase::Prestart | LifecyclePhase::Main)
     }
 }

@@ -6,7 +6,7 @@ use super::nodes;
 use super::tracker::registrations::AbsentService;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{REPORT_DELAY, TIME_TO_DEREGISTER, TIME_TO_REGISTER};
-use crate::cluster::model::TaskStage;
+use crate::cluster::model::LifecyclePhase;
 use crate::cluster::model::settings::JobSetting;
 use crate::fsm::table::TableName;
 
@@ -100,7 +100,7 @@ impl<'e> CheckedJob<'e> {
         }
         let needs = self.needs();
         let needs = needs.group(group)?;
-        let mut main = alloc.tracked.tasks.iter().filter(|task| needs.stage(&task.name) == Some(TaskStage::Main));
+        let mut main = alloc.tracked.tasks.iter().filter(|task| needs.lifecycle_phase(&task.name) == Some(LifecyclePhase::Main));
         if main.all(|task| task.running_since.is_some()) { alloc.tracked.running_since() } else { None }
     }
 }

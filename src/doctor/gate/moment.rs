@@ -18,7 +18,7 @@ pub(crate) struct DeployMoment {
     /// The submissions and scalings whose evaluations Nomad still keeps.
     pub requests: Vec<RequestFacts>,
     pub shape: JobShape,
-    pub scheduling: SchedulingStage,
+    pub scheduling: SchedulingProgress,
     pub deployments: Vec<DeploymentFacts>,
     /// Somebody has to say whether an allocation is healthy.
     pub has_manual_health: bool,
@@ -86,7 +86,7 @@ pub(crate) enum JobShape {
 
 /// Evaluations that wait for a set time, or that are older than the current version, do not count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum SchedulingStage {
+pub(crate) enum SchedulingProgress {
     #[default]
     Done,
     Pending,
@@ -96,12 +96,12 @@ pub(crate) enum SchedulingStage {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DeploymentFacts {
     pub version: u64,
-    pub stage: DeploymentStage,
+    pub progress: DeploymentProgress,
     pub changed: Index,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DeploymentStage {
+pub(crate) enum DeploymentProgress {
     Running,
     AwaitingPromotion,
     Paused,
@@ -118,7 +118,7 @@ pub(crate) struct AllocFacts {
     pub version: u64,
     pub placed: Index,
     pub changed: Index,
-    pub stage: AllocStage,
+    pub progress: AllocProgress,
     pub checks: CheckFacts,
     /// The worst check that does not pass, unless deployments ignore it.
     pub unsound_check: Option<CheckSymptom>,
@@ -145,7 +145,7 @@ pub(crate) struct LastTaskFailure {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum AllocStage {
+pub(crate) enum AllocProgress {
     Starting,
     AwaitingTemplate,
     #[default]

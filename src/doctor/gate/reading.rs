@@ -14,7 +14,7 @@ use crate::cluster::health::runs::RunOutcome;
 use crate::cluster::health::tasks::TrackedTask;
 use crate::cluster::health::thresholds::{TIME_TO_PASS_CHECKS, UNRELATED_FAILURES};
 use crate::cluster::health::traces::Reschedule;
-use crate::cluster::model::TaskStage;
+use crate::cluster::model::LifecyclePhase;
 use crate::cluster::model::statuses::{
     ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus,
 };
@@ -131,29 +131,29 @@ fn shape(job: &CheckedJob<'_>, status: &HealthStatus) -> JobShape {
     }
 }
 
-fn scheduling(job: &CheckedJob<'_>) -> SchedulingStage {
+fn scheduling(job: &CheckedJob<'_>) -> SchedulingProgress {
     let due: Vec<_> = job
         .unfinished_evals()
         .filter(|eval| eval.indexes.create >= job.row.job_modify_index && job.cluster.delay_of(eval).is_none())
         .collect();
     match &due[..] {
-        [] => SchedulingStage::Done,
-        all if all.iter().any(|eval| eval.status() == EvalStatus::Blocked) => SchedulingStage::Blocked,
-        _ => SchedulingStage::Pending,
+        [] => SchedulingProgress::Done,
+        all if all.iter().any(|eval| eval.status() == EvalStatus::Blocked) => SchedulingProgress::Blocked,
+        _ => SchedulingProgress::Pending,
     }
 }
 
 fn deployment(row: &Deployment) -> DeploymentFacts {
-    let stage = match row.status() {
-        DeploymentStatus::Successful => DeploymentStage::Successful,
-        DeploymentStatus::Failed if rollback_target(row).is_some() => DeploymentStage::RolledBack,
-        DeploymentStatus::Failed => DeploymentStage::Failed,
-        DeploymentStatus::Cancelled => DeploymentStage::Cancelled,
-        DeploymentStatus::Paused => DeploymentStage::Paused,
-        _ if awaits_promotion(row) => DeploymentStage::AwaitingPromotion,
-        _ => DeploymentStage::Running,
+    let progress = match row.status() {
+        DeploymentStatus::Successful => DeploymentProgress::Successful,
+        DeploymentStatus::Failed if rollback_target(row).is_some() => DeploymentProgress::RolledBack,
+        DeploymentStatus::Failed => DeploymentProgress::Failed,
+        DeploymentStatus::Cancelled => DeploymentProgress::Cancelled,
+        DeploymentStatus::Paused => DeploymentProgress::Paused,
+        _ if awaits_promotion(row) => DeploymentProgress::AwaitingPromotion,
+        _ => DeploymentProgress::Running,
     };
-    DeploymentFacts { version: row.job_version, stage, changed: row.indexes.modify }
+    DeploymentFacts { version: row.job_version, progress, changed: row.indexes.modify }
 }
 
 fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
@@ -164,10 +164,10 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
         task: task.name.to_string(),
     };
     let checks = checks(job, alloc);
-    let stage = match AllocPhase::of_row(alloc.row) {
-        AllocPhase::Stopping => AllocStage::Stopping,
+    let progress = match AllocPhase::of_row(alloc.row) {
+        AllocPhase::Stopping => AllocProgress::Stopping,
         AllocPhase::Ended => stage_of_ended(job, alloc),
-        AllocPhase::Unknown => AllocStage::Gone,
+        AllocPhase::Unknown => AllocProgress::Gone,
         _ => stage_of_live(job, alloc, checks),
     };
     let collected_crashes = collected_crashes(job, alloc);
@@ -177,7 +177,7 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
         version: alloc.version(),
         placed: alloc.row.indexes.create,
         changed: alloc.row.indexes.modify,
-        stage,
+        progress,
         checks,
         unsound_check: unsound_check(job, alloc),
         failure: last_failure(alloc),
@@ -240,7 +240,7 @@ fn last_failure(alloc: CheckedAlloc<'_>) -> Option<LastTaskFailure> {
     Some(LastTaskFailure { time: last.run.latest.time?, clause })
 }
 
-fn stage_of_ended<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocStage {
+fn stage_of_ended<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocProgress {
     let row = alloc.row;
     let is_left = if job.is_on_every_node() {
         row.client_status() == ClientStatus::Failed && !row.is_server_terminal() && !job.is_replaced(alloc)
@@ -248,9 +248,9 @@ fn stage_of_ended<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocSta
         job.is_left_failed(alloc)
     };
     if !is_left {
-        return AllocStage::Gone;
+        return AllocProgress::Gone;
     }
-    if job.will_retry(alloc) { AllocStage::AwaitingReplacement } else { AllocStage::GivenUp }
+    if job.will_retry(alloc) { AllocProgress::AwaitingReplacement } else { AllocProgress::GivenUp }
 }
 
 fn exits_by_design(task: &TrackedTask) -> bool {
@@ -265,21 +265,21 @@ fn is_between_runs(task: &TrackedTask) -> bool {
     }
 }
 
-fn stage_of_live(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, checks: CheckFacts) -> AllocStage {
+fn stage_of_live(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, checks: CheckFacts) -> AllocProgress {
     let needs = job.needs();
     let tasks = &alloc.tracked.tasks;
-    let stage_of = |task: &TrackedTask| needs.group(&alloc.row.task_group)?.stage(&task.name);
+    let phase_of = |task: &TrackedTask| needs.group(&alloc.row.task_group)?.lifecycle_phase(&task.name);
     let due: Vec<_> =
-        tasks.iter().filter(|task| task.pending.is_some() && stage_of(task) != Some(TaskStage::Poststop)).collect();
+        tasks.iter().filter(|task| task.pending.is_some() && phase_of(task) != Some(LifecyclePhase::Poststop)).collect();
     let has_just_resumed = |task: &TrackedTask| {
         exits_by_design(task)
             && task.running_since.is_some_and(|start| job.cluster.now.is_within(TIME_TO_PASS_CHECKS, start))
     };
     match &due[..] {
-        all if all.iter().any(|task| task.waiting.is_some()) => AllocStage::AwaitingTemplate,
-        all if tasks.is_empty() || !all.iter().all(|task| is_between_runs(task)) => AllocStage::Starting,
-        [] if !(checks.is_unsound() && tasks.iter().any(has_just_resumed)) => AllocStage::Running,
-        _ => AllocStage::BetweenRuns,
+        all if all.iter().any(|task| task.waiting.is_some()) => AllocProgress::AwaitingTemplate,
+        all if tasks.is_empty() || !all.iter().all(|task| is_between_runs(task)) => AllocProgress::Starting,
+        [] if !(checks.is_unsound() && tasks.iter().any(has_just_resumed)) => AllocProgress::Running,
+        _ => AllocProgress::BetweenRuns,
     }
 }
 

@@ -134,7 +134,7 @@ pub(crate) enum GateFailure {
     Superseded(u64),
     Deployment {
         version: u64,
-        stage: DeploymentStage,
+        progress: DeploymentProgress,
     },
     /// The deployment failed before the file was submitted again, and Nomad does not resume it.
     NotResumed,
@@ -277,7 +277,7 @@ impl DeployView<'_> {
 
     fn has_finished(&self) -> bool {
         matches!(self.moment.shape, JobShape::SucceededBatch | JobShape::CollectedBatch)
-            && self.moment.scheduling == SchedulingStage::Done
+            && self.moment.scheduling == SchedulingProgress::Done
     }
 
     fn has_group(&self, past: &GroupPast) -> bool {
@@ -310,12 +310,12 @@ impl DeployView<'_> {
         self.moment.allocs.iter().filter(|alloc| alloc.version >= self.moment.version)
     }
 
-    fn has_alloc(&self, stage: AllocStage) -> bool {
-        self.allocs().any(|alloc| alloc.stage == stage)
+    fn has_alloc(&self, progress: AllocProgress) -> bool {
+        self.allocs().any(|alloc| alloc.progress == progress)
     }
 
     fn live_allocs(&self) -> impl Iterator<Item = &AllocFacts> {
-        self.allocs().filter(|alloc| alloc.stage.is_live())
+        self.allocs().filter(|alloc| alloc.progress.is_live())
     }
 
     fn older_allocs(&self) -> impl Iterator<Item = &AllocFacts> {
@@ -323,18 +323,18 @@ impl DeployView<'_> {
     }
 
     fn outdated_allocs(&self) -> usize {
-        self.older_allocs().filter(|alloc| alloc.stage.is_live()).count()
+        self.older_allocs().filter(|alloc| alloc.progress.is_live()).count()
     }
 
     /// Returns the stage of the last deployment of the current version.
-    fn deployment(&self) -> Option<DeploymentStage> {
+    fn deployment(&self) -> Option<DeploymentProgress> {
         let own = self.moment.deployments.iter().filter(|own| own.version == self.moment.version);
-        own.max_by_key(|own| own.changed).map(|own| own.stage)
+        own.max_by_key(|own| own.changed).map(|own| own.progress)
     }
 
     /// A deployment that has failed since the deploy is a certain failure, so this one failed before it.
     fn is_retry(&self) -> bool {
-        self.deployment().is_some_and(DeploymentStage::is_failure)
+        self.deployment().is_some_and(DeploymentProgress::is_failure)
     }
 
     /// Returns as much of a series of crashes as counts against the deploy.
@@ -348,7 +348,7 @@ impl DeployView<'_> {
     }
 
     fn note_answers(&self, answered: &mut BTreeSet<Id>) {
-        let read = self.allocs().filter(|alloc| alloc.stage == AllocStage::Running && !alloc.checks.is_unknown());
+        let read = self.allocs().filter(|alloc| alloc.progress == AllocProgress::Running && !alloc.checks.is_unknown());
         answered.extend(read.map(|alloc| alloc.id.clone()));
     }
 
@@ -382,15 +382,15 @@ impl DeployView<'_> {
     fn note_checks(&self, known: &mut BTreeMap<Id, RememberedChecks>) {
         // A check may fail while its task starts, and the deployment judges that time.
         let is_deployed =
-            self.deployment().is_none_or(|stage| stage == DeploymentStage::Successful || stage.is_failure());
+            self.deployment().is_none_or(|progress| progress == DeploymentProgress::Successful || progress.is_failure());
         for alloc in self.allocs().filter(|alloc| is_deployed || alloc.checks == CheckFacts::Fine) {
             let own =
                 known.entry(alloc.id.clone()).or_insert(RememberedChecks { facts: alloc.checks, failing_since: None });
-            match (alloc.stage, alloc.checks) {
+            match (alloc.progress, alloc.checks) {
                 (_, facts) if facts.is_unknown() && own.facts == CheckFacts::Failing => {}
                 (_, CheckFacts::Unread) if own.facts == CheckFacts::Unlisted => {}
-                (AllocStage::Running, facts) => *own = RememberedChecks { facts, failing_since: None },
-                (AllocStage::BetweenRuns, CheckFacts::Failing) => {
+                (AllocProgress::Running, facts) => *own = RememberedChecks { facts, failing_since: None },
+                (AllocProgress::BetweenRuns, CheckFacts::Failing) => {
                     let since = *own.failing_since.get_or_insert(self.moment.now);
                     if self.moment.now.duration_since(since) >= TIME_TO_PASS_CHECKS {
                         own.facts = CheckFacts::Failing;
@@ -405,16 +405,16 @@ impl DeployView<'_> {
     fn certain_failure(&self) -> Option<GateFailure> {
         let ended = self.moment.deployments.iter().filter(|own| {
             // A deployment is cancelled by a stop or by a newer version, and those decide.
-            own.changed >= self.deploy.index && self.is_judged(own.version) && own.stage.is_failure()
+            own.changed >= self.deploy.index && self.is_judged(own.version) && own.progress.is_failure()
         });
         Some(match (self.moment.shape, ended.min_by_key(|own| own.changed)) {
             (JobShape::Stopped, _) => GateFailure::Stopped,
             _ if self.moment.job_created != self.deploy.job_created => GateFailure::Replaced,
-            (_, Some(&DeploymentFacts { version, stage, .. })) => GateFailure::Deployment { version, stage },
+            (_, Some(&DeploymentFacts { version, progress, .. })) => GateFailure::Deployment { version, progress },
             (JobShape::WithoutCount, _) => GateFailure::WithoutCount,
             _ => match self.moment.versions_after(self.judged_through).next()? {
                 next if next.origin == VersionOrigin::Rollback => {
-                    GateFailure::Deployment { version: next.number - 1, stage: DeploymentStage::RolledBack }
+                    GateFailure::Deployment { version: next.number - 1, progress: DeploymentProgress::RolledBack }
                 }
                 next => GateFailure::Superseded(next.number),
             },
@@ -425,11 +425,11 @@ impl DeployView<'_> {
     fn apparent_failure(&self) -> Option<GateFailure> {
         let moment = self.moment;
         let is_given_up = |alloc: &AllocFacts| {
-            alloc.stage == AllocStage::GivenUp && (alloc.changed >= self.deploy.index || moment.lacks_allocs)
+            alloc.progress == AllocProgress::GivenUp && (alloc.changed >= self.deploy.index || moment.lacks_allocs)
         };
-        let stays_short = moment.lacks_allocs && !self.has_alloc(AllocStage::AwaitingReplacement);
+        let stays_short = moment.lacks_allocs && !self.has_alloc(AllocProgress::AwaitingReplacement);
         Some(match moment.shape {
-            _ if moment.scheduling == SchedulingStage::Pending => return None,
+            _ if moment.scheduling == SchedulingProgress::Pending => return None,
             JobShape::FailedBatch => GateFailure::Batch,
             _ if moment.groups.iter().any(|group| matches!(group.past, GroupPast::Failed(_))) => GateFailure::GivenUp,
             JobShape::SucceededBatch | JobShape::CollectedBatch => return None,
@@ -444,19 +444,19 @@ impl DeployView<'_> {
 
     /// Returns what keeps the job from working now. The reasons that say the most come first.
     fn obstacle(&self, crashes: &BTreeMap<TaskSlot, TaskCrashes>) -> Option<GateWait> {
-        let awaits_checks = |alloc: &AllocFacts| alloc.stage == AllocStage::Running && alloc.checks.is_unsound();
+        let awaits_checks = |alloc: &AllocFacts| alloc.progress == AllocProgress::Running && alloc.checks.is_unsound();
         Some(match self.deployment() {
-            _ if self.moment.scheduling == SchedulingStage::Blocked => GateWait::Room,
-            Some(DeploymentStage::Paused) => GateWait::Resumption,
-            _ if self.has_alloc(AllocStage::AwaitingTemplate) => GateWait::Template,
+            _ if self.moment.scheduling == SchedulingProgress::Blocked => GateWait::Room,
+            Some(DeploymentProgress::Paused) => GateWait::Resumption,
+            _ if self.has_alloc(AllocProgress::AwaitingTemplate) => GateWait::Template,
             _ if self.is_recovering(crashes) => GateWait::Recovery,
-            Some(DeploymentStage::AwaitingPromotion) => GateWait::Promotion,
+            Some(DeploymentProgress::AwaitingPromotion) => GateWait::Promotion,
             // The next moment will show the version that has cancelled a deployment.
-            Some(DeploymentStage::Running | DeploymentStage::Cancelled) => GateWait::Deployment,
-            _ if self.moment.scheduling == SchedulingStage::Pending => GateWait::Scheduler,
-            _ if self.has_alloc(AllocStage::AwaitingReplacement) => GateWait::Replacement,
-            _ if self.has_alloc(AllocStage::Starting) => GateWait::Start,
-            _ if self.older_allocs().any(|alloc| alloc.stage == AllocStage::Stopping) => GateWait::Stop,
+            Some(DeploymentProgress::Running | DeploymentProgress::Cancelled) => GateWait::Deployment,
+            _ if self.moment.scheduling == SchedulingProgress::Pending => GateWait::Scheduler,
+            _ if self.has_alloc(AllocProgress::AwaitingReplacement) => GateWait::Replacement,
+            _ if self.has_alloc(AllocProgress::Starting) => GateWait::Start,
+            _ if self.older_allocs().any(|alloc| alloc.progress == AllocProgress::Stopping) => GateWait::Stop,
             _ if self.allocs().any(awaits_checks) => GateWait::Checks,
             _ if self.moment.lacks_allocs => GateWait::Allocations,
             _ if self.moment.problems.iter().any(|problem| self.counts(problem)) => GateWait::EndOfProblem,
@@ -486,8 +486,8 @@ impl DeployView<'_> {
         let is_recovering = |alloc: &AllocFacts, task: &TaskFacts| {
             let Some(own) = crashes.get(&task.slot) else { return false };
             match task.running_since {
-                Some(since) if alloc.stage.is_live() => self.is_unsteady(own, since),
-                _ => matches!(alloc.stage, AllocStage::Starting | AllocStage::AwaitingReplacement),
+                Some(since) if alloc.progress.is_live() => self.is_unsteady(own, since),
+                _ => matches!(alloc.progress, AllocProgress::Starting | AllocProgress::AwaitingReplacement),
             }
         };
         self.allocs().any(|alloc| alloc.tasks.iter().any(|task| is_recovering(alloc, task)))
@@ -547,7 +547,7 @@ impl DeployView<'_> {
         let is_vouched_for = |alloc: &AllocFacts| match self.deployment() {
             _ if checks_of(alloc) == CheckFacts::Unlisted => false,
             None => alloc.was_healthy && !has_lost_deployment,
-            Some(stage) => stage == DeploymentStage::Successful,
+            Some(progress) => progress == DeploymentProgress::Successful,
         };
         let outdated_allocs = self.outdated_allocs();
         let shape = self.moment.shape;
@@ -559,7 +559,7 @@ impl DeployView<'_> {
             _ if has_lost_deployment && (outdated_allocs > 0 || self.moment.has_manual_health) => {
                 GateState::Failed(GateFailure::Deployment {
                     version: self.moment.version,
-                    stage: DeploymentStage::Failed,
+                    progress: DeploymentProgress::Failed,
                 })
             }
             _ if self.live_allocs().any(|alloc| checks_of(alloc).is_unsound()) => self.wait_for(GateWait::Checks),
@@ -587,9 +587,9 @@ impl DeployView<'_> {
     }
 }
 
-impl AllocStage {
+impl AllocProgress {
     fn is_live(self) -> bool {
-        use AllocStage::{AwaitingTemplate, BetweenRuns, Running, Starting};
+        use AllocProgress::{AwaitingTemplate, BetweenRuns, Running, Starting};
         matches!(self, Starting | AwaitingTemplate | Running | BetweenRuns)
     }
 }
@@ -605,8 +605,8 @@ impl CheckFacts {
     }
 }
 
-impl DeploymentStage {
+impl DeploymentProgress {
     fn is_failure(self) -> bool {
-        matches!(self, DeploymentStage::Failed | DeploymentStage::RolledBack)
+        matches!(self, DeploymentProgress::Failed | DeploymentProgress::RolledBack)
     }
 }

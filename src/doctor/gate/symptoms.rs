@@ -3,7 +3,7 @@
 
 use jiff::Timestamp;
 
-use super::moment::{AllocFacts, AllocStage, CheckFacts, LastTaskFailure};
+use super::moment::{AllocFacts, AllocProgress, CheckFacts, LastTaskFailure};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenSymptoms {
@@ -24,7 +24,7 @@ impl SeenSymptoms {
     /// `allocs` are those of the deploy, which was submitted at `since`.
     pub fn note(&mut self, allocs: &[&AllocFacts], since: Timestamp) {
         let failures = allocs.iter().filter_map(|alloc| {
-            let is_over = matches!(alloc.stage, AllocStage::Running | AllocStage::Gone);
+            let is_over = matches!(alloc.progress, AllocProgress::Running | AllocProgress::Gone);
             alloc.failure.clone().filter(|failure| failure.time >= since || !is_over)
         });
         self.failure = self.failure.take().into_iter().chain(failures).max_by_key(|failure| failure.time);
@@ -39,7 +39,7 @@ impl SeenSymptoms {
             self.is_still_unsound = true;
         } else if let Some(last) = &self.unsound {
             self.is_still_unsound = false;
-            let mut running = allocs.iter().filter(|alloc| alloc.stage == AllocStage::Running);
+            let mut running = allocs.iter().filter(|alloc| alloc.progress == AllocProgress::Running);
             if running
                 .any(|alloc| (alloc.id == last.id || last.is_replaced_by(alloc)) && alloc.checks == CheckFacts::Fine)
             {

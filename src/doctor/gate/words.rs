@@ -1,6 +1,6 @@
 //! Words the states of the gate.
 
-use super::moment::{CheckFacts, DeploymentStage};
+use super::moment::{CheckFacts, DeploymentProgress};
 use super::rules::{GateCaveats, GateFailure, GateState, GateStep, GateWait, LaterVersion};
 use crate::cluster::health::thresholds::GATE_WATCH;
 use crate::cluster::words::{counted, joined};
@@ -113,9 +113,9 @@ impl GateFailure {
                 "the submission is that of another job, or Nomad no longer has its version or its evaluation".to_owned()
             }
             GateFailure::Superseded(version) => format!("version {version} replaced it before it had passed"),
-            GateFailure::Deployment { version, stage } => {
-                let ending = match stage {
-                    DeploymentStage::RolledBack => "failed, and Nomad rolled it back",
+            GateFailure::Deployment { version, progress } => {
+                let ending = match progress {
+                    DeploymentProgress::RolledBack => "failed, and Nomad rolled it back",
                     _ => "failed",
                 };
                 if version == deployed {

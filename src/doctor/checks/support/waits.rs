@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::acts::short;
 use crate::cluster::acts::tasks::TaskWait;
 use crate::cluster::health::Mark;
-use crate::cluster::model::TaskStage;
+use crate::cluster::model::LifecyclePhase;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::settings::{DecidingSetting, NomadReaction};
 use crate::doctor::types::shared_error::SharedError;
@@ -48,16 +48,16 @@ impl AllocWait {
     pub fn of<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Self {
         let needs = job.needs();
         let tasks = &alloc.tracked.tasks;
-        let stage = |task: &str| needs.group(&alloc.row.task_group)?.stage(task);
+        let lifecycle_phase = |task: &str| needs.group(&alloc.row.task_group)?.lifecycle_phase(task);
         let pending =
-            || tasks.iter().filter(|task| task.pending.is_some() && stage(&task.name) != Some(TaskStage::Poststop));
+            || tasks.iter().filter(|task| task.pending.is_some() && lifecycle_phase(&task.name) != Some(LifecyclePhase::Poststop));
         let prestart =
-            tasks.iter().find(|task| task.running_since.is_some() && stage(&task.name) == Some(TaskStage::Prestart));
+            tasks.iter().find(|task| task.running_since.is_some() && lifecycle_phase(&task.name) == Some(LifecyclePhase::Prestart));
         for own in pending() {
             let task = own.name.to_string();
             match &own.pending {
                 // The task waits for the prestart task, whatever its last event was.
-                _ if prestart.is_some() && stage(&own.name) != Some(TaskStage::Prestart) => {}
+                _ if prestart.is_some() && lifecycle_phase(&own.name) != Some(LifecyclePhase::Prestart) => {}
                 Some(TaskWait::Restart { due, is_routine }) => {
                     let due = Mark::at(Index(0), *due);
                     let due = if job.is_given_up_by(due, alloc) { None } else { due.time };

@@ -1,7 +1,7 @@
 //! There is a test for each row of "What passes" in `docs/ci.md`, and for the rarer cases.
 //! The deploy is version 1, in entry 100, at second 0.
 
-use super::AllocStage::*;
+use super::AllocProgress::*;
 use super::GateState::{Failed, Passed, Unknown};
 use super::VersionOrigin::{Rollback, Scaling, Update};
 use super::*;
@@ -24,13 +24,13 @@ fn at(second: i64) -> Timestamp {
     Timestamp::from_second(1_000_000 + second).unwrap()
 }
 
-fn deployment(version: u64, stage: DeploymentStage, changed: u64) -> DeploymentFacts {
-    DeploymentFacts { version, stage, changed: Index(changed) }
+fn deployment(version: u64, progress: DeploymentProgress, changed: u64) -> DeploymentFacts {
+    DeploymentFacts { version, progress, changed: Index(changed) }
 }
 
-fn alloc(version: u64, stage: AllocStage) -> AllocFacts {
-    let tasks = vec![TaskFacts { running_since: (stage == Running).then(|| at(0)), ..TaskFacts::default() }];
-    AllocFacts { version, placed: Index(101), changed: Index(102), stage, tasks, ..AllocFacts::default() }
+fn alloc(version: u64, progress: AllocProgress) -> AllocFacts {
+    let tasks = vec![TaskFacts { running_since: (progress == Running).then(|| at(0)), ..TaskFacts::default() }];
+    AllocFacts { version, placed: Index(101), changed: Index(102), progress, tasks, ..AllocFacts::default() }
 }
 
 fn problem(topic: GateTopic, is_error: bool, since: u64) -> GateProblem {
@@ -46,7 +46,7 @@ fn crash(job: &mut DeployMoment, second: i64, lasted: i64) {
         task.crashes = Some(TaskCrashes { version: 1, count: 1, last: at(second), longest_run });
         task.interrupted = Some(at(second));
         task.running_since = Some(at(second + 5)).filter(|start| *start <= now);
-        job.allocs[0].stage = if now < at(second + 5) { Starting } else { Running };
+        job.allocs[0].progress = if now < at(second + 5) { Starting } else { Running };
     }
 }
 
@@ -59,7 +59,7 @@ fn add_version(job: &mut DeployMoment, origin: VersionOrigin) {
 }
 
 fn working_service(second: i64) -> DeployMoment {
-    let deployments = vec![deployment(1, DeploymentStage::Successful, 110)];
+    let deployments = vec![deployment(1, DeploymentProgress::Successful, 110)];
     let mut job = DeployMoment { now: at(second), job_created: Index(10), deployments, ..DeployMoment::default() };
     add_version(&mut job, Update);
     job
@@ -121,8 +121,8 @@ fn out_of_time(wait: GateWait) -> (i64, GateState) {
 #[test]
 fn a_service_waits_for_its_deployment_its_rolling_update_and_every_task() {
     let changes: [fn(&mut DeployMoment); 5] = [
-        |job| job.deployments[0].stage = DeploymentStage::Running,
-        |job| job.scheduling = SchedulingStage::Pending,
+        |job| job.deployments[0].progress = DeploymentProgress::Running,
+        |job| job.scheduling = SchedulingProgress::Pending,
         |job| job.allocs.push(alloc(1, Starting)),
         |job| job.allocs.push(alloc(1, AwaitingReplacement)),
         |job| job.allocs.push(alloc(0, Stopping)),
@@ -135,12 +135,12 @@ fn a_service_waits_for_its_deployment_its_rolling_update_and_every_task() {
 
 #[test]
 fn a_deployment_that_fails_or_is_rolled_back_fails_at_once() {
-    for stage in [DeploymentStage::Failed, DeploymentStage::RolledBack] {
+    for progress in [DeploymentProgress::Failed, DeploymentProgress::RolledBack] {
         let ended = run(|job, second| match second {
-            ..20 => job.deployments[0].stage = DeploymentStage::Running,
-            _ => job.deployments[0].stage = stage,
+            ..20 => job.deployments[0].progress = DeploymentProgress::Running,
+            _ => job.deployments[0].progress = progress,
         });
-        assert_eq!(ended, (20, Failed(GateFailure::Deployment { version: 1, stage })));
+        assert_eq!(ended, (20, Failed(GateFailure::Deployment { version: 1, progress })));
     }
     let replaced = run(|job, second| job.job_created = Index(if second < 9 { 10 } else { 200 }));
     assert_eq!(replaced, (9, Failed(GateFailure::Replaced)));
@@ -150,7 +150,7 @@ fn a_deployment_that_fails_or_is_rolled_back_fails_at_once() {
 fn the_good_file_passes_after_a_rollback() {
     let again = run(|job, _| {
         job.deployments =
-            vec![deployment(0, DeploymentStage::RolledBack, 80), deployment(1, DeploymentStage::Successful, 90)];
+            vec![deployment(0, DeploymentProgress::RolledBack, 80), deployment(1, DeploymentProgress::Successful, 90)];
         job.problems.push(problem(GateTopic::Allocations, true, 80));
     });
     assert_eq!(again, (30, PASSED));
@@ -158,7 +158,7 @@ fn the_good_file_passes_after_a_rollback() {
 
 fn retry(change: impl Fn(&mut DeployMoment, i64)) -> (i64, GateState) {
     run(|job, second| {
-        job.deployments = vec![deployment(1, DeploymentStage::Failed, 90)];
+        job.deployments = vec![deployment(1, DeploymentProgress::Failed, 90)];
         change(job, second);
     })
 }
@@ -201,7 +201,7 @@ fn a_crash_still_counts_in_a_new_allocation() {
 fn only_a_single_crash_after_two_minutes_needs_no_longer_run() {
     let with_crashes = |crashes: &[[i64; 2]]| {
         run_within(900, |job, second| {
-            job.scheduling = if second < 200 { SchedulingStage::Pending } else { SchedulingStage::Done };
+            job.scheduling = if second < 200 { SchedulingProgress::Pending } else { SchedulingProgress::Done };
             for [time, lasted] in crashes {
                 crash(job, *time, *lasted);
             }
@@ -228,7 +228,7 @@ fn a_crash_before_the_deploy_lengthens_the_watch_but_cannot_fail_it() {
 #[test]
 fn an_allocation_that_nomad_will_not_replace_fails_before_the_time_limit() {
     let during_deployment = run(|job, _| {
-        job.deployments[0].stage = DeploymentStage::Running;
+        job.deployments[0].progress = DeploymentProgress::Running;
         job.allocs.push(alloc(1, GivenUp));
     });
     assert_eq!(during_deployment, (1, Failed(GateFailure::GivenUp)));
@@ -242,15 +242,15 @@ fn an_allocation_that_nomad_will_not_replace_fails_before_the_time_limit() {
 fn what_needs_a_person_is_named_and_fails_at_the_time_limit() {
     type Change = fn(&mut DeployMoment);
     let cases: [(Change, GateWait); 4] = [
-        (|job| job.deployments[0].stage = DeploymentStage::AwaitingPromotion, GateWait::Promotion),
-        (|job| job.deployments[0].stage = DeploymentStage::Paused, GateWait::Resumption),
-        (|job| job.scheduling = SchedulingStage::Blocked, GateWait::Room),
-        (|job| job.allocs[0].stage = AwaitingTemplate, GateWait::Template),
+        (|job| job.deployments[0].progress = DeploymentProgress::AwaitingPromotion, GateWait::Promotion),
+        (|job| job.deployments[0].progress = DeploymentProgress::Paused, GateWait::Resumption),
+        (|job| job.scheduling = SchedulingProgress::Blocked, GateWait::Room),
+        (|job| job.allocs[0].progress = AwaitingTemplate, GateWait::Template),
     ];
     for (change, wait) in cases {
         assert_eq!(run_changed_at_first(change), (130, PASSED));
         let stuck = run(|job, _| {
-            job.deployments[0].stage = DeploymentStage::Running;
+            job.deployments[0].progress = DeploymentProgress::Running;
             change(job);
         });
         assert_eq!(stuck, out_of_time(wait));
@@ -315,14 +315,14 @@ fn a_check_that_fails_or_is_pending_counts_after_a_successful_deployment() {
 
 #[test]
 fn a_check_that_has_failed_since_the_deployment_counts_until_it_is_seen_to_pass() {
-    let going_silent = |stage| {
+    let going_silent = |progress| {
         run(|job, second| match second {
-            ..8 => (job.allocs[0].checks, job.deployments[0].stage) = (CheckFacts::Failing, stage),
+            ..8 => (job.allocs[0].checks, job.deployments[0].progress) = (CheckFacts::Failing, progress),
             _ => job.allocs[0].checks = CheckFacts::Unread,
         })
     };
-    assert_eq!(going_silent(DeploymentStage::Successful), out_of_time(GateWait::Checks));
-    assert!(matches!(going_silent(DeploymentStage::Running), (38, Passed(_))));
+    assert_eq!(going_silent(DeploymentProgress::Successful), out_of_time(GateWait::Checks));
+    assert!(matches!(going_silent(DeploymentProgress::Running), (38, Passed(_))));
 }
 
 #[test]
@@ -358,14 +358,14 @@ fn only_a_successful_deployment_stands_in_for_checks_that_cannot_be_read() {
 fn an_exit_by_design_does_not_begin_the_watch_again() {
     let worker = |job: &mut DeployMoment, second: i64, checks| {
         job.allocs[0].tasks[0].running_since = Some(at(second / 5 * 5));
-        (job.allocs[0].stage, job.allocs[0].checks) =
+        (job.allocs[0].progress, job.allocs[0].checks) =
             if second % 5 == 0 { (BetweenRuns, CheckFacts::Failing) } else { (Running, checks) };
     };
     assert_eq!(run(|job, second| worker(job, second, CheckFacts::Fine)), (30, PASSED));
     assert_eq!(run(|job, second| worker(job, second, CheckFacts::Failing)).0, LIMIT + 1);
-    assert_eq!(run(|job, _| job.allocs[0].stage = BetweenRuns), (30, PASSED));
+    assert_eq!(run(|job, _| job.allocs[0].progress = BetweenRuns), (30, PASSED));
     let passed_only_in_deployment = run(|job, second| match second {
-        0 => job.deployments[0].stage = DeploymentStage::Running,
+        0 => job.deployments[0].progress = DeploymentProgress::Running,
         _ => worker(job, 0, CheckFacts::Fine),
     });
     assert_eq!(passed_only_in_deployment, out_of_time(GateWait::Checks));
@@ -429,7 +429,7 @@ fn a_named_submission_outlasts_a_scaling_but_no_other_version() {
         let followed_by = |origin| {
             verdict(indexes(100, 100), |job, second| {
                 if second >= start {
-                    job.deployments[0].stage = DeploymentStage::Cancelled;
+                    job.deployments[0].progress = DeploymentProgress::Cancelled;
                     add_version(job, origin);
                 }
             })
@@ -451,7 +451,7 @@ fn a_submission_that_fits_no_version_fails() {
 #[test]
 fn a_failing_check_is_named_at_once_and_after_the_rollback_unless_it_has_passed() {
     let failing = |job: &mut DeployMoment| {
-        job.deployments[0].stage = DeploymentStage::Running;
+        job.deployments[0].progress = DeploymentProgress::Running;
         job.allocs[0].checks = CheckFacts::Failing;
         job.allocs[0].unsound_check = Some(CheckSymptom { present: "ready fails".into(), past: "ready failed".into() });
     };
@@ -578,7 +578,7 @@ fn only_a_retry_passes_after_its_failed_deployment_is_collected() {
         collect(job);
         job.allocs.push(alloc(0, Running));
     });
-    assert_eq!(half_deployed, (30, Failed(GateFailure::Deployment { version: 1, stage: DeploymentStage::Failed })));
+    assert_eq!(half_deployed, (30, Failed(GateFailure::Deployment { version: 1, progress: DeploymentProgress::Failed })));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use crate::cluster::acts::trouble::Trouble;
 use crate::cluster::health::Mark;
 use crate::cluster::model::memory::TaskMemory;
 use crate::cluster::model::statuses::{HasJobType, HasStatus, TaskStatus};
-use crate::cluster::model::{JobModel, TaskModel, TaskStage};
+use crate::cluster::model::{JobModel, TaskModel, LifecyclePhase};
 use crate::cluster::words::counted;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::types::excerpt::excerpt;
@@ -92,8 +92,8 @@ impl TaskFact {
     fn of(task: TaskModel<'_>, state: &TaskState<'_>, secrets: &JobSecrets, should_run_on: bool) -> Self {
         let course = TaskCourse::of(state, secrets);
         let is_usual = match course {
-            TaskCourse::Running => task.is_sidecar() || (should_run_on && task.stage() == TaskStage::Main),
-            TaskCourse::Pending { .. } => task.stage() == TaskStage::Poststop,
+            TaskCourse::Running => task.is_sidecar() || (should_run_on && task.lifecycle_phase() == LifecyclePhase::Main),
+            TaskCourse::Pending { .. } => task.lifecycle_phase() == LifecyclePhase::Poststop,
             TaskCourse::Succeeded => !should_run_on,
             TaskCourse::Stopped { .. } => task.is_sidecar(),
             TaskCourse::Failed(_) | TaskCourse::Ended { .. } => false,
