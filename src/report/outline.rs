@@ -183,10 +183,10 @@ fn is_serious(incident: &Incident<'_>) -> bool {
 
 /// Sorts the open problems first, and then by the share and the number of missing allocations in their headlines.
 pub(super) fn worst_first(problem: &Problem) -> impl Ord + use<> {
-    let supply = problem.links.facts.as_ref().and_then(|facts| facts.supply.as_ref());
-    let lacking = supply.map_or((0, 0), |supply| {
-        let count = supply.wanted.saturating_sub(supply.running);
-        (count.saturating_mul(100) / supply.wanted.max(1), count)
+    let working_count = problem.links.facts.as_ref().and_then(|facts| facts.working_count.as_ref());
+    let lacking = working_count.map_or((0, 0), |working_count| {
+        let count = working_count.wanted.saturating_sub(working_count.running);
+        (count.saturating_mul(100) / working_count.wanted.max(1), count)
     });
     (!problem.open, !problem.outage, problem.severity, Reverse(lacking))
 }

@@ -129,7 +129,7 @@ fn class_of(fit: &NodeFit<'_>) -> u64 {
     let mut hasher = DefaultHasher::new();
     (fit.node.is_down, fit.node.lacks_every_driver(), &fit.unknown).hash(&mut hasher);
     for unmet in &fit.unmet {
-        let capacity = unmet.has.supply.map(|supply| supply.capacity);
+        let capacity = unmet.has.amounts.map(|amounts| amounts.capacity);
         (unmet.position, unmet.has.lack, &unmet.has.values, capacity).hash(&mut hasher);
     }
     hasher.finish()

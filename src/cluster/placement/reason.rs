@@ -82,7 +82,7 @@ impl NeedReason {
             fits.into_iter().filter_map(|fit| Some((fit, &fit.find(example)?.has))).unzip();
         let lack =
             if shortcomings.iter().any(|own| own.lack == Lack::Different) { Lack::Different } else { example.has.lack };
-        let capacity = shortcomings.iter().filter_map(|own| own.supply).map(|supply| supply.capacity).max();
+        let capacity = shortcomings.iter().filter_map(|own| own.amounts).map(|amounts| amounts.capacity).max();
         let mut counts = BTreeMap::<&str, usize>::new();
         let mut unset = 0;
         for (fit, own) in nodes.iter().zip(&shortcomings) {

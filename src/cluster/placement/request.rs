@@ -57,12 +57,12 @@ pub(super) enum NeedAnswer<'n> {
 pub struct Shortcoming<'n> {
     pub lack: Lack,
     pub(super) values: Vec<Cow<'n, str>>,
-    pub supply: Option<NodeSupply>,
+    pub amounts: Option<ResourceAmounts>,
 }
 
 /// How much of a resource a node has.
 #[derive(Clone, Copy)]
-pub struct NodeSupply {
+pub struct ResourceAmounts {
     pub capacity: i64,
     pub free: i64,
 }
@@ -91,11 +91,11 @@ impl<'n> NeedAnswer<'n> {
         let mut values: Vec<_> = values.into_iter().map(Into::into).collect();
         values.sort_unstable();
         values.dedup();
-        NeedAnswer::Unmet(Shortcoming { lack, values, supply: None })
+        NeedAnswer::Unmet(Shortcoming { lack, values, amounts: None })
     }
 
     pub(super) fn lacking(lack: Lack) -> Self {
-        NeedAnswer::Unmet(Shortcoming { lack, values: Vec::new(), supply: None })
+        NeedAnswer::Unmet(Shortcoming { lack, values: Vec::new(), amounts: None })
     }
 
     pub(super) fn if_enough(amount: i64, capacity: i64, held: i64) -> Self {
@@ -106,7 +106,7 @@ impl<'n> NeedAnswer<'n> {
         NeedAnswer::Unmet(Shortcoming {
             lack: Lack::Exhausted,
             values: Vec::new(),
-            supply: Some(NodeSupply { capacity, free }),
+            amounts: Some(ResourceAmounts { capacity, free }),
         })
     }
 }
@@ -192,8 +192,8 @@ impl<'n> NodeFit<'n> {
 
     /// Returns true if the node has less of a resource in all than one allocation needs.
     pub fn is_too_small(&self) -> bool {
-        self.unmet.iter().any(|unmet| match (unmet.need, unmet.has.supply) {
-            (Need::Resource { amount, .. }, Some(supply)) => supply.capacity < *amount,
+        self.unmet.iter().any(|unmet| match (unmet.need, unmet.has.amounts) {
+            (Need::Resource { amount, .. }, Some(amounts)) => amounts.capacity < *amount,
             _ => false,
         })
     }

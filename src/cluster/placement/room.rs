@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use foldhash::HashMap;
 
 use super::need::{Lack, Need};
-use super::request::{NeedAnswer, NodeSupply, PlacementRequest};
+use super::request::{NeedAnswer, ResourceAmounts, PlacementRequest};
 use super::usage::{NodeUsage, Occupant};
 use crate::cluster::acts::job_name;
 use crate::cluster::health::nodes::TrackedNode;
@@ -92,7 +92,7 @@ impl PlacementRequest<'_> {
         }
         let limits = Resource::ALL
             .into_iter()
-            .filter_map(|name| usage.supply(name, node)?.free.checked_div(self.context.demand.of(name)));
+            .filter_map(|name| usage.amounts(name, node)?.free.checked_div(self.context.demand.of(name)));
         let of_ports = self.needs.ports.fixed.iter().map(|port| {
             holders_by_address(port, self.context.rules, node, &usage).filter(Vec::is_empty).count().max(1) as i64
         });
@@ -126,19 +126,19 @@ impl GroupNeeds {
 
 impl NodeUsage {
     /// Returns `None` if the node does not report the resource.
-    pub fn supply(&self, resource: Resource, node: &TrackedNode) -> Option<NodeSupply> {
+    pub fn amounts(&self, resource: Resource, node: &TrackedNode) -> Option<ResourceAmounts> {
         let capacity = match (resource, node.equipment.reservable_cores, node.capacity.of(resource)) {
             (Resource::Cores, Some(cores), _) => cores,
             (_, _, 0) => return None,
             (_, _, amount) => amount.max(0),
         };
-        Some(NodeSupply { capacity, free: capacity.saturating_sub(self.held(resource)).max(0) })
+        Some(ResourceAmounts { capacity, free: capacity.saturating_sub(self.held(resource)).max(0) })
     }
 }
 
 fn resource(name: Resource, demand: ResourceAmounts, node: &TrackedNode, usage: &NodeUsage) -> NeedAnswer<'static> {
-    let Some(supply) = usage.supply(name, node) else { return NeedAnswer::Unknown };
-    let answer = NeedAnswer::if_enough(demand.of(name), supply.capacity, usage.held(name));
+    let Some(amounts) = usage.amounts(name, node) else { return NeedAnswer::Unknown };
+    let answer = NeedAnswer::if_enough(demand.of(name), amounts.capacity, usage.held(name));
     let cores = demand.cores.saturating_add(usage.held(Resource::Cores));
     if !matches!((name, &answer), (Resource::Cpu | Resource::Cores, NeedAnswer::Met)) || cores == 0 {
         return answer;

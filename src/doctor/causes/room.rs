@@ -59,23 +59,23 @@ impl FreeRoom {
         if nodes.iter().any(|one| !one.is_too_small) {
             nodes.retain(|one| !one.is_too_small);
         }
-        let mut supplies = Vec::new();
+        let mut amounts_by_node = Vec::new();
         let mut usages = Vec::new();
         for SuitableNode { node, .. } in nodes {
             let usage = node.settled_usage();
-            if let Some(supply) = usage.supply(resource, node.tracked) {
-                supplies.push((&node.tracked.name, supply));
+            if let Some(amounts) = usage.amounts(resource, node.tracked) {
+                amounts_by_node.push((&node.tracked.name, amounts));
                 usages.push(usage);
             }
         }
-        let (roomiest, most) = *supplies.iter().min_by_key(|(name, supply)| (Reverse(supply.free), *name))?;
+        let (roomiest, most) = *amounts_by_node.iter().min_by_key(|(name, amounts)| (Reverse(amounts.free), *name))?;
         let mut holders = holders(job.cluster, &usages, resource);
         let others = holders.split_off(holders.len().min(MAX_HOLDERS));
         Some(FreeRoom {
             at: job.cluster.now,
             resource,
-            nodes: supplies.len(),
-            capacity: supplies.iter().map(|(_, supply)| supply.capacity).fold(0, i64::saturating_add),
+            nodes: amounts_by_node.len(),
+            capacity: amounts_by_node.iter().map(|(_, amounts)| amounts.capacity).fold(0, i64::saturating_add),
             node: roomiest.clone(),
             free: most.free,
             holders,

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::description::Description;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
-use crate::cluster::health::timeline::{Outage, Supply};
+use crate::cluster::health::timeline::{Outage, WorkingCount};
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
@@ -37,8 +37,9 @@ pub(crate) struct Episode {
     #[serde(default)]
     errors: Vec<DatedError>,
     /// How much of the job runs now.
-    supply: Option<Supply>,
-    fewest_running: Option<Supply>,
+    #[serde(rename = "supply")]
+working_count: Option<WorkingCount>,
+    fewest_running: Option<WorkingCount>,
     /// `None` unless this is the problem of a job's outage.
     outage: Option<OutageReading>,
     was_down: bool,
@@ -298,7 +299,7 @@ impl Episode {
         } else {
             described.iter().map(|(position, _)| *position).collect()
         };
-        let mut problem = self.problem(&lead.latest, described, self.supply.clone());
+        let mut problem = self.problem(&lead.latest, described, self.working_count.clone());
         if lead.check().info().role == CheckRole::LastResort {
             // While the job only waits for its next attempt, the problem is still known by what went wrong.
             let known = &most_telling.1.worst;
@@ -330,7 +331,7 @@ impl Episode {
         let facts = description.links.facts.as_ref()?;
         let others = self.targets.len().saturating_sub(1);
         let is_still_shared = facts.others.is_some() && others > 0;
-        let counts_allocations = self.outage.is_some() || self.supply.is_some() || facts.supply.is_some();
+        let counts_allocations = self.outage.is_some() || self.working_count.is_some() || facts.working_count.is_some();
         let has_same_collection =
             facts.is_collected == self.collected.is_some() && facts.job_collected == self.job_collected;
         (is_still_shared && has_same_collection && !counts_allocations)
@@ -351,11 +352,11 @@ impl Episode {
         for stage in &mut ended.stages {
             stage.until = Some(stage.until.filter(|own| own.index < until.index).unwrap_or(until));
         }
-        let fewest = self.fewest_running.clone().filter(|supply| match &self.outage {
+        let fewest = self.fewest_running.clone().filter(|working_count| match &self.outage {
             // A job that has only just started did not have its final count during the problem.
-            Some(outage) => supply.is_short() || !outage.omits_first_start(),
+            Some(outage) => working_count.is_short() || !outage.omits_first_start(),
             // A shortfall belongs to the job's outage, which also knows how long it lasted.
-            None => !supply.is_short(),
+            None => !working_count.is_short(),
         });
         let mut problem = ended.problem(&lead.worst, described, fewest);
         problem.open = false;
@@ -378,7 +379,7 @@ impl Episode {
     }
 
     /// `described` has the positions of the stages that the sentence describes, and `lead` describes the first of them.
-    fn problem(&self, lead: &Description, described: Vec<usize>, supply: Option<Supply>) -> Problem {
+    fn problem(&self, lead: &Description, described: Vec<usize>, working_count: Option<WorkingCount>) -> Problem {
         let mut problem = Problem { id: self.id.clone(), since: self.since, ..lead.to_problem() };
         // A failed deployment or an exhausted policy must stay in the incident of the failures that led to it.
         let mut earlier = self.stages.iter().map(|stage| &stage.latest);
@@ -413,7 +414,7 @@ impl Episode {
             stages: stages.collect(),
             described,
             errors: if self.errors.len() > 1 { self.errors.clone() } else { Vec::new() },
-            supply: supply.filter(|supply| supply.is_short() || wants_counts),
+            working_count: working_count.filter(|working_count| working_count.is_short() || wants_counts),
             others: None,
             is_collected: false,
             older_check: self.older_check,

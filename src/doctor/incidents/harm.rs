@@ -40,7 +40,7 @@ impl<'m> AffectedJobs<'m> {
             let jobs: Vec<_> = self.0.iter().copied().filter(|job| job.problem.harm() == harm).collect();
             let loss = match harm {
                 JobHarm::GroupDown => "a group down",
-                _ if jobs.iter().filter_map(|job| job.problem.supply()).any(|supply| supply.counts_working) => {
+                _ if jobs.iter().filter_map(|job| job.problem.working_count()).any(|working_count| working_count.counts_working) => {
                     "nothing working"
                 }
                 _ => "nothing running",
@@ -90,9 +90,9 @@ impl<'m> AffectedJobs<'m> {
     /// Returns a clause such as `; they lack 23 allocations`, if all problems are open and no job is down.
     pub fn missing_allocations(&self) -> Option<String> {
         let missing = self.0.iter().map(|job| {
-            let supply = job.problem.supply()?;
-            (job.problem.open && job.problem.harm() == JobHarm::Degraded && supply.group.is_none())
-                .then(|| supply.capacity().missing())
+            let working_count = job.problem.working_count()?;
+            (job.problem.open && job.problem.harm() == JobHarm::Degraded && working_count.group.is_none())
+                .then(|| working_count.capacity().missing())
         });
         let missing = missing.collect::<Option<Vec<_>>>()?.into_iter().fold(0, i64::saturating_add);
         let lack = if self.0.len() == 1 { "it lacks" } else { "they lack" };

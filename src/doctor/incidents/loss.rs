@@ -69,7 +69,7 @@ fn missing_allocations(problem: &Problem) -> i64 {
     if problem.object_kind != ProblemObject::Job || problem.check == Problem::WRONG_COUNT {
         return 0;
     }
-    problem.supply().map_or(0, |supply| supply.wanted.saturating_sub(supply.running)).max(1)
+    problem.working_count().map_or(0, |working_count| working_count.wanted.saturating_sub(working_count.running)).max(1)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 use super::problem::{Problem, SECOND, seconds_in_words};
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
-use crate::cluster::health::timeline::{OutageMeasure, Supply};
+use crate::cluster::health::timeline::{OutageMeasure, WorkingCount};
 use crate::cluster::words::time_span;
 use crate::doctor::checks::CheckId;
 use crate::doctor::types::wording::Wording;
@@ -30,24 +30,24 @@ impl Problem {
     }
 
     /// Returns the length of an open problem that has had this count from its start.
-    pub(super) fn unbroken_time_at(&self, supply: &Supply) -> Option<String> {
-        let start = self.lowest(None)?.start_of_count(supply.capacity())?;
+    pub(super) fn unbroken_time_at(&self, working_count: &WorkingCount) -> Option<String> {
+        let start = self.lowest(None)?.start_of_count(working_count.capacity())?;
         let seconds = self.seconds?;
         // A lower bound of a few seconds would make a long outage look short.
         let (shortest, bound) = if self.since.or_earlier { (60, "at least ") } else { (1, "") };
         let is_from_start = !is_clearly_shorter(self.measured_until()?.since(start)?, self.nanos()?);
-        (self.open && supply.group.is_none() && seconds >= shortest && is_from_start)
+        (self.open && working_count.group.is_none() && seconds >= shortest && is_from_start)
             .then(|| format!("{bound}{}", seconds_in_words(seconds)))
     }
 
     /// Returns `since 12:32:31` or `for 12 s`, if the count has held for only a part of the problem.
-    pub(super) fn own_time_at(&self, supply: &Supply, wording: Wording) -> Option<String> {
-        let measure = self.lowest(supply.group.as_deref())?;
-        let is_lowest = measure.capacity.is_same_count(supply.capacity());
+    pub(super) fn own_time_at(&self, working_count: &WorkingCount, wording: Wording) -> Option<String> {
+        let measure = self.lowest(working_count.group.as_deref())?;
+        let is_lowest = measure.capacity.is_same_count(working_count.capacity());
         if !self.open {
             return if is_lowest { self.time_at_lowest(measure) } else { None };
         }
-        let start = measure.start_of_count(supply.capacity())?;
+        let start = measure.start_of_count(working_count.capacity())?;
         let end = self.measured_until()?;
         let lasted = end.since(start)?;
         let may_be_older = start.or_earlier || (measure.is_partial && measure.short_nanos_by(start) == 0);
@@ -56,7 +56,7 @@ impl Problem {
         if may_be_older || keeps_returning || !is_clearly_shorter(lasted, self.nanos()?) {
             return None;
         }
-        let bound = if supply.running <= measure.capacity.working && self.may_overcount() { " or earlier" } else { "" };
+        let bound = if working_count.running <= measure.capacity.working && self.may_overcount() { " or earlier" } else { "" };
         Some(format!("since {}{bound}", wording.time(start.time?)))
     }
 
@@ -88,19 +88,19 @@ impl Problem {
     }
 
     /// Returns true if an open crash loop has only just risen to this count, so that nothing shows that it will last.
-    pub(super) fn is_between_crashes(&self, supply: &Supply) -> bool {
-        let (Some(measure), Some(now)) = (self.lowest(supply.group.as_deref()), self.measured_until()) else {
+    pub(super) fn is_between_crashes(&self, working_count: &WorkingCount) -> bool {
+        let (Some(measure), Some(now)) = (self.lowest(working_count.group.as_deref()), self.measured_until()) else {
             return false;
         };
         self.open
             && self.check == CheckId::CrashLoop.name()
-            && measure.capacity.working < supply.running
-            && measure.start_of_count(supply.capacity()).is_some_and(|start| now.is_within(FIRST_ATTEMPT, start))
+            && measure.capacity.working < working_count.running
+            && measure.start_of_count(working_count.capacity()).is_some_and(|start| now.is_within(FIRST_ATTEMPT, start))
     }
 
     /// Returns a clause for the whole shortfall of an ended problem, if its lowest count held only for a moment.
-    pub(super) fn longer_shortfall(&self, supply: &Supply) -> Option<String> {
-        let measure = self.lowest(supply.group.as_deref())?;
+    pub(super) fn longer_shortfall(&self, working_count: &WorkingCount) -> Option<String> {
+        let measure = self.lowest(working_count.group.as_deref())?;
         let end = self.until?;
         let lowest = measure.most_nanos_by(end);
         let short = measure.short_nanos_by(end).min(self.nanos()?);
@@ -117,18 +117,18 @@ impl Problem {
     }
 
     /// Returns a clause for the group that was down longest, if the worst count of an ended problem would hide that.
-    pub(super) fn longer_downtime(&self, supply: &Supply) -> Option<String> {
+    pub(super) fn longer_downtime(&self, working_count: &WorkingCount) -> Option<String> {
         let end = self.until?;
         let groups = &self.links.lowest.as_ref()?.groups;
         let (name, longest) = groups.iter().max_by_key(|(_, measure)| measure.downtime_by(end))?;
         let bound = if longest.is_partial { "at least " } else { "" };
-        is_clearly_shorter(self.lowest(supply.group.as_deref())?.nanos_by(end), longest.downtime_by(end))
+        is_clearly_shorter(self.lowest(working_count.group.as_deref())?.nanos_by(end), longest.downtime_by(end))
             .then(|| format!("; group {name} was down for {bound}{}", time_span(longest.downtime_by(end))))
     }
 
     /// A problem that has ended is known by its worst moment, which must not stand for the time that is unknown.
-    pub(super) fn unknown_time(&self, supply: &Supply) -> Option<String> {
-        let times = self.lowest(supply.group.as_deref()).or(self.lowest(None))?.times_by(self.until?)?;
+    pub(super) fn unknown_time(&self, working_count: &WorkingCount) -> Option<String> {
+        let times = self.lowest(working_count.group.as_deref()).or(self.lowest(None))?.times_by(self.until?)?;
         let whole = self.nanos()?;
         let [down, unknown] = [times.down, times.unknown].map(|nanos| time_span(nanos.min(whole)));
         (self.outage && times.unknown >= SECOND).then(|| format!("; down for {down}, and unknown for {unknown}"))

@@ -11,7 +11,7 @@ use crate::cluster::acts::trouble::Trouble;
 use crate::cluster::health::Mark;
 use crate::cluster::health::runs::FailedTaskFacts;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
-use crate::cluster::health::timeline::Supply;
+use crate::cluster::health::timeline::WorkingCount;
 use crate::cluster::words::{Tense, counted};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::explanation::CauseExplanation;
@@ -38,8 +38,8 @@ pub(crate) struct ProblemFacts {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) errors: Vec<DatedError>,
     /// How much of the job runs, or ran at its worst.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) supply: Option<Supply>,
+    #[serde(rename = "supply", default, skip_serializing_if = "Option::is_none")]
+    pub(crate) working_count: Option<WorkingCount>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) others: Option<OtherTargets>,
     /// Garbage collection has removed the allocations that showed the symptom.
@@ -185,17 +185,17 @@ impl ProblemFacts {
 
     /// `0 of 2 running`, or `at worst 0 of 2 running`.
     pub(crate) fn count(&self, is_open: bool) -> Option<String> {
-        Some(match self.supply.as_ref()? {
-            supply if is_open => supply.words(Tense::Present),
-            supply if supply.is_short() => format!("at worst {}", supply.words(Tense::Past)),
-            supply => supply.words(Tense::Past),
+        Some(match self.working_count.as_ref()? {
+            working_count if is_open => working_count.words(Tense::Present),
+            working_count if working_count.is_short() => format!("at worst {}", working_count.words(Tense::Past)),
+            working_count => working_count.words(Tense::Past),
         })
     }
 
     /// The clauses that end the sentence, such as `; the same goes for 8 other runs`.
     pub(crate) fn remarks(&self, is_open: bool) -> String {
         let mut text = String::new();
-        if let Some(Supply { running, most_wanted: Some(wanted), .. }) = &self.supply {
+        if let Some(WorkingCount { running, most_wanted: Some(wanted), .. }) = &self.working_count {
             text += &format!(", and at some point {running} of {wanted}");
         }
         if let Some(OtherTargets { count: count @ 1.., are_runs, .. }) = self.others {

@@ -1,7 +1,7 @@
 //! How badly a problem has hit its job. Every headline and every count of jobs follows from this value.
 
 use super::problem::Problem;
-use crate::cluster::health::timeline::{ServiceState, Supply};
+use crate::cluster::health::timeline::{ServiceState, WorkingCount};
 use crate::doctor::checks::Symptom;
 
 /// The harm is that of now for an open problem, and that of its worst moment for one that has ended. The worst is first.
@@ -16,12 +16,12 @@ pub(crate) enum JobHarm {
 }
 
 impl Problem {
-    pub(crate) fn supply(&self) -> Option<&Supply> {
-        self.links.facts.as_ref()?.supply.as_ref()
+    pub(crate) fn working_count(&self) -> Option<&WorkingCount> {
+        self.links.facts.as_ref()?.working_count.as_ref()
     }
 
     pub(crate) fn harm(&self) -> JobHarm {
-        let Some(supply) = self.supply() else {
+        let Some(working_count) = self.working_count() else {
             return if self.is_outage() && self.fits_no_node() {
                 JobHarm::Down
             } else if self.links.lowest.is_some() {
@@ -30,8 +30,8 @@ impl Problem {
                 JobHarm::Unknown
             };
         };
-        match supply.capacity().state() {
-            ServiceState::Down if supply.group.is_some() => JobHarm::GroupDown,
+        match working_count.capacity().state() {
+            ServiceState::Down if working_count.group.is_some() => JobHarm::GroupDown,
             ServiceState::Down => JobHarm::Down,
             ServiceState::Unknown => JobHarm::Unknown,
             ServiceState::Degraded | ServiceState::Whole => JobHarm::Degraded,

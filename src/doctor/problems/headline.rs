@@ -7,7 +7,7 @@ use std::fmt;
 use super::facts::ProblemFacts;
 use super::harm::JobHarm;
 use super::problem::Problem;
-use crate::cluster::health::timeline::{ServiceState, Supply};
+use crate::cluster::health::timeline::{ServiceState, WorkingCount};
 use crate::cluster::words::Tense;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::failures::FailureScope;
@@ -96,18 +96,18 @@ impl Problem {
         let mut count = facts.count(self.open);
         let remarks = facts.remarks(self.open);
         let is_recovering = facts.is_recovering(self.open);
-        let shortfall = facts.supply.as_ref().filter(|supply| facts.is_outage && supply.is_short() && !is_recovering);
-        if shortfall.is_some_and(|supply| self.is_between_crashes(supply)) {
+        let shortfall = facts.working_count.as_ref().filter(|working_count| facts.is_outage && working_count.is_short() && !is_recovering);
+        if shortfall.is_some_and(|working_count| self.is_between_crashes(working_count)) {
             count = None;
-        } else if let Some(supply) = shortfall {
-            let own_time = self.own_time_at(supply, Wording { tense: self.tense(), audience });
+        } else if let Some(working_count) = shortfall {
+            let own_time = self.own_time_at(working_count, Wording { tense: self.tense(), audience });
             if !self.was_mostly_whole() {
-                let unknown_time = self.unknown_time(supply);
-                headline.state = Some(self.state_of_job(facts, supply));
+                let unknown_time = self.unknown_time(working_count);
+                headline.state = Some(self.state_of_job(facts, working_count));
                 headline.count = count;
-                headline.lasted = self.unbroken_time_at(supply);
+                headline.lasted = self.unbroken_time_at(working_count);
                 headline.time_of_count = if unknown_time.is_none() { own_time } else { None };
-                let longer_time = self.longer_downtime(supply).or_else(|| self.longer_shortfall(supply));
+                let longer_time = self.longer_downtime(working_count).or_else(|| self.longer_shortfall(working_count));
                 headline.harm = remarks + &unknown_time.unwrap_or_default() + &longer_time.unwrap_or_default();
                 return Account { headline, reason: Some(sentence) };
             }
@@ -150,7 +150,7 @@ impl Problem {
         Some(format!("; {bound} {} of {} {state}{time}{group}", lowest.working, lowest.wanted))
     }
 
-    fn state_of_job(&self, facts: &ProblemFacts, supply: &Supply) -> String {
+    fn state_of_job(&self, facts: &ProblemFacts, working_count: &WorkingCount) -> String {
         let tense = self.tense();
         let absence = facts.described_stages().next().and_then(|lead| match &lead.symptom {
             Symptom::TooFewRunning(symptom) if symptom.is_missing_from_nodes() => {
@@ -162,9 +162,9 @@ impl Problem {
         match self.harm() {
             JobHarm::Down => format!("{} down", tense.is()),
             JobHarm::GroupDown => format!("{} a group down", tense.has()),
-            JobHarm::Unknown if supply.group.is_none() => format!("{may_be} down"),
+            JobHarm::Unknown if working_count.group.is_none() => format!("{may_be} down"),
             JobHarm::Unknown => format!("{} a group down", tense.pick("may have", "may have had")),
-            JobHarm::Degraded if supply.capacity().missing() == 0 => format!("{may_be} degraded"),
+            JobHarm::Degraded if working_count.capacity().missing() == 0 => format!("{may_be} degraded"),
             JobHarm::Degraded => absence.unwrap_or_else(|| format!("{} degraded", tense.is())),
         }
     }

@@ -165,7 +165,7 @@ pub(in crate::doctor) fn next_in_schedule(key: &JobKey, cluster: &ClusterView<'_
 
 fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>) -> HealthStatus {
     let tracked = cluster.health.job(&row.key);
-    let supply = tracked.timeline.supply();
+    let working_count = tracked.timeline.working_count();
     let job = CheckedJob::new(cluster, row);
     let outage = tracked.timeline.outage();
     // A new version has no deployment until the scheduler has seen it.
@@ -179,18 +179,18 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
         cluster.state.depend_on_job(TableName::Allocs, &row.key);
         let watched = job.allocs_in(&tracked.allocs.without_verdict).next();
         let setting = watched.and_then(|alloc| job.setting_of(alloc, reaction));
-        return HealthStatus::Deploying { version: row.version, submitted: row.job_modify_index, supply, setting };
+        return HealthStatus::Deploying { version: row.version, submitted: row.job_modify_index, working_count, setting };
     }
     if let Some(outage) = outage.filter(|_| capacity.is_short()) {
         let is_placed = job.unplaced_group().is_none();
         let is_untroubled = job.failing_tasks().is_empty() && (is_placed || job.pending_evals().next().is_some());
         if is_untroubled && is_placed && is_between_runs(&job) {
-            return HealthStatus::BetweenRuns(supply);
+            return HealthStatus::BetweenRuns(working_count);
         }
         if is_untroubled && !outage.began_with_loss && !job.has_failed_alloc() {
-            return HealthStatus::Starting(supply);
+            return HealthStatus::Starting(working_count);
         }
-        return HealthStatus::Degraded { since: outage.since, supply };
+        return HealthStatus::Degraded { since: outage.since, working_count };
     }
     // An ineligible node does not count while a task of the system job restarts there.
     if capacity.wanted == 0 && tracked.allocs.groups.iter().all(|group| group.count.running == 0) {
@@ -201,7 +201,7 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
     HealthStatus::Working(Box::new(Working {
         since: tracked.allocs.whole_since.unwrap_or(cluster.now.at_the_latest()),
         steady: recovery.map(|recovery| recovery.at.after(recovery.probation.unsigned_abs())),
-        supply,
+        working_count,
         is_resubmitted: rollback.is_some() && tracked.rollout.resubmitted > row.job_modify_index,
         rollback,
         restart: last_restart(&job),
@@ -324,7 +324,7 @@ fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
         return HealthStatus::Revived(Box::new(run));
     }
     if let Some(failing) = job.failing_tasks().iter().find(|failing| failing.task.running_since.is_none()) {
-        return HealthStatus::Degraded { since: failing.run.first, supply: None };
+        return HealthStatus::Degraded { since: failing.run.first, working_count: None };
     }
     if job.tracked.allocs.groups.iter().any(|group| group.count.running > 0) {
         let since = job.tracked.allocs.starts.first().map(|start| cluster.health.alloc(&start.alloc).changed);
@@ -335,7 +335,7 @@ fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
         alloc.is_terminal() && (alloc.client_status() != ClientStatus::Complete || alloc.is_server_terminal())
     });
     if has_lost_one && let Some(since) = job.allocs().map(|alloc| alloc.tracked.changed).max_by_key(|at| at.index) {
-        return HealthStatus::Degraded { since, supply: None };
+        return HealthStatus::Degraded { since, working_count: None };
     }
     HealthStatus::Starting(None)
 }

@@ -19,7 +19,7 @@ use crate::cluster::health::restart_history::RestartTrigger;
 use crate::cluster::health::restores::{RevivedChildren, RevivedRun};
 use crate::cluster::health::runs::{RunEnd, RunOutcome};
 use crate::cluster::health::thresholds::UNRELATED_FAILURES;
-use crate::cluster::health::timeline::{JobAvailability, StateSince, Supply};
+use crate::cluster::health::timeline::{JobAvailability, StateSince, WorkingCount};
 use crate::cluster::health::{HealthRecord, Mark};
 use crate::doctor::checks::deployment_reverted::DeploymentReverted;
 use crate::doctor::checks::support::schedule::WrittenSchedule;
@@ -40,19 +40,21 @@ pub(crate) enum HealthStatus {
     Deploying {
         version: u64,
         submitted: Index,
-        supply: Option<Supply>,
+        #[serde(rename = "supply")]
+working_count: Option<WorkingCount>,
         /// The setting that makes the deployment slow.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         setting: Option<DecidingSetting>,
     },
     /// The job lacks allocations that it has only just asked for, and nothing has gone wrong with them.
-    Starting(Option<Supply>),
+    Starting(Option<WorkingCount>),
     /// The job lacks allocations because its tasks have exited with 0, and wait for their next run.
-    BetweenRuns(Option<Supply>),
+    BetweenRuns(Option<WorkingCount>),
     /// The job lacks allocations for another reason. A batch job waits for another attempt.
     Degraded {
         since: Mark,
-        supply: Option<Supply>,
+        #[serde(rename = "supply")]
+working_count: Option<WorkingCount>,
     },
     /// A batch job is under way.
     Running {
@@ -90,7 +92,8 @@ pub(crate) struct Working {
     pub since: Mark,
     /// When the tasks will have run long enough since they last failed, if they have failed.
     pub steady: Option<Mark>,
-    pub supply: Option<Supply>,
+    #[serde(rename = "supply")]
+pub working_count: Option<WorkingCount>,
     pub rollback: Option<DeploymentReverted>,
     /// Somebody has submitted the version that the rollback restored, so it is the wanted one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

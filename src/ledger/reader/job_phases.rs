@@ -13,7 +13,7 @@ use super::health::json_at;
 use super::period::RecordedPeriod;
 use crate::cluster::acts::Act;
 use crate::cluster::health::runs::RunOutcome;
-use crate::cluster::health::timeline::{Capacity, ServiceState, StateSince, Supply};
+use crate::cluster::health::timeline::{Capacity, ServiceState, StateSince, WorkingCount};
 use crate::doctor::{HealthStatus, IdleReason, Mark, StateGap};
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
 use crate::ledger::{LedgerError, act_row};
@@ -166,7 +166,7 @@ fn phase(row: &Row<'_>, at: Mark) -> Sqlite<JobPhase> {
         (.., Some(state)) => JobPhase::Wanted(state),
         // A row of schema 12 or older reads as one group, which is the worst one if its facts have that.
         (_, Some(sum), None) if sum.is_short() => {
-            JobPhase::Wanted(supply_of(json_at(row, 7)?).map_or(sum, |worst| worst.capacity()).state().max(sum.state()))
+            JobPhase::Wanted(working_count_of(json_at(row, 7)?).map_or(sum, |worst| worst.capacity()).state().max(sum.state()))
         }
         (_, Some(sum), None) => JobPhase::Wanted(sum.state()),
     })
@@ -186,12 +186,12 @@ fn phase_at_rest(status: HealthStatus, at: Mark) -> JobPhase {
     }
 }
 
-fn supply_of(status: HealthStatus) -> Option<Supply> {
+fn working_count_of(status: HealthStatus) -> Option<WorkingCount> {
     match status {
-        HealthStatus::Deploying { supply, .. }
-        | HealthStatus::Degraded { supply, .. }
-        | HealthStatus::Starting(supply)
-        | HealthStatus::BetweenRuns(supply) => supply,
+        HealthStatus::Deploying { working_count, .. }
+        | HealthStatus::Degraded { working_count, .. }
+        | HealthStatus::Starting(working_count)
+        | HealthStatus::BetweenRuns(working_count) => working_count,
         _ => None,
     }
 }

@@ -7,7 +7,7 @@ use crate::cluster::health::losses::Loss;
 use crate::cluster::health::outages::{JobShortfalls, ShortfallQueue};
 use crate::cluster::health::stored::StoredValues;
 use crate::cluster::health::thresholds::{SAME_SHORTFALL, TIME_TO_START, UNRELATED_FAILURES};
-use crate::cluster::health::timeline::{Shortfall, Supply};
+use crate::cluster::health::timeline::{Shortfall, WorkingCount};
 use crate::cluster::health::{HealthRecord, Mark};
 use crate::fsm::state::State;
 use crate::replay::Replayed;
@@ -24,7 +24,7 @@ pub(super) struct ShortfallLine {
     pub from: Stamp,
     /// `None` while the last shortfall lasts.
     pub until: Option<Stamp>,
-    pub fewest: Supply,
+    pub fewest: WorkingCount,
     /// The job had another count for a part of the time.
     pub has_varied: bool,
     /// It can have begun before `from`.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Capacity, GroupAllocs, OutageMeasure, StateSince, Step, Supply};
+use super::{Capacity, GroupAllocs, OutageMeasure, StateSince, Step, WorkingCount};
 use crate::cluster::health::Mark;
 use crate::cluster::health::losses::LossKind;
 use crate::cluster::health::thresholds::WARN_AFTER;
@@ -29,7 +29,7 @@ pub struct OutageDepth {
     /// `None` unless the job was short.
     pub measure: Option<JobMeasure>,
     /// The worst count, which can be that of a single group.
-    pub fewest: Option<Supply>,
+    pub fewest: Option<WorkingCount>,
     /// The start of the first shortfall, as long as the job has lacked only allocations that were stopped on purpose.
     pub planned_since: Option<Mark>,
     /// True if the measure leaves out the time that a new job needed to start.
@@ -113,7 +113,7 @@ impl OutageDepth {
     /// Adds a later stretch to one that has ended.
     pub fn and_then(self, later: &Self) -> Self {
         let measure = self.measure.into_iter().chain(later.measure.clone()).reduce(JobMeasure::and_then);
-        OutageDepth { measure, fewest: Supply::worse(self.fewest, later.fewest.clone()), ..OutageDepth::default() }
+        OutageDepth { measure, fewest: WorkingCount::worse(self.fewest, later.fewest.clone()), ..OutageDepth::default() }
     }
 
     pub(super) fn mark_partial(&mut self) {
@@ -125,7 +125,7 @@ impl OutageDepth {
     pub(super) fn follow(&mut self, step: &Step) {
         self.follow_first_start(step);
         if step.is_short() {
-            self.fewest = Supply::worse(self.fewest.take(), step.supply());
+            self.fewest = WorkingCount::worse(self.fewest.take(), step.working_count());
             match &step.loss {
                 Some(loss) if !loss.kind.is_planned() => self.planned_since = None,
                 Some(_) if self.measure.is_none() => self.planned_since = Some(step.at),

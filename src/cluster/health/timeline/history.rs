@@ -10,7 +10,7 @@ use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use super::counts::{GroupAllocs, ServiceState};
-use super::supply::Supply;
+use super::working_count::WorkingCount;
 use super::{OutageDepth, Step};
 use crate::cluster::health::Mark;
 use crate::cluster::health::losses::{Loss, LossKind};
@@ -54,7 +54,7 @@ pub struct Shortfall {
     /// `None` while it lasts.
     pub until: Option<Mark>,
     /// The counts at the first moment at which the fewest allocations worked.
-    pub fewest: Supply,
+    pub fewest: WorkingCount,
     /// The job has had another count for a part of the time.
     pub has_varied: bool,
     /// `None` if no allocation was lost, and the job only waits for what it asked for.
@@ -117,18 +117,18 @@ impl Outage {
         ended.loss
     }
 
-    fn follow_shortfall(&mut self, step: &Step, supply: Supply, news: &mut Vec<Shortfall>) {
-        if let Some(current) = self.shortfall.as_mut().filter(|current| current.goes_on(step, &supply)) {
-            if supply.is_worse_than(&current.fewest) {
-                current.fewest = supply;
-            } else if current.has_varied || supply.capacity().is_same_known_count(current.fewest.capacity()) {
+    fn follow_shortfall(&mut self, step: &Step, working_count: WorkingCount, news: &mut Vec<Shortfall>) {
+        if let Some(current) = self.shortfall.as_mut().filter(|current| current.goes_on(step, &working_count)) {
+            if working_count.is_worse_than(&current.fewest) {
+                current.fewest = working_count;
+            } else if current.has_varied || working_count.capacity().is_same_known_count(current.fewest.capacity()) {
                 return;
             }
             current.has_varied = true;
         } else {
             let earlier_loss = self.end_shortfall(step.at, news);
             let loss = step.loss.clone().or(earlier_loss);
-            self.shortfall = Some(Shortfall { from: step.at, until: None, fewest: supply, has_varied: false, loss });
+            self.shortfall = Some(Shortfall { from: step.at, until: None, fewest: working_count, has_varied: false, loss });
         }
         news.extend(self.shortfall.clone());
     }
@@ -137,10 +137,10 @@ impl Outage {
 impl Shortfall {
     /// A loss begins a new shortfall, so that it is not blamed for the time before it. A failed check does so even after
     /// another loss, because it refutes a run that seemed to end that loss. Unknown time stays apart from the rest.
-    fn goes_on(&self, step: &Step, supply: &Supply) -> bool {
+    fn goes_on(&self, step: &Step, working_count: &WorkingCount) -> bool {
         let has_new_reason =
             step.loss.as_ref().is_some_and(|loss| self.loss.is_none() || loss.kind == LossKind::FailedChecks);
-        !has_new_reason && (supply.unknown > 0) == (self.fewest.unknown > 0)
+        !has_new_reason && (working_count.unknown > 0) == (self.fewest.unknown > 0)
     }
 }
 
@@ -175,7 +175,7 @@ impl Course {
     /// Reads the next step. `news` gets each shortfall that begins, deepens or ends with it.
     pub fn follow(&mut self, step: &Step, news: &mut Vec<Shortfall>) {
         self.follow_groups(step);
-        let Some(supply) = step.supply().filter(|_| step.is_short()) else {
+        let Some(working_count) = step.working_count().filter(|_| step.is_short()) else {
             if let Some(outage) = self.outage.as_mut().filter(|outage| !outage.is_over(step.at)) {
                 outage.recover(step, news);
             }
@@ -188,7 +188,7 @@ impl Course {
         outage.before_growth =
             if step.loss.is_none() && step.state() == ServiceState::Degraded { recovery } else { None };
         outage.depth.follow(step);
-        outage.follow_shortfall(step, supply, news);
+        outage.follow_shortfall(step, working_count, news);
     }
 
     fn follow_groups(&mut self, Step { at, groups, .. }: &Step) {

@@ -3,7 +3,7 @@
 //! This module is pure: it knows steps, and neither the log nor the cluster. Every output takes "down", "degraded", the
 //! lowest count and all durations from it.
 //!
-//! - `counts.rs` has the numbers of one moment, and the state that follows from them. `supply.rs` words them.
+//! - `counts.rs` has the numbers of one moment, and the state that follows from them. `working_count.rs` words them.
 //! - `course.rs` finds the outages and shortfalls in a sequence of steps.
 //! - `measure.rs` says how bad they were for one group or for the job, and `depth.rs` keeps all those measures.
 //!
@@ -14,7 +14,7 @@ mod counts;
 mod course;
 mod depth;
 mod measure;
-mod supply;
+mod working_count;
 #[cfg(test)]
 mod tests;
 
@@ -31,7 +31,7 @@ use course::{Course, GroupCourse};
 pub use course::{GroupOutage, Outage, Recovery, Shortfall};
 pub use depth::{JobMeasure, OutageDepth};
 pub use measure::{OutageMeasure, StateSince, StateTimes};
-pub use supply::Supply;
+pub use working_count::WorkingCount;
 
 /// A timeline with more steps than this settles the older half, whether a report could still correct them or not.
 const MOST_STEPS: usize = 256;
@@ -121,8 +121,8 @@ impl Step {
         self.groups.iter().map(GroupAllocs::state).max().unwrap_or_default()
     }
 
-    pub fn supply(&self) -> Option<Supply> {
-        Supply::of(&self.groups, self.is_by_node)
+    pub fn working_count(&self) -> Option<WorkingCount> {
+        WorkingCount::of(&self.groups, self.is_by_node)
     }
 
     fn change(&self) -> StateSince {
@@ -159,8 +159,8 @@ impl Timeline {
     }
 
     /// `None` if the job wants nothing.
-    pub fn supply(&self) -> Option<Supply> {
-        self.steps.last()?.supply()
+    pub fn working_count(&self) -> Option<WorkingCount> {
+        self.steps.last()?.working_count()
     }
 
     /// Returns the current or last outage.

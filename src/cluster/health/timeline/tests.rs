@@ -106,7 +106,7 @@ fn a_job_is_in_the_state_of_its_worst_group() {
     for (groups, state, words) in cases {
         let step = step(0, groups);
         assert_eq!(
-            (step.state(), &*step.supply().unwrap().words(crate::cluster::words::Tense::Present)),
+            (step.state(), &*step.working_count().unwrap().words(crate::cluster::words::Tense::Present)),
             (state, words)
         );
     }

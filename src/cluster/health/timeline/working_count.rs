@@ -7,7 +7,7 @@ use crate::cluster::acts::is_zero;
 use crate::cluster::words::{Tense, counted};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Supply {
+pub struct WorkingCount {
     /// The allocations that work. Ledgers store the number under this name.
     pub running: i64,
     pub wanted: i64,
@@ -27,7 +27,7 @@ pub struct Supply {
     pub most_wanted: Option<i64>,
 }
 
-impl Supply {
+impl WorkingCount {
     /// Returns the sum of the groups, unless that would hide the state of the worst. `None` if nothing is wanted.
     pub(super) fn of(groups: &[GroupAllocs], is_by_node: bool) -> Option<Self> {
         let wanted = groups.iter().filter(|group| group.wanted > 0);
@@ -39,7 +39,7 @@ impl Supply {
         let counted = if is_apart { std::slice::from_ref(worst) } else { groups };
         let Capacity { wanted, unknown, .. } = Capacity::of(counted);
         let is_job_down = Capacity::of(groups).state() == ServiceState::Down;
-        Some(Supply {
+        Some(WorkingCount {
             running: counted.iter().map(|group| group.working).fold(0, i64::saturating_add),
             wanted: if is_job_down { groups.iter().map(|group| group.wanted).fold(wanted, i64::max) } else { wanted },
             unknown,
@@ -60,10 +60,10 @@ impl Supply {
         self.capacity().is_short()
     }
 
-    pub fn is_worse_than(&self, other: &Supply) -> bool {
-        let rank = |supply: &Supply| {
-            let capacity = supply.capacity();
-            let is_only_group = capacity.working == 0 && supply.group.is_some();
+    pub fn is_worse_than(&self, other: &WorkingCount) -> bool {
+        let rank = |working_count: &WorkingCount| {
+            let capacity = working_count.capacity();
+            let is_only_group = capacity.working == 0 && working_count.group.is_some();
             (std::cmp::Reverse(capacity.state()), capacity.level(), is_only_group)
         };
         rank(self) < rank(other)
@@ -78,7 +78,7 @@ impl Supply {
         }
     }
 
-    fn with_demand_of(mut self, other: &Supply) -> Self {
+    fn with_demand_of(mut self, other: &WorkingCount) -> Self {
         let wanted = other.most_wanted.unwrap_or(other.wanted);
         let has_as_few = self.group == other.group && self.capacity().level() == other.capacity().level();
         if has_as_few && (1..self.wanted).contains(&self.running) && wanted > self.wanted {
@@ -89,7 +89,7 @@ impl Supply {
 
     /// `2 of 3 running`, `runs on 3 of 4 nodes`. The verb is "work" if Nomad calls more allocations running.
     pub fn words(&self, tense: Tense) -> String {
-        let Supply { running, wanted, .. } = self;
+        let WorkingCount { running, wanted, .. } = self;
         let group = self.group.as_ref().map(|group| format!(" in group {group}")).unwrap_or_default();
         let (state, verb) = match (self.unknown, self.counts_working) {
             (1.., _) => ("known to work", tense.pick("is known to work", "was known to work")),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::Episode;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{SHORTEST_OUTAGE, TIME_TO_START};
-use crate::cluster::health::timeline::{JobMeasure, OutageDepth, ServiceState, Supply, TimelinePosition};
+use crate::cluster::health::timeline::{JobMeasure, OutageDepth, ServiceState, WorkingCount, TimelinePosition};
 use crate::doctor::checks::{CheckRole, Symptom};
 use crate::doctor::cluster::view::ClusterView;
 use crate::types::{Index, JobKey};
@@ -43,9 +43,9 @@ impl OutageReading {
         JobMeasure::continued(self.recorded.measure.as_ref(), own)
     }
 
-    fn fewest(&self) -> Option<Supply> {
+    fn fewest(&self) -> Option<WorkingCount> {
         let depths = [&self.recorded, &self.earlier].into_iter().chain(self.own_depth());
-        depths.map(|depth| depth.fewest.clone()).fold(None, Supply::worse)
+        depths.map(|depth| depth.fewest.clone()).fold(None, WorkingCount::worse)
     }
 
     pub fn omits_first_start(&self) -> bool {
@@ -100,7 +100,7 @@ impl Episode {
         if timeline.corrected_by(cluster.now.index).is_some() {
             self.correct(job, cluster.now.index, cluster);
         }
-        self.supply = timeline.supply();
+        self.working_count = timeline.working_count();
         let has_symptom = self.checks().any(|check| check.info().role != CheckRole::Deployment);
         if let Some(reading) = &mut self.outage {
             reading.read(job, self.since, cluster.now.index, cluster);
@@ -115,12 +115,12 @@ impl Episode {
             }
             // Only the reading knows which shortfalls belong to the problem.
             self.fewest_running.take_if(|earlier| earlier.is_short());
-            self.fewest_running = Supply::worse(reading.fewest(), self.fewest_running.take());
-        } else if self.fewest_running.is_none() && self.supply.is_some() {
+            self.fewest_running = WorkingCount::worse(reading.fewest(), self.fewest_running.take());
+        } else if self.fewest_running.is_none() && self.working_count.is_some() {
             // A problem can be found after its start, such as a deployment that failed during an outage.
             self.fewest_running = timeline.depth(self.since.index, cluster.now.index).fewest;
         }
-        self.fewest_running = Supply::worse(self.fewest_running.take(), self.supply.clone());
+        self.fewest_running = WorkingCount::worse(self.fewest_running.take(), self.working_count.clone());
     }
 
     /// Takes back what a correction of the timeline has refuted. The problem has lasted up to the entry `until`.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Episode, OutageReading, Stage};
 use crate::cluster::health::Mark;
-use crate::cluster::health::timeline::Supply;
+use crate::cluster::health::timeline::WorkingCount;
 use crate::doctor::causes::handover::CauseHandover;
 use crate::doctor::checks::answer::finding::{CheckFinding, FindingClues};
 use crate::doctor::checks::{CheckId, CheckRole};
@@ -172,10 +172,10 @@ impl Episode {
         self.stages.sort_by_key(|stage| stage.since.index);
         self.was_down |= recorded.outage;
         self.has_paged |= recorded.severity == ProblemSeverity::Error;
-        self.fewest_running = Supply::worse(facts.supply.clone(), self.fewest_running.take());
+        self.fewest_running = WorkingCount::worse(facts.working_count.clone(), self.fewest_running.take());
         if let Some(outage) = &mut self.outage {
             outage.recorded.measure = outage.recorded.measure.take().or_else(|| recorded.links.lowest.clone());
-            outage.recorded.fewest = Supply::worse(facts.supply.clone(), outage.recorded.fewest.take());
+            outage.recorded.fewest = WorkingCount::worse(facts.working_count.clone(), outage.recorded.fewest.take());
             outage.seen = None;
         }
     }

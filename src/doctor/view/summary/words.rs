@@ -9,7 +9,7 @@ use crate::cluster::health::Mark;
 use crate::cluster::health::evals::StatusHold;
 use crate::cluster::health::restores::RevivedRun;
 use crate::cluster::health::runs::{RunEnd, RunOutcome};
-use crate::cluster::health::timeline::Supply;
+use crate::cluster::health::timeline::WorkingCount;
 use crate::cluster::words::{Tense, counted, first_few, time_span, times};
 use crate::doctor::checks::Symptom;
 use crate::doctor::status::{
@@ -96,8 +96,8 @@ pub(super) fn holding(hold: &StatusHold, job: &str, clock: ViewClock) -> String 
     format!("{} keeps {job} pending{wait}", hold.name())
 }
 
-fn with_supply(words: &str, supply: Option<&Supply>) -> String {
-    supply.map_or_else(|| words.to_owned(), |supply| format!("{words}: {}", supply.words(Tense::Present)))
+fn with_working_count(words: &str, working_count: Option<&WorkingCount>) -> String {
+    working_count.map_or_else(|| words.to_owned(), |working_count| format!("{words}: {}", working_count.words(Tense::Present)))
 }
 
 /// Returns the words that follow the name of a run which a restore has brought back.
@@ -142,19 +142,19 @@ impl HealthStatus {
         let healthy = healthy_since.map(|since| lasting("healthy", since, clock));
         match self {
             HealthStatus::Working(working) => working.words(healthy_since, true, clock),
-            HealthStatus::Deploying { supply, setting, .. } => {
+            HealthStatus::Deploying { working_count, setting, .. } => {
                 let setting = setting.as_ref().map(|setting| format!("; {}", setting.words())).unwrap_or_default();
-                with_supply("is being deployed", supply.as_ref()) + &setting
+                with_working_count("is being deployed", working_count.as_ref()) + &setting
             }
-            HealthStatus::Starting(supply) => with_supply("is starting", supply.as_ref()),
-            HealthStatus::BetweenRuns(supply) => {
-                with_supply("waits for the restart of a task that exited with 0", supply.as_ref())
+            HealthStatus::Starting(working_count) => with_working_count("is starting", working_count.as_ref()),
+            HealthStatus::BetweenRuns(working_count) => {
+                with_working_count("waits for the restart of a task that exited with 0", working_count.as_ref())
             }
-            HealthStatus::Degraded { since, supply: None } => {
+            HealthStatus::Degraded { since, working_count: None } => {
                 format!("has not completed: it was interrupted at {}, and has not run again", moment(*since, clock))
             }
-            HealthStatus::Degraded { since, supply } => {
-                with_supply(&format!("has lacked working allocations since {}", moment(*since, clock)), supply.as_ref())
+            HealthStatus::Degraded { since, working_count } => {
+                with_working_count(&format!("has lacked working allocations since {}", moment(*since, clock)), working_count.as_ref())
             }
             HealthStatus::Running { since, revived } => {
                 format!("has been running since {}, and has not finished", moment(*since, clock))
@@ -205,7 +205,7 @@ impl Working {
             }
             (None, _) => format!("has run again since {}, but not yet steadily", moment(self.since, clock)),
         };
-        let mut text = with_supply(&state, self.supply.as_ref());
+        let mut text = with_working_count(&state, self.working_count.as_ref());
         if let Some(DisconnectedCopies { count, nodes, setting }) = &self.disconnected {
             text += &format!("; Nomad has no contact with {} on {nodes}", counted(*count, "replaced allocation"));
             text.extend(setting.iter().map(|setting| format!("; {}", setting.words())));

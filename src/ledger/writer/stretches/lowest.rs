@@ -8,14 +8,14 @@ use rusqlite::{Connection, Result as Sqlite, params};
 
 use super::stretch::KnownStretch;
 use crate::cluster::acts::RunningCount;
-use crate::cluster::health::timeline::Supply;
+use crate::cluster::health::timeline::WorkingCount;
 use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, index, json_in, stored, time_text};
 use crate::ledger::writer::run::NEVER;
 use crate::query::restarts::PATIENCE;
 use crate::types::{Index, JobKey};
 
-const SUPPLIES: &str = "
+const WORKING_COUNTS: &str = "
     SELECT idx, coalesce(facts -> '$.degraded.supply', facts -> '$.deploying.supply', facts -> '$.starting',
                          facts -> '$.between_runs') AS supply
       FROM health
@@ -29,10 +29,10 @@ pub(super) fn add_recorded(conn: &Connection, stretch: &mut KnownStretch, last: 
     let Some(restart) = stretch.summary.restart_mut().filter(|restart| restart.least.is_none()) else { return Ok(()) };
     let values = params![stored(first), stored(last), &*job.namespace, &*job.id];
     let rows =
-        conn.rows(SUPPLIES, values, |row| Ok((index(row.get(0)?), json_in::<Option<Supply>>(row, "supply")?)))?;
-    for (entry, supply) in rows {
+        conn.rows(WORKING_COUNTS, values, |row| Ok((index(row.get(0)?), json_in::<Option<WorkingCount>>(row, "supply")?)))?;
+    for (entry, working_count) in rows {
         // A restart counts the allocations that run, whether or not they are known to work.
-        if let Some(Supply { running, wanted, group, unknown: 0, counts_working: false, .. }) = supply
+        if let Some(WorkingCount { running, wanted, group, unknown: 0, counts_working: false, .. }) = working_count
             && restart.can_have_wanted(wanted)
             && restart.add_count(RunningCount { running, wanted }, group)
         {
