@@ -64,7 +64,7 @@ impl Doctor<'_> {
         }
         self.episodes.remove_ended(&mut recorded);
         for problem in &recorded.problems {
-            self.tracker.recall(problem, recorded.known_through, state);
+            self.tracker.reload(problem, recorded.known_through, state);
         }
         let cluster =
             ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);

@@ -7,7 +7,7 @@
 //! that are one decision.
 //!
 //! An act must be readable from its entry alone, because a server keeps thousands of entries that are older than its
-//! snapshots. Subscribers receive those entries through `unreplayed`, without a state. For them, `read/recall.rs`
+//! snapshots. Subscribers receive those entries through `unreplayed`, without a state. For them, `read/inferred.rs`
 //! supplies what earlier requests and the next snapshot show.
 
 mod act;

@@ -59,13 +59,13 @@ impl HealthRecord {
 
     /// Continues an outage that an earlier replay saw begin at `since`. `is_crash_loop` is true if the job's current
     /// version was crash-looping then. Such an outage may go on although everything works at the moment.
-    pub fn recall_outage(&mut self, job: &Job, since: Mark, is_crash_loop: bool, state: &State) {
+    pub fn reload_outage(&mut self, job: &Job, since: Mark, is_crash_loop: bool, state: &State) {
         let now = self.now;
         let mut tasks = state.allocs_of(&job.key).flat_map(|alloc| &self.alloc(&alloc.id).tasks);
         let is_in_doubt = is_crash_loop && !tasks.any(|task| task.run.as_ref().is_some_and(|run| run.count > 1));
         let Some(tracked) = self.jobs.get_mut(&job.key) else { return };
         let recovery = tracked.allocs.whole_since.map(|at| Recovery { at, probation: UNRELATED_FAILURES });
-        tracked.timeline.recall_outage(since, recovery.filter(|_| is_crash_loop), now);
+        tracked.timeline.reload_outage(since, recovery.filter(|_| is_crash_loop), now);
         if tracked.timeline.ongoing_outage(now).is_some() {
             tracked.doubted_version = is_in_doubt.then_some(job.version);
             self.follow_timeline(job, state);

@@ -271,7 +271,7 @@ impl HealthRecord {
     }
 
     /// Adds the failed runs that an earlier replay had counted by the entry `known_through`, unless one has succeeded since.
-    pub fn recall_failed_runs(&mut self, parent: &JobKey, recorded: FailedRuns, known_through: Index, state: &State) {
+    pub fn reload_failed_runs(&mut self, parent: &JobKey, recorded: FailedRuns, known_through: Index, state: &State) {
         if state.job(parent).is_none_or(|job| job.indexes.create > known_through) {
             return;
         }

@@ -10,7 +10,7 @@ mod description;
 mod ended;
 mod episode;
 mod placement;
-mod recall;
+mod reload;
 mod results;
 pub mod revisions;
 pub mod schedule;

@@ -16,22 +16,22 @@ use crate::types::{Index, JobKey};
 
 impl Tracker {
     /// The problem was open at the entry `known_through`.
-    pub fn recall(&mut self, problem: &Problem, known_through: Index, state: &State) {
+    pub fn reload(&mut self, problem: &Problem, known_through: Index, state: &State) {
         let Some(facts) = problem.facts_or_older() else { return };
         match facts.stages.last().map(|stage| &stage.symptom) {
-            Some(Symptom::VoterLost(lost)) => self.voters.recall(lost.loss(problem.since)),
+            Some(Symptom::VoterLost(lost)) => self.voters.reload(lost.loss(problem.since)),
             Some(Symptom::StoppedInBulk(stopped)) => {
-                self.stops.recall(
+                self.stops.reload(
                     problem.object_key(),
                     recorded_stop(problem, stopped.method, stopped.is_unconfirmed),
                     state,
                 );
             }
-            _ => self.recall_failures(problem, &facts, known_through, state),
+            _ => self.reload_failures(problem, &facts, known_through, state),
         }
     }
 
-    fn recall_failures(&mut self, problem: &Problem, facts: &ProblemFacts, known_through: Index, state: &State) {
+    fn reload_failures(&mut self, problem: &Problem, facts: &ProblemFacts, known_through: Index, state: &State) {
         let Some(job) = state.job(&problem.object_key()) else { return };
         if facts.is_outage {
             // A version that came after the last sign of the loop may be the repair.
@@ -39,14 +39,14 @@ impl Tracker {
                 stage.symptom.check() == CheckId::CrashLoop
                     && job.job_modify_index < stage.until.map_or(known_through, |until| until.index)
             };
-            self.health.recall_outage(job, problem.since, facts.stages.iter().any(is_looping), state);
+            self.health.reload_outage(job, problem.since, facts.stages.iter().any(is_looping), state);
         } else {
-            self.recall_failed_runs(problem, facts, known_through, state);
+            self.reload_failed_runs(problem, facts, known_through, state);
         }
     }
 
     /// Garbage collection removes failed runs, but they still count.
-    fn recall_failed_runs(&mut self, problem: &Problem, facts: &ProblemFacts, known_through: Index, state: &State) {
+    fn reload_failed_runs(&mut self, problem: &Problem, facts: &ProblemFacts, known_through: Index, state: &State) {
         let (count, certainty, outcome) = match facts.stages.first().map(|stage| &stage.symptom) {
             Some(Symptom::RunsFailing(runs)) => (runs.count, runs.certainty, runs.outcome.clone()),
             Some(Symptom::Older(older)) if older.check == CheckId::RunsFailing => {
@@ -64,7 +64,7 @@ impl Tracker {
         // The launches have been collected, and the first failure is the closest entry that is known.
         let last = ChildRun { child, launch: since.index, group: Box::default(), end };
         let runs = FailedRuns { since, first_launch: since.index, count, certainty, last };
-        self.health.recall_failed_runs(&parent, runs, known_through, state);
+        self.health.reload_failed_runs(&parent, runs, known_through, state);
     }
 }
 

@@ -11,7 +11,7 @@ use crate::types::Index;
 
 /// Gives faults that are older than the log the beginning and the causes that the ledger knows. A long list of guilty
 /// entries is complete only from the index `first` on.
-pub fn recall(conn: &Connection, faults: &mut [Fault], first: Index) -> Result<()> {
+pub fn complete(conn: &Connection, faults: &mut [Fault], first: Index) -> Result<()> {
     let sql = format!(
         "{} WHERE namespace = ?1 AND job = ?2 AND (+idx < ?3 OR (+idx = ?3 AND entry != 'snapshot'))
               AND (lasts = 1 OR (lasts = 0 AND until_idx > ?3))",
@@ -22,14 +22,14 @@ pub fn recall(conn: &Connection, faults: &mut [Fault], first: Index) -> Result<(
         if let Some(mut row) = conn.rows(&sql, subject, FaultRow::read)?.pop() {
             complete_fault(conn, &mut row, first)?;
             fault.begin_with(FaultOrigin { since: row.since, causes: row.causes, leader_change: row.leader_change });
-            recall_details(conn, fault)?;
+            complete_details(conn, fault)?;
         }
     }
     Ok(())
 }
 
 /// Gives the findings that begin with a snapshot what the ledger knows of the first such entry in their fault.
-fn recall_details(conn: &Connection, fault: &mut Fault) -> Result<()> {
+fn complete_details(conn: &Connection, fault: &mut Fault) -> Result<()> {
     let sql = "SELECT detail FROM finding
                 WHERE (kind, namespace, parent, counter) = (?, ?, ?, ?) AND idx BETWEEN ? AND ? AND detail NOT NULL
                 ORDER BY idx LIMIT 1";

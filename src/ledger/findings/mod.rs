@@ -10,14 +10,14 @@
 //! | `authority` | It says whose word counts at each index. |
 //! | `merge`, with `periods`, `turns` and `causes` | It merges the rows of one job, under the law of the parts. |
 //! | `store`, with `guilty_entries` | It reads and writes the tables. |
-//! | `recall` | It gives a run's faults what only the ledger knows. |
+//! | `complete` | It gives a run's faults what only the ledger knows. |
 
 mod authority;
 mod causes;
 mod guilty_entries;
 mod merge;
 mod periods;
-mod recall;
+mod complete;
 mod rows;
 mod store;
 #[cfg(test)]
@@ -30,7 +30,7 @@ use rusqlite::{Connection, Result};
 
 pub(super) use self::authority::{Authority, Side, SideRange};
 pub(super) use self::merge::JobRows;
-pub(super) use self::recall::recall;
+pub(super) use self::complete::complete;
 pub(super) use self::rows::{FaultRow, FindingRow, stored_fault_time};
 use self::store::TableChanges;
 pub(super) use self::store::complete_fault;

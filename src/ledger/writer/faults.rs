@@ -94,7 +94,7 @@ impl FindingWriter {
                 wrong_counts::write(run, job, scope.first, version)?;
             }
         }
-        findings::recall(conn, &mut batch.audited.faults, batch.complete_from)
+        findings::complete(conn, &mut batch.audited.faults, batch.complete_from)
     }
 }
 

@@ -30,7 +30,7 @@ impl ActReader<'_> {
                 .iter()
                 .map(|alloc| &alloc.id)
                 .chain(plan.deployment_updates.iter().map(|u| &u.deployment_id));
-            self.recall.owners.extend(ids.map(|id| (Id::new(id), JobKey::canonical(&job.namespace, &job.id))));
+            self.inferred.owners.extend(ids.map(|id| (Id::new(id), JobKey::canonical(&job.namespace, &job.id))));
         }
         self.carried_deployments(request);
         if self.scope == Scope::Object {
@@ -61,9 +61,9 @@ impl ActReader<'_> {
         let status = Word::new(&eval.status);
         let trigger = Word::new(&eval.triggered_by);
         let job = JobKey::canonical(&eval.namespace, &eval.job_id);
-        self.recall.owners.insert(id.clone(), job.clone());
-        self.recall.triggers.insert(id.clone(), trigger.clone());
-        let before = self.recall.statuses.insert(id.clone(), status.clone());
+        self.inferred.owners.insert(id.clone(), job.clone());
+        self.inferred.triggers.insert(id.clone(), trigger.clone());
+        let before = self.inferred.statuses.insert(id.clone(), status.clone());
         if before.as_ref() == Some(&status) {
             return;
         }
@@ -92,22 +92,22 @@ impl ActReader<'_> {
         for body in plan.updated.iter().chain(&plan.allocs) {
             let id = Id::new(&body.id);
             let job = JobKey::canonical(&body.namespace, &body.job_id);
-            self.recall.owners.insert(id.clone(), job.clone());
+            self.inferred.owners.insert(id.clone(), job.clone());
             let spec = body.job.as_ref().or(plan.job.as_ref());
-            self.recall.reports.entry(id.clone()).or_default().job =
+            self.inferred.reports.entry(id.clone()).or_default().job =
                 spec.map(|job| Origin { source: Source::Entry(self.at.index), offset: job.at });
             if !is_placement(body) {
-                if let Some(context) = self.recall.contexts.get_mut(&id) {
+                if let Some(context) = self.inferred.contexts.get_mut(&id) {
                     context.deployment = Id::new(&body.deployment_id);
                 }
                 continue;
             }
-            self.recall.statuses.insert(id.clone(), Word::new(&body.client_status));
+            self.inferred.statuses.insert(id.clone(), Word::new(&body.client_status));
             let replaces = Id::new(&body.previous_allocation);
             let action = AllocAction::Placed {
                 name: request.text_at(body.at, "Name"),
                 node: self.node(&Id::new(&body.node_id)).name,
-                trigger: self.recall.triggers.get(&Id::new(&body.eval_id)).cloned(),
+                trigger: self.inferred.triggers.get(&Id::new(&body.eval_id)).cloned(),
                 replaces: replaces.clone(),
             };
             self.add(Sender::Server, Action::Alloc(JobPart::of(&id, &job), action));
@@ -123,10 +123,10 @@ impl ActReader<'_> {
             self.add(Sender::Unnamed, Action::Alloc(alloc.clone(), AllocAction::Restarted));
         }
         self.outcomes(body, request);
-        self.recall.losses.remove(&alloc.id);
+        self.inferred.losses.remove(&alloc.id);
         let status = Word::new(&body.client_status);
         let failure = lives::failure(&alloc.id, request);
-        let before = self.recall.statuses.insert(alloc.id.clone(), status.clone());
+        let before = self.inferred.statuses.insert(alloc.id.clone(), status.clone());
         let action = match &before {
             None => Some(AllocAction::Reported { status, failure }),
             Some(before) => (*before != status).then_some(AllocAction::Status { status, failure }),
@@ -135,7 +135,7 @@ impl ActReader<'_> {
             self.add(Sender::Client, Action::Alloc(alloc.clone(), action));
         }
         if let Some(is_healthy) = body.deployment_status.and_then(|health| health.healthy)
-            && self.recall.health.insert(alloc.id.clone(), is_healthy) != Some(is_healthy)
+            && self.inferred.health.insert(alloc.id.clone(), is_healthy) != Some(is_healthy)
             && before.is_some()
         {
             self.add(Sender::Client, Action::Alloc(alloc, AllocAction::Health { is_healthy }));
@@ -147,8 +147,8 @@ impl ActReader<'_> {
         let Some(time) = task_steps::requested_restarts(request.record.data, body.at).into_iter().max() else {
             return false;
         };
-        let is_in_log = self.recall.began.is_none_or(|began| i128::from(time) >= began);
-        self.recall.restarts.insert(id.clone(), time).map_or(is_in_log, |known| time > known)
+        let is_in_log = self.inferred.began.is_none_or(|began| i128::from(time) >= began);
+        self.inferred.restarts.insert(id.clone(), time).map_or(is_in_log, |known| time > known)
     }
 }
 

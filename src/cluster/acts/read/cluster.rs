@@ -61,7 +61,7 @@ impl ActReader<'_> {
                 Action::Cluster(ClusterAction::Missing { first, spans_election }),
             );
         }
-        self.recall.forget_changes();
+        self.inferred.forget_changes();
     }
 
     /// Returns the servers after the entry `index`, if a snapshot shows them.

@@ -83,7 +83,7 @@ impl ActReader<'_> {
     pub(super) fn context(&self, id: &Id, request: &Request<'_>) -> Option<AllocContext> {
         match request.state() {
             Some(state) => state.alloc(id).map(|alloc| AllocContext::of(alloc, state)),
-            None => self.recall.contexts.get(id).cloned(),
+            None => self.inferred.contexts.get(id).cloned(),
         }
     }
 
@@ -99,7 +99,7 @@ impl ActReader<'_> {
     fn live_batch(&self, id: &Id, request: &Request<'_>) -> Option<AllocContext> {
         let has_ended = match request.state() {
             Some(state) => state.alloc(id).is_some_and(|alloc| alloc.client_status().has_ended()),
-            None => self.recall.reports.get(id).is_some_and(|report| report.has_ended),
+            None => self.inferred.reports.get(id).is_some_and(|report| report.has_ended),
         };
         self.context(id, request).filter(|context| context.is_batch && !has_ended)
     }
@@ -124,7 +124,7 @@ impl ActReader<'_> {
             }
             let is_job_stopped = alloc.job.is_some_and(|key| match request.state() {
                 Some(state) => state.job(&key).is_some_and(|job| job.stop),
-                None => self.recall.jobs.get(&key).and_then(|job| job.value()).is_some_and(|job| job.is_stopped),
+                None => self.inferred.jobs.get(&key).and_then(|job| job.value()).is_some_and(|job| job.is_stopped),
             });
             let marked = self.stops.marked.remove(&alloc.id);
             let cause = match described_cause(&Id::new(&body.preempted_by), &body.desired_description) {

@@ -1,7 +1,7 @@
 //! The acts of requests about deployments, and how deployments begin and end.
 
 use super::ActReader;
-use super::recall::{Prior, RecalledJob};
+use super::inferred::{Prior, InferredJob};
 use super::requests::Request;
 use crate::cluster::acts::senders::Sender;
 use crate::cluster::acts::{Action, DeploymentAction, JobPart};
@@ -25,7 +25,7 @@ impl ActReader<'_> {
         if let Some(stored) = request.state().and_then(|state| state.deployment(&id)) {
             return JobPart::of(&stored.id, &stored.job);
         }
-        let job = self.recall.owners.get(&id).cloned();
+        let job = self.inferred.owners.get(&id).cloned();
         JobPart { job: job.or_else(|| eval.map(|eval| JobKey::canonical(&eval.namespace, &eval.job_id))), id }
     }
 
@@ -68,8 +68,8 @@ impl ActReader<'_> {
         let Some(job) = job else { return };
         if request.replayed.is_none() {
             let spec = Some(Origin { source: Source::Entry(self.at.index), offset: job.at });
-            let recalled = Prior::Present(Some(RecalledJob { at: self.at.index, spec, is_stopped: job.stop }));
-            self.recall.jobs.insert(JobKey::canonical(&job.namespace, &job.id), recalled);
+            let inferred = Prior::Present(Some(InferredJob { at: self.at.index, spec, is_stopped: job.stop }));
+            self.inferred.jobs.insert(JobKey::canonical(&job.namespace, &job.id), inferred);
         }
         self.add(Sender::Server, Action::Deployment(deployment, DeploymentAction::Reverted { to: job.version }));
     }
@@ -100,15 +100,15 @@ impl ActReader<'_> {
         if let Some(new) = new {
             let id = Id::new(&new.id);
             let job = JobKey::canonical(&new.namespace, &new.job_id);
-            if self.recall.statuses.insert(id.clone(), Word::new(&new.status)).is_none() {
+            if self.inferred.statuses.insert(id.clone(), Word::new(&new.status)).is_none() {
                 let action = DeploymentAction::Started { version: new.job_version };
                 self.add(Sender::Server, Action::Deployment(JobPart::of(&id, &job), action));
             }
-            self.recall.owners.insert(id, job);
+            self.inferred.owners.insert(id, job);
         }
         for update in updates {
             let deployment = self.deployment(&update.deployment_id, None, request);
-            let before = self.recall.statuses.insert(deployment.id.clone(), Word::new(&update.status));
+            let before = self.inferred.statuses.insert(deployment.id.clone(), Word::new(&update.status));
             let is_news = before.is_none_or(|status| status.as_str() != update.status);
             if let Some(action) = ended(&update.status, &update.status_description).filter(|_| is_news) {
                 self.add(Sender::Server, Action::Deployment(deployment, action));

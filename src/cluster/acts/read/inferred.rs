@@ -53,7 +53,7 @@ impl<T> Prior<T> {
 
 /// A job as the last request left it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RecalledJob {
+pub(super) struct InferredJob {
     pub at: Index,
     pub spec: Option<Origin>,
     pub is_stopped: bool,
@@ -67,7 +67,7 @@ pub(super) struct VersionPair {
 }
 
 #[derive(Default)]
-pub(super) struct Recall {
+pub(super) struct InferredState {
     /// The job of each allocation, evaluation and deployment.
     pub owners: HashMap<Id, JobKey>,
     pub contexts: HashMap<Id, AllocContext>,
@@ -83,7 +83,7 @@ pub(super) struct Recall {
     pub restarts: HashMap<Id, i64>,
     /// The time of the first entry since the last gap, in unix nanoseconds.
     pub began: Option<i128>,
-    pub jobs: HashMap<JobKey, Prior<RecalledJob>>,
+    pub jobs: HashMap<JobKey, Prior<InferredJob>>,
     /// The second of each periodic job's last launch.
     pub launches: HashMap<JobKey, i64>,
     /// The last registration of each node.
@@ -106,7 +106,7 @@ struct LaterState {
     deletions: HashMap<ObjectId, Index>,
 }
 
-impl Recall {
+impl InferredState {
     /// For a log in which `entries` lead to `state`.
     pub fn before(state: &State, log: &dyn Log, entries: Range<Index>) -> Self {
         let mut deletions = HashMap::new();
@@ -139,13 +139,13 @@ impl Recall {
         // An update in place can have moved an allocation to a later deployment.
         let context = |alloc| AllocContext { deployment: Id::default(), ..AllocContext::of(alloc, state) };
         let contexts = state.allocs().map(|alloc| (alloc.id.clone(), context(alloc))).collect();
-        Recall { owners: allocs.chain(deployments).collect(), contexts, later, ..Recall::default() }
+        InferredState { owners: allocs.chain(deployments).collect(), contexts, later, ..InferredState::default() }
     }
 
     /// Entries that were not read here may have changed anything.
     pub fn forget_changes(&mut self) {
-        let Recall { owners, contexts, later, .. } = std::mem::take(self);
-        *self = Recall { owners, contexts, later, ..Recall::default() };
+        let InferredState { owners, contexts, later, .. } = std::mem::take(self);
+        *self = InferredState { owners, contexts, later, ..InferredState::default() };
     }
 
     fn later(&self, at: Index) -> Option<&LaterState> {
@@ -156,7 +156,7 @@ impl Recall {
         self.later(at)?.versions.get(&at).filter(|pair| pair.after.key == *key)
     }
 
-    pub fn job_before(&self, key: &JobKey, at: Index) -> Prior<RecalledJob> {
+    pub fn job_before(&self, key: &JobKey, at: Index) -> Prior<InferredJob> {
         let created = || self.later(at)?.jobs.get(key).copied();
         self.jobs.get(key).cloned().unwrap_or_else(|| Prior::by_creation(created(), at))
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::ActReader;
-use super::recall::{Prior, RecalledJob, VersionPair};
+use super::inferred::{Prior, InferredJob, VersionPair};
 use super::requests::Request;
 use crate::cluster::acts::hidden_values::HiddenValue;
 use crate::cluster::acts::job_changes::{self, JobChange};
@@ -51,7 +51,7 @@ impl ActReader<'_> {
 
     pub(super) fn deregister(&mut self, key: JobKey, action: JobAction, request: &Request<'_>) {
         if request.replayed.is_none() {
-            let before = self.recall.job_before(&key, self.at.index);
+            let before = self.inferred.job_before(&key, self.at.index);
             let after = match (&before, &action) {
                 (Prior::Absent, _) => {
                     self.effect = Effect::Nothing;
@@ -59,11 +59,11 @@ impl ActReader<'_> {
                 }
                 (_, JobAction::Stopped) => {
                     let spec = before.value().and_then(|job| job.spec);
-                    Prior::Present(Some(RecalledJob { at: self.at.index, spec, is_stopped: true }))
+                    Prior::Present(Some(InferredJob { at: self.at.index, spec, is_stopped: true }))
                 }
                 _ => Prior::Absent,
             };
-            self.recall.jobs.insert(key.clone(), after);
+            self.inferred.jobs.insert(key.clone(), after);
         }
         self.job_act(key, action, request);
     }
@@ -77,7 +77,7 @@ impl ActReader<'_> {
                 let Some((row, after)) = row.and_then(|row| Some((row, row.after?))) else { return };
                 Some(VersionPair { before: row.before.cloned(), after: after.clone() })
             }
-            None => self.recall.version_made(&key, self.at.index).cloned(),
+            None => self.inferred.version_made(&key, self.at.index).cloned(),
         };
         let is_parent = body.periodic.is_some() || (body.parameterized.0.is_some() && !body.dispatched);
         if register.eval.is_none() && !is_scaling(register) && !is_parent {
@@ -104,13 +104,13 @@ impl ActReader<'_> {
                 let groups = after.groups.iter().map(|g| GroupCount { name: g.name.to_string(), count: g.count });
                 JobAction::Registered(groups.collect())
             }
-            _ => self.recalled_register(&key, register, body, &mut values),
+            _ => self.inferred_register(&key, register, body, &mut values),
         };
         if request.replayed.is_none() {
             let spec = self.carried_spec(register, body).filter(|_| self.effect == Effect::Applied);
-            self.recall.jobs.insert(
+            self.inferred.jobs.insert(
                 key.clone(),
-                Prior::Present(Some(RecalledJob { at: self.at.index, spec, is_stopped: body.stop })),
+                Prior::Present(Some(InferredJob { at: self.at.index, spec, is_stopped: body.stop })),
             );
         }
         if let (Some(eval), JobAction::Changed(JobEdit::Updated, Some(changes))) = (&register.eval, &action)
@@ -136,7 +136,7 @@ impl ActReader<'_> {
         }
         let existed = match stored {
             Some(versions) => versions.after.indexes.create < self.at.index,
-            None => matches!(self.recall.job_before(key, self.at.index), Prior::Present(_)),
+            None => matches!(self.inferred.job_before(key, self.at.index), Prior::Present(_)),
         };
         if existed { !is_internal(request.record.data) } else { is_launch(body) && self.sender(request).is_user() }
     }
@@ -147,14 +147,14 @@ impl ActReader<'_> {
         is_whole.then_some(self.here(body.at))
     }
 
-    fn recalled_register(
+    fn inferred_register(
         &self,
         key: &JobKey,
         register: &JobRegister<'_>,
         body: &JobBody<'_>,
         values: &mut Vec<HiddenValue>,
     ) -> JobAction {
-        let before = self.recall.job_before(key, self.at.index);
+        let before = self.inferred.job_before(key, self.at.index);
         let groups = body.groups.iter().map(|g| GroupCount { name: g.name.to_string(), count: g.count }).collect();
         let edit = edit(register, body, before.value().is_some_and(|job| job.is_stopped));
         let mut changes = || {

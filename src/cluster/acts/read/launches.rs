@@ -33,7 +33,7 @@ impl ActReader<'_> {
         let Some((parent, second)) = jobs::parent_by_name(child).zip(second) else { return JobAction::Launched };
         let action = self.unusual_launch(&parent, second, body, request);
         if request.replayed.is_none() {
-            self.recall.launches.insert(parent, second);
+            self.inferred.launches.insert(parent, second);
         }
         action.unwrap_or(JobAction::Launched)
     }
@@ -48,7 +48,7 @@ impl ActReader<'_> {
     ) -> Option<JobAction> {
         let (spec, submitted) = match request.state() {
             Some(state) => state.job(parent).map(|job| (Some(job.origin), job.job_modify_index))?,
-            None => self.recall.jobs.get(parent)?.value().map(|job| (job.spec, job.at))?,
+            None => self.inferred.jobs.get(parent)?.value().map(|job| (job.spec, job.at))?,
         };
         let time = Timestamp::from_second(second).ok()?;
         let delay = Timestamp::from_nanosecond(body.submit_time.into()).ok()?.duration_since(time);
@@ -87,14 +87,14 @@ impl ActReader<'_> {
                 rows.filter_map(|(key, row)| Some((key.clone(), (*row.launch()?)?.unix_nanos() / 1_000_000_000)))
                     .collect()
             }
-            None => self.recall.launches.iter().map(|(key, second)| (key.clone(), *second)).collect(),
+            None => self.inferred.launches.iter().map(|(key, second)| (key.clone(), *second)).collect(),
         };
     }
 
     /// `None` if the job has not been launched since the state or the log began to know it.
     fn previous_launch(&self, parent: &JobKey, request: &Request<'_>) -> Option<Timestamp> {
         let Some(entry) = request.replayed else {
-            return Timestamp::from_second(*self.recall.launches.get(parent)?).ok();
+            return Timestamp::from_second(*self.inferred.launches.get(parent)?).ok();
         };
         let time = entry.step.changes.iter().find_map(|change| match change {
             RowChange::Row { table: TableName::PeriodicLaunches, before, .. } => *before.as_ref()?.launch()?,

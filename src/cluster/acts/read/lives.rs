@@ -31,7 +31,7 @@ impl ActReader<'_> {
         let id = Id::new(id);
         match request.state().and_then(|state| state.alloc(&id)) {
             Some(stored) => JobPart::of(&stored.id, &stored.job_key),
-            None => JobPart { job: self.recall.owners.get(&id).cloned(), id },
+            None => JobPart { job: self.inferred.owners.get(&id).cloned(), id },
         }
     }
 

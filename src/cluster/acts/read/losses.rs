@@ -131,7 +131,7 @@ impl ActReader<'_> {
                         && (how, before.client_status()) != (NodeLoss::Disconnected, ClientStatus::Disconnected)
                 })
             }
-            None => self.recall.losses.insert(id, how) != Some(how),
+            None => self.inferred.losses.insert(id, how) != Some(how),
         };
         is_news.then_some(how)
     }
@@ -142,7 +142,7 @@ impl ActReader<'_> {
             let node = Id::new(&body.node_id);
             if request.replayed.is_none() {
                 let context = AllocContext::of_placement(body, body.job.as_ref().or(plan.job.as_ref()), self.at.index);
-                self.recall.contexts.insert(alloc.clone(), context);
+                self.inferred.contexts.insert(alloc.clone(), context);
             }
             let job = JobKey::canonical(&body.namespace, &body.job_id);
             if self.losses.end_absence(&node, &job) {

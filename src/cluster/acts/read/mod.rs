@@ -5,7 +5,7 @@
 //! `before_log.rs` recovers acts that only a snapshot still shows.
 //!
 //! An act must be readable from its entry alone, because a server keeps thousands of entries that are older than any of
-//! its snapshots. If the entry has a state, the state adds detail. Otherwise `recall.rs` stands in for it.
+//! its snapshots. If the entry has a state, the state adds detail. Otherwise `inferred.rs` stands in for it.
 
 mod answers;
 mod before_log;
@@ -23,7 +23,7 @@ mod nodes;
 mod object_acts;
 mod outcomes;
 mod pools;
-mod recall;
+mod inferred;
 mod removals;
 mod requests;
 mod restore;
@@ -61,7 +61,7 @@ pub(crate) use jobs::is_launch;
 use links::Links;
 use losses::NodeLosses;
 use pools::PoolMember;
-use recall::Recall;
+use inferred::InferredState;
 use requests::Request;
 use restore::RestoreStates;
 use task_steps::VariableWrites;
@@ -119,7 +119,7 @@ pub(crate) struct ActReader<'b> {
     servers: Option<Vec<Server>>,
     /// Jobs that were registered without an evaluation, which then has an entry of its own.
     without_eval: HashSet<JobKey>,
-    recall: Recall,
+    inferred: InferredState,
 }
 
 impl<'b> ActReader<'b> {
@@ -160,7 +160,7 @@ impl<'b> ActReader<'b> {
             launches_before_restore: Default::default(),
             servers: None,
             without_eval: HashSet::new(),
-            recall: Recall::default(),
+            inferred: InferredState::default(),
         }
     }
 
@@ -180,7 +180,7 @@ impl<'b> ActReader<'b> {
         if reader.first_entry < after_base {
             let holes = replay.holdings.holes.iter().filter(|hole| hole.first < after_base);
             let unbroken_from = holes.map(|hole| hole.last.next()).max().unwrap_or_default();
-            reader.recall = Recall::before(replay.state(), &*replay.evidence.log, unbroken_from..after_base);
+            reader.inferred = InferredState::before(replay.state(), &*replay.evidence.log, unbroken_from..after_base);
             reader.senders.up_to_base(replay);
         }
         reader.variables.follow_state(replay.state(), bodies);
@@ -212,7 +212,7 @@ impl<'b> ActReader<'b> {
 
     fn read_without_state(&mut self, record: &Record<'_>) {
         self.advance(record, EntryTime::of_record(record));
-        self.recall.began = self.recall.began.or(self.time.map(|at| at.time.as_nanosecond()));
+        self.inferred.began = self.inferred.began.or(self.time.map(|at| at.time.as_nanosecond()));
         if let Some(message) = &decode(record) {
             self.variables.learn_entry(record.data);
             self.senders.request(message, record);
@@ -234,7 +234,7 @@ impl<'b> ActReader<'b> {
             self.stops.forget_unused(state);
             self.open_requests.forget_unused(state);
             self.variable_writes.forget_unused(state, self.time.map(|at| at.time.as_nanosecond()));
-            self.recall = Recall::default();
+            self.inferred = InferredState::default();
         }
     }
 

@@ -57,7 +57,7 @@ impl ActReader<'_> {
     fn earlier_registration(&mut self, id: &Id, node: &NodeBody<'_>, request: &Request<'_>) -> Option<Origin> {
         let Some(entry) = request.replayed else {
             let origin = self.here(node.at);
-            return self.recall.nodes.insert(id.clone(), origin);
+            return self.inferred.nodes.insert(id.clone(), origin);
         };
         let before = entry.step.changes.iter().find_map(|change| match change {
             RowChange::Node { id: written, before } if written == id => Some(before),
@@ -97,7 +97,7 @@ impl ActReader<'_> {
         if self.effect == Effect::Nothing {
             return self.node_act(id, action, request);
         }
-        self.recall.nodes.remove(&Id::new(id));
+        self.inferred.nodes.remove(&Id::new(id));
         self.lost_nodes.remove(&Id::new(id));
         self.node_act(id, action, request);
         self.pool_members.remove(&Id::new(id));

@@ -1,7 +1,7 @@
 //! The acts of requests that write policies, tokens, variables, keys, services, volumes and settings.
 
 use super::ActReader;
-use super::recall::Prior;
+use super::inferred::Prior;
 use super::requests::Request;
 use crate::cluster::acts::object::{self, ClusterObject, ObjectId, ObjectKind, ObjectWrite};
 use crate::cluster::acts::senders::Sender;
@@ -75,9 +75,9 @@ impl ActReader<'_> {
     /// Builds the revision of an object for a request that has no state. Earlier requests and the next snapshot supply
     /// the previous value and the effect, where they can.
     fn requested(&mut self, write: &ObjectWrite, request: &Request<'_>) -> Revision {
-        let before = self.recall.object_before(&write.id, self.at.index);
-        let effect = self.recall.object_effect(write, request.message, self.at.index);
-        self.recall.wrote_object(write, effect);
+        let before = self.inferred.object_before(&write.id, self.at.index);
+        let effect = self.inferred.object_effect(write, request.message, self.at.index);
+        self.inferred.wrote_object(write, effect);
         let before = before.and_then(|earlier| earlier.row(self.bodies));
         let after = write.value.map(|_| write.row(self.bodies).unwrap_or_default());
         Revision { id: write.id.clone(), before, after, effect }

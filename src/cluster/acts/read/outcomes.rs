@@ -54,7 +54,7 @@ impl ActReader<'_> {
                 EarlierReport { job, tasks: before.task_states, has_ended: before.is_client_terminal() }
             }
             None => {
-                let known = self.recall.reports.entry(alloc.id.clone()).or_default();
+                let known = self.inferred.reports.entry(alloc.id.clone()).or_default();
                 let tasks = Some(Origin { source: Source::Entry(self.at.index), offset: body.at });
                 std::mem::replace(known, EarlierReport { tasks, has_ended, ..*known })
             }
@@ -140,7 +140,7 @@ impl ActReader<'_> {
 
     /// False for a time of a client's clock before the entries without a state begin.
     fn is_in_log(&self, time: i64) -> bool {
-        self.recall.began.is_none_or(|began| i128::from(time) >= began)
+        self.inferred.began.is_none_or(|began| i128::from(time) >= began)
     }
 
     pub(super) fn end_of_work(&self, work: EndedWork<'_>) -> Action {

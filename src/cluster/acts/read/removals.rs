@@ -38,6 +38,6 @@ impl ActReader<'_> {
 
     /// Returns the evaluations or deployments with their jobs, as far as earlier entries have named those.
     fn forget_parts(&mut self, ids: &[WireText<'_>]) -> Vec<JobPart> {
-        ids.iter().map(|id| Id::new(id)).map(|id| JobPart { job: self.recall.owners.remove(&id), id }).collect()
+        ids.iter().map(|id| Id::new(id)).map(|id| JobPart { job: self.inferred.owners.remove(&id), id }).collect()
     }
 }

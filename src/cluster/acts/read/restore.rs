@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ActReader;
-use super::recall::Prior;
+use super::inferred::Prior;
 use crate::cluster::acts::object::{ClusterObject, ObjectId, ObjectKind};
 use crate::cluster::acts::parent_by_name;
 use crate::cluster::acts::senders::Sender;
@@ -40,7 +40,7 @@ impl ActReader<'_> {
         }
         let mut changes = match (states.before, states.after) {
             (Some(before), Some(after)) => self.all_undone([before, after]),
-            (None, Some(after)) => [self.recalled_jobs_undone(after), self.recalled_nodes_undone(after)].concat(),
+            (None, Some(after)) => [self.inferred_jobs_undone(after), self.inferred_nodes_undone(after)].concat(),
             _ => Vec::new(),
         };
         let backup = states.after.and_then(|state| state.table_indexes().values().max().copied());
@@ -52,7 +52,7 @@ impl ActReader<'_> {
         for action in changes {
             self.add(Sender::Unnamed, action);
         }
-        self.recall.forget_changes();
+        self.inferred.forget_changes();
     }
 
     /// The ID of an act depends on its position among the acts on objects of the same name, so new kinds go last.
@@ -89,13 +89,13 @@ impl ActReader<'_> {
     }
 
     /// Without the earlier state, only the jobs that earlier requests named can be compared.
-    fn recalled_jobs_undone(&self, after: &State) -> Vec<Action> {
-        let keys: BTreeSet<&JobKey> = self.recall.jobs.keys().collect();
+    fn inferred_jobs_undone(&self, after: &State) -> Vec<Action> {
+        let keys: BTreeSet<&JobKey> = self.inferred.jobs.keys().collect();
         let action = |key: &JobKey| {
-            let how = match (self.recall.jobs.get(key)?, after.job(key)) {
+            let how = match (self.inferred.jobs.get(key)?, after.job(key)) {
                 (Prior::Absent, Some(_)) => Rollback::BroughtBack,
                 (Prior::Present(_), None) => Rollback::Removed,
-                (Prior::Present(Some(recalled)), Some(job)) if recalled.at > job.job_modify_index => {
+                (Prior::Present(Some(inferred)), Some(job)) if inferred.at > job.job_modify_index => {
                     Rollback::RolledBack
                 }
                 _ => return None,
@@ -106,8 +106,8 @@ impl ActReader<'_> {
     }
 
     /// Without the earlier state, a node is only known to be removed, and only if the log has its registration.
-    fn recalled_nodes_undone(&self, after: &State) -> Vec<Action> {
-        let removed: BTreeSet<&Id> = self.recall.nodes.keys().filter(|id| after.node(id).is_none()).collect();
+    fn inferred_nodes_undone(&self, after: &State) -> Vec<Action> {
+        let removed: BTreeSet<&Id> = self.inferred.nodes.keys().filter(|id| after.node(id).is_none()).collect();
         let action = NodeAction::Restored(StatusRollback { how: Rollback::Removed, status: None });
         removed.into_iter().map(|id| Action::Node(self.node(id), action.clone())).collect()
     }

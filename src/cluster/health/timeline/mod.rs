@@ -391,7 +391,7 @@ impl Timeline {
 
     /// Continues an outage that an earlier replay saw begin at `since`. If the steps show no outage, it goes on only if
     /// `doubted` is set, which is a recovery that has yet to prove itself.
-    pub fn recall_outage(&mut self, since: Mark, doubted: Option<Recovery>, now: Mark) {
+    pub fn reload_outage(&mut self, since: Mark, doubted: Option<Recovery>, now: Mark) {
         let is_open = self.ongoing_outage(now).is_some();
         if is_open && self.outage().is_some_and(|outage| outage.since.index <= since.index) {
             return;

@@ -49,7 +49,7 @@ pub struct ServiceStop {
 
 impl TrackedStops {
     /// Takes a stop that an earlier replay saw, unless the job has been started since.
-    pub fn recall(&mut self, job: JobKey, stop: ServiceStop, state: &State) {
+    pub fn reload(&mut self, job: JobKey, stop: ServiceStop, state: &State) {
         let has_later_stop = self.jobs.get(&job).is_some_and(|own| own.at.index > stop.at.index);
         if !has_later_stop && state.job(&job).is_none_or(|job| wants_nothing(job)) {
             self.jobs.insert(job, stop);

@@ -43,7 +43,7 @@ impl TrackedVoters {
     }
 
     /// Takes a loss that an earlier replay saw, unless the cluster has made up for it.
-    pub fn recall(&mut self, loss: VoterLoss) {
+    pub fn reload(&mut self, loss: VoterLoss) {
         if self.count() > 0 && !loss.is_over(self.count()) {
             self.loss.get_or_insert(loss);
         }
