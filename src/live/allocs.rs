@@ -155,7 +155,7 @@ impl<'l> AllocContext<'l> {
 /// Returns the newest allocation of the named job, if that runs on every node and has had a failure. Its whole row has
 /// the number of nodes, which can show that every node still has an allocation.
 fn node_counter<'l>(lists: &'l JobLists, plan: &ReadPlan<'_>) -> Option<&'l str> {
-    let job = lists.jobs.iter().find(|job| plan.extent.job == Some(job.key()) && job.kind.is_on_every_node())?;
+    let job = lists.jobs.iter().find(|job| plan.scope.job == Some(job.key()) && job.kind.is_on_every_node())?;
     if job.job_summary["Summary"].as_object()?.values().all(|counts| counts["Failed"] == 0 && counts["Lost"] == 0) {
         return None;
     }
@@ -199,7 +199,7 @@ pub(super) fn add(
             let parts: Vec<_> = [&stub, &inferred].into_iter().chain(spec.map(|spec| &spec.in_alloc)).collect();
             state.add_parts(TableName::Allocs, &parts)?;
         }
-        if alloc.is_running() && plan.extent.is_asked_about(&alloc.job()) {
+        if alloc.is_running() && plan.scope.is_asked_about(&alloc.job()) {
             running.extend(spec.and_then(|spec| RunningAlloc::with_services(alloc, &spec.checks, now)));
         }
     }

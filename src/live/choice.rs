@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::ReadPlan;
 use super::dependencies::{ProviderSearch, ReadDependencies};
-use super::extent::is_in_family;
+use super::scope::is_in_family;
 use super::failure::LiveError;
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, ListedAlloc, ListedJob, OfJob};
@@ -42,7 +42,7 @@ impl JobChoice<'_> {
         if self.chosen.is_empty() {
             return Ok(self.take(family));
         }
-        let needs = self.plan.extent.sought_needs(known);
+        let needs = self.plan.scope.sought_needs(known);
         let mut wanted = self.likely_providers(&needs);
         if self.chosen.is_subset(&family) {
             wanted.extend(self.peers(specs, known));
@@ -166,7 +166,7 @@ impl JobChoice<'_> {
         let providers = known.providers_of(need);
         match need.facility {
             Facility::NomadService { .. } => !providers.is_empty(),
-            _ if self.plan.extent.search == ProviderSearch::Exhaustive => false,
+            _ if self.plan.scope.search == ProviderSearch::Exhaustive => false,
             _ => {
                 let working = self.working();
                 providers.iter().filter(|one| working.contains(&one.job)).any(|one| {

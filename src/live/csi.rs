@@ -32,7 +32,7 @@ struct CsiAnswers {
 impl ReadPlan<'_> {
     /// Returns true if the question is about one job, and no job that was read asks for a CSI volume or runs a plugin.
     pub(super) fn can_skip_csi(&self, specs: &JobSpecs) -> bool {
-        *self.purpose == LivePurpose::Diagnosis && self.extent.job.is_some() && specs.csi.is_empty()
+        *self.purpose == LivePurpose::Diagnosis && self.scope.job.is_some() && specs.csi.is_empty()
     }
 
     pub(super) fn csi_plugins(&self) -> Result<ReadTable, LiveError> {
@@ -53,7 +53,7 @@ impl ReadPlan<'_> {
         let (namespace, covered) = if *self.purpose == LivePurpose::Diagnosis && self.rights.sees_all_namespaces() {
             (None, TableCoverage::of(CoveredRows::All))
         } else {
-            (self.extent.listed_namespace(), self.access.details.clone())
+            (self.scope.listed_namespace(), self.access.details.clone())
         };
         let path = ApiPath::new("volumes").with("type", "csi").in_namespace(namespace);
         let listed = self.api.list::<RowAddress>("volumes", &path)?;
@@ -75,7 +75,7 @@ impl ReadPlan<'_> {
         if !self.access.details.covers(&volume.namespace) {
             return false;
         }
-        if self.extent.family().is_none() || *self.purpose != LivePurpose::Diagnosis {
+        if self.scope.family().is_none() || *self.purpose != LivePurpose::Diagnosis {
             return true;
         }
         specs.csi.iter().any(|(job, csi)| *job.namespace == *volume.namespace && csi.may_ask_for(&volume.id))

@@ -130,7 +130,7 @@ pub(super) fn add(
         }
         Ok::<_, LiveError>(())
     };
-    if let Some(root) = plan.extent.widened_root() {
+    if let Some(root) = plan.scope.widened_root() {
         let mut choice = JobChoice { plan, lists, now, root, chosen: BTreeSet::new() };
         loop {
             let next = choice.next(&specs)?;
@@ -164,7 +164,7 @@ pub(super) fn add(
     lists.unread = unread;
     let mut listed = plan.coverage_of(&plan.access.jobs, lists);
     // Only the list shows the runs of a parent.
-    if plan.extent.is_unlisted && lists.jobs.iter().any(|job| job.is_parent()) {
+    if plan.scope.is_unlisted && lists.jobs.iter().any(|job| job.is_parent()) {
         listed.whole_jobs.clear();
         listed.missing_right = Some(NamespaceRight::ListJobs.name().to_owned());
     }
@@ -185,7 +185,7 @@ pub(super) fn read_ahead(plan: &ReadPlan<'_>, job: &ListedJob) {
     let is_read = plan.access.details.covers(&job.namespace) && read_versions(plan, job).is_ok();
     let mut groups = job.job_summary["Summary"].as_object().into_iter().flat_map(Map::values);
     if is_read && groups.any(|counts| counts["Failed"] != 0 || counts["Starting"] != 0) {
-        plan.extent.is_cluster_small(plan.api);
+        plan.scope.is_cluster_small(plan.api);
     }
 }
 
@@ -269,7 +269,7 @@ fn older_finished_runs(
     let has_succeeded = |job: &&ListedRow<ListedJob>| {
         let is_ended_run = job.status() == JobStatus::Dead && !job.parent_id.is_empty() && !job.stop && !job.periodic;
         is_ended_run
-            && plan.extent.job != Some(job.key())
+            && plan.scope.job != Some(job.key())
             && allocs.get(&job.key()).into_iter().flatten().all(|alloc| alloc.has_succeeded())
     };
     let mut runs: Vec<_> = jobs.iter().filter(has_succeeded).collect();

@@ -11,7 +11,7 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 
 use super::api::{ApiPath, ListedRow};
-use super::extent::is_in_family;
+use super::scope::is_in_family;
 use super::failure::LiveError;
 use super::names::unlisted_job;
 use super::services::ReadServices;
@@ -262,7 +262,7 @@ impl JobLists {
             // A parent with busy children may never stay the same.
             let is_childless =
                 |named: &JobKey| lists.jobs.iter().filter(|job| is_in_family(&job.key(), named)).count() == 1;
-            if !plan.extent.job.as_ref().is_some_and(|named| lists.changed.contains(named) && is_childless(named)) {
+            if !plan.scope.job.as_ref().is_some_and(|named| lists.changed.contains(named) && is_childless(named)) {
                 return Ok(lists);
             }
         }
@@ -274,7 +274,7 @@ impl JobLists {
             return Ok(JobLists::default());
         }
         let mut lists = JobLists::default();
-        if plan.extent.root.is_some() {
+        if plan.scope.root.is_some() {
             let (services, read) = together(|| plan.services(), || lists.read_up_to_allocs(plan, jobs));
             lists.services = read.and(services)?;
         } else {
@@ -303,7 +303,7 @@ impl JobLists {
         jobs: Option<Vec<ListedRow<ListedJob>>>,
     ) -> Result<(), LiveError> {
         self.jobs = match jobs {
-            Some(jobs) => plan.within_extent(jobs),
+            Some(jobs) => plan.within_scope(jobs),
             None => plan.jobs()?,
         };
         self.evals = self.rows(plan, TableName::Evals)?;
@@ -318,7 +318,7 @@ impl JobLists {
     ) -> Result<Vec<ListedRow<T>>, LiveError> {
         let answer = plan.rows_of(&self.jobs, table);
         // The named job's own lists say more than a wider reading with a gap.
-        if plan.extent.widened_root().is_some() {
+        if plan.scope.widened_root().is_some() {
             return answer;
         }
         let rows = plan.tolerate(answer)?;
@@ -442,21 +442,21 @@ fn path_of_rows(job: &JobKey, suffix: &'static str) -> ApiPath {
 
 impl ReadPlan<'_> {
     pub(super) fn is_listed(&self, job: &JobKey) -> bool {
-        self.extent.family().is_none_or(|root| is_in_family(job, root))
+        self.scope.family().is_none_or(|root| is_in_family(job, root))
     }
 
     fn jobs(&self) -> Result<Vec<ListedRow<ListedJob>>, LiveError> {
-        let mut path = ApiPath::new("jobs").in_namespace(self.extent.listed_namespace());
-        if let Some(root) = self.extent.family() {
-            if self.extent.is_unlisted {
+        let mut path = ApiPath::new("jobs").in_namespace(self.scope.listed_namespace());
+        if let Some(root) = self.scope.family() {
+            if self.scope.is_unlisted {
                 return Ok(unlisted_job(self.api, root)?.into_iter().collect());
             }
             path = path.with("prefix", &root.id);
         }
-        Ok(self.within_extent(self.api.list("jobs", &path)?))
+        Ok(self.within_scope(self.api.list("jobs", &path)?))
     }
 
-    fn within_extent(&self, mut jobs: Vec<ListedRow<ListedJob>>) -> Vec<ListedRow<ListedJob>> {
+    fn within_scope(&self, mut jobs: Vec<ListedRow<ListedJob>>) -> Vec<ListedRow<ListedJob>> {
         jobs.retain(|job| self.access.jobs.covers(&job.namespace) && self.is_listed(&job.key()));
         jobs
     }
@@ -475,11 +475,11 @@ impl ReadPlan<'_> {
             TableName::Deployments => ("deployments", "/deployments"),
             _ => ("allocations", "/allocations"),
         };
-        let mut rows = if self.extent.family().is_some() && jobs.len() <= FEW_JOBS {
+        let mut rows = if self.scope.family().is_some() && jobs.len() <= FEW_JOBS {
             let read = |job: &ListedRow<ListedJob>| self.api.list(list, &path_of_rows(&job.key(), of_job));
             self.api.each(list, jobs, read)?.into_iter().flatten().collect()
         } else {
-            let path = ApiPath::new(list).in_namespace(self.extent.listed_namespace());
+            let path = ApiPath::new(list).in_namespace(self.scope.listed_namespace());
             let path = match (table, self.purpose) {
                 (TableName::Allocs, LivePurpose::Counts) => path.with("task_states", "false"),
                 (TableName::Allocs, _) => path.with("resources", "true"),

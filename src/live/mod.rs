@@ -5,7 +5,7 @@
 //!
 //! - `api.rs` sends the requests, `traffic.rs` paces them, `retries.rs` repeats them, and `failure.rs` says why one failed.
 //! - `rights.rs` learns what the token may read, `names.rs` what a name means, and `servers.rs` what is out of reach.
-//! - `extent.rs` decides which lists the question needs, and `choice.rs` which jobs, with the help of `dependencies.rs`.
+//! - `scope.rs` decides which lists the question needs, and `choice.rs` which jobs, with the help of `dependencies.rs`.
 //! - `lists.rs` reads the lists of jobs and of their rows. `jobs.rs`, `launches.rs`, `services.rs` and `allocs.rs` add
 //!   what those lack, and `others.rs` reads the remaining tables, with `csi.rs` for CSI plugins and volumes.
 //! - `checks.rs` reads the results of health checks, and `output/` quotes what failing tasks have printed. Both ask
@@ -21,7 +21,7 @@ mod clients;
 mod consul;
 mod csi;
 mod dependencies;
-mod extent;
+mod scope;
 mod failure;
 mod jobs;
 mod launches;
@@ -60,7 +60,7 @@ use crate::replay::notes::Notes;
 use crate::types::JobKey;
 use api::{ApiPath, FirstAnswer, NomadApi};
 pub use api::{LiveProgress, ProgressListener};
-use extent::{JobAccess, ReadExtent};
+use scope::{JobAccess, ReadScope};
 use failure::LiveError;
 use jobs::JobSpecs;
 use lists::{JobLists, OfJob};
@@ -141,7 +141,7 @@ struct ReadPlan<'p> {
     purpose: &'p LivePurpose,
     mode: ReadMode,
     rights: &'p TokenRights,
-    extent: ReadExtent,
+    scope: ReadScope,
     access: JobAccess,
     /// The errors of the requests that the diagnosis does without.
     failures: &'p Mutex<BTreeSet<String>>,
@@ -153,8 +153,8 @@ struct Reading {
     specs: JobSpecs,
     checks: LiveChecks,
     warnings: Vec<String>,
-    extent_in_words: String,
-    extent: ReadExtent,
+    scope_in_words: String,
+    scope: ReadScope,
     /// The jobs that fail a health check.
     unsound: BTreeSet<JobKey>,
 }
@@ -188,7 +188,7 @@ fn read_in_mode(
         purpose: &request.purpose,
         mode,
         rights: &rights,
-        extent: ReadExtent::default(),
+        scope: ReadScope::default(),
         access: JobAccess::NONE,
         failures,
     };
@@ -197,14 +197,14 @@ fn read_in_mode(
     {
         named = name.among_unlisted(&plan)?;
     }
-    let extent = ReadExtent::find(&api, &rights, request.name, &named, asked.clone())?;
-    if let (ReadMode::Polling, Some(name), None) = (mode, request.name, &extent.job) {
+    let scope = ReadScope::find(&api, &rights, request.name, &named, asked.clone())?;
+    if let (ReadMode::Polling, Some(name), None) = (mode, request.name, &scope.job) {
         let (doubt, advice) = if rights.sees_all_namespaces() {
             ("", "")
         } else {
             (" that the token may read", ", and check that the token's policy has its namespace")
         };
-        let place = extent.namespace.map(|namespace| format!(" in the namespace {namespace}")).unwrap_or_default();
+        let place = scope.namespace.map(|namespace| format!(" in the namespace {namespace}")).unwrap_or_default();
         let name = name.strip_prefix("job:").unwrap_or(name);
         let regions = servers::regions(&api).ok().flatten();
         let regions = regions.map(|all| format!("; {}", regions_in_words(&all))).unwrap_or_default();
@@ -213,17 +213,17 @@ fn read_in_mode(
              that has ended, garbage collection may have removed it{regions}"
         )));
     }
-    if let Some((job, namespace)) = extent.job.as_ref().zip(request.namespace)
+    if let Some((job, namespace)) = scope.job.as_ref().zip(request.namespace)
         && ![&*job.namespace, "*"].contains(&namespace)
     {
         return Err(Error::Usage(format!("the job {job} is not in the namespace `{namespace}`")));
     }
-    plan = plan.with_extent(extent)?;
-    if let (Some(name), None) = (request.name, &plan.extent.job) {
+    plan = plan.with_scope(scope)?;
+    if let (Some(name), None) = (request.name, &plan.scope.job) {
         match plan.meaning_of(name) {
             NameMeaning::Job(job) => {
                 named = TypedName { text: &job.to_string(), namespace: None }.among_listed(&api, &rights.namespaces)?;
-                plan = plan.with_extent(ReadExtent::find(&api, &rights, request.name, &named, asked)?)?;
+                plan = plan.with_scope(ReadScope::find(&api, &rights, request.name, &named, asked)?)?;
             }
             NameMeaning::Nothing(error) => {
                 api.report(LiveProgress::Done);
@@ -236,7 +236,7 @@ fn read_in_mode(
             NameMeaning::Undecided => {}
         }
     }
-    let Reading { mut state, specs, checks, warnings, extent_in_words, extent, .. } = plan.read(named, &first)?;
+    let Reading { mut state, specs, checks, warnings, scope_in_words, scope, .. } = plan.read(named, &first)?;
     state.coverage.stale = api.stale_read();
     if state.coverage.stale.is_some() {
         state.coverage.servers = servers::in_words(&api);
@@ -250,7 +250,7 @@ fn read_in_mode(
         regions.read = regions.read.take().or(specs.region);
     }
     let other_regions = regions.as_ref().map(regions_in_words);
-    let origin = format!("{extent_in_words} from {}", api.address());
+    let origin = format!("{scope_in_words} from {}", api.address());
     state.coverage.regions = regions;
     for warning in plan.failures_in_words().into_iter().chain(warnings) {
         notes.warn(warning);
@@ -258,7 +258,7 @@ fn read_in_mode(
     let age = state.coverage.stale.and_then(|stale| stale.age_seconds).unwrap_or(0);
     let time = first.time.saturating_sub(SignedDuration::from_secs(age.into())).unwrap_or(first.time);
     let evidence = state.finish(api.address(), time).map_err(LiveError::from)?;
-    let ReadExtent { job, namespace, .. } = extent;
+    let ReadScope { job, namespace, .. } = scope;
     Ok((evidence, LiveCluster { api, job, namespace, checks: Arc::new(checks), origin, other_regions, asked_id: None }))
 }
 
@@ -290,8 +290,8 @@ impl Opening {
 }
 
 impl ReadPlan<'_> {
-    fn with_extent(&self, extent: ReadExtent) -> Result<Self, LiveError> {
-        let plan = ReadPlan { extent, ..self.clone() };
+    fn with_scope(&self, scope: ReadScope) -> Result<Self, LiveError> {
+        let plan = ReadPlan { scope, ..self.clone() };
         Ok(ReadPlan { access: JobAccess::learn(&plan)?, ..plan })
     }
 
@@ -302,7 +302,7 @@ impl ReadPlan<'_> {
 
     /// Returns true if other jobs may be read to explain the trouble of a named one.
     fn may_widen(&self) -> bool {
-        self.is_tolerant() && self.extent.job.is_some() && !self.extent.is_unlisted
+        self.is_tolerant() && self.scope.job.is_some() && !self.scope.is_unlisted
     }
 
     /// Reads an object that a wider or later reading would ask for again. `revision` is its index in a list, or 0.
@@ -316,7 +316,7 @@ impl ReadPlan<'_> {
 
     /// Reads the extent, and widens it for as long as other jobs can explain the trouble of a named one.
     fn read(&self, named: NamedJobs, first: &FirstAnswer) -> Result<Reading, LiveError> {
-        let has_family = self.extent.job.is_some() && self.extent.job == self.extent.root;
+        let has_family = self.scope.job.is_some() && self.scope.job == self.scope.root;
         let known = has_family.then_some(named.answer);
         if !self.may_widen() {
             return self.clone().read_details(JobLists::read(self, known)?, first);
@@ -331,22 +331,22 @@ impl ReadPlan<'_> {
         );
         let lists = lists?;
         let lists_show_failure = lists.show_present_failure(first.time);
-        let wider = self.extent.widened_for(&lists, self.api);
-        let mut reading = match wider.and_then(|extent| self.read_wider(extent, first)) {
+        let wider = self.scope.widened_for(&lists, self.api);
+        let mut reading = match wider.and_then(|scope| self.read_wider(scope, first)) {
             Some(reading) => reading,
             None => self.clone().read_details(lists, first)?,
         };
         while (lists_show_failure || !reading.unsound.is_empty())
-            && let Some(extent) = reading.extent.widened_for_dependencies(&reading.specs, &reading.unsound)
-            && let Some(wider) = self.read_wider(extent, first)
+            && let Some(scope) = reading.scope.widened_for_dependencies(&reading.specs, &reading.unsound)
+            && let Some(wider) = self.read_wider(scope, first)
         {
             reading = wider;
         }
         Ok(reading)
     }
 
-    fn read_wider(&self, extent: ReadExtent, first: &FirstAnswer) -> Option<Reading> {
-        let wider = self.with_extent(extent).and_then(|plan| {
+    fn read_wider(&self, scope: ReadScope, first: &FirstAnswer) -> Option<Reading> {
+        let wider = self.with_scope(scope).and_then(|plan| {
             let lists = JobLists::read(&plan, None)?;
             plan.read_details(lists, first)
         });
@@ -360,7 +360,7 @@ impl ReadPlan<'_> {
     fn read_details(mut self, mut lists: JobLists, first: &FirstAnswer) -> Result<Reading, LiveError> {
         let mut state = AnsweredState::default();
         let specs = jobs::add(&self, &mut lists, first.time, &mut state)?;
-        self.extent.note_providers(&specs);
+        self.scope.note_providers(&specs);
         let mut warnings = Vec::new();
         let allocs_and_checks = || {
             let running = allocs::add(&self, &lists, &specs, first.time, &mut state)?;
@@ -378,8 +378,8 @@ impl ReadPlan<'_> {
         warnings.extend(submissions::add(&self, &specs.submitted, &mut state)?);
         let is_unsound = |id: &str| checks.of(&Id::new(id)).is_some_and(|own| own.unsound().next().is_some());
         let unsound = lists.allocs.iter().filter(|alloc| is_unsound(&alloc.id)).map(|alloc| alloc.job()).collect();
-        let extent_in_words = self.extent_in_words();
-        Ok(Reading { state, specs, checks, warnings, extent_in_words, extent: self.extent, unsound })
+        let scope_in_words = self.scope_in_words();
+        Ok(Reading { state, specs, checks, warnings, scope_in_words, scope: self.scope, unsound })
     }
 
     /// Returns `None` in place of a request that has failed for good, which must not hide what the others show. Nomad
@@ -405,15 +405,15 @@ impl ReadPlan<'_> {
 
     /// Returns the coverage of a table whose rows belong to jobs. `readable` is where the token may read it.
     fn coverage_of(&self, readable: &TableCoverage, lists: &JobLists) -> TableCoverage {
-        if self.extent.family().is_some() { self.coverage_of_asked(readable, lists) } else { readable.clone() }
+        if self.scope.family().is_some() { self.coverage_of_asked(readable, lists) } else { readable.clone() }
     }
 
     /// Returns the coverage of a table that has only the rows for the named job, its family and its providers.
     fn coverage_of_asked(&self, readable: &TableCoverage, lists: &JobLists) -> TableCoverage {
-        match &self.extent.root {
+        match &self.scope.root {
             Some(root) if readable.covers(&root.namespace) => {
                 let jobs = lists.jobs.iter().map(|job| job.key());
-                let asked = jobs.filter(|job| extent::is_in_family(job, root) || self.extent.is_asked_about(job));
+                let asked = jobs.filter(|job| scope::is_in_family(job, root) || self.scope.is_asked_about(job));
                 // The versions of a job are kept under its name in lower case.
                 let whole_jobs = asked.flat_map(|job| [fold(&job), job]).collect();
                 TableCoverage { whole_jobs, ..TableCoverage::of(CoveredRows::Filtered) }
@@ -434,9 +434,9 @@ impl ReadPlan<'_> {
         Ok(())
     }
 
-    fn extent_in_words(&self) -> String {
-        let namespaces = match (&self.extent.root, &self.access.jobs.rows) {
-            (Some(root), _) if self.extent.widened_root().is_some() => {
+    fn scope_in_words(&self) -> String {
+        let namespaces = match (&self.scope.root, &self.access.jobs.rows) {
+            (Some(root), _) if self.scope.widened_root().is_some() => {
                 return format!("the job {root} and related jobs");
             }
             (Some(root), _) => return format!("the job {root}"),

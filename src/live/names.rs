@@ -127,7 +127,7 @@ impl ReadPlan<'_> {
             return NameMeaning::Undecided;
         }
         let Ok(ClusterNames { targets, has_nodes }) = self.all_names() else { return NameMeaning::Undecided };
-        let mut search = Search::new(text, self.extent.namespace.as_deref());
+        let mut search = Search::new(text, self.scope.namespace.as_deref());
         for target in &targets {
             search.target(target);
         }
@@ -158,7 +158,7 @@ impl ReadPlan<'_> {
 
     fn all_names(&self) -> Result<ClusterNames, LiveError> {
         use TargetKind::{Job, Node, Object};
-        let namespace = self.extent.listed_namespace();
+        let namespace = self.scope.listed_namespace();
         let mut lists = vec![
             (Job, ApiPath::new("jobs").in_namespace(namespace)),
             (Node, ApiPath::new("nodes")),

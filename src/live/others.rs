@@ -7,7 +7,7 @@ use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
 use super::api::{ApiPath, ListedRow, NamedRow};
-use super::extent::in_namespaces;
+use super::scope::in_namespaces;
 use super::failure::{LiveError, RequestFailure, unless};
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, OfJob};
@@ -150,7 +150,7 @@ impl ReadPlan<'_> {
 
     fn namespaces(&self, listed: &[ListedRow<NamedRow>]) -> ReadTable {
         // An answer about the cluster must not pass for one about all the jobs that the token may list.
-        if self.access.has_unknown_namespace && self.extent.job.is_none() {
+        if self.access.has_unknown_namespace && self.scope.job.is_none() {
             return ReadTable { rows: Vec::new(), coverage: TableCoverage::of(CoveredRows::Missing) };
         }
         let rows = if self.rights.sees_all_namespaces() { CoveredRows::All } else { CoveredRows::Filtered };
@@ -180,15 +180,15 @@ impl ReadPlan<'_> {
     /// The list lacks the attributes and the events of nodes. A job needs only its own nodes, unless it could want any.
     fn nodes(&self, lists: &JobLists) -> Result<ReadTable, LiveError> {
         let path = |id: &String| ApiPath::of("node", id, "");
-        let is_alone = self.extent.family().is_some();
+        let is_alone = self.scope.family().is_some();
         let everywhere = lists.jobs.iter().filter(|job| job.kind.is_on_every_node()).map(|job| job.key());
         let unplaced = if self.is_tolerant() { lists.jobs_without_room() } else { BTreeSet::new() };
-        let needs_all = self.extent.job.is_none()
-            || everywhere.chain(unplaced).any(|job| is_alone || self.extent.is_asked_about(&job));
+        let needs_all = self.scope.job.is_none()
+            || everywhere.chain(unplaced).any(|job| is_alone || self.scope.is_asked_about(&job));
         let allocs = lists
             .allocs
             .iter()
-            .filter(|alloc| is_alone || alloc.shows_trouble() || self.extent.is_asked_about(&alloc.job()));
+            .filter(|alloc| is_alone || alloc.shows_trouble() || self.scope.is_asked_about(&alloc.job()));
         let ids: BTreeSet<_> = allocs.map(|alloc| &alloc.node_id).collect();
         if needs_all || !is_alone {
             let listed = self.api.list::<RowAddress>("nodes", &ApiPath::new("nodes"))?;
@@ -251,7 +251,7 @@ impl ReadPlan<'_> {
 
     /// Reads the paths and the times of variables, and never their content.
     fn variables(&self) -> Result<ReadTable, LiveError> {
-        let path = ApiPath::new("vars").in_namespace(self.extent.listed_namespace());
+        let path = ApiPath::new("vars").in_namespace(self.scope.listed_namespace());
         let listed = self.api.list::<IgnoredAny>("variables", &path)?;
         let table = ReadTable::of(&listed, self.coverage_by(NamespaceRight::ListVariables, !listed.is_empty()));
         // Apart from the key, the stubs have all that a diagnosis reads.
@@ -259,7 +259,7 @@ impl ReadPlan<'_> {
     }
 
     fn host_volumes(&self) -> Result<ReadTable, LiveError> {
-        let path = ApiPath::new("volumes").with("type", "host").in_namespace(self.extent.listed_namespace());
+        let path = ApiPath::new("volumes").with("type", "host").in_namespace(self.scope.listed_namespace());
         // Before 1.10, Nomad has no such volumes, and answers without a body.
         let is_too_old = |error: &LiveError| matches!(error.failure(), Some(RequestFailure::Empty));
         let Some(listed) = unless(self.api.list::<RowAddress>("volumes", &path), is_too_old)? else {

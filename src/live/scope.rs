@@ -23,7 +23,7 @@ use crate::types::{ChildId, JobKey, LaunchKind, suggest};
 const SMALL_CLUSTER: usize = 300;
 
 #[derive(Clone, Default)]
-pub(super) struct ReadExtent {
+pub(super) struct ReadScope {
     /// `None` stands for all namespaces.
     pub namespace: Option<String>,
     /// The job that the question names.
@@ -41,7 +41,7 @@ pub(super) struct ReadExtent {
     reach: Option<ProviderReach>,
 }
 
-impl ReadExtent {
+impl ReadScope {
     pub fn find(
         api: &NomadApi,
         rights: &TokenRights,
@@ -65,7 +65,7 @@ impl ReadExtent {
                     let hint = suggest::hint(unknown, rights.namespaces.iter().map(String::as_str));
                     return Err(Error::Usage(format!("the cluster has no namespace `{unknown}`{doubt}{hint}")));
                 }
-                return Ok(ReadExtent { namespace, ..ReadExtent::default() });
+                return Ok(ReadScope { namespace, ..ReadScope::default() });
             }
         };
         // A name such as `shop/web` overrides the namespace of the environment.
@@ -73,12 +73,12 @@ impl ReadExtent {
         // A run is judged together with its parent and the other runs.
         let root = if job.parent_id.is_empty() || named.are_unlisted { &*job.id } else { root_of(&job.parent_id) };
         let root = Some(JobKey::new(&*job.namespace, root));
-        Ok(ReadExtent {
+        Ok(ReadScope {
             namespace,
             root,
             is_unlisted: named.are_unlisted,
             job: Some(job.key()),
-            ..ReadExtent::default()
+            ..ReadScope::default()
         })
     }
 
@@ -119,7 +119,7 @@ impl ReadExtent {
             || (lists.show_trouble() && self.is_cluster_small(api));
         let has_failures = lists.allocs.iter().any(|alloc| alloc.shows_trouble());
         let search = if has_failures { ProviderSearch::UntilFound } else { ProviderSearch::Off };
-        is_wider.then(|| ReadExtent { is_widened: true, search, ..self.clone() })
+        is_wider.then(|| ReadScope { is_widened: true, search, ..self.clone() })
     }
 
     /// Returns the needs whose providers are to be found.
@@ -146,7 +146,7 @@ impl ReadExtent {
         let search = if is_in_doubt { ProviderSearch::Exhaustive } else { ProviderSearch::UntilFound };
         let needs_other_lists = !self.is_widened || (is_in_consul && self.listed_namespace().is_some());
         let reach = if needs_other_lists { Some(reach) } else { self.reach };
-        (needs_other_lists || search > self.search).then(|| ReadExtent {
+        (needs_other_lists || search > self.search).then(|| ReadScope {
             is_widened: true,
             reach,
             search: search.max(self.search),
@@ -187,9 +187,9 @@ impl JobAccess {
     };
 
     pub fn learn(plan: &ReadPlan<'_>) -> Result<Self, LiveError> {
-        let ReadPlan { rights, extent, .. } = plan;
+        let ReadPlan { rights, scope, .. } = plan;
         let mut details = coverage_with(NamespaceRight::ReadJob, "evaluations", plan)?.coverage;
-        if extent.is_unlisted {
+        if scope.is_unlisted {
             return Ok(JobAccess { jobs: details.clone(), details, has_unknown_namespace: false });
         }
         let ProbedRight { coverage: jobs, has_unknown_namespace } =
@@ -215,8 +215,8 @@ struct ProbedRight {
 /// Where the rules do not show the right, a short request for a `list` that needs it does. If that request fails for
 /// an unrelated namespace, a diagnosis leaves the namespace uncovered.
 fn coverage_with(right: NamespaceRight, list: &'static str, plan: &ReadPlan<'_>) -> Result<ProbedRight, LiveError> {
-    let ReadPlan { api, rights, extent, .. } = plan;
-    let asked = extent.listed_namespace();
+    let ReadPlan { api, rights, scope, .. } = plan;
+    let asked = scope.listed_namespace();
     if asked.is_none() && rights.has_everywhere(right) {
         return Ok(ProbedRight { coverage: TableCoverage::of(CoveredRows::All), has_unknown_namespace: false });
     }
@@ -228,7 +228,7 @@ fn coverage_with(right: NamespaceRight, list: &'static str, plan: &ReadPlan<'_>)
         let path = ApiPath::new(list).in_namespace(namespace.as_str()).with("per_page", "1");
         let may_read = unless(api.get::<IgnoredAny>(&path), LiveError::is_denied).map(|page| page.is_some());
         let is_needed =
-            wanted.len() == 1 || extent.job.as_ref().is_some_and(|job| &*job.namespace == namespace.as_str());
+            wanted.len() == 1 || scope.job.as_ref().is_some_and(|job| &*job.namespace == namespace.as_str());
         if is_needed { may_read.map(Some) } else { plan.tolerate(may_read) }
     })?;
     let missing_right = (wanted.is_empty() || answers.contains(&Some(false))).then(|| right.name().to_owned());

@@ -60,7 +60,7 @@ fn path_of(service: &RowKey) -> ApiPath {
 
 impl ReadPlan<'_> {
     pub(super) fn service_names(&self) -> Result<Vec<RowKey>, LiveError> {
-        let path = ApiPath::new("services").in_namespace(self.extent.listed_namespace());
+        let path = ApiPath::new("services").in_namespace(self.scope.listed_namespace());
         // Nomad has had services of its own since 1.3.
         let listed = unless(self.get_once::<Option<Vec<NamespaceServices>>>(&path, 0), LiveError::is_missing)?;
         let readable = listed.iter().flatten().flatten().filter(|one| self.access.details.covers(&one.namespace));
@@ -80,7 +80,7 @@ impl ReadPlan<'_> {
 
     /// Reads the registrations of the named job, or all registrations if no job is named.
     pub(super) fn services(&self) -> Result<ReadServices, LiveError> {
-        let paths = match &self.extent.root {
+        let paths = match &self.scope.root {
             _ if !self.purpose.needs(TableName::ServiceRegistrations) || self.access.details.is_missing() => Vec::new(),
             Some(root) => vec![ApiPath::of("job", &root.id, "/services").in_namespace(&*root.namespace)],
             None => match self.tolerate(self.service_names())? {
@@ -93,7 +93,7 @@ impl ReadPlan<'_> {
 
     /// Reads the services that the named job needs, directly or not, and all others of their providers.
     pub(super) fn services_of_providers(&self, known: &ReadDependencies) -> Result<ReadServices, LiveError> {
-        let needs = self.extent.sought_needs(known);
+        let needs = self.scope.sought_needs(known);
         let providers = needs.iter().flat_map(|need| known.providers_of(need));
         let offered = providers.flat_map(|provider| known.offered_by(&provider.job));
         let mut wanted = BTreeSet::new();
@@ -120,14 +120,14 @@ pub(super) fn add(
     const TABLE: TableName = TableName::ServiceRegistrations;
     lists.services.rows.iter().try_for_each(|row| state.add_text(TABLE, row.text()))?;
     let mut coverage = plan.coverage_of(&plan.access.details, lists);
-    if let Some((root, known)) = plan.extent.widened_root().zip(specs.dependencies.as_ref()) {
+    if let Some((root, known)) = plan.scope.widened_root().zip(specs.dependencies.as_ref()) {
         let later = plan.services_of_providers(known)?;
         // These are newer than the list of allocations, so one without its allocation need not be stale.
         let allocs: HashSet<&str> = lists.allocs.iter().map(|alloc| &*alloc.id).collect();
         for row in later.rows.iter().filter(|row| row.job() != *root && allocs.contains(&*row.alloc_id)) {
             state.add_text(TABLE, row.text())?;
         }
-        let is_read = |job: &JobKey| job == root || (later.are_all && plan.extent.is_asked_about(job));
+        let is_read = |job: &JobKey| job == root || (later.are_all && plan.scope.is_asked_about(job));
         coverage.unread_jobs = lists.jobs.iter().map(|job| job.key()).filter(|job| !is_read(job)).collect();
     }
     if !lists.services.are_all && !coverage.is_missing() {

@@ -301,14 +301,14 @@ impl PostMortem {
     }
 
     /// The words that follow "This report": `covers 2026-11-30 15:30:00 to 15:40:00 UTC, entries 1 to 90`.
-    pub(super) fn extent(&self) -> String {
-        let Some(asked) = self.start else { return self.extent_since(None) };
+    pub(super) fn coverage_words(&self) -> String {
+        let Some(asked) = self.start else { return self.coverage_words_since(None) };
         let last = self.doctor.at.index;
         match self.unexamined.examined(asked, last) {
             ExaminedPeriod::Nothing => format!("has only the acts of entries {} to {last}", asked.index),
-            ExaminedPeriod::Since { start, has_gaps: false } => self.extent_since(Some(start)),
+            ExaminedPeriod::Since { start, has_gaps: false } => self.coverage_words_since(Some(start)),
             ExaminedPeriod::Since { start, has_gaps: true } => {
-                self.extent_since(Some(start)) + ", apart from the time that was not examined"
+                self.coverage_words_since(Some(start)) + ", apart from the time that was not examined"
             }
         }
     }
@@ -318,7 +318,7 @@ impl PostMortem {
         self.unexamined.is_empty() && self.start.is_some_and(|start| start.index < self.doctor.at.index)
     }
 
-    fn extent_since(&self, start: Option<Mark>) -> String {
+    fn coverage_words_since(&self, start: Option<Mark>) -> String {
         let end = self.doctor.at;
         match (start.filter(|start| start.index < end.index), end.time) {
             (Some(Mark { index, time: Some(from), .. }), Some(to)) => {

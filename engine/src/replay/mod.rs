@@ -115,7 +115,7 @@ pub enum Purpose {
 /// How far back a range can reach.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ReplayExtent {
+pub enum Lookback {
     /// To the oldest state.
     #[default]
     States,
@@ -141,7 +141,7 @@ pub struct ReplayPlan {
 #[doc(hidden)]
 #[derive(Default)]
 pub struct StartOptions<'o> {
-    pub extent: ReplayExtent,
+    pub lookback: Lookback,
     /// True if the caller will call [`Replay::try_rules`] before it runs the replay. The inference can then wait for that
     /// call. For [`Purpose::State`], it can also settle on any version that gives the right state.
     pub infers_lazily: bool,
@@ -201,14 +201,14 @@ impl ReplaySource {
     /// Brings a replay to its base, for subscribers that also read [`Subscriber::unreplayed`] entries. The range can
     /// begin and end before the base; [`Replay::state`] is then later than the range.
     pub fn replay_whole_log(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
-        self.start(plan, StartOptions { extent: ReplayExtent::Entries, ..StartOptions::default() }, notes)
+        self.start(plan, StartOptions { lookback: Lookback::Entries, ..StartOptions::default() }, notes)
     }
 
     /// Brings a replay to its base, for a caller that also reads its [`Replay::reconstruction`]. The range can begin and
     /// end before the base.
     #[doc(hidden)]
     pub fn replay_counts(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
-        self.start(plan, StartOptions { extent: ReplayExtent::Counts, ..StartOptions::default() }, notes)
+        self.start(plan, StartOptions { lookback: Lookback::Counts, ..StartOptions::default() }, notes)
     }
 }
 
@@ -232,7 +232,7 @@ pub struct Replay {
     asked: Range,
     /// The missing entries in which the time that ends the range can lie.
     missing_at_end: Option<Damage>,
-    extent: ReplayExtent,
+    lookback: Lookback,
     /// How far the replay has come, and what makes its answers unsure.
     pub reached: Reached,
     fsm: Fsm,
@@ -365,7 +365,7 @@ impl Replay {
 
     fn read_up_to_base(&mut self, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), EvidenceError> {
         let unreadable = unreplayed::scan(&*self.evidence.log, Index(1)..=to.min(self.base.index()), subscribers)?;
-        if self.extent == ReplayExtent::Entries {
+        if self.lookback == Lookback::Entries {
             let since = self.since().unwrap_or_default();
             let is_asked_for = |damage: &Damage| damage.last.is_none_or(|last| last >= since);
             self.reached.passed.extend(unreadable.into_iter().filter(is_asked_for));

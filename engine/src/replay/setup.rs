@@ -10,7 +10,7 @@ use super::range::EntryBounds;
 use super::rules::{Chosen, RulesFrom, RulesName};
 use super::submissions::SubmissionTrail;
 use super::{
-    EntryPreview, Purpose, Reached, Replay, ReplayExtent, ReplayPlan, ReplaySource, StartOptions, UnusedEntries,
+    EntryPreview, Purpose, Reached, Replay, Lookback, ReplayPlan, ReplaySource, StartOptions, UnusedEntries,
     backups, committed, start,
 };
 use crate::entry::body::restart;
@@ -28,7 +28,7 @@ impl ReplaySource {
         options: StartOptions<'_>,
         mut notes: impl Notes,
     ) -> Result<Option<Replay>, Error> {
-        let StartOptions { extent, infers_lazily, preview } = options;
+        let StartOptions { lookback, infers_lazily, preview } = options;
         let ReplaySource { mut evidence, proven, altered } = self;
         let mut snapshots = start::decode_ahead(&evidence, plan);
         let proven = proven.max(committed::by_snapshots(&evidence));
@@ -43,7 +43,7 @@ impl ReplaySource {
         }
         let named_rules = plan.rules.rules(&mut notes);
 
-        let request = RangeRequest { evidence: &evidence, holdings: &holdings, plan, extent, last };
+        let request = RangeRequest { evidence: &evidence, holdings: &holdings, plan, lookback, last };
         let Some(ResolvedRange { base, range, missing_at_end }) = request.resolve(&mut notes)? else {
             return Ok(None);
         };
@@ -90,7 +90,7 @@ impl ReplaySource {
             range,
             asked: plan.range,
             missing_at_end,
-            extent,
+            lookback,
             snapshots,
             base_state: None,
             mismatches: Vec::new(),
@@ -109,7 +109,7 @@ struct RangeRequest<'r> {
     evidence: &'r Evidence,
     holdings: &'r Holdings,
     plan: &'r ReplayPlan,
-    extent: ReplayExtent,
+    lookback: Lookback,
     /// The last index that the evidence knows of.
     last: Index,
 }
@@ -151,7 +151,7 @@ impl RangeRequest<'_> {
     fn oldest_base(&self, end: Index, notes: impl Notes) -> Result<Base, Error> {
         match self.holdings.oldest_up_to(self.evidence, end) {
             Some(oldest) => Ok(oldest),
-            None if self.extent == ReplayExtent::Entries => Ok(Base::Nothing(self.last)),
+            None if self.lookback == Lookback::Entries => Ok(Base::Nothing(self.last)),
             None => base_without_state(self.evidence, self.plan, self.last, notes),
         }
     }
@@ -159,13 +159,13 @@ impl RangeRequest<'_> {
     /// Returns the earliest index that the range may include.
     fn earliest_index(&self, oldest: Base) -> Index {
         let first_known = self.holdings.bounds.map_or(self.last, |(first, _)| first).min(oldest.index());
-        if self.extent == ReplayExtent::Entries {
+        if self.lookback == Lookback::Entries {
             return first_known;
         }
         match (oldest, self.plan.purpose) {
             (Base::Nothing(index), _) => index.next(),
             (_, Purpose::State) => self.holdings.reachable().first().map_or(oldest.index(), |run| run.0),
-            (_, Purpose::History) if self.extent == ReplayExtent::Counts => first_known,
+            (_, Purpose::History) if self.lookback == Lookback::Counts => first_known,
             (_, Purpose::History) => oldest.index(),
         }
     }
@@ -175,9 +175,9 @@ impl RangeRequest<'_> {
         if let Base::Snapshot(index) = base
             && self.evidence.coverage().is_none()
         {
-            let earlier = match self.extent {
-                ReplayExtent::Entries if first < index => "; earlier entries show less detail",
-                ReplayExtent::Counts if first < index && self.plan.range.since.is_some() => {
+            let earlier = match self.lookback {
+                Lookback::Entries if first < index => "; earlier entries show less detail",
+                Lookback::Counts if first < index && self.plan.range.since.is_some() => {
                     "; to see all that earlier entries did, give an older backup with --backup FILE"
                 }
                 _ => "",

@@ -49,7 +49,7 @@ impl Check for AllocsLost {
             };
             Diagnosis::new(first.tracked.changed, symptom)
                 .decided_by(reaction.and_then(|reaction| job.setting_of(first, reaction)))
-                .extent(lost.len())
+                .magnitude(lost.len())
                 .effect_if(job.lacks_replacements(&given_up), SymptomEffect::Unplaced { since: first.tracked.changed })
                 .set_by(move || nodes::loss(job.cluster, first.row, first.tracked.changed.index))
                 .for_reason(first.row.node_id.to_string())

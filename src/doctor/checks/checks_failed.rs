@@ -32,7 +32,7 @@ impl Check for ChecksFailed {
             };
             let since = first.tracked.running_since().or(first.tracked.failed_checks.as_deref().copied());
             Diagnosis::new(since.unwrap_or(job.cluster.by_now()), symptom)
-                .extent(allocs.len())
+                .magnitude(allocs.len())
                 .decided_by(job.setting_of(first, NomadReaction::CallsUnhealthy))
                 .about(job, JobInquiry::Delay(first))
                 .in_allocs(allocs.iter().map(|alloc| alloc.row))

@@ -69,7 +69,7 @@ impl Check for ClaimStuck {
             let controller = AwaitedController::of(volume, claim, cluster);
             let symptom =
                 ClaimStuck { holder: claim.holder(id, cluster), status, releases: claim.releases, controller };
-            let mut diagnosis = Diagnosis::new(since, symptom).effect(SymptomEffect::Stuck).extent(claim.releases);
+            let mut diagnosis = Diagnosis::new(since, symptom).effect(SymptomEffect::Stuck).magnitude(claim.releases);
             diagnosis.inquiry = Inquiry::Claim(key, id, claim);
             diagnosis.finding.evidence.allocations.extend(stuck.iter().map(|(id, _)| id.to_string()));
             diagnosis

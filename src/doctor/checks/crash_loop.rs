@@ -49,7 +49,7 @@ impl Check for CrashLoop {
                 failures: first.run.count,
                 has_other_allocs: job.wanted() > 1 || job.is_on_every_node(),
             };
-            job.diagnose_failures(first, &tasks, symptom).extent(first.run.count)
+            job.diagnose_failures(first, &tasks, symptom).magnitude(first.run.count)
         })
     }
 

@@ -65,7 +65,7 @@ impl Check for DeploymentStalled {
                     !stall.is_manual && !is_new,
                     SymptomEffect::Delay { since: stall.began, expected: stall.probation },
                 )
-                .extent(usize::from(!is_new))
+                .magnitude(usize::from(!is_new))
                 .about(job, oldest.map_or(JobInquiry::Placement, JobInquiry::Delay))
                 .at(job.place(&allocs.iter().map(|alloc| &alloc.row.node_id).collect()))
                 .in_allocs(allocs.iter().map(|alloc| alloc.row))

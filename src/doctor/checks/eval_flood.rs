@@ -27,7 +27,7 @@ impl Check for EvalFlood {
         found(move || {
             let nanos = newest.since(flood.since).unwrap_or(0);
             let symptom = EvalFlood::OfJob { count: flood.count, nanos, trigger: flood.trigger.clone() };
-            Diagnosis::new(flood.since, symptom).extent(flood.count).last_seen(newest).next_nomad(
+            Diagnosis::new(flood.since, symptom).magnitude(flood.count).last_seen(newest).next_nomad(
                 "job status -evals",
                 &job.row.key.namespace,
                 &job.row.key.id,
@@ -43,7 +43,7 @@ impl Check for EvalFlood {
             let is_queue = scheduler.pending_evals < BACKLOG + cluster.queued_evals();
             Diagnosis::new(cluster.by_now(), EvalFlood::Backlog(scheduler.pending_evals))
                 .effect(if is_queue { SymptomEffect::HeldByPool } else { SymptomEffect::delay(since) })
-                .extent(scheduler.pending_evals)
+                .magnitude(scheduler.pending_evals)
                 .set_by(|| Some(cluster.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
                 .next(NextCommand::EntryTypes)
         })

@@ -33,7 +33,7 @@ impl Check for EvalsFailing {
                 .map(|reason| SharedError::reported(reason, &job.cluster.error(reason), &[&job.row.key.id]));
             Diagnosis::new(failed.since, EvalsFailing { count: failed.count, reason })
                 .effect_if(failed.count > TOLERATED, SymptomEffect::delay(failed.since))
-                .extent(failed.count)
+                .magnitude(failed.count)
                 .with_error(error)
                 .in_eval(&eval.id)
                 .next_why(&eval.id)

@@ -22,7 +22,7 @@ impl Check for FrequentElections {
         found(move || {
             Diagnosis::new(elections.first, FrequentElections { count: elections.count, nanos: elections.span() })
                 .effect(SymptomEffect::Elections(elections.count))
-                .extent(elections.count)
+                .magnitude(elections.count)
                 .next_nomad("operator raft list-peers", "", "")
         })
     }

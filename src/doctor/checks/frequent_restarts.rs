@@ -49,7 +49,7 @@ impl Check for FrequentRestarts {
                 newest.has_one_reason && matches!(newest.last.reason, RestartReason::Crash | RestartReason::Check);
             Diagnosis::new(first, symptom)
                 .effect_if(has_failed && !job.is_child(), SymptomEffect::failures(newest.series))
-                .extent(count)
+                .magnitude(count)
                 .last_seen(newest.series.last)
                 .about(job, is_by_template.then_some(restarts))
                 .in_allocs(all.iter().map(|(alloc, ..)| alloc.row))

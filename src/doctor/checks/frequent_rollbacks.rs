@@ -32,7 +32,7 @@ impl Check for FrequentRollbacks {
             let first = deployments
                 .find(|one| one.status() == DeploymentStatus::Failed && one.indexes.modify >= series.first.index);
             Diagnosis::new(series.first, symptom)
-                .extent(series.count)
+                .magnitude(series.count)
                 .last_seen(series.last)
                 .about(job, first.map(JobInquiry::Rollout))
         })

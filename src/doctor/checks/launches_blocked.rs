@@ -66,7 +66,7 @@ impl Check for LaunchesBlocked {
             let is_partial = job.tracked.submitted.time > Some(start);
             let symptom = LaunchesBlocked { count, is_partial, run: id.name.to_owned(), status, schedule };
             let diagnosis = Diagnosis::new(since, symptom)
-                .extent(count)
+                .magnitude(count)
                 .effect(SymptomEffect::SkippedLaunches(count))
                 .in_child(&child.key)
                 .next_nomad("job status", &key.namespace, &child.key.id);

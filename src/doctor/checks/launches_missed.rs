@@ -35,7 +35,7 @@ impl Check for LaunchesMissed {
             let count = 1 + missed.take(MOST_COUNTED - 1).count();
             Diagnosis::new(since, LaunchesMissed { count })
                 .effect(SymptomEffect::delay(since))
-                .extent(count)
+                .magnitude(count)
                 .with_error(SharedError::exact("the leader did not launch them on schedule"))
                 .next_nomad("job status", &row.key.namespace, &row.key.id)
         })

@@ -37,7 +37,7 @@ impl Check for Misplaced {
                 unmet.hurdle() == Hurdle::Excluded || matches!(unmet.need, Need::Feature { .. })
             });
             Diagnosis::new(since, Misplaced { count: misplaced.len(), unfit })
-                .extent(misplaced.len())
+                .magnitude(misplaced.len())
                 .about(job, JobInquiry::Misplacement(first))
                 .in_allocs(misplaced.keys().filter_map(|id| Some(&**cluster.state.alloc(id)?)))
                 .next_why(id)

@@ -45,7 +45,7 @@ impl Check for NodeDown {
                     is_missed && !(node.cluster.has_passed(FAIL_AFTER, since) && is_work_replaced(node)),
                     SymptomEffect::delay(since),
                 )
-                .extent(is_missed.into())
+                .magnitude(is_missed.into())
                 .set_by(|| act)
         })
     }

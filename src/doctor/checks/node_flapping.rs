@@ -32,7 +32,7 @@ impl Check for NodeFlapping {
                 NodeFlapping { count: series.count, nanos: series.span(), is_partial: series.first.or_earlier };
             Diagnosis::new(series.first, symptom)
                 .effect(SymptomEffect::failures(series))
-                .extent(series.count)
+                .magnitude(series.count)
                 .set_by(move || Some(nodes::missed_heartbeat(node.into(), series.first)))
         })
     }

@@ -37,7 +37,7 @@ impl Check for NodeIdShared {
             found(move || {
                 Diagnosis::new(series.first, NodeIdShared { identities, changes: series.count })
                     .effect(SymptomEffect::Stuck)
-                    .extent(series.count)
+                    .magnitude(series.count)
             })
         })
     }

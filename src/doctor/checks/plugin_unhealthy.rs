@@ -11,7 +11,7 @@ use crate::fsm::table::TableName;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PluginUnhealthy {
     #[serde(flatten)]
-    extent: PluginTrouble,
+    failure: PluginTrouble,
     /// The jobs that provide any part of the plugin.
     #[serde(default)]
     pub jobs: Vec<JobKey>,
@@ -61,14 +61,14 @@ impl Check for PluginUnhealthy {
         found(move || {
             let volumes = cluster.state.as_far_as_known(|| volumes().count());
             let has_unseen_volumes = !cluster.state.has_all(TableName::CsiVolumes);
-            let extent = match missing_part(plugin) {
+            let failure = match missing_part(plugin) {
                 Some(Facility::Controller(_)) => PluginTrouble::NoController { volumes },
                 Some(_) => PluginTrouble::NoNode { volumes },
                 None => {
                     PluginTrouble::OnNodes(NameList::of(unhealthy.iter().map(|(node, _)| cluster.former_name(node))))
                 }
             };
-            let blocks_volumes = volumes > 0 && !matches!(extent, PluginTrouble::OnNodes(_));
+            let blocks_volumes = volumes > 0 && !matches!(failure, PluginTrouble::OnNodes(_));
             let state = cluster.state.untraced();
             let allocs = unhealthy.iter().filter_map(|(_, info)| state.alloc(&info.alloc_id));
             let unhealthy_jobs = NameList::of(match missing_part(plugin) {
@@ -86,7 +86,7 @@ impl Check for PluginUnhealthy {
             let [controllers, nodes] = parts_of(&plugin.id).map(|part| cluster.jobs_providing(part));
             let jobs = controllers.union(&nodes).copied().cloned().collect();
             let unhealthy_jobs = Some(unhealthy_jobs).filter(|names| !names.is_empty());
-            let symptom = PluginUnhealthy { extent, jobs, unhealthy_jobs, report, has_unseen_volumes };
+            let symptom = PluginUnhealthy { failure, jobs, unhealthy_jobs, report, has_unseen_volumes };
             let mut diagnosis = Diagnosis::new(since, symptom)
                 .effect_if(blocks_volumes, SymptomEffect::Stuck)
                 .needing(ProblemObject::Job, needed);
@@ -102,7 +102,7 @@ impl Check for PluginUnhealthy {
             (true, 0) => "an unknown number of volumes".to_owned(),
             (true, _) => format!("at least {}", counted(volumes, "volume")),
         };
-        match &self.extent {
+        match &self.failure {
             PluginTrouble::NoController { volumes } => {
                 format!("{} no healthy controller for {}", tense.has(), in_words(volumes))
             }
@@ -115,7 +115,7 @@ impl Check for PluginUnhealthy {
 
     fn reason(&self, wording: Wording) -> Option<String> {
         let jobs = self.unhealthy_jobs.as_ref().map(|jobs| {
-            let part = if let PluginTrouble::NoController { .. } = self.extent { "its controller" } else { "it" };
+            let part = if let PluginTrouble::NoController { .. } = self.failure { "its controller" } else { "it" };
             format!("{part} {} provided by {jobs}", wording.tense.is())
         });
         let reports = wording.tense.pick("reports", "reported");

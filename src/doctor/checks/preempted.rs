@@ -29,7 +29,7 @@ impl Check for Preempted {
             }));
             let since = first.tracked.stopped.unwrap_or(job.cluster.by_now());
             Diagnosis::new(since, Preempted { count: evicted.len(), by })
-                .extent(evicted.len())
+                .magnitude(evicted.len())
                 .effect_if(job.lacks_replacements(&evicted), SymptomEffect::Unplaced { since })
                 .about(job, JobInquiry::Displacement(vec![first], job.cluster.now.index))
                 .in_allocs(evicted.iter().map(|alloc| alloc.row))

@@ -45,7 +45,7 @@ impl Check for RunsFailing {
                         SharedError::reported(text, &job.cluster.error(text), &[&key.id, &last.group, task])
                     }))
                     .with_client_error(message.map(|text| job.cluster.error(text)))
-                    .extent(runs.count)
+                    .magnitude(runs.count)
                     .effect(effect(job, runs))
                     .in_child(&last.child)
                     .in_alloc_of(&last.end);

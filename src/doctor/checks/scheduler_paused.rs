@@ -27,7 +27,7 @@ impl Check for SchedulerPaused {
             let pending_evals = cluster.tracker.scheduler.pending_evals;
             let is_count_unknown = !cluster.state.has_all(TableName::Evals);
             Diagnosis::new(pause.at, SchedulerPaused { pending_evals, is_count_unknown })
-                .extent(pending_evals)
+                .magnitude(pending_evals)
                 .set_by(|| Some(cluster.switch(pause, SETTING)))
         })
     }

@@ -24,7 +24,7 @@ impl Check for ServiceUnregistered {
             let names = NameList::of(allocs.iter().map(|alloc| short(&alloc.id)));
             Diagnosis::new(first.since, ServiceUnregistered { service: first.service.to_owned(), allocs: names })
                 .effect(SymptomEffect::delay(first.since))
-                .extent(allocs.len())
+                .magnitude(allocs.len())
                 .in_allocs(allocs)
                 .next_why(&first.alloc.row.id)
                 .set_by(move || first.deletion)

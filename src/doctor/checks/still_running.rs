@@ -100,7 +100,7 @@ fn told_to_stop<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             None => Diagnosis::new(since, symptom).about(job, JobInquiry::Displacement(vec![first], since.index)),
         };
         diagnosis
-            .extent(allocs.len())
+            .magnitude(allocs.len())
             .decided_by(job.setting_for_slow_stop(first))
             .in_allocs(allocs.iter().map(|alloc| alloc.row))
             .next_why(&first.row.id)
@@ -130,7 +130,7 @@ fn rolled_back<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let names = NameList::of(allocs.iter().map(|alloc| short(&alloc.row.id)));
         let copies = job.running_copies(&first.row.task_group);
         Diagnosis::new(since, StillRunning::RolledBack { version: first.version(), allocs: names, copies })
-            .extent(allocs.len())
+            .magnitude(allocs.len())
             .in_allocs(allocs.iter().map(|alloc| alloc.row))
             .next_why(&first.row.id)
     })

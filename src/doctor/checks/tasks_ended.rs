@@ -42,7 +42,7 @@ impl Check for TasksEnded {
         }
         found(move || {
             let symptom = TasksEnded { allocs: exit.allocs.len(), jobs: exit.jobs.iter().cloned().collect() };
-            let mut diagnosis = Diagnosis::new(exit.first, symptom).extent(exit.allocs.len()).last_seen(exit.last);
+            let mut diagnosis = Diagnosis::new(exit.first, symptom).magnitude(exit.allocs.len()).last_seen(exit.last);
             diagnosis.finding.evidence.allocations.extend(exit.allocs.iter().map(ToString::to_string));
             diagnosis
         })

@@ -54,8 +54,8 @@ impl Unplaceable {
         let needs = obstacles.needed.clone();
         let nodes = obstacles.lacking.clone();
         // The scheduler reports a failure before it places what does fit, so the first description may only quote it.
-        let extent = usize::from(obstacles.is_compared());
-        let mut diagnosis = Diagnosis::new(since, self).with_error(error).extent(extent);
+        let magnitude = usize::from(obstacles.is_compared());
+        let mut diagnosis = Diagnosis::new(since, self).with_error(error).magnitude(magnitude);
         diagnosis.finding.clues.needs = needs;
         diagnosis.finding.evidence.nodes = nodes;
         diagnosis

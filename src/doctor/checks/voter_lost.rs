@@ -30,7 +30,7 @@ impl Check for VoterLost {
             let symptom = VoterLost { addresses: NameList::of(loss.addresses.iter().cloned()), voters };
             Diagnosis::new(loss.since, symptom)
                 .effect(SymptomEffect::VotersLeft(voters))
-                .extent(loss.addresses.len())
+                .magnitude(loss.addresses.len())
                 .next_nomad("operator raft list-peers", "", "")
         })
     }

@@ -91,7 +91,7 @@ impl Stage {
 
     fn update_worst(&mut self, description: &Description) {
         let has_facts = |one: &Description| !matches!(one.finding.symptom, Symptom::Older(_));
-        let badness = |one: &Description| (one.is_fault || one.is_error(), one.finding.extent, has_facts(one));
+        let badness = |one: &Description| (one.is_fault || one.is_error(), one.finding.magnitude, has_facts(one));
         // A setting explains only a moment of the symptom, such as the wait for a replacement.
         let setting = description.finding.details.setting.clone().or(self.worst.finding.details.setting.take());
         if badness(description) > badness(&self.worst) {

@@ -7,7 +7,7 @@ use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
 use crate::doctor::{OutputSource, QuotedRun};
 use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
-use crate::live::extent::is_in_family;
+use crate::live::scope::is_in_family;
 use crate::types::JobKey;
 
 /// Chooses the allocation with the ID, or else the last one that failed in a batch job or in its runs. `quoted` has

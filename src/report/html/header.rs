@@ -86,7 +86,7 @@ pub(super) fn diagnosis(page: &ReportPage, mortem: &PostMortem, title: &str) -> 
     } else {
         Outlook::Unknown
     };
-    let mut more = format!("This report {}.{}", mortem.extent(), open_problems(mortem));
+    let mut more = format!("This report {}.{}", mortem.coverage_words(), open_problems(mortem));
     if is_on_cluster && let Some(ended) = totals.ended_words() {
         more += &format!(" {ended}.");
     }

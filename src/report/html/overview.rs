@@ -103,7 +103,7 @@ pub fn section(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'
     if rows.is_empty() {
         return html! {};
     }
-    let grid = TimeGrid::spanning(&extent(&rows, mortem.doctor.at), page, mortem, 1);
+    let grid = TimeGrid::spanning(&moments_to_show(&rows, mortem.doctor.at), page, mortem, 1);
     let more_stops = mortem.stops.len().saturating_sub(MAX_STOPS);
     let rest = outline.incidents.len() - shown.len();
     html! {
@@ -128,7 +128,7 @@ pub fn section(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'
 }
 
 /// Returns the points that the axis must span. It ends soon after the last incident, however long the evidence goes on.
-fn extent(rows: &[OverviewRow<'_>], now: Mark) -> Vec<Mark> {
+fn moments_to_show(rows: &[OverviewRow<'_>], now: Mark) -> Vec<Mark> {
     let mut points = Vec::new();
     for row in rows {
         points.extend(row.cause.iter().chain(&row.repair).map(|act| act.at));

@@ -29,7 +29,7 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Strin
             count => format!(" These are the first {count} of the {} incidents below:", incidents.len()),
         };
     }
-    let mut scope = format!("This report {}.", mortem.extent());
+    let mut scope = format!("This report {}.", mortem.coverage_words());
     if let Some(time) = clock.today.time {
         let zone = TimeStyle::Zone.of(time);
         let date = TimeStyle::Date.of(time);

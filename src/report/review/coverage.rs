@@ -50,7 +50,7 @@ impl CoveredClock {
     }
 
     /// Returns the first and the last covered moment.
-    pub fn extent(&self) -> Option<Range<Timestamp>> {
+    pub fn span(&self) -> Option<Range<Timestamp>> {
         Some(self.parts.first()?.times.start..self.parts.last()?.times.end)
     }
 

@@ -62,7 +62,7 @@ impl PeriodReview {
 
     /// Returns false if the ledger knows how the jobs stood at no time of the period.
     pub(super) fn covers_time(&self) -> bool {
-        self.clock.extent().is_some()
+        self.clock.span().is_some()
     }
 
     /// Returns the phases of each service.

@@ -88,14 +88,14 @@ impl PeriodReview {
         };
         let mut sentences = vec![format!("The period is {}.", times::span(from, to))];
         let covered = self.clock.total();
-        let Some(extent) = self.clock.extent() else {
+        let Some(span) = self.clock.span() else {
             sentences.push("The ledger's record of health covers none of it.".to_owned());
             return sentences;
         };
         let unknown = [
-            (extent.start.duration_since(from), "at its start"),
-            (extent.end.duration_since(extent.start) - covered, "in gaps"),
-            (to.duration_since(extent.end), "at its end"),
+            (span.start.duration_since(from), "at its start"),
+            (span.end.duration_since(span.start) - covered, "in gaps"),
+            (to.duration_since(span.end), "at its end"),
         ];
         let unknown = unknown.iter().filter(|(time, _)| *time >= SECOND);
         let unknown: Vec<_> = unknown.map(|(time, place)| format!("{} {place}", length(*time))).collect();

@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::ledger::Ledger;
 use crate::ledger::record::{AuditOptions, FindingDelivery, check_recordable};
 use crate::query::filter::Filter;
-use crate::replay::{Replay, ReplayExtent, ReplayPlan, StartOptions};
+use crate::replay::{Replay, Lookback, ReplayPlan, StartOptions};
 
 #[derive(Clone, Copy)]
 pub struct AuditRequest<'r> {
@@ -46,7 +46,7 @@ impl<'r> AuditRequest<'r> {
 
     /// Says how to start the replay. A ledger stores the version first, so its inference cannot wait for the audit.
     pub fn start_options(&self) -> StartOptions<'static> {
-        StartOptions { extent: ReplayExtent::Counts, infers_lazily: self.options.db.is_none(), preview: None }
+        StartOptions { lookback: Lookback::Counts, infers_lazily: self.options.db.is_none(), preview: None }
     }
 
     /// Opens the ledger that is to record this replay, if there is one.

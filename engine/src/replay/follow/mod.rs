@@ -31,7 +31,7 @@ use super::range::{LogMoment, Range};
 use super::rules::RulesName;
 use super::snapshots::SnapshotCache;
 use super::start::Later;
-use super::{Checkpoints, Replay, ReplayExtent, ReplayPlan, ReplaySource, StartOptions, Subscriber, steps, unreplayed};
+use super::{Checkpoints, Replay, Lookback, ReplayPlan, ReplaySource, StartOptions, Subscriber, steps, unreplayed};
 use crate::error::Error;
 use crate::evidence::mirror::Departure;
 use crate::evidence::{Evidence, EvidenceError, NoLog, Scanned};
@@ -187,8 +187,8 @@ impl Follower {
         let since = self.since(&evidence, &mut notes)?;
         let source = ReplaySource { evidence, proven: self.tail.proven, altered: Vec::new() };
         let plan = ReplayPlan { range: Range::default(), ..self.plan.replay.clone() };
-        let extent = if self.plan.whole_log { ReplayExtent::Entries } else { ReplayExtent::States };
-        let Some(mut replay) = source.start(&plan, StartOptions { extent, ..StartOptions::default() }, notes)? else {
+        let lookback = if self.plan.whole_log { Lookback::Entries } else { Lookback::States };
+        let Some(mut replay) = source.start(&plan, StartOptions { lookback, ..StartOptions::default() }, notes)? else {
             return Ok(None);
         };
         if let Some(since) = since {
@@ -348,7 +348,7 @@ impl Replay {
 
     /// False without a base, and after a hole that no snapshot bridges.
     fn has_current_state(&self) -> bool {
-        let lacks_base = self.extent == ReplayExtent::Entries && matches!(self.base, Base::Nothing(_));
+        let lacks_base = self.lookback == Lookback::Entries && matches!(self.base, Base::Nothing(_));
         !lacks_base && self.reached.index == self.range.1
     }
 

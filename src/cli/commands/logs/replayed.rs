@@ -9,7 +9,7 @@ use raftscope::query::filter::attribution::roster::JobRoster;
 use raftscope::replay::range::Range;
 use raftscope::replay::reconstruct::Reconstruction;
 use raftscope::replay::{
-    Purpose, Rebased, Replay, ReplayExtent, ReplaySource, Replayed, StartOptions, Subscriber, TrialOutcome,
+    Purpose, Rebased, Replay, Lookback, ReplaySource, Replayed, StartOptions, Subscriber, TrialOutcome,
 };
 use raftscope::types::Index;
 
@@ -54,7 +54,7 @@ impl ListedLog {
         let mut roster = (selection.name.is_none() && command.can_show_counts()).then(JobRoster::default);
         let mut add_to_roster = roster.as_mut().map(|roster| |record: &Record<'_>| roster.add_entry(record));
         let options = StartOptions {
-            extent: ReplayExtent::Entries,
+            lookback: Lookback::Entries,
             // The rows of other formats have whole bodies, which are too large to hold back.
             infers_lazily: command.is_plain_table(),
             preview: add_to_roster.as_mut().map(|add| add as _),

@@ -17,7 +17,7 @@ use raftscope::fsm::state::State;
 use raftscope::fsm::table::{Printed, TableName};
 use raftscope::query::questions::diff::TableRows;
 use raftscope::render::Format;
-use raftscope::replay::{Purpose, Replay, ReplayExtent, ReplayPlan, StartOptions};
+use raftscope::replay::{Purpose, Replay, Lookback, ReplayPlan, StartOptions};
 use raftscope::rows::TablePrinter;
 use raftscope::support::jq::{Program, Reach};
 
@@ -223,7 +223,7 @@ impl StateCommand {
             return None;
         }
         let plan = ReplayPlan { from_nothing: true, ..self.replay.plan(&self.selection, Purpose::History).ok()? };
-        let options = StartOptions { extent: ReplayExtent::Counts, ..StartOptions::default() };
+        let options = StartOptions { lookback: Lookback::Counts, ..StartOptions::default() };
         let replay = source.start_replay(&self.selection, &plan, options, &reporter.muted()).ok()??;
         KnownCounts::find(&replay, filter)
     }

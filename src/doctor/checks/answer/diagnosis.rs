@@ -52,8 +52,8 @@ impl<'e> Diagnosis<'e> {
         if applies { self.effect(effect) } else { self }
     }
 
-    pub fn extent(mut self, extent: usize) -> Self {
-        self.finding.extent = extent;
+    pub fn magnitude(mut self, magnitude: usize) -> Self {
+        self.finding.magnitude = magnitude;
         self
     }
 

@@ -21,7 +21,8 @@ pub(crate) struct CheckFinding {
     /// The error or the obstacle. The cause is looked for again when this changes. By default, it is the shared error.
     pub reason: Option<String>,
     /// Grows as the problem gets worse. One that has ended keeps the words of its worst moment.
-    pub extent: usize,
+    #[serde(rename = "extent")]
+pub magnitude: usize,
     /// How many allocations run is worth saying even if all do.
     pub wants_counts: bool,
     pub evidence: ProblemEvidence,
@@ -66,7 +67,7 @@ impl CheckFinding {
             since,
             last_seen: None,
             reason: None,
-            extent: 0,
+            magnitude: 0,
             wants_counts: false,
             evidence: ProblemEvidence::default(),
             details: FindingDetails::default(),

@@ -93,7 +93,7 @@ impl<'e> CheckedJob<'e> {
         // No act in Nomad explains maintenance in Consul, or a check of its node.
         let is_about_job = worst.is_none_or(|check| check.kind.is_about_job());
         Diagnosis::new(first.tracked.failing_checks_since(self.cluster.now), symptom)
-            .extent(allocs.len())
+            .magnitude(allocs.len())
             .about(self, is_about_job.then_some(JobInquiry::Delay(first)))
             .in_allocs(allocs.iter().map(|alloc| alloc.row))
             .next_why(&first.row.id)
