@@ -14,7 +14,7 @@ use crate::audit::verdict;
 use crate::cluster::acts::{Subject, job_name};
 use crate::cluster::coverage::topics::CheckTopic;
 use crate::cluster::coverage::{CoverageLimits, KnownState, QuestionScope, topics};
-use crate::cluster::health::live_checks::CheckVerdict;
+use crate::cluster::health::live_checks::CheckHealth;
 use crate::cluster::model::statuses::HasJobType;
 use crate::cluster::words::{capitalized, first_few, health_check};
 use crate::evidence::coverage::PartialSource;
@@ -150,7 +150,7 @@ impl Doctor<'_> {
             let check = checks.unsound().find(|check| check.is_fatal())?;
             let is_listed =
                 || report.problems.iter().any(|one| one.is_early_check_failure() && one.object_key() == *job);
-            (health.alloc(id).check_verdict == CheckVerdict::Starting && scope.includes(job) && !is_listed())
+            (health.alloc(id).check_health == CheckHealth::Starting && scope.includes(job) && !is_listed())
                 .then(|| format!("{} in job {}", health_check(&check.name, None), job_name(job)))
         });
         let names: Vec<_> = names.into_iter().collect::<BTreeSet<_>>().into_iter().collect();

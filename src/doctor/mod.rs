@@ -129,8 +129,8 @@ pub use view::report::DoctorReport;
 #[doc(hidden)]
 pub use view::screen::{IncidentClaim, IncidentDetail, share_lines};
 #[doc(hidden)]
-pub use view::verdict::JobCondition;
-pub(crate) use view::verdict::Verdict;
+pub use view::summary::JobCondition;
+pub(crate) use view::summary::StatusSummary;
 #[doc(hidden)]
 pub use watch::IncidentWatch;
 
@@ -248,7 +248,7 @@ impl<'b> Doctor<'b> {
         self.tracker.health.live_checks = checks;
     }
 
-    /// From now on, follows the standing of the subject, so that [`Doctor::verdict`] can answer.
+    /// From now on, follows the standing of the subject, so that [`Doctor::summary`] can answer.
     pub(crate) fn watch(&mut self, subject: &Subject) {
         self.statuses = match subject {
             Subject::Job(key) => Some(StatusLog::of(CheckTarget::Job(key.clone()))),
@@ -258,14 +258,14 @@ impl<'b> Doctor<'b> {
     }
 
     /// What is true of the watched subject apart from its problems. `state` is that of the replay.
-    pub(crate) fn verdict(&mut self, subject: Subject, state: &State) -> Option<Verdict> {
+    pub(crate) fn summary(&mut self, subject: Subject, state: &State) -> Option<StatusSummary> {
         let status = self.take_statuses().pop().map(|change| change.status);
         let cluster =
             ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
         if self.gap_of(&subject, state) == CheckGap::OwnSymptoms {
             return None;
         }
-        cluster.state.known(|| Verdict::in_cluster(subject, status, &cluster))?
+        cluster.state.known(|| StatusSummary::in_cluster(subject, status, &cluster))?
     }
 
     fn is_taken_down(&self, job: &JobKey, state: &State) -> bool {

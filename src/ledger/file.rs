@@ -151,8 +151,8 @@ fn is_small(conn: &Connection) -> rusqlite::Result<bool> {
 
 /// A query that uses a damaged index returns too few rows and no error. `quick_check` does not find that either.
 fn check_integrity(conn: &Connection) -> Result<(), LedgerProblem> {
-    let verdict: String = conn.query_row("PRAGMA main.integrity_check(1)", [], |row| row.get(0))?;
-    if verdict == "ok" { Ok(()) } else { Err(damaged(verdict.lines().last().unwrap_or_default())) }
+    let result: String = conn.query_row("PRAGMA main.integrity_check(1)", [], |row| row.get(0))?;
+    if result == "ok" { Ok(()) } else { Err(damaged(result.lines().last().unwrap_or_default())) }
 }
 
 /// SQLite itself takes a short file of any kind for an empty database and would write over it.

@@ -98,7 +98,7 @@ impl DiagnosisWorker {
         let mut replay = self.replay_until(question.index)?;
         let request = AuditRequest::new(&everything, &self.types);
         let source = DiagnosisSource::Log { replay: &mut replay, request, companion: None };
-        let asked = DiagnosisQuestion { wants_verdict: true, ..DiagnosisQuestion::about_problems(&filter, &self.path) };
+        let asked = DiagnosisQuestion { wants_summary: true, ..DiagnosisQuestion::about_problems(&filter, &self.path) };
         let diagnosis = diagnose(source, &asked, ())?;
         Ok(PageDiagnosis::new(&diagnosis, &replay))
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::counts::AllocPhase;
-use super::live_checks::{AllocChecks, CheckVerdict};
+use super::live_checks::{AllocChecks, CheckHealth};
 use super::nodes::NodeTurnKind;
 use super::recount::is_finished_run;
 use super::stored::{StoredValues, read_at};
@@ -48,7 +48,7 @@ pub struct TrackedAlloc {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     unhealthy_version: Option<u64>,
     #[serde(skip)]
-    pub check_verdict: CheckVerdict,
+    pub check_health: CheckHealth,
     pub ports: Box<[HeldPort]>,
     /// The IDs of the devices that its tasks were given.
     #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
@@ -64,7 +64,8 @@ pub struct TrackedAlloc {
     /// A drain has marked it for migration.
     pub is_drained: bool,
     /// Its client has called it unhealthy in its current deployment.
-    has_verdict: bool,
+    #[serde(rename = "has_verdict")]
+has_health_report: bool,
     status: Word,
     version: u64,
     /// For reports without a state.
@@ -254,10 +255,10 @@ impl TrackedAlloc {
 
     /// Takes its client's verdict for a deployment. The client gives the same reason whether the tasks started too late
     /// or their checks did not pass, so only tasks that had run for long enough show that it was the checks.
-    fn note_verdict(&mut self, row: &Alloc, at: Mark, stored: &StoredValues<'_>) {
+    fn note_health_report(&mut self, row: &Alloc, at: Mark, stored: &StoredValues<'_>) {
         match row.health.and_then(|health| health.healthy) {
             Some(true) => self.failed_checks = None,
-            Some(false) if self.failed_checks.is_none() && !self.has_verdict && self.unhealthy_message().is_some() => {
+            Some(false) if self.failed_checks.is_none() && !self.has_health_report && self.unhealthy_message().is_some() => {
                 let needs = stored.needs(self.job);
                 let has_run_long_enough = |group: &GroupNeeds, task: &TrackedTask| {
                     let ran = task.last_start().and_then(|start| at.since(start));
@@ -268,10 +269,10 @@ impl TrackedAlloc {
                     group.is_judged_by_checks && self.tasks.iter().all(|task| has_run_long_enough(group, task))
                 });
                 self.failed_checks = is_due_to_checks.then(|| Box::new(at));
-                self.has_verdict = true;
+                self.has_health_report = true;
             }
             Some(false) => {}
-            None => self.has_verdict = false,
+            None => self.has_health_report = false,
         }
     }
 
@@ -396,7 +397,7 @@ impl HealthRecord {
             if let Some(job) = body.job.as_ref().or(plan.job.as_ref()) {
                 if !is_new && tracked.version != job.version {
                     tracked.updated = Some(now);
-                    tracked.has_verdict = false;
+                    tracked.has_health_report = false;
                 }
                 tracked.version = job.version;
                 tracked.job = Some(Origin { source: Source::Entry(now.index), offset: job.at });
@@ -419,7 +420,7 @@ impl HealthRecord {
         tracked.healthy = is_healthy.then(|| tracked.healthy.unwrap_or(at));
         tracked.read(read_at(request.data, body.at), at, false, request.stored);
         if let Some(row) = row {
-            tracked.note_verdict(row, at, request.stored);
+            tracked.note_health_report(row, at, request.stored);
         }
     }
 
@@ -432,18 +433,18 @@ impl HealthRecord {
             let Some(tracked) = self.allocs.get_mut(&row.id) else { continue };
             let is_in_grace = checks.unsound().next().is_some()
                 && tracked.is_in_grace(row, checks, self.now, state, &stored.needs(tracked.job));
-            tracked.check_verdict = checks.verdict(is_in_grace);
-            match tracked.check_verdict {
-                CheckVerdict::Passing => tracked.failed_checks = None,
-                CheckVerdict::Failing => _ = failing_groups.insert((&row.job_key, &row.task_group)),
+            tracked.check_health = checks.health(is_in_grace);
+            match tracked.check_health {
+                CheckHealth::Passing => tracked.failed_checks = None,
+                CheckHealth::Failing => _ = failing_groups.insert((&row.job_key, &row.task_group)),
                 _ => {}
             }
         }
         for (row, _) in checked.iter().filter(|(row, _)| failing_groups.contains(&(&row.job_key, &row.task_group))) {
             if let Some(tracked) = self.allocs.get_mut(&row.id)
-                && matches!(tracked.check_verdict, CheckVerdict::Unseen | CheckVerdict::Starting)
+                && matches!(tracked.check_health, CheckHealth::Unseen | CheckHealth::Starting)
             {
-                tracked.check_verdict = CheckVerdict::Doubtful;
+                tracked.check_health = CheckHealth::Doubtful;
             }
         }
     }
@@ -491,8 +492,8 @@ impl HealthRecord {
             tracked.healthy = tracked.healthy.or(healthy);
             let was_never_healthy = !alloc.deployment_id.is_empty() && tracked.healthy.is_none();
             tracked.read(value.read(), changed, was_never_healthy, stored);
-            let verdict = alloc.health.map(|health| Mark::of_go_time(health.modify_index, health.timestamp));
-            tracked.note_verdict(alloc, verdict.unwrap_or(changed), stored);
+            let reported_at = alloc.health.map(|health| Mark::of_go_time(health.modify_index, health.timestamp));
+            tracked.note_health_report(alloc, reported_at.unwrap_or(changed), stored);
             if tracked.failed_checks.is_some() && tracked.updated.is_none() {
                 // The checks may have passed until an update in place gave the allocation this version.
                 let submitted = tracked.job.map_or(0, |job| stored.needs(job).submit_time);

@@ -91,8 +91,8 @@ pub struct JobAllocs {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub troubled: BTreeSet<Id>,
     /// The allocations that run the current version of a service or a system job, and have no verdict on their health.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub without_verdict: BTreeSet<Id>,
+    #[serde(rename = "without_verdict", default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub without_health_report: BTreeSet<Id>,
     /// The allocations of a batch job that have begun to run, by the entry that reported it. One that has ended is
     /// dropped when it reaches the front, so the first one still runs.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -320,7 +320,7 @@ impl JobAllocs {
             .collect();
         (self.slots, self.unsettled, self.working_on, self.outdated) = Default::default();
         self.troubled.clear();
-        self.without_verdict.clear();
+        self.without_health_report.clear();
         self.starts.clear();
         self.is_on_every_node = job.job_type().is_on_every_node();
     }

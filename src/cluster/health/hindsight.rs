@@ -62,8 +62,8 @@ impl Doubt {
 
     /// Returns false once the checks of a working allocation have had their time.
     pub(super) fn is_open(self, row: &Alloc, now: Mark) -> bool {
-        let awaits_verdict = !row.deployment_id.is_empty() && row.health.is_none_or(|health| health.healthy.is_none());
-        self.awaits_client() || awaits_verdict || self.is_on_trial(now) || now.is_within(UNRELATED_FAILURES, self.since)
+        let awaits_health_report = !row.deployment_id.is_empty() && row.health.is_none_or(|health| health.healthy.is_none());
+        self.awaits_client() || awaits_health_report || self.is_on_trial(now) || now.is_within(UNRELATED_FAILURES, self.since)
     }
 }
 

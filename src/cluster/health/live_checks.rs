@@ -157,7 +157,7 @@ pub struct AllocChecks {
 
 /// What its checks say of an allocation now.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum CheckVerdict {
+pub enum CheckHealth {
     /// It has no checks, or their results are unknown.
     #[default]
     Unseen,
@@ -188,13 +188,13 @@ impl AllocChecks {
     }
 
     /// `is_in_grace` says that the allocation is new, and still has time to become healthy.
-    pub fn verdict(&self, is_in_grace: bool) -> CheckVerdict {
+    pub fn health(&self, is_in_grace: bool) -> CheckHealth {
         match self.unsound().next() {
-            Some(worst) if is_in_grace && worst.kind.is_about_job() => CheckVerdict::Starting,
-            Some(worst) if worst.is_fatal() => CheckVerdict::Failing,
-            _ if self.unread.is_some() => CheckVerdict::Unseen,
-            _ if self.reports.is_empty() || self.has_pending() => CheckVerdict::Starting,
-            _ => CheckVerdict::Passing,
+            Some(worst) if is_in_grace && worst.kind.is_about_job() => CheckHealth::Starting,
+            Some(worst) if worst.is_fatal() => CheckHealth::Failing,
+            _ if self.unread.is_some() => CheckHealth::Unseen,
+            _ if self.reports.is_empty() || self.has_pending() => CheckHealth::Starting,
+            _ => CheckHealth::Passing,
         }
     }
 }
@@ -248,20 +248,20 @@ mod tests {
     use super::*;
 
     /// Each check is its status, and whether it is required.
-    fn verdict(checks: &[(CheckStatus, bool)], unread: Option<UnreadChecks>, is_in_grace: bool) -> CheckVerdict {
+    fn health(checks: &[(CheckStatus, bool)], unread: Option<UnreadChecks>, is_in_grace: bool) -> CheckHealth {
         let report = |&(status, is_required): &(CheckStatus, bool)| {
             let (name, service, task, kind, response) = Default::default();
             CheckReport { name, service, task, kind, status, http_code: None, is_required, response }
         };
-        AllocChecks { reports: checks.iter().map(report).collect(), unread }.verdict(is_in_grace)
+        AllocChecks { reports: checks.iter().map(report).collect(), unread }.health(is_in_grace)
     }
 
     #[test]
     fn only_a_required_check_that_fails_after_the_grace_is_fatal() {
-        assert_eq!(verdict(&[(Passing, true), (Failure, true)], None, false), CheckVerdict::Failing);
-        assert_eq!(verdict(&[(Critical, true)], None, true), CheckVerdict::Starting);
-        assert_eq!(verdict(&[(Pending, true)], None, false), CheckVerdict::Starting);
-        assert_eq!(verdict(&[(Warning, true), (Failure, false), (Pending, false)], None, false), CheckVerdict::Passing);
+        assert_eq!(health(&[(Passing, true), (Failure, true)], None, false), CheckHealth::Failing);
+        assert_eq!(health(&[(Critical, true)], None, true), CheckHealth::Starting);
+        assert_eq!(health(&[(Pending, true)], None, false), CheckHealth::Starting);
+        assert_eq!(health(&[(Warning, true), (Failure, false), (Pending, false)], None, false), CheckHealth::Passing);
     }
 
     #[test]
@@ -273,8 +273,8 @@ mod tests {
     #[test]
     fn missing_results_never_pass() {
         let silent = Some(UnreadChecks::SilentClient);
-        assert_eq!(verdict(&[], None, false), CheckVerdict::Starting);
-        assert_eq!(verdict(&[(Passing, true)], silent, false), CheckVerdict::Unseen);
-        assert_eq!(verdict(&[(Critical, true)], silent, false), CheckVerdict::Failing);
+        assert_eq!(health(&[], None, false), CheckHealth::Starting);
+        assert_eq!(health(&[(Passing, true)], silent, false), CheckHealth::Unseen);
+        assert_eq!(health(&[(Critical, true)], silent, false), CheckHealth::Failing);
     }
 }

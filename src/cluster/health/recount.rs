@@ -8,7 +8,7 @@ use std::rc::Rc;
 use super::allocs::TrackedAlloc;
 use super::counts::{AllocPhase, AllocStart, JobAllocs};
 use super::hindsight::AllocUpdate;
-use super::live_checks::CheckVerdict;
+use super::live_checks::CheckHealth;
 use super::losses::{Loss, Recurrence};
 use super::rollouts::Rollout;
 use super::stored::StoredValues;
@@ -45,11 +45,11 @@ fn phase(row: &Alloc, tracked: &TrackedAlloc, needs: impl FnOnce() -> Rc<JobNeed
         pending.any(|task| lifecycle_phase(&task.name).is_some_and(LifecyclePhase::is_essential))
     };
     match AllocPhase::of_row(row) {
-        AllocPhase::Working => match tracked.check_verdict {
+        AllocPhase::Working => match tracked.check_health {
             _ if is_waiting() => AllocPhase::Waiting,
-            CheckVerdict::Failing => AllocPhase::Failing,
+            CheckHealth::Failing => AllocPhase::Failing,
             _ if tracked.failed_checks.is_some() => AllocPhase::Unhealthy,
-            CheckVerdict::Doubtful => AllocPhase::Doubtful,
+            CheckHealth::Doubtful => AllocPhase::Doubtful,
             _ => AllocPhase::Working,
         },
         phase => phase,
@@ -207,8 +207,8 @@ impl HealthRecord {
         let start = start_of(&row.id);
         if of_job.needs.is_some() {
             let is_current = row.job.as_ref().map_or(0, |own| own.version) == job.version;
-            let has_verdict = row.health.is_some_and(|health| health.healthy.is_some());
-            set_member(&mut indexes.without_verdict, &row.id, start.is_some() && is_current && !has_verdict);
+            let has_health_report = row.health.is_some_and(|health| health.healthy.is_some());
+            set_member(&mut indexes.without_health_report, &row.id, start.is_some() && is_current && !has_health_report);
             return;
         }
         indexes.starts.extend(start.map(|entry| AllocStart { entry, alloc: row.id.clone() }));

@@ -307,7 +307,7 @@ fn alloc(action: &AllocAction) -> Event {
         AllocAction::Ended { ending, nanos, cause } => run(ending, *nanos, cause.as_ref()),
         AllocAction::TaskRestart(restart) => line("task_restart", task_restart(restart)),
         AllocAction::TaskKill(kill) => line("task_kill", task_kill(kill)),
-        AllocAction::Unhealthy(verdict) => line("task_unhealthy", unhealthy(verdict)),
+        AllocAction::Unhealthy(report) => line("task_unhealthy", unhealthy(report)),
         AllocAction::TaskEvent { task, event } => line("task", format!("task {task}: {}", task_event(event))),
         AllocAction::Collected => removal(PartRemoval::Collected),
         AllocAction::Purged => removal(PartRemoval::Purged),

@@ -22,14 +22,14 @@ const UNCONFIRMED: &str = "An earlier release stored a repair without checking t
 
 /// The default drops the repair without a word.
 #[derive(Default)]
-struct RepairVerdict {
+struct RepairDecision {
     offered: Option<ProblemRepair>,
     hint: Option<ProblemHint>,
 }
 
-impl RepairVerdict {
+impl RepairDecision {
     fn deferred(objection: ProblemHint) -> Self {
-        RepairVerdict { offered: None, hint: Some(objection) }
+        RepairDecision { offered: None, hint: Some(objection) }
     }
 }
 
@@ -50,53 +50,53 @@ pub(super) fn settle_repairs(problems: &mut [Problem]) {
     open.sort_by(|a, b| (a.since.index, &a.id).cmp(&(b.since.index, &b.id)));
     let mut chosen = HashMap::default();
     for problem in open {
-        let mut verdict = judge(problem, &dependencies, &cleared);
-        if let Some(repair) = &verdict.offered
+        let mut decision = judge(problem, &dependencies, &cleared);
+        if let Some(repair) = &decision.offered
             && problem.object_kind == ProblemObject::Job
             && problem.check != Problem::WRONG_COUNT
             && chosen.entry(problem.object_key()).or_insert_with(|| repair.clone()) != repair
         {
-            verdict = RepairVerdict::default();
+            decision = RepairDecision::default();
         }
-        apply(verdict, problem);
+        apply(decision, problem);
     }
 }
 
-fn judge(problem: &Problem, dependencies: &DependencyStates, cleared: &HashSet<Index>) -> RepairVerdict {
+fn judge(problem: &Problem, dependencies: &DependencyStates, cleared: &HashSet<Index>) -> RepairDecision {
     match (problem.links.repair_basis, &problem.links.proposal, &problem.repair) {
-        (Some(RepairBasis::Update(entry)), ..) if cleared.contains(&entry) => RepairVerdict::default(),
+        (Some(RepairBasis::Update(entry)), ..) if cleared.contains(&entry) => RepairDecision::default(),
         (_, Some(proposal), _) => judge_proposal(proposal, problem, dependencies),
         (None, None, Some(repair)) if UNCHECKED_KINDS.contains(&repair.kind) => {
-            RepairVerdict::deferred(ProblemHint::plain(UNCONFIRMED))
+            RepairDecision::deferred(ProblemHint::plain(UNCONFIRMED))
         }
-        (_, None, repair) => RepairVerdict { offered: repair.clone(), hint: None },
+        (_, None, repair) => RepairDecision { offered: repair.clone(), hint: None },
     }
 }
 
-fn judge_proposal(proposal: &RepairProposal, problem: &Problem, dependencies: &DependencyStates) -> RepairVerdict {
+fn judge_proposal(proposal: &RepairProposal, problem: &Problem, dependencies: &DependencyStates) -> RepairDecision {
     if let Some(objection) = proposal.objection.clone().or_else(|| dependencies.objection(problem, proposal)) {
-        return RepairVerdict::deferred(objection);
+        return RepairDecision::deferred(objection);
     }
     let offered = Some(proposal.repair.clone());
-    let Some(provider) = dependencies.failing_provider(proposal) else { return RepairVerdict { offered, hint: None } };
+    let Some(provider) = dependencies.failing_provider(proposal) else { return RepairDecision { offered, hint: None } };
     let fact = format!("{} reads a service of {provider}, which has an outage.", problem.object_name());
     // A bad deploy has to be undone in any case, and that risks nothing unless it replaces what works.
     if proposal.repair.kind == RepairKind::Revert && !proposal.replaces_working {
         let mut suspects = std::iter::successors(problem.cause.as_ref(), |cause| cause.alternative.as_deref());
         let is_mentioned = suspects.any(|suspect| suspect.through.as_ref() == Some(provider))
             || outranked_outage(problem).is_some_and(|outage| outage.through.as_ref() == Some(provider));
-        return RepairVerdict { offered, hint: (!is_mentioned).then(|| ProblemHint::plain(fact)) };
+        return RepairDecision { offered, hint: (!is_mentioned).then(|| ProblemHint::plain(fact)) };
     }
     let condition = format!("{fact} If it needs that service, restore it first. Then run ");
-    RepairVerdict::deferred(ProblemHint::new(condition, &proposal.repair.command, "."))
+    RepairDecision::deferred(ProblemHint::new(condition, &proposal.repair.command, "."))
 }
 
-fn apply(verdict: RepairVerdict, problem: &mut Problem) {
+fn apply(decision: RepairDecision, problem: &mut Problem) {
     if let Some(outdated) = problem.links.proposal.as_mut().and_then(|proposal| proposal.hint.take()) {
         problem.edit_hints(|hints| hints.retain(|hint| hint.to_string() != outdated));
     }
-    problem.repair = verdict.offered;
-    let Some(hint) = verdict.hint else { return };
+    problem.repair = decision.offered;
+    let Some(hint) = decision.hint else { return };
     if let Some(proposal) = &mut problem.links.proposal {
         proposal.hint = Some(hint.to_string());
     }

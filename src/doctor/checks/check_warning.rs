@@ -3,7 +3,7 @@
 use super::support::unsound_check::UnsoundCheck;
 use super::*;
 use crate::cluster::health::counts::AllocPhase;
-use crate::cluster::health::live_checks::CheckVerdict;
+use crate::cluster::health::live_checks::CheckHealth;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CheckWarning {
@@ -26,9 +26,9 @@ impl Check for CheckWarning {
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         job.cluster.health.live_checks.as_ref()?;
-        let is_minor = |alloc: &CheckedAlloc<'e>| match alloc.tracked.check_verdict {
-            CheckVerdict::Starting | CheckVerdict::Doubtful => false,
-            CheckVerdict::Failing => alloc.tracked.phase == Some(AllocPhase::Failing) && !job.is_group_short(*alloc),
+        let is_minor = |alloc: &CheckedAlloc<'e>| match alloc.tracked.check_health {
+            CheckHealth::Starting | CheckHealth::Doubtful => false,
+            CheckHealth::Failing => alloc.tracked.phase == Some(AllocPhase::Failing) && !job.is_group_short(*alloc),
             _ => job.check_results(*alloc).is_some_and(|checks| checks.unsound().next().is_some()),
         };
         let mut allocs = failing_in_new_version(job);
@@ -36,7 +36,7 @@ impl Check for CheckWarning {
         if allocs.is_empty() {
             allocs.extend(job.allocs().filter(is_minor));
         }
-        allocs.sort_by_key(|alloc| (alloc.tracked.check_verdict != CheckVerdict::Failing, &alloc.row.id));
+        allocs.sort_by_key(|alloc| (alloc.tracked.check_health != CheckHealth::Failing, &alloc.row.id));
         let first = *allocs.first()?;
         let check = UnsoundCheck::of(job, &allocs)?;
         found(move || {
@@ -71,7 +71,7 @@ fn failing_in_new_version<'e>(job: &CheckedJob<'e>) -> Vec<CheckedAlloc<'e>> {
     let current =
         job.allocs().filter(|alloc| alloc.version() == job.row.version && job.check_results(*alloc).is_some());
     let (mut new, others): (Vec<_>, Vec<_>) =
-        current.partition(|alloc| alloc.tracked.check_verdict == CheckVerdict::Starting);
+        current.partition(|alloc| alloc.tracked.check_health == CheckHealth::Starting);
     new.retain(|alloc| {
         let worst = job.check_results(*alloc).and_then(|checks| checks.unsound().next());
         // Consul calls a check critical before it has run.

@@ -180,8 +180,8 @@ impl StallReason {
             StallReason::Starting(wait) => wait.words(wording),
             StallReason::JustStarted { alloc } => format!("allocation {alloc} {} only just started", tense.has()),
             StallReason::NotHealthy { alloc, is_manual } => {
-                let verdict = if *is_manual { "been marked as healthy" } else { "passed its health checks" };
-                format!("allocation {alloc} {}, but {} not {verdict}", tense.pick("runs", "ran"), tense.has())
+                let success = if *is_manual { "been marked as healthy" } else { "passed its health checks" };
+                format!("allocation {alloc} {}, but {} not {success}", tense.pick("runs", "ran"), tense.has())
             }
             StallReason::EvaluationPending => format!("its evaluation {} pending", tense.is()),
             StallReason::NothingPlaced => format!("no further allocation {} been placed", tense.has()),

@@ -8,7 +8,7 @@ use crate::cluster::acts::short;
 use crate::cluster::acts::tasks::TaskWait;
 use crate::cluster::coverage::topics;
 use crate::cluster::health::counts::AllocPhase;
-use crate::cluster::health::live_checks::{CheckStatus, CheckVerdict, UnreadChecks};
+use crate::cluster::health::live_checks::{CheckStatus, CheckHealth, UnreadChecks};
 use crate::cluster::health::rollouts::rollback_target;
 use crate::cluster::health::runs::RunOutcome;
 use crate::cluster::health::tasks::TrackedTask;
@@ -290,9 +290,9 @@ fn checks<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> CheckFacts {
         let is_read_later = has_checks && alloc.row.client_status() == ClientStatus::Pending;
         return if is_read_later { CheckFacts::Pending } else { CheckFacts::Fine };
     };
-    match (results.verdict(false), results.unread) {
-        (CheckVerdict::Passing, _) => CheckFacts::Fine,
-        (CheckVerdict::Failing, _) => CheckFacts::Failing,
+    match (results.health(false), results.unread) {
+        (CheckHealth::Passing, _) => CheckFacts::Fine,
+        (CheckHealth::Failing, _) => CheckFacts::Failing,
         (_, Some(UnreadChecks::UnseenNode)) if results.has_pending() => CheckFacts::Pending,
         (_, Some(UnreadChecks::UnseenNode | UnreadChecks::ConsulNotSet | UnreadChecks::OverBudget)) => {
             CheckFacts::Unreadable

@@ -9,7 +9,7 @@ use super::{
 use crate::cluster::acts::object::{ClusterObject, ObjectKind};
 use crate::cluster::acts::short;
 use crate::cluster::health::acts::{ActReason, ActTarget, RecentAct};
-use crate::cluster::health::live_checks::CheckVerdict;
+use crate::cluster::health::live_checks::CheckHealth;
 use crate::cluster::health::timeline::Capacity;
 use crate::cluster::model::schedule::PeriodicModel;
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, NodeStatus};
@@ -177,7 +177,7 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
     {
         let reaction = if is_staggered { NomadReaction::DelaysNextNodes } else { NomadReaction::WatchesNewAllocation };
         cluster.state.depend_on_job(TableName::Allocs, &row.key);
-        let watched = job.allocs_in(&tracked.allocs.without_verdict).next();
+        let watched = job.allocs_in(&tracked.allocs.without_health_report).next();
         let setting = watched.and_then(|alloc| job.setting_of(alloc, reaction));
         return HealthStatus::Deploying { version: row.version, submitted: row.job_modify_index, working_count, setting };
     }
@@ -237,18 +237,18 @@ fn disconnected_copies<'e>(job: &CheckedJob<'e>) -> Option<DisconnectedCopies> {
 
 fn working_checks(job: &CheckedJob<'_>) -> WorkingChecks {
     if job.cluster.health.live_checks.is_some() {
-        let verdicts: Vec<_> = job
+        let check_healths: Vec<_> = job
             .allocs()
             .filter(|alloc| job.check_results(*alloc).is_some())
-            .map(|alloc| alloc.tracked.check_verdict)
+            .map(|alloc| alloc.tracked.check_health)
             .collect();
-        return match &verdicts[..] {
+        return match &check_healths[..] {
             [] => WorkingChecks::None,
-            all if all.iter().all(|verdict| *verdict == CheckVerdict::Passing) => {
+            all if all.iter().all(|health| *health == CheckHealth::Passing) => {
                 let mut unsound = job.allocs().filter_map(|alloc| job.check_results(alloc)?.unsound().next());
                 if unsound.next().is_some() { WorkingChecks::PartlyPassing } else { WorkingChecks::Passing }
             }
-            all if all.contains(&CheckVerdict::Unseen) => WorkingChecks::Unread,
+            all if all.contains(&CheckHealth::Unseen) => WorkingChecks::Unread,
             _ => WorkingChecks::Starting,
         };
     }

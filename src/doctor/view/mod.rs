@@ -14,4 +14,4 @@ mod quotes;
 pub mod repeats;
 pub mod report;
 pub mod screen;
-pub mod verdict;
+pub mod summary;

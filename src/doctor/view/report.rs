@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 use super::command_source::{CommandEvidence, CommandSource};
 use super::gate_verdict::GateVerdict;
 use super::next::operation_history;
-use super::verdict::JobCondition;
+use super::summary::JobCondition;
 use crate::audit::fault::Fault;
 use crate::cluster::acts::Subject;
 use crate::cluster::acts::object::ObjectKind;

@@ -119,8 +119,8 @@ fn of_alloc(action: &AllocAction) -> Option<FailureWords> {
         AllocAction::TaskRestart(TaskRestart { task, trouble: Some(trouble), .. }) => {
             Some(of_task(task, trouble.clone()))
         }
-        AllocAction::Unhealthy(verdict) => {
-            Some(FailureWords::new(format!("task {} was reported as unhealthy", verdict.task), verdict.message.clone()))
+        AllocAction::Unhealthy(report) => {
+            Some(FailureWords::new(format!("task {} was reported as unhealthy", report.task), report.message.clone()))
         }
         AllocAction::TimedOut => of_ending("an allocation", &RunEnding::TimedOut),
         AllocAction::Ended { ending, .. } => of_ending("an allocation", ending),

@@ -10,7 +10,7 @@ use crate::cluster::acts::Subject;
 use crate::cluster::acts::revealed_values::SecretValues;
 use crate::cluster::words::counted;
 use crate::doctor::{
-    Doctor, DoctorQuestion, DoctorReport, IdPrefix, LiveChecks, ProblemObject, StopLog, Verdict, page_id,
+    Doctor, DoctorQuestion, DoctorReport, IdPrefix, LiveChecks, ProblemObject, StopLog, StatusSummary, page_id,
 };
 use crate::error::Error;
 use crate::fsm::id::Id;
@@ -39,7 +39,7 @@ pub struct DiagnosisQuestion<'q> {
     pub filter: &'q Filter,
     /// The path of the log or ledger, for suggested commands.
     pub path: &'q Path,
-    pub wants_verdict: bool,
+    pub wants_summary: bool,
     pub wants_metrics: bool,
     pub wants_stops: bool,
     /// The values stay hidden if metrics are wanted, and a ledger has none.
@@ -107,8 +107,8 @@ pub fn diagnose(
             let mut audit = whole_audit.into_answer(&request, replay)?;
             doctor.forget_resolved();
             report.stops = doctor.stops.take().map(StopLog::finish).unwrap_or_default();
-            let verdict = subject.and_then(|subject| doctor.verdict(subject, replay.state()));
-            let answer = question.answer(report, verdict, paged, ProblemSource::Log(replay))?;
+            let summary = subject.and_then(|subject| doctor.summary(subject, replay.state()));
+            let answer = question.answer(report, summary, paged, ProblemSource::Log(replay))?;
             // The diagnosis needs more tables than the audit.
             audit.scope.coverage.clone_from(&answer.report.coverage);
             let observe = || Observation::of_replay(answer.report.clone(), &doctor, replay, question.filter);
@@ -137,11 +137,11 @@ pub fn diagnose(
                 report.stops = ledger.stops(last)?;
             }
             let paged = question.paged_object(|| Ok([ledger.jobs()?, ledger.nodes()?].concat()))?;
-            let verdict = match question.subject(|name, namespace| ledger.find_job(name, namespace)).or(paged.clone()) {
-                Some(subject) => Verdict::new(subject.clone(), ledger.status(&subject, last)?),
+            let summary = match question.subject(|name, namespace| ledger.find_job(name, namespace)).or(paged.clone()) {
+                Some(subject) => StatusSummary::new(subject.clone(), ledger.status(&subject, last)?),
                 None => None,
             };
-            let answer = question.answer(report, verdict, paged, ProblemSource::Ledger(ledger))?;
+            let answer = question.answer(report, summary, paged, ProblemSource::Ledger(ledger))?;
             let observe = || Observation::of_ledger(answer.report.clone(), ledger);
             let metrics = question.wants_metrics.then(observe).transpose()?;
             let metrics = metrics.map(|observation| observation.with_unreadable(&span.unreplayed));
@@ -175,7 +175,7 @@ impl<'q> DiagnosisQuestion<'q> {
         DiagnosisQuestion {
             filter,
             path,
-            wants_verdict: false,
+            wants_summary: false,
             wants_metrics: false,
             wants_stops: false,
             secret_values: SecretValues::Hidden,
@@ -192,7 +192,7 @@ impl<'q> DiagnosisQuestion<'q> {
 
     /// The object that the name or the filter asks about, if it is to get a verdict.
     fn subject(&self, find_job: impl FnOnce(&str, Option<&str>) -> Result<JobKey, Error>) -> Option<Subject> {
-        let filter = Some(self.filter).filter(|_| self.wants_verdict)?;
+        let filter = Some(self.filter).filter(|_| self.wants_summary)?;
         filter.subject().cloned().or_else(|| find_job(filter.one_job()?, filter.one_namespace()).ok().map(Subject::Job))
     }
 
@@ -214,7 +214,7 @@ impl<'q> DiagnosisQuestion<'q> {
     fn answer(
         &self,
         mut report: DoctorReport,
-        mut verdict: Option<Verdict>,
+        mut summary: Option<StatusSummary>,
         paged: Option<Subject>,
         source: ProblemSource<'_>,
     ) -> Result<ClusterDiagnosis, Error> {
@@ -223,15 +223,15 @@ impl<'q> DiagnosisQuestion<'q> {
         let mut unmatched_id = None;
         if let Some(prefix) = self.id {
             if report.keep_identified(prefix, self.wants_earlier_pages)? {
-                verdict = None;
+                summary = None;
             } else {
                 report.problems.clear();
                 unmatched_id = Some(paged.map_or(UnmatchedId::Unknown, UnmatchedId::PageOf));
             }
         }
         source.select(&mut report, self.filter)?;
-        if let Some(verdict) = verdict {
-            verdict.add_to(&mut report, self.filter.has_only_names());
+        if let Some(summary) = summary {
+            summary.add_to(&mut report, self.filter.has_only_names());
         }
         if self.filter.subject().is_some() {
             report.limit_to_named_object();

@@ -117,45 +117,45 @@ impl Probe {
             [] => Testimony::Confirms,
             _ => Testimony::Contradicts,
         };
-        let verdicts: Vec<Testimony> = self.branches.iter().map(judge).collect();
-        self.rule_out(index, &verdicts);
+        let testimonies: Vec<Testimony> = self.branches.iter().map(judge).collect();
+        self.rule_out(index, &testimonies);
         if self.branches.len() > 1 {
             // The other tables only decide between versions: a difference there is too weak a sign of an upgrade.
             let judge = |Branch { fsm, .. }: &Branch| match fsm.state().mismatch(kept, index, fsm.rules()) {
                 None => Testimony::Confirms,
                 Some(_) => Testimony::Contradicts,
             };
-            let verdicts: Vec<Testimony> = self.branches.iter().map(judge).collect();
-            if verdicts.contains(&Testimony::Confirms) {
-                self.rule_out(index, &verdicts);
+            let testimonies: Vec<Testimony> = self.branches.iter().map(judge).collect();
+            if testimonies.contains(&Testimony::Confirms) {
+                self.rule_out(index, &testimonies);
             }
         }
         self.narrowed_by_snapshot |= self.branches.len() < before;
         let is_in_doubt = |branch: &Branch| branch.fsm.state().doubts.iter().any(|entry| !entry.is_settled);
-        if !verdicts.contains(&Testimony::Confirms) || self.branches.iter().any(is_in_doubt) {
+        if !testimonies.contains(&Testimony::Confirms) || self.branches.iter().any(is_in_doubt) {
             self.go_on_from(kept.clone());
         }
     }
 
     fn hear(&mut self, index: Index, witness: Witness<'_>) {
         if self.branches.len() > 1 || self.narrowed_at.is_some() {
-            let verdicts: Vec<Testimony> = self.branches.iter().map(|branch| witness(branch.fsm.state())).collect();
-            self.rule_out(index, &verdicts);
+            let testimonies: Vec<Testimony> = self.branches.iter().map(|branch| witness(branch.fsm.state())).collect();
+            self.rule_out(index, &testimonies);
         }
     }
 
     /// Evidence that confirms no branch rules out none: the log may be damaged or altered.
-    fn rule_out(&mut self, index: Index, verdicts: &[Testimony]) {
-        if verdicts.contains(&Testimony::Confirms) {
-            let mut verdict = verdicts.iter();
-            let is_refuted = |_: &mut Branch| !matches!(verdict.next(), Some(Testimony::Confirms | Testimony::Silent));
+    fn rule_out(&mut self, index: Index, testimonies: &[Testimony]) {
+        if testimonies.contains(&Testimony::Confirms) {
+            let mut testimony = testimonies.iter();
+            let is_refuted = |_: &mut Branch| !matches!(testimony.next(), Some(Testimony::Confirms | Testimony::Silent));
             for refuted in self.branches.extract_if(.., is_refuted) {
                 self.exclusions.push(Exclusion { at: index, versions: refuted.fsm.versions() });
             }
-            if self.branches.len() < verdicts.len() && self.conflict.is_none() {
+            if self.branches.len() < testimonies.len() && self.conflict.is_none() {
                 self.narrowed_at = Some(index);
             }
-        } else if self.narrowed_at.is_some() && verdicts.iter().all(|verdict| *verdict == Testimony::Contradicts) {
+        } else if self.narrowed_at.is_some() && testimonies.iter().all(|testimony| *testimony == Testimony::Contradicts) {
             self.conflict.get_or_insert(index);
         }
     }

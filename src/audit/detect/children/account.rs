@@ -57,7 +57,7 @@ pub(in crate::audit) enum CountCause {
 
 /// What an entry meant for a counter that is wrong, or was wrong before the entry.
 #[derive(Debug, PartialEq)]
-pub(in crate::audit) struct CounterVerdict {
+pub(in crate::audit) struct CounterChange {
     pub counter: Counter,
     pub drift: SymptomChange,
     pub negative: SymptomChange,
@@ -114,15 +114,15 @@ impl ParentAccount {
 
     /// Notes that an entry replaces the counts, and that no state will show whether the earlier symptoms have ended. The
     /// entry's own events come afterwards. If the error is limited, all children are known, and those events decide.
-    pub fn replace_counts(&mut self, index: Index) -> Vec<CounterVerdict> {
-        let mut verdicts = Vec::new();
+    pub fn replace_counts(&mut self, index: Index) -> Vec<CounterChange> {
+        let mut changes = Vec::new();
         let histories = [&mut self.pending, &mut self.running, &mut self.dead];
         for (&counter, history) in Counter::ALL.iter().zip(histories) {
             if !self.balance.error[counter].is_limited() {
-                verdicts.push(history.start_again(counter, index));
+                changes.push(history.start_again(counter, index));
             }
         }
-        verdicts
+        changes
     }
 
     /// Returns true if an error has changed its sign unseen, so that its earlier causes cannot explain it. `observed` is
@@ -138,16 +138,16 @@ impl ParentAccount {
     }
 
     /// Applies the events of one entry.
-    pub fn record(&mut self, entry: &SentEntry, events: &[CountEvent]) -> Vec<CounterVerdict> {
+    pub fn record(&mut self, entry: &SentEntry, events: &[CountEvent]) -> Vec<CounterChange> {
         let before = self.balance;
         self.balance = events.iter().fold(before, Balance::after);
         let change = BalanceChange { before, after: self.balance, events, removal: self.removal.as_ref() };
-        let mut verdicts = Vec::new();
-        verdicts.extend(self.pending.judge(Counter::Pending, entry.at.index, &change));
-        verdicts.extend(self.running.judge(Counter::Running, entry.at.index, &change));
-        verdicts.extend(self.dead.judge(Counter::Dead, entry.at.index, &change));
+        let mut changes = Vec::new();
+        changes.extend(self.pending.judge(Counter::Pending, entry.at.index, &change));
+        changes.extend(self.running.judge(Counter::Running, entry.at.index, &change));
+        changes.extend(self.dead.judge(Counter::Dead, entry.at.index, &change));
         self.follow_removal(entry, events, before);
-        verdicts
+        changes
     }
 
     fn follow_removal(&mut self, entry: &SentEntry, events: &[CountEvent], before: Balance) {
@@ -235,7 +235,7 @@ struct CounterHistory {
 }
 
 impl CounterHistory {
-    fn judge(&mut self, counter: Counter, index: Index, change: &BalanceChange<'_>) -> Option<CounterVerdict> {
+    fn judge(&mut self, counter: Counter, index: Index, change: &BalanceChange<'_>) -> Option<CounterChange> {
         let before = change.before.error[counter];
         let error = change.after.error[counter];
         let cause = change.cause(counter);
@@ -257,7 +257,7 @@ impl CounterHistory {
         }
         let is_worse = is_proven_by_cause || adds_to_error(before, error, direction);
         let is_to_blame = is_worse || before.exact().is_some();
-        Some(CounterVerdict {
+        Some(CounterChange {
             counter,
             drift,
             negative,
@@ -268,7 +268,7 @@ impl CounterHistory {
     }
 
     /// Forgets all that was known of a counter that an entry has replaced.
-    fn start_again(&mut self, counter: Counter, index: Index) -> CounterVerdict {
+    fn start_again(&mut self, counter: Counter, index: Index) -> CounterChange {
         let drift = self.drift.replace(index);
         let negative = self.negative.replace(index);
         *self = CounterHistory {
@@ -277,7 +277,7 @@ impl CounterHistory {
             may_have_been_negative: true,
             ..CounterHistory::default()
         };
-        CounterVerdict { counter, drift, negative, cause: CountCause::Unknown, is_worse: false, became_too_low: false }
+        CounterChange { counter, drift, negative, cause: CountCause::Unknown, is_worse: false, became_too_low: false }
     }
 
     /// Judges a cause while the error is unknown. A count cannot be right on both sides of a miscount, but the miscount
@@ -385,7 +385,7 @@ mod tests {
     }
 
     /// Purges a parent with a running child, registers it again, and returns the verdicts on that and the later events.
-    fn after_purge(later: &[CountEvent]) -> Vec<CounterVerdict> {
+    fn after_purge(later: &[CountEvent]) -> Vec<CounterChange> {
         let purge = [
             CountEvent::ParentCreated,
             child_moves(KnownStatus::Absent, Word::RUNNING),
@@ -393,45 +393,45 @@ mod tests {
             CountEvent::ParentCreated,
         ];
         let mut account = ParentAccount::default();
-        let mut verdicts = Vec::new();
+        let mut changes = Vec::new();
         for (event, index) in purge.iter().chain(later).zip(1..) {
             let entry = SentEntry { at: EntryRef { index: Index(index), ..EntryRef::default() }, sender: None };
-            verdicts.extend(account.record(&entry, std::slice::from_ref(event)));
+            changes.extend(account.record(&entry, std::slice::from_ref(event)));
         }
-        verdicts
+        changes
     }
 
     #[test]
     fn a_purge_makes_the_count_wrong_before_it_is_negative() {
-        let verdicts = after_purge(&[child_moves(KnownStatus::Is(Word::RUNNING), Word::DEAD)]);
-        assert!(matches!(verdicts[0].cause, CountCause::Recreated { had_live_children: true, .. }));
-        assert_eq!((verdicts[0].drift, verdicts[0].negative), (SymptomChange::Began, SymptomChange::Absent));
-        assert_eq!((verdicts[1].drift, verdicts[1].negative), (SymptomChange::Continues, SymptomChange::Began));
+        let changes = after_purge(&[child_moves(KnownStatus::Is(Word::RUNNING), Word::DEAD)]);
+        assert!(matches!(changes[0].cause, CountCause::Recreated { had_live_children: true, .. }));
+        assert_eq!((changes[0].drift, changes[0].negative), (SymptomChange::Began, SymptomChange::Absent));
+        assert_eq!((changes[1].drift, changes[1].negative), (SymptomChange::Continues, SymptomChange::Began));
     }
 
     #[test]
     fn a_negative_count_after_unknown_ones_need_not_be_the_first() {
         let one_running = Balance::new(Some(Default::default()), ChildCounts::one(&Word::RUNNING));
-        let verdicts = after_purge(&[
+        let changes = after_purge(&[
             CountEvent::UnknownMoves,
             CountEvent::Observed(one_running),
             child_moves(KnownStatus::Is(Word::RUNNING), Word::DEAD),
         ]);
-        assert_eq!(verdicts[3].negative, SymptomChange::BeganOrEarlier);
+        assert_eq!(changes[3].negative, SymptomChange::BeganOrEarlier);
     }
 
     #[test]
     fn a_reconcile_with_an_unknown_result_ends_no_fault() {
         let foreign_children = ChildCounts::each(Bounds { min: 0, max: 1 });
-        let verdicts = after_purge(&[CountEvent::Reconciled { foreign_children, foreign_namespace: None }]);
-        assert_eq!(verdicts[1].drift, SymptomChange::Continues);
+        let changes = after_purge(&[CountEvent::Reconciled { foreign_children, foreign_namespace: None }]);
+        assert_eq!(changes[1].drift, SymptomChange::Continues);
     }
 
     #[test]
     fn a_fault_that_ends_unseen_has_no_exact_end() {
-        let verdicts = after_purge(&[CountEvent::Unknown, CountEvent::ParentRemoved { stopped_at: None }]);
+        let changes = after_purge(&[CountEvent::Unknown, CountEvent::ParentRemoved { stopped_at: None }]);
         assert_eq!(
-            [verdicts[1].drift, verdicts[2].drift],
+            [changes[1].drift, changes[2].drift],
             [SymptomChange::Continues, SymptomChange::EndedAfter(Index(4))]
         );
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::account::{CounterVerdict, ParentAccount, SentEntry, SymptomChange};
+use super::account::{CounterChange, ParentAccount, SentEntry, SymptomChange};
 use super::can_be_cause;
 use super::explanation::{CauseContext, CountSource, registration_clause};
 use crate::audit::fault::negative;
@@ -38,17 +38,17 @@ impl AuditedParent {
         }
         let is_recreated = self.account.is_parent_removed() && happened.events.contains(&CountEvent::ParentCreated);
         let before = self.account.balance();
-        for verdict in self.account.record(happened.entry, happened.events) {
-            let counter = verdict.counter;
-            if verdict.became_too_low {
-                self.too_low_by.insert(counter, self.explain(&verdict, happened, findings));
+        for change in self.account.record(happened.entry, happened.events) {
+            let counter = change.counter;
+            if change.became_too_low {
+                self.too_low_by.insert(counter, self.explain(&change, happened, findings));
             }
-            if let Some(mut drift) = self.begin(FindingKind::Drift, counter, verdict.drift, happened) {
-                drift.cause = Some(self.explain(&verdict, happened, findings));
+            if let Some(mut drift) = self.begin(FindingKind::Drift, counter, change.drift, happened) {
+                drift.cause = Some(self.explain(&change, happened, findings));
                 drift.detail = is_recreated.then(|| registration_clause(happened.entry));
                 self.open.insert((counter, FindingKind::Drift), findings.open(drift));
             }
-            if let Some(mut negative) = self.begin(FindingKind::Negative, counter, verdict.negative, happened) {
+            if let Some(mut negative) = self.begin(FindingKind::Negative, counter, change.negative, happened) {
                 negative.cause = self.too_low_by.get(&counter).cloned();
                 let mut children = Some(Vec::new());
                 if before.stored[counter].min >= 0 && negative.value.is_some() {
@@ -61,14 +61,14 @@ impl AuditedParent {
                 let children = children.unwrap_or_default();
                 self.open.insert((counter, FindingKind::Negative), findings.open_with_children(negative, children));
             }
-            if verdict.drift == SymptomChange::Continues && verdict.is_worse {
-                let cause = self.explain(&verdict, happened, findings);
+            if change.drift == SymptomChange::Continues && change.is_worse {
+                let cause = self.explain(&change, happened, findings);
                 if let Some(drift) = self.open.get(&(counter, FindingKind::Drift)).and_then(|id| findings.change(id)) {
                     drift.worsen(&cause, happened.entry.at.index);
                 }
             }
-            self.update(FindingKind::Drift, counter, verdict.drift, happened.entry, findings);
-            self.update(FindingKind::Negative, counter, verdict.negative, happened.entry, findings);
+            self.update(FindingKind::Drift, counter, change.drift, happened.entry, findings);
+            self.update(FindingKind::Negative, counter, change.negative, happened.entry, findings);
         }
     }
 
@@ -103,16 +103,16 @@ impl AuditedParent {
     /// Ends the findings whose counts an entry has replaced with numbers that no evidence shows.
     pub fn replace_counts(&mut self, at: &EntryRef, findings: &mut FindingList<'_>) {
         let entry = SentEntry { at: at.clone(), sender: None };
-        for verdict in self.account.replace_counts(at.index) {
-            self.update(FindingKind::Drift, verdict.counter, verdict.drift, &entry, findings);
-            self.update(FindingKind::Negative, verdict.counter, verdict.negative, &entry, findings);
+        for change in self.account.replace_counts(at.index) {
+            self.update(FindingKind::Drift, change.counter, change.drift, &entry, findings);
+            self.update(FindingKind::Negative, change.counter, change.negative, &entry, findings);
         }
     }
 
-    fn explain(&self, verdict: &CounterVerdict, happened: &ParentEvents<'_>, findings: &FindingList<'_>) -> Cause {
+    fn explain(&self, change: &CounterChange, happened: &ParentEvents<'_>, findings: &FindingList<'_>) -> Cause {
         let ParentEvents { parent, entry, source, .. } = *happened;
         let error = self.account.balance().error;
-        CauseContext { parent, entry, error, source, senders: &findings.senders }.explain(&verdict.cause)
+        CauseContext { parent, entry, error, source, senders: &findings.senders }.explain(&change.cause)
     }
 
     /// Returns a new finding with its first numbers, if the symptom has just begun.

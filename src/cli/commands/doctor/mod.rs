@@ -118,8 +118,8 @@ impl DoctorCommand {
                 return Err(Error::Usage("--wait cannot print metrics; leave out --format prometheus".into()));
             }
             let options = GateOptions { limit, submitted: self.submitted.as_deref() };
-            let (source, verdict) = request.wait_for_deploy(options, &mut self.selection, reporter)?;
-            self.gate = Some(verdict);
+            let (source, summary) = request.wait_for_deploy(options, &mut self.selection, reporter)?;
+            self.gate = Some(summary);
             source
         } else {
             request.or_cluster(&self.live, LiveNeed::Diagnosis).resolve(&mut self.selection, reporter)?
@@ -214,7 +214,7 @@ impl DoctorCommand {
             path: source.path(),
             wants_stops: false,
             secret_values: self.output.secret_values(),
-            wants_verdict: !wants_metrics,
+            wants_summary: !wants_metrics,
             wants_metrics,
             id: rows.id.get().map(|id| &id.prefix),
             wants_earlier_pages: self.all,
@@ -252,12 +252,12 @@ impl DoctorCommand {
             return self.print_metrics(observation);
         }
         let listing = ProblemListing { all: self.all || id.is_some(), limit: self.selection.limit, live };
-        let verdict = match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
+        let summary = match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
             // `halt` in a jq expression must not turn a failed deploy into a success.
             (Err(Error::Halt(0)), Some(gate)) => verdict_of(gate),
             (printed, _) => printed?,
         };
-        Ok(source.exit(verdict))
+        Ok(source.exit(summary))
     }
 }
 
@@ -322,16 +322,16 @@ impl ProblemListing<'_> {
         if earlier_failure.is_some() && !is_table && output.style.format != Format::Json {
             reporter.note("this format has only problems; use --json to see the output of the earlier failure");
         }
-        let verdict = match &report.answer.gate {
+        let status_summary = match &report.answer.gate {
             Some(gate) => verdict_of(gate),
             None if report.problems.iter().any(Problem::is_open_error) => AuditVerdict::Findings,
             None if report.is_answered() && report.is_examined => AuditVerdict::Clean,
             None => AuditVerdict::Inconclusive,
         };
         match &report.answer.gate {
-            Some(_) if reporter.is_quiet() && verdict == AuditVerdict::Clean => {}
+            Some(_) if reporter.is_quiet() && status_summary == AuditVerdict::Clean => {}
             Some(gate) if is_table => output.text(&format!("{}\n\n", gate.text))?,
-            Some(gate) if verdict == AuditVerdict::Clean => reporter.note(gate.text.as_str()),
+            Some(gate) if status_summary == AuditVerdict::Clean => reporter.note(gate.text.as_str()),
             Some(gate) => reporter.warn(gate.text.as_str()),
             None => {}
         }
@@ -353,10 +353,10 @@ impl ProblemListing<'_> {
             report.problems.iter_mut().for_each(Problem::add_reasoning);
         }
         match output.style.format {
-            Format::Table if reporter.is_quiet() && (!report.is_examined || verdict == AuditVerdict::Clean) => {}
+            Format::Table if reporter.is_quiet() && (!report.is_examined || status_summary == AuditVerdict::Clean) => {}
             Format::Table if !report.is_examined => {
                 let mut words = ProblemText::new(&report, &output.style);
-                words.verdict();
+                words.summary();
                 output.ready_text(&words.text)?;
             }
             Format::Table if is_empty => {
@@ -370,7 +370,7 @@ impl ProblemListing<'_> {
                     words.fold_repeats();
                 }
                 if !reporter.is_quiet() {
-                    words.verdict();
+                    words.summary();
                 }
                 words.earlier_output(earlier_failure);
                 words.open(self.all);
@@ -386,7 +386,7 @@ impl ProblemListing<'_> {
                 output.ready_text(&words.text)?;
                 // After a rollback, no error is open, and the totals alone would read as a success.
                 if let Some(gate) = &report.answer.gate
-                    && verdict != AuditVerdict::Clean
+                    && status_summary != AuditVerdict::Clean
                     && !report.problems.iter().any(Problem::is_open_error)
                 {
                     output.text(&format!("\n{}", gate.text))?;
@@ -395,6 +395,6 @@ impl ProblemListing<'_> {
             Format::Json => output.document(&DoctorDocument { report: &report, earlier_failure })?,
             _ => output.records(COLUMNS, &report.problems)?,
         }
-        Ok(verdict)
+        Ok(status_summary)
     }
 }

@@ -67,7 +67,7 @@ impl<'t> ProblemText<'t> {
     }
 
     /// Prints the verdict on the named object, and the facts that no problem will show.
-    pub fn verdict(&mut self) {
+    pub fn summary(&mut self) {
         let report = self.report;
         let start = self.text.len();
         if let Some(summary) = &report.answer.summary {

@@ -128,9 +128,9 @@ impl ActReader<'_> {
             };
             let task = ReportedTask { name, state: task, job: alloc.job.as_ref(), context: context.as_ref() };
             for step in self.task_steps(task, is_new) {
-                let is_verdict = matches!(step.action, AllocAction::Unhealthy(_));
+                let is_health_report = matches!(step.action, AllocAction::Unhealthy(_));
                 let deployment = context.iter().map(|context| &context.deployment);
-                let deployment = deployment.filter(|id| is_verdict && !id.is_empty());
+                let deployment = deployment.filter(|id| is_health_report && !id.is_empty());
                 let related = deployment.map(|id| ObjectRef::by_id(TargetKind::Deployment, id)).collect();
                 let act = Act::new(self.at, Sender::Client, Action::Alloc(alloc.clone(), step.action));
                 self.closing_acts.push(Act { related, ..act });

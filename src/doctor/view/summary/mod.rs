@@ -22,7 +22,7 @@ use crate::doctor::types::terms::ProblemObject;
 pub use condition::JobCondition;
 
 /// What is true of the object that somebody asked about.
-pub(crate) struct Verdict {
+pub(crate) struct StatusSummary {
     subject: Subject,
     status: Option<HealthStatus>,
     /// A log also shows how many allocations a node has.
@@ -34,13 +34,13 @@ pub(crate) struct Verdict {
     scheduled: Option<Timestamp>,
 }
 
-impl Verdict {
+impl StatusSummary {
     /// `status` is `None` if the object has never been in the state. `None` if the subject has no verdict of its own.
     pub(crate) fn new(subject: Subject, status: Option<HealthStatus>) -> Option<Self> {
         let is_known =
             status.is_some() || matches!(subject, Subject::Job(_) | Subject::Node(..) | Subject::Token(..));
-        let verdict = Verdict { subject, status, allocs: None, holders: None, facts: Vec::new(), scheduled: None };
-        (is_known || !verdict.is_examined()).then_some(verdict)
+        let summary = StatusSummary { subject, status, allocs: None, holders: None, facts: Vec::new(), scheduled: None };
+        (is_known || !summary.is_examined()).then_some(summary)
     }
 
     /// Adds what only a replay knows: the holders of a volume, and the allocations of a node or a job.
@@ -52,16 +52,16 @@ impl Verdict {
         if let Subject::Object(object) = &subject
             && let holders @ Some(_) = derive::holders(object, cluster)
         {
-            return Some(Verdict { subject, status, allocs: None, holders, facts: Vec::new(), scheduled: None });
+            return Some(StatusSummary { subject, status, allocs: None, holders, facts: Vec::new(), scheduled: None });
         }
-        let mut verdict = Verdict::new(subject, status)?;
-        if let Subject::Node(id, _) = &verdict.subject {
-            verdict.allocs = cluster.state.known(|| cluster.allocs_on(id).count());
-        } else if let Subject::Job(key) = &verdict.subject {
-            verdict.facts = cluster.state.as_far_as_known(|| PlainFact::of_job(key, cluster));
-            verdict.scheduled = cluster.state.as_far_as_known(|| derive::next_in_schedule(key, cluster));
+        let mut summary = StatusSummary::new(subject, status)?;
+        if let Subject::Node(id, _) = &summary.subject {
+            summary.allocs = cluster.state.known(|| cluster.allocs_on(id).count());
+        } else if let Subject::Job(key) = &summary.subject {
+            summary.facts = cluster.state.as_far_as_known(|| PlainFact::of_job(key, cluster));
+            summary.scheduled = cluster.state.as_far_as_known(|| derive::next_in_schedule(key, cluster));
         }
-        Some(verdict)
+        Some(summary)
     }
 
     fn is_examined(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::Verdict;
+use super::StatusSummary;
 use crate::cluster::acts::senders::sender_words;
 use crate::cluster::acts::{Subject, job_name, short};
 use crate::cluster::health::Mark;
@@ -19,7 +19,7 @@ use crate::doctor::status::{
 use crate::doctor::types::wording::{Audience, Wording};
 use crate::doctor::view::incident::ViewClock;
 
-impl Verdict {
+impl StatusSummary {
     /// Says how a job stands without calling it healthy, because a warning could hide in a table that was not read.
     pub(super) fn sentence_without_all_clear(&self, clock: ViewClock) -> String {
         match (&self.subject, self.status.as_ref()) {
