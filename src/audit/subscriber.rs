@@ -81,10 +81,10 @@ impl Subscriber for Audit<'_> {
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         let reconstruction = self.reconstruction.clone();
-        let stretch = reconstruction.between(self.last, rebased.index).last();
+        let range = reconstruction.between(self.last, rebased.index).last();
         // A count that is wrong in this snapshot can be younger than the last entry before a gap.
-        let time = match stretch {
-            Some(stretch) if stretch.end.index == rebased.index => stretch.end.time,
+        let time = match range {
+            Some(range) if range.end.index == rebased.index => range.end.time,
             _ if self.last < rebased.index => None,
             _ => self.time,
         };
@@ -92,8 +92,8 @@ impl Subscriber for Audit<'_> {
         self.findings.senders.base(rebased.state);
         self.count_up_to(at.index, at.term, rebased.state);
         // The accounts of the parents show whether a wrong count of children lasts up to the snapshot.
-        let goes_on = |finding: &Finding| stretch.is_some() && finding.children_counter().is_some();
-        if stretch.is_none() {
+        let goes_on = |finding: &Finding| range.is_some() && finding.children_counter().is_some();
+        if range.is_none() {
             self.children.end_turned_faults(at.index, rebased.state, &mut self.findings);
             self.children = ChildrenDetector::default();
         }
@@ -140,7 +140,7 @@ impl Subscriber for Audit<'_> {
     }
 
     fn reconstructed(&mut self, reconstruction: &Arc<Reconstruction>) {
-        let first_counted = reconstruction.stretches.first().map(|stretch| stretch.start.index.next());
+        let first_counted = reconstruction.ranges.first().map(|range| range.start.index.next());
         self.findings.first_unreplayed = self.findings.first_unreplayed.or(first_counted);
         self.reconstruction = reconstruction.clone();
     }

@@ -5,7 +5,7 @@
 
 use super::Audit;
 use crate::fsm::state::State;
-use crate::replay::reconstruct::CountedStretch;
+use crate::replay::reconstruct::CountedRange;
 use crate::types::{Index, Term};
 
 impl Audit<'_> {
@@ -23,8 +23,8 @@ impl Audit<'_> {
     pub(super) fn count_up_to(&mut self, snapshot: Index, term: Term, state: &State) {
         self.forecast.lacks_state = false;
         let reconstruction = self.reconstruction.clone();
-        for stretch in reconstruction.between(self.last_read(), snapshot) {
-            self.count_stretch(stretch, self.unless_restored(stretch.end.index, snapshot, state));
+        for range in reconstruction.between(self.last_read(), snapshot) {
+            self.count_range(range, self.unless_restored(range.end.index, snapshot, state));
         }
         self.cross_gap(snapshot, self.unless_restored(self.last_read(), snapshot, state));
         self.skip_to_term(term);
@@ -40,21 +40,21 @@ impl Audit<'_> {
     pub(super) fn count_remaining(&mut self) {
         self.forecast.lacks_state = true;
         let reconstruction = self.reconstruction.clone();
-        for stretch in reconstruction.after(self.last_read()) {
-            self.count_stretch(stretch, None);
+        for range in reconstruction.after(self.last_read()) {
+            self.count_range(range, None);
         }
     }
 
-    fn count_stretch(&mut self, stretch: &CountedStretch, next_state: Option<&State>) {
-        self.cross_gap(stretch.start.index, next_state);
-        if self.restores.contains_key(&stretch.start.index) {
-            self.children.replace_counts(&stretch.start, &mut self.findings);
+    fn count_range(&mut self, range: &CountedRange, next_state: Option<&State>) {
+        self.cross_gap(range.start.index, next_state);
+        if self.restores.contains_key(&range.start.index) {
+            self.children.replace_counts(&range.start, &mut self.findings);
         }
-        self.commit_signs.skip_to(stretch.start.index);
-        self.skip_to_term(stretch.start.term);
-        self.children.reconstructed(stretch, next_state, &mut self.findings);
-        self.term = self.term.max(stretch.end.term);
-        self.last_counted = stretch.end.index;
+        self.commit_signs.skip_to(range.start.index);
+        self.skip_to_term(range.start.term);
+        self.children.reconstructed(range, next_state, &mut self.findings);
+        self.term = self.term.max(range.end.term);
+        self.last_counted = range.end.index;
     }
 
     /// Forgets the last election if a later one is among the missing entries.

@@ -13,7 +13,7 @@ use crate::audit::finding::Counter;
 use crate::audit::words::{changed_error, job_name};
 use crate::fsm::state::State;
 use crate::replay::counts::{Balance, ChildCounts};
-use crate::replay::reconstruct::CountedStretch;
+use crate::replay::reconstruct::CountedRange;
 use crate::types::{Index, JobKey};
 
 #[derive(Default)]
@@ -28,7 +28,7 @@ pub(super) struct CountHandover {
 }
 
 impl CountHandover {
-    pub fn new(known: Index, base: Index, state: &State, stretches: &[CountedStretch]) -> Self {
+    pub fn new(known: Index, base: Index, state: &State, ranges: &[CountedRange]) -> Self {
         let mut handover = CountHandover { known, base, ..CountHandover::default() };
         for job in state.jobs().filter(|job| job.is_parent()) {
             // A parent has no counts just before its creation, even if the entry that removed it is lost.
@@ -37,20 +37,20 @@ impl CountHandover {
             }
             handover.inherited_errors.insert(job.key.clone(), Balance::in_state(&job.key, state).error);
         }
-        for stretch in stretches {
-            handover.add_stretch(stretch);
+        for range in ranges {
+            handover.add_range(range);
         }
         handover
     }
 
-    fn add_stretch(&mut self, stretch: &CountedStretch) {
-        let start = self.known.max(stretch.start.index);
-        for (parent, balance) in stretch.balances_after(start) {
+    fn add_range(&mut self, range: &CountedRange) {
+        let start = self.known.max(range.start.index);
+        for (parent, balance) in range.balances_after(start) {
             if is_judged(&balance) {
                 self.judged_at.entry(parent.clone()).or_default().push(start);
             }
         }
-        for (index, entry) in stretch.entries.range(self.known.next()..) {
+        for (index, entry) in range.entries.range(self.known.next()..) {
             for (parent, step) in &entry.parents {
                 if is_judged(&step.after) && !is_judged(&step.before) {
                     self.judged_at.entry(parent.clone()).or_default().push(*index);

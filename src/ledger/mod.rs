@@ -65,7 +65,7 @@ pub use reader::StoredEntry;
 #[doc(hidden)]
 pub use reader::counts::StoredCounts;
 pub(crate) use reader::course::{CourseStep, JobPhase};
-pub(crate) use reader::period::{RecordedPeriod, RecordedStretch};
+pub(crate) use reader::period::{RecordedPeriod, RecordedRange};
 pub use reader::{LedgerFile, LedgerReader, LedgerSpan, SpecDoubts};
 pub use retention::Retention;
 #[doc(hidden)]

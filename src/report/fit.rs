@@ -124,14 +124,14 @@ pub(super) fn ends(finding: &Finding) -> impl Iterator<Item = Index> {
 /// the first, the last, and the lowest and highest of each counter.
 pub(super) fn thinned(changes: &[CountChange], keep: &BTreeSet<Index>, most: usize) -> Vec<CountChange> {
     /// Two for each of three counters, and the first and last.
-    const OF_A_STRETCH: usize = 8;
+    const PER_BUCKET: usize = 8;
     let (Some(first), Some(last)) = (changes.first(), changes.last()) else { return Vec::new() };
     if changes.len() <= most {
         return changes.to_vec();
     }
-    let stretches = (most / OF_A_STRETCH).max(1);
-    let length = (last.index.0.saturating_sub(first.index.0) + 1).div_ceil(stretches as u64);
-    let stretch = |change: &CountChange| change.index.0.saturating_sub(first.index.0) / length;
+    let buckets = (most / PER_BUCKET).max(1);
+    let length = (last.index.0.saturating_sub(first.index.0) + 1).div_ceil(buckets as u64);
+    let bucket = |change: &CountChange| change.index.0.saturating_sub(first.index.0) / length;
     let mut kept = BTreeSet::new();
     for (i, change) in changes.iter().enumerate() {
         if keep.contains(&change.index) {
@@ -141,7 +141,7 @@ pub(super) fn thinned(changes: &[CountChange], keep: &BTreeSet<Index>, most: usi
         }
     }
     let mut from = 0;
-    for group in changes.chunk_by(|a, b| stretch(a) == stretch(b)) {
+    for group in changes.chunk_by(|a, b| bucket(a) == bucket(b)) {
         let range = from..from + group.len();
         kept.extend([range.start, range.end - 1]);
         for counter in 0..3 {
@@ -158,10 +158,10 @@ pub(super) fn thinned(changes: &[CountChange], keep: &BTreeSet<Index>, most: usi
 /// The highest counts in each of `most` stretches, if there are more changes: what comes and goes all the time would
 /// only be a block of colour.
 fn highest(changes: &[CountChange], most: usize) -> Vec<CountChange> {
-    let highest = |stretch: &[CountChange]| {
+    let highest = |bucket: &[CountChange]| {
         let counts =
-            |lane: usize| stretch.iter().filter_map(|change| Some(change.counts?[lane])).max().unwrap_or_default();
-        let first = stretch.first()?.clone();
+            |lane: usize| bucket.iter().filter_map(|change| Some(change.counts?[lane])).max().unwrap_or_default();
+        let first = bucket.first()?.clone();
         Some(CountChange { counts: first.counts.map(|_| [counts(0), counts(1), counts(2)]), ..first })
     };
     let known = changes.chunk_by(|a, b| a.counts.is_some() == b.counts.is_some());

@@ -17,7 +17,7 @@ use crate::fsm::state::State;
 use crate::replay::base::Base;
 use crate::replay::clock::{EntryRef, EntryTime, entry_name};
 use crate::replay::counts::Balance;
-use crate::replay::reconstruct::{CountedStretch, Reconstruction};
+use crate::replay::reconstruct::{CountedRange, Reconstruction};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::types::{ChildId, Index, JobKey, Term};
 
@@ -129,27 +129,27 @@ impl Tracks {
         Tracks { since, ..self }
     }
 
-    /// Also draws the counts before the base, and after a gap. Call [`Tracks::add_last_stretches`] after the replay.
+    /// Also draws the counts before the base, and after a gap. Call [`Tracks::add_last_ranges`] after the replay.
     pub(super) fn with_reconstruction(self, replay: &Replay) -> Self {
         Tracks { reconstruction: replay.reconstruction(), lacks_base: matches!(replay.base, Base::Nothing(_)), ..self }
     }
 
     /// Adds the reconstructed counts that no state follows.
-    pub(super) fn add_last_stretches(&mut self) {
+    pub(super) fn add_last_ranges(&mut self) {
         let reconstruction = self.reconstruction.clone();
-        let (Some(first), Some(last)) = (reconstruction.stretches.first(), reconstruction.stretches.last()) else {
+        let (Some(first), Some(last)) = (reconstruction.ranges.first(), reconstruction.ranges.last()) else {
             return;
         };
         let reached = self.reached.unwrap_or_default();
         if self.lacks_base {
             self.unreplayed_from = Some(first.start.index);
-            for stretch in reconstruction.between(Index(0), reached) {
-                self.add_counts(stretch, last.end.index);
+            for range in reconstruction.between(Index(0), reached) {
+                self.add_counts(range, last.end.index);
             }
         }
         if reached < last.end.index {
             self.interrupt(reached.next());
-            self.add_stretches(reconstruction.after(reached), last.end.index);
+            self.add_ranges(reconstruction.after(reached), last.end.index);
             self.reached = Some(last.end.index);
         }
     }
@@ -206,46 +206,46 @@ impl Tracks {
     }
 
     /// `end` is the index of the next snapshot, or the last one of the charts.
-    fn add_stretches(&mut self, stretches: &[CountedStretch], end: Index) {
-        for stretch in stretches {
-            self.add_terms_and_times(stretch);
-            self.add_counts(stretch, end);
+    fn add_ranges(&mut self, ranges: &[CountedRange], end: Index) {
+        for range in ranges {
+            self.add_terms_and_times(range);
+            self.add_counts(range, end);
         }
     }
 
-    fn add_terms_and_times(&mut self, stretch: &CountedStretch) {
-        let mut term = stretch.start.term;
+    fn add_terms_and_times(&mut self, range: &CountedRange) {
+        let mut term = range.start.term;
         if term > Term(0) {
-            self.extend_terms(stretch.start.index, term);
+            self.extend_terms(range.start.index, term);
         }
-        for election in &stretch.elections {
+        for election in &range.elections {
             if term > Term(0) {
                 self.extend_terms(election.index.prev(), term);
             }
             term = election.term;
             self.extend_terms(election.index, term);
         }
-        self.extend_terms(stretch.end.index, stretch.end.term);
-        for (&index, entry) in &stretch.entries {
+        self.extend_terms(range.end.index, range.end.term);
+        for (&index, entry) in &range.entries {
             self.note_time(index, entry.at.time);
         }
-        self.reconciles.extend(stretch.reconciles.iter().map(|reconcile| reconcile.index));
+        self.reconciles.extend(range.reconciles.iter().map(|reconcile| reconcile.index));
     }
 
-    fn add_counts(&mut self, stretch: &CountedStretch, end: Index) {
-        for (parent, balance) in &stretch.opening {
-            self.add_change(parent, CountChange::reconstructed(stretch.start.index, "reconstructed", None, balance));
+    fn add_counts(&mut self, range: &CountedRange, end: Index) {
+        for (parent, balance) in &range.opening {
+            self.add_change(parent, CountChange::reconstructed(range.start.index, "reconstructed", None, balance));
         }
-        for (&index, entry) in &stretch.entries {
+        for (&index, entry) in &range.entries {
             for (parent, step) in &entry.parents {
                 let child =
                     step.moves.iter().max_by_key(|moved| moved.is_below_zero()).map(|moved| moved.child.id.clone());
                 self.add_change(parent, CountChange::reconstructed(index, short(&entry.at.entry), child, &step.after));
             }
         }
-        if stretch.end.index < end {
-            for parent in stretch.opening.keys() {
-                self.add_change(parent, CountChange::unknown_from(stretch.end.index.next()));
+        if range.end.index < end {
+            for parent in range.opening.keys() {
+                self.add_change(parent, CountChange::unknown_from(range.end.index.next()));
             }
         }
     }
@@ -264,12 +264,12 @@ impl Tracks {
     /// Takes the counters from a snapshot, after those that were reconstructed for the entries before it.
     fn restart(&mut self, state: &State, at: EntryRef) {
         let reconstruction = self.reconstruction.clone();
-        let stretches = reconstruction.between(self.reached.unwrap_or_default(), at.index);
-        if let [first, ..] = stretches
-            && stretches.iter().any(|stretch| !stretch.opening.is_empty())
+        let ranges = reconstruction.between(self.reached.unwrap_or_default(), at.index);
+        if let [first, ..] = ranges
+            && ranges.iter().any(|range| !range.opening.is_empty())
         {
             self.interrupt(first.start.index);
-            self.add_stretches(stretches, at.index);
+            self.add_ranges(ranges, at.index);
         }
         let EntryRef { index, term, entry, .. } = at;
         // Where there is no state to start from, the term is unknown too.

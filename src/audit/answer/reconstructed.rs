@@ -30,8 +30,8 @@ impl ReconstructedRanges {
     pub fn in_replay(replay: &Replay) -> Self {
         let since = replay.since().unwrap_or_default();
         let mut ranges = Vec::new();
-        for stretch in replay.reconstruction().stretches.iter().filter(|stretch| !stretch.opening.is_empty()) {
-            let (first_index, last_index) = stretch.range().into_inner();
+        for range in replay.reconstruction().ranges.iter().filter(|range| !range.opening.is_empty()) {
+            let (first_index, last_index) = range.range().into_inner();
             if since <= last_index && first_index <= replay.range.1 {
                 ranges.push(ReconstructedRange { first_index, last_index });
             }

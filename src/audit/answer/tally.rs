@@ -36,19 +36,19 @@ impl AuditedEntries {
             return AuditedEntries { replayed: applied, counted: 0, missing, last, ends_without_state: false };
         }
         let reconstruction = replay.reconstruction();
-        let stretches = &reconstruction.stretches;
-        let counted = stretches.iter().map(|stretch| stretch.end.index.0 - stretch.start.index.0).sum();
+        let ranges = &reconstruction.ranges;
+        let counted = ranges.iter().map(|range| range.end.index.0 - range.start.index.0).sum();
         let before_log = replay.holdings.bounds.map_or(replay.base.index(), |(first, _)| first.prev());
         let (start, replayed) = match replay.base {
             Base::Nothing(_) => (Index(0), 0),
-            base => (stretches.first().map_or(before_log, |first| first.start.index).min(base.index()), applied),
+            base => (ranges.first().map_or(before_log, |first| first.start.index).min(base.index()), applied),
         };
         let end = replay.range.1;
         // A restore takes indexes at which no entry ever was.
         let holes = replay.holdings.holes.iter().filter(|hole| start < hole.first && hole.last <= end);
         let restores = holes.filter(|hole| is_restore(hole, replay));
         let restored: u64 = restores.map(|hole| hole.last.0 - hole.first.0 + 1).sum();
-        let last_counted = reconstruction.after(replay.reached.index).last().map(|stretch| stretch.end.index);
+        let last_counted = reconstruction.after(replay.reached.index).last().map(|range| range.end.index);
         AuditedEntries {
             replayed,
             counted,

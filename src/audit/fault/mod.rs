@@ -181,7 +181,7 @@ fn counted_job(finding: &Finding, state: &dyn FinalJobs) -> Option<JobKey> {
 /// Joins findings of one job that overlap or touch. Those that are not about counts are left over. Both are in order of
 /// index; `state` is that at the end of the replay.
 pub(super) fn join(findings: Vec<Finding>, state: &dyn FinalJobs) -> (Vec<Fault>, Vec<Finding>) {
-    let mut stretches: Vec<(JobKey, Vec<Finding>)> = Vec::new();
+    let mut periods: Vec<(JobKey, Vec<Finding>)> = Vec::new();
     let mut others = Vec::new();
     // For each job its last stretch, and the first entry after it; `None` if it lasts.
     let mut last: BTreeMap<JobKey, (usize, Option<Index>)> = BTreeMap::new();
@@ -194,17 +194,17 @@ pub(super) fn join(findings: Vec<Finding>, state: &dyn FinalJobs) -> (Vec<Fault>
         match last.get_mut(&key) {
             Some((position, known)) if known.is_none_or(|known| finding.at.index <= known) => {
                 *known = known.zip(end).map(|(known, end)| known.max(end));
-                if let Some((_, findings)) = stretches.get_mut(*position) {
+                if let Some((_, findings)) = periods.get_mut(*position) {
                     findings.push(finding);
                 }
             }
             _ => {
-                last.insert(key.clone(), (stretches.len(), end));
-                stretches.push((key, vec![finding]));
+                last.insert(key.clone(), (periods.len(), end));
+                periods.push((key, vec![finding]));
             }
         }
     }
-    (stretches.into_iter().filter_map(|(key, findings)| Fault::new(key, findings, state)).collect(), others)
+    (periods.into_iter().filter_map(|(key, findings)| Fault::new(key, findings, state)).collect(), others)
 }
 
 /// Returns the finding whose end is that of its fault. Of several that end at the same entry, one with an unknown result

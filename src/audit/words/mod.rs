@@ -219,7 +219,7 @@ pub(crate) fn since(fault: &Fault) -> Prose {
 
 /// The words of [`FaultWords::since`] for a column whose heading stands for the preposition.
 pub(crate) fn period(fault: &Fault) -> Prose {
-    let mut words = stretch(fault);
+    let mut words = period_words(fault);
     for finding in fault.later_negatives() {
         let became = if fault.has_seen_all_before(finding) { "first went negative at" } else { "went negative at" };
         let counter = finding.counter.unwrap_or_default();
@@ -238,7 +238,7 @@ pub(crate) fn unknown_result(fault: &Fault) -> Option<String> {
 }
 
 /// An entry and its time; for a healed fault both ends.
-fn stretch(fault: &Fault) -> Prose {
+fn period_words(fault: &Fault) -> Prose {
     let undated = if fault.since.time.is_none() { "; the log does not say when" } else { "" };
     if let Some(clause) = unknown_result(fault) {
         return dated_count(&fault.since).then(format!("; {clause}"));

@@ -157,7 +157,7 @@ impl TimelineCommand {
             log: &*evidence.log,
             reconstruction: &reconstruction,
             lacks_state: matches!(replay.base, Base::Nothing(_)),
-            counted_parents: reconstruction.stretches.iter().flat_map(|stretch| stretch.opening.keys()).collect(),
+            counted_parents: reconstruction.ranges.iter().flat_map(|range| range.opening.keys()).collect(),
         };
         reporter.run(&mut replay, &mut [&mut found])?;
         found.add_reconstructed_up_to(replay.range.1);
@@ -289,8 +289,8 @@ impl FoundRows<'_> {
     fn add_reconstructed_up_to(&mut self, last: Index) {
         let FoundRows { log, reconstruction, .. } = *self;
         let first = std::mem::replace(&mut self.last_state, last).next();
-        let stretches = reconstruction.after(first.prev()).iter();
-        let entries = stretches.flat_map(|stretch| stretch.entries.range(first..));
+        let ranges = reconstruction.after(first.prev()).iter();
+        let entries = ranges.flat_map(|range| range.entries.range(first..));
         for (&index, entry) in entries.take_while(|(index, _)| **index <= last) {
             // The reconstruction has just read this entry.
             let _ = log.entries(index..=index, &mut |record| self.add_counted(entry, &record));

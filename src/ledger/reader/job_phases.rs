@@ -59,17 +59,17 @@ impl LedgerFile {
     pub(crate) fn course(&self, period: &RecordedPeriod, take: &mut dyn FnMut(CourseStep)) -> Result<(), LedgerError> {
         let columns = "idx, time, namespace, object, condition, working, wanted, facts, state, correction";
         let mut previous_end = None;
-        for stretch in &period.stretches {
+        for range in &period.ranges {
             // Retention keeps the rows that hold at the start under their old indexes.
             let mut first = Index(0);
-            if let Some(last_known) = previous_end.replace(stretch.last) {
-                take(CourseStep::Gap(StateGap { last_known, snapshot: stretch.first }));
-                first = stretch.first.index;
+            if let Some(last_known) = previous_end.replace(range.last) {
+                take(CourseStep::Gap(StateGap { last_known, snapshot: range.first }));
+                first = range.first.index;
             }
-            let entries = first..=stretch.last.index.min(period.last.index);
+            let entries = first..=range.last.index.min(period.last.index);
             self.each_row("health", columns, "object_kind = 'job'", entries, &mut |row| {
                 let index = index(row.get(0)?);
-                let is_snapshot = index <= stretch.first.index;
+                let is_snapshot = index <= range.first.index;
                 let at =
                     Mark { index, time: if is_snapshot { None } else { time_at(row, 1)? }, or_earlier: is_snapshot };
                 if row.get_ref(9)? != ValueRef::Null {

@@ -18,14 +18,14 @@ pub(crate) struct RecordedPeriod {
     pub first: Mark,
     pub last: Mark,
     /// Every stretch that begins by the end of the period, in order. Their ends can lie outside the period.
-    pub stretches: Vec<RecordedStretch>,
+    pub ranges: Vec<RecordedRange>,
     /// The last entry for which an older schema recorded no health, unless that is before the period.
     pub unrecorded_through: Option<Index>,
 }
 
 /// A snapshot, and the entries that were replayed from it without a break.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RecordedStretch {
+pub(crate) struct RecordedRange {
     pub first: Mark,
     pub last: Mark,
 }
@@ -42,15 +42,15 @@ impl LedgerFile {
             // A range can end with a snapshot whose entry the ledger lacks.
             last.time = until.or(mark(conn, to)?.time.max(last.time));
             let unrecorded = Unrecorded::Health.through(conn)?;
-            let mut stretches = stretches(conn, unrecorded, self.last)?;
-            stretches.retain(|stretch| stretch.first.index <= to);
+            let mut ranges = ranges(conn, unrecorded, self.last)?;
+            ranges.retain(|range| range.first.index <= to);
             let unrecorded_through = unrecorded.filter(|through| *through >= from);
-            Ok(Some(RecordedPeriod { first, last, stretches, unrecorded_through }))
+            Ok(Some(RecordedPeriod { first, last, ranges, unrecorded_through }))
         })
     }
 }
 
-fn stretches(conn: &Connection, unrecorded: Option<Index>, end: Index) -> Sqlite<Vec<RecordedStretch>> {
+fn ranges(conn: &Connection, unrecorded: Option<Index>, end: Index) -> Sqlite<Vec<RecordedRange>> {
     let Some(base) = conn.value::<i64>("SELECT min(idx) FROM snapshot", [])? else { return Ok(Vec::new()) };
     let sql = "SELECT DISTINCT idx FROM snapshot WHERE role IN ('gap', 'restored') AND idx > ? AND idx <= ? ORDER BY 1";
     let mut unbroken = Vec::new();
@@ -64,14 +64,14 @@ fn stretches(conn: &Connection, unrecorded: Option<Index>, end: Index) -> Sqlite
     }
     unbroken.push(start..=state_before(conn, end)?.max(start));
 
-    let mut stretches = Vec::new();
+    let mut ranges = Vec::new();
     for (first, last) in unbroken.into_iter().map(std::ops::RangeInclusive::into_inner) {
         if unrecorded.is_none_or(|through| through < last) {
             let [first, last] = dated(conn, first.max(unrecorded.unwrap_or_default()), last)?;
-            stretches.push(RecordedStretch { first, last });
+            ranges.push(RecordedRange { first, last });
         }
     }
-    Ok(stretches)
+    Ok(ranges)
 }
 
 /// Dates the two ends by the outermost entries between them that have a time.

@@ -33,7 +33,7 @@ pub(super) fn merge_scope<'h>(
     let of_run = ranges.stale.ranges().iter().chain(&ranges.undone).cloned().map(withdrawn(Side::Run));
     let withdrawn = of_run.chain(run.removed.ranges().map(withdrawn(Side::Ledger))).collect();
 
-    let last_counted = run.copy.reconstruction.after(ranges.end).last().map(|stretch| stretch.end.index);
+    let last_counted = run.copy.reconstruction.after(ranges.end).last().map(|range| range.end.index);
     let last_read = last_counted.unwrap_or(ranges.end);
     let is_latest =
         ranges.is_past_ledger(last_read) || (first_better.is_some() && ranges.reaches_ledger_end(ranges.end));
@@ -63,7 +63,7 @@ fn last_settled(run: &Run<'_>, batch: &FindingBatch<'_>) -> Sqlite<Index> {
     let first_fact = if run.rules.fit == RulesFit::Other && first_state != Some(base) {
         first_state.map_or(end, Index::prev)
     } else {
-        let first_counted = run.copy.reconstruction.stretches.first().map(|stretch| stretch.start.index);
+        let first_counted = run.copy.reconstruction.ranges.first().map(|range| range.start.index);
         let starts = batch.audited.faults.iter().map(|fault| fault.since.at.index);
         starts.chain(first_counted).fold(base, Index::min)
     };

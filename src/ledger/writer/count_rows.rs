@@ -11,7 +11,7 @@ use std::sync::Arc;
 use crate::fsm::id::Word;
 use crate::fsm::outcome::CountMove;
 use crate::fsm::row::Children;
-use crate::replay::reconstruct::CountedStretch;
+use crate::replay::reconstruct::CountedRange;
 use crate::types::{Index, JobKey};
 
 /// A row of `count_row`, which holds until its parent's next one.
@@ -42,13 +42,13 @@ pub(super) struct CountRows(pub BTreeMap<JobKey, Vec<CountRow>>);
 
 impl CountRows {
     /// The counts of each stretch end with it.
-    pub fn reconstructed(stretches: &[&CountedStretch]) -> Self {
+    pub fn reconstructed(ranges: &[&CountedRange]) -> Self {
         let mut rows = CountRows::default();
-        for (position, stretch) in stretches.iter().enumerate() {
-            for (parent, balance) in &stretch.opening {
-                rows.push(parent, CountRow { index: stretch.start.index, moved: None, counts: balance.known_counts() });
+        for (position, range) in ranges.iter().enumerate() {
+            for (parent, balance) in &range.opening {
+                rows.push(parent, CountRow { index: range.start.index, moved: None, counts: balance.known_counts() });
             }
-            for (&index, entry) in &stretch.entries {
+            for (&index, entry) in &range.entries {
                 for (parent, step) in &entry.parents {
                     for moved in &step.moves {
                         rows.push(parent, CountRow { index, moved: Some(moved.into()), counts: Some(moved.after) });
@@ -58,9 +58,9 @@ impl CountRows {
                     }
                 }
             }
-            let next_start = stretches.get(position + 1).map_or(Index(u64::MAX), |next| next.start.index);
-            let index = stretch.end.index.next().min(next_start);
-            for (parent, balance) in stretch.balances_after(stretch.end.index) {
+            let next_start = ranges.get(position + 1).map_or(Index(u64::MAX), |next| next.start.index);
+            let index = range.end.index.next().min(next_start);
+            for (parent, balance) in range.balances_after(range.end.index) {
                 if balance.known_counts().is_some() {
                     rows.push(parent, CountRow { index, moved: None, counts: None });
                 }

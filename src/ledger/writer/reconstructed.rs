@@ -21,7 +21,7 @@ use crate::ledger::reader::gaps::state_before;
 use crate::ledger::sql::{CachedQueries, index, indexes, insert, int};
 use crate::query::questions::timeline::JobView;
 use crate::replay::Replay;
-use crate::replay::reconstruct::{AnchoredJob, CountAnchor, CountedEntry, CountedStretch};
+use crate::replay::reconstruct::{AnchoredJob, CountAnchor, CountedEntry, CountedRange};
 use crate::types::{Index, JobKey};
 
 /// Returns the ledger's last state before the replay's base, if the log continues from it.
@@ -53,14 +53,14 @@ fn is_continued_by(conn: &Connection, last: Index, replay: &Replay) -> Sqlite<bo
 
 /// Adds what the stretches show of the entries up to `last` that have no state. Returns the first index that has
 /// gained rows.
-pub(super) fn write(conn: &Connection, stretches: &[&CountedStretch], last: Index) -> Sqlite<Option<Index>> {
-    let Some((first, end)) = stretches.first().zip(stretches.last()) else { return Ok(None) };
-    let counts = CountRows::reconstructed(stretches);
+pub(super) fn write(conn: &Connection, counted_ranges: &[&CountedRange], last: Index) -> Sqlite<Option<Index>> {
+    let Some((first, end)) = counted_ranges.first().zip(counted_ranges.last()) else { return Ok(None) };
+    let counts = CountRows::reconstructed(counted_ranges);
     let mut first_changed = None;
     let known = state_before(conn, first.start.index)?;
     for range in unreplayed::ranges(conn, known, end.end.index.next().min(last))? {
         let has_new_counts = add_counts(conn, &counts, &range)?;
-        if add_jobs(conn, stretches, &range)? || has_new_counts {
+        if add_jobs(conn, counted_ranges, &range)? || has_new_counts {
             first_changed.get_or_insert(*range.start());
         }
     }
@@ -126,7 +126,7 @@ fn read_counts(conn: &Connection, range: &RangeInclusive<Index>) -> Sqlite<Count
 }
 
 /// Adds the changes of jobs that the ledger lacks in a range, and returns true if there are any.
-fn add_jobs(conn: &Connection, stretches: &[&CountedStretch], range: &RangeInclusive<Index>) -> Sqlite<bool> {
+fn add_jobs(conn: &Connection, ranges: &[&CountedRange], range: &RangeInclusive<Index>) -> Sqlite<bool> {
     let sql = "SELECT idx, namespace, job FROM job_row WHERE idx BETWEEN ? AND ?";
     let stored: BTreeSet<_> = conn
         .rows(sql, indexes([*range.start(), *range.end()]), |row| {
@@ -135,9 +135,9 @@ fn add_jobs(conn: &Connection, stretches: &[&CountedStretch], range: &RangeInclu
         .into_iter()
         .collect();
     let mut has_changed = false;
-    let earlier = stretches.partition_point(|stretch| stretch.end.index < *range.start());
-    for stretch in stretches.iter().skip(earlier).take_while(|stretch| stretch.start.index < *range.end()) {
-        for row in job_rows(stretch, range) {
+    let earlier = ranges.partition_point(|counted| counted.end.index < *range.start());
+    for counted in ranges.iter().skip(earlier).take_while(|counted| counted.start.index < *range.end()) {
+        for row in job_rows(counted, range) {
             if !stored.contains(&(row.index, row.key.clone())) {
                 row.insert(conn)?;
                 has_changed = true;
@@ -147,11 +147,11 @@ fn add_jobs(conn: &Connection, stretches: &[&CountedStretch], range: &RangeInclu
     Ok(has_changed)
 }
 
-fn job_rows<'s>(stretch: &'s CountedStretch, range: &RangeInclusive<Index>) -> Vec<ReconstructedRow<'s>> {
-    let follows_gap = *range.start() <= stretch.start.index;
+fn job_rows<'s>(counted: &'s CountedRange, range: &RangeInclusive<Index>) -> Vec<ReconstructedRow<'s>> {
+    let follows_gap = *range.start() <= counted.start.index;
     let mut listed_jobs = BTreeSet::new();
     let mut rows = Vec::new();
-    for (&index, entry) in stretch.entries.range(range.clone()) {
+    for (&index, entry) in counted.entries.range(range.clone()) {
         for (key, job) in entry.changed_jobs() {
             let row = ReconstructedRow { index, key, parent: job.parent, view: job.view, is_from_entry: true };
             // The view v_negative takes a child without an earlier row for a new one.

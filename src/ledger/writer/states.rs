@@ -75,13 +75,13 @@ impl StateWriter {
             Some(state) => state,
             None => index(conn.last_idx()?.unwrap_or_default()),
         };
-        let stretches = run.copy.reconstruction.between(self.counted_through, last);
-        self.counted_through = stretches.last().map_or(self.counted_through, |stretch| stretch.end.index);
+        let ranges = run.copy.reconstruction.between(self.counted_through, last);
+        self.counted_through = ranges.last().map_or(self.counted_through, |range| range.end.index);
         // What was counted under other rules must not be mixed with the ledger's account of the same entries.
         if run.rules.fit == RulesFit::Other && conn.knows_state(last)? {
             return Ok(());
         }
-        let current: Vec<_> = stretches.iter().filter(|stretch| run.ranges.is_current(stretch.end.index)).collect();
+        let current: Vec<_> = ranges.iter().filter(|range| run.ranges.is_current(range.end.index)).collect();
         if let Some(first) = reconstructed::write(conn, &current, state.unwrap_or(last.next()))? {
             self.note_rows(first);
         }

@@ -64,7 +64,7 @@ impl ReportRequest<'_> {
         let linked = entries::linked(&report, mortem, replay.base.index());
         let entries = entries::explain(linked, replay, &mut tracks, self.types, redactor, driver)?;
         driver.replay_to(replay, replay.range.1, &mut [&mut tracks])?;
-        tracks.add_last_stretches();
+        tracks.add_last_ranges();
         let left_out: Vec<_> = tracks.finish_thinning().into_iter().collect();
         options.charts.check(&tracks)?;
         let reconstructed = &scope.reconstructed;

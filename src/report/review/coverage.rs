@@ -5,7 +5,7 @@ use std::ops::Range;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::doctor::Mark;
-use crate::ledger::{RecordedPeriod, RecordedStretch};
+use crate::ledger::{RecordedPeriod, RecordedRange};
 
 /// A clock that runs only in the covered parts of the period. It never steps back, even if a leader's clock does.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ impl CoveredClock {
     pub fn new(period: &RecordedPeriod) -> Self {
         let mut clock = CoveredClock { parts: Vec::new(), now: SignedDuration::ZERO };
         let (Some(mut from), Some(to)) = (period.first.time, period.last.time) else { return clock };
-        for RecordedStretch { first, last } in &period.stretches {
+        for RecordedRange { first, last } in &period.ranges {
             let (Some(first), Some(last)) = (first.time, last.time) else { continue };
             let times = first.max(from)..last.min(to);
             if !times.is_empty() {

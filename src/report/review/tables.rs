@@ -123,7 +123,7 @@ impl PeriodReview {
 
     /// Returns true if the ledger has the health of jobs for some entry of the period.
     fn is_recorded(&self) -> bool {
-        self.period.stretches.last().is_some_and(|stretch| stretch.last.index >= self.period.first.index)
+        self.period.ranges.last().is_some_and(|range| range.last.index >= self.period.first.index)
     }
 
     fn table<const N: usize, J: ReviewedJob<N>>(

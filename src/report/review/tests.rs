@@ -8,7 +8,7 @@ use super::*;
 use crate::cluster::health::timeline::ServiceState::{Degraded, Down, Unknown, Whole};
 use crate::doctor::Mark;
 use crate::ledger::JobPhase::{Gone, Stopped, Wanted};
-use crate::ledger::{JobPhase, RecordedStretch};
+use crate::ledger::{JobPhase, RecordedRange};
 use crate::report::fit::Allowance;
 
 /// Each second has one entry.
@@ -20,9 +20,9 @@ fn seconds(seconds: i64) -> SignedDuration {
     SignedDuration::from_secs(seconds)
 }
 
-fn period(first: u32, last: u32, stretches: &[[u32; 2]]) -> RecordedPeriod {
-    let stretches = stretches.iter().map(|[first, last]| RecordedStretch { first: at(*first), last: at(*last) });
-    RecordedPeriod { first: at(first), last: at(last), stretches: stretches.collect(), unrecorded_through: None }
+fn period(first: u32, last: u32, ranges: &[[u32; 2]]) -> RecordedPeriod {
+    let ranges = ranges.iter().map(|[first, last]| RecordedRange { first: at(*first), last: at(*last) });
+    RecordedPeriod { first: at(first), last: at(last), ranges: ranges.collect(), unrecorded_through: None }
 }
 
 fn log(phases: &[(i64, JobPhase)]) -> PhaseLog {

@@ -38,7 +38,7 @@ pub(super) struct UnexaminedEntries {
 /// The parts of a report's period that were not examined, and what their entries show.
 #[derive(Debug, Default)]
 pub(super) struct UnexaminedTime {
-    stretches: Vec<UnexaminedStretch>,
+    ranges: Vec<UnexaminedRange>,
     is_of_ledger: bool,
     failures: Vec<FailureSeries>,
     /// The stops of this time that the report has neither in its summary nor among its problems.
@@ -46,7 +46,7 @@ pub(super) struct UnexaminedTime {
 }
 
 #[derive(Debug)]
-struct UnexaminedStretch {
+struct UnexaminedRange {
     /// The first entry, with the time of the state before it if the period has that state.
     first: Mark,
     last: Mark,
@@ -83,7 +83,7 @@ impl UnexaminedEntries {
         last: Index,
         time_of: impl Fn(Index) -> Result<Option<Timestamp>, Error>,
     ) -> Result<(UnexaminedTime, Vec<ReportStop>), Error> {
-        let mut stretches = Vec::new();
+        let mut ranges = Vec::new();
         for range in &self.ranges {
             let from = start.index.max(*range.start());
             let to = last.min(*range.end());
@@ -98,28 +98,28 @@ impl UnexaminedEntries {
                 None if to < last => time_of(to.next())?,
                 time => time,
             };
-            stretches.push(UnexaminedStretch { first, last: mark(to, end_time), is_leading, ends_with_state });
+            ranges.push(UnexaminedRange { first, last: mark(to, end_time), is_leading, ends_with_state });
         }
-        let failures = if stretches.is_empty() { Vec::new() } else { self.failures.finish() };
-        let time = UnexaminedTime { stretches, is_of_ledger: self.is_of_ledger, failures, stops: Vec::new() };
+        let failures = if ranges.is_empty() { Vec::new() } else { self.failures.finish() };
+        let time = UnexaminedTime { ranges, is_of_ledger: self.is_of_ledger, failures, stops: Vec::new() };
         Ok((time, self.stops.finish()))
     }
 }
 
 impl UnexaminedTime {
     pub fn is_empty(&self) -> bool {
-        self.stretches.is_empty()
+        self.ranges.is_empty()
     }
 
     pub fn contains(&self, index: Index) -> bool {
-        let next = self.stretches.get(self.stretches.partition_point(|stretch| stretch.last.index < index));
-        next.is_some_and(|stretch| stretch.first.index <= index)
+        let next = self.ranges.get(self.ranges.partition_point(|range| range.last.index < index));
+        next.is_some_and(|range| range.first.index <= index)
     }
 
     /// Returns the rest of the period from `start` to the entry `last`.
     pub fn examined(&self, start: Mark, last: Index) -> ExaminedPeriod {
-        let has_gaps = self.stretches.iter().any(|stretch| !stretch.is_leading && stretch.first.index <= last);
-        match self.stretches.first().filter(|stretch| stretch.is_leading) {
+        let has_gaps = self.ranges.iter().any(|range| !range.is_leading && range.first.index <= last);
+        match self.ranges.first().filter(|range| range.is_leading) {
             None => ExaminedPeriod::Since { start, has_gaps },
             Some(leading) if leading.ends_with_state => {
                 ExaminedPeriod::Since { start: mark(leading.last.index.next(), leading.last.time), has_gaps }

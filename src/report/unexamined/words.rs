@@ -3,14 +3,14 @@
 use std::collections::{BTreeSet, HashSet};
 
 use super::failures::FailureSeries;
-use super::{UnexaminedStretch, UnexaminedTime};
+use super::{UnexaminedRange, UnexaminedTime};
 use crate::cluster::acts::job_name;
 use crate::cluster::words::first_of;
 use crate::report::outline::ReportClock;
 use crate::report::stops::participle_of;
 
 /// The summary gives the times of at most this many stretches.
-const STRETCHES: usize = 5;
+const RANGES: usize = 5;
 
 /// The sentences of a summary, in the order in which they are printed.
 pub(in crate::report) struct UnexaminedNotice {
@@ -30,7 +30,7 @@ impl UnexaminedTime {
 
     /// Returns the last clause of the title, or `None` if the whole period was examined.
     pub fn title_clause(&self, clock: ReportClock) -> Option<String> {
-        let (time, verb) = match &self.stretches[..] {
+        let (time, verb) = match &self.ranges[..] {
             [] => return None,
             [only] if only.is_leading => (format!("the time before {}", clock.time(only.last)), "was"),
             [only] => (format!("the time from {} to {}", clock.time(only.first), clock.time(only.last)), "was"),
@@ -43,11 +43,11 @@ impl UnexaminedTime {
     }
 
     pub fn notice(&self, clock: ReportClock) -> Option<UnexaminedNotice> {
-        let spans: Vec<_> = self.stretches.iter().map(|stretch| stretch.words(clock)).collect();
+        let spans: Vec<_> = self.ranges.iter().map(|range| range.words(clock)).collect();
         let claim = match &spans[..] {
             [] => return None,
             [only] => format!("The time {only} was not examined."),
-            all => format!("{} periods were not examined: {}.", all.len(), first_of(all, STRETCHES)),
+            all => format!("{} periods were not examined: {}.", all.len(), first_of(all, RANGES)),
         };
         let findings = self.findings(5);
         let findings =
@@ -56,7 +56,7 @@ impl UnexaminedTime {
                            the next state still shows them.";
         let remedy = if self.is_of_ledger {
             "To examine it, give `raftscope audit --db` a log of that time, with `--backup` if its snapshots are newer."
-        } else if self.stretches.iter().all(|stretch| stretch.is_leading) {
+        } else if self.ranges.iter().all(|range| range.is_leading) {
             "If you have a backup from that time, give it with `--backup` to examine the entries after it."
         } else {
             "Another server's log may cover that time. If you have a backup from it, give that with `--backup`."
@@ -90,7 +90,7 @@ impl UnexaminedTime {
     }
 }
 
-impl UnexaminedStretch {
+impl UnexaminedRange {
     /// `from 18:18:32 to 18:20:47 (entries 28 to 77)`.
     fn words(&self, clock: ReportClock) -> String {
         let first = self.first.index;

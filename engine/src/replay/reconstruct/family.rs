@@ -6,7 +6,7 @@ use super::job::{OlderChild, ProvenJob};
 use super::scan::ScannedEntries;
 use super::solve::ParentEvidence;
 use super::trail::{IndexedMove, JobClaim, JobTrail};
-use super::{CountAnchor, CountedEntry, CountedStretch};
+use super::{CountAnchor, CountedEntry, CountedRange};
 use crate::fsm::state::State;
 use crate::replay::clock::EntryRef;
 use crate::replay::counts::{Bounds, ChildCounts};
@@ -57,7 +57,7 @@ pub(super) fn count(
     mut scanned: ScannedEntries,
     snapshot: Option<&State>,
     anchor: Option<&CountAnchor>,
-) -> CountedStretch {
+) -> CountedRange {
     let mut families: BTreeMap<JobKey, ParentFamily> = BTreeMap::new();
     let mut trails: BTreeMap<_, _> = std::mem::take(&mut scanned.trails).into_iter().collect();
     for job in snapshot.into_iter().flat_map(State::jobs) {
@@ -100,18 +100,18 @@ pub(super) fn count(
         family.add_up();
     }
 
-    let mut stretch = empty_stretch(&scanned);
+    let mut range = empty_range(&scanned);
     for key in &parents {
         let Some((job, family)) = jobs.get(key).zip(families.get(key)) else { continue };
         let evidence = ParentEvidence { key, job, family, families: &families, scanned: &scanned, snapshot, anchor };
         let Some(solved) = evidence.solve() else { continue };
-        stretch.opening.insert(key.clone(), solved.opening);
+        range.opening.insert(key.clone(), solved.opening);
         for (index, step) in solved.steps {
             let new_entry = || CountedEntry { at: scanned.name(index), parents: BTreeMap::new() };
-            stretch.entries.entry(index).or_insert_with(new_entry).parents.insert(key.clone(), step);
+            range.entries.entry(index).or_insert_with(new_entry).parents.insert(key.clone(), step);
         }
     }
-    stretch
+    range
 }
 
 /// Returns true if the state machine had every row on which the job's status depended.
@@ -151,10 +151,10 @@ fn possible_parents(key: &JobKey, trail: &JobTrail) -> BTreeSet<JobKey> {
     parents
 }
 
-fn empty_stretch(scanned: &ScannedEntries) -> CountedStretch {
+fn empty_range(scanned: &ScannedEntries) -> CountedRange {
     let terms = scanned.names.chunk_by(|earlier, later| earlier.term == later.term);
     let elections = terms.skip(1).filter_map(|term| term.first());
-    CountedStretch {
+    CountedRange {
         start: scanned.name(scanned.span.first),
         end: scanned.name(scanned.span.last).or_earlier(),
         opening: BTreeMap::new(),

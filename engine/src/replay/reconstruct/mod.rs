@@ -19,7 +19,7 @@ mod job;
 mod periods;
 mod scan;
 mod solve;
-mod stretch;
+mod range;
 mod trail;
 
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ use crate::fsm::row::Children;
 use crate::fsm::rules::Rules;
 use crate::fsm::state::State;
 use crate::types::{Index, JobKey};
-pub use stretch::{CountedEntry, CountedJob, CountedStretch, ParentStep, Reconstruction};
+pub use range::{CountedEntry, CountedJob, CountedRange, ParentStep, Reconstruction};
 
 /// All jobs and counts after one entry, as a ledger has recorded them.
 #[derive(Debug, Default)]
@@ -65,14 +65,14 @@ pub struct UnreplayedEntries<'e> {
 impl UnreplayedEntries<'_> {
     /// Counts each unbroken run of the entries, with the rules of an empty state machine. The snapshot proves nothing
     /// of a run that ends before it.
-    pub fn reconstruct(&self, fsm: &Fsm) -> Vec<CountedStretch> {
-        let mut stretches = Vec::new();
+    pub fn reconstruct(&self, fsm: &Fsm) -> Vec<CountedRange> {
+        let mut ranges = Vec::new();
         scan::each_run(self, fsm, &mut |scanned| {
             let snapshot = if scanned.span.last == *self.range.end() { self.snapshot } else { None };
             let anchor = self.anchor.filter(|anchor| scanned.span.contains(anchor.index));
-            stretches.push(family::count(scanned, snapshot, anchor));
+            ranges.push(family::count(scanned, snapshot, anchor));
         });
-        stretches
+        ranges
     }
 }
 
@@ -121,18 +121,18 @@ impl Replay {
             return reconstruction;
         }
         for range in ranges {
-            let mut stretches = self.count_range(&range, anchor);
+            let mut counted_ranges = self.count_range(&range, anchor);
             let (first, end) = range.entries.into_inner();
             if first > self.base.index() && (end > last || !range.has_snapshot) {
                 reconstruction.without_later_state = Some(first);
-                stretches.retain_mut(|stretch| stretch.keep_up_to(last));
+                counted_ranges.retain_mut(|counted| counted.keep_up_to(last));
             }
-            reconstruction.stretches.extend(stretches);
+            reconstruction.ranges.extend(counted_ranges);
         }
         reconstruction
     }
 
-    fn count_range(&self, range: &UnreplayedRange, anchor: Option<&CountAnchor>) -> Vec<CountedStretch> {
+    fn count_range(&self, range: &UnreplayedRange, anchor: Option<&CountAnchor>) -> Vec<CountedRange> {
         let log = &*self.evidence.log;
         let mut entries = UnreplayedEntries { log, range: range.entries.clone(), snapshot: None, anchor };
         if !range.has_snapshot {
@@ -153,11 +153,11 @@ impl Replay {
             loaded = self.again(Some(snapshot)).ok();
             loaded.as_ref().map(|(fsm, _)| fsm.state())
         };
-        let mut stretches = self.count_entries(&entries);
+        let mut ranges = self.count_entries(&entries);
         // Entries that end in another term than the snapshot did not lead to it.
         let term = Base::Snapshot(snapshot).term(&self.evidence);
-        stretches.pop_if(|stretch| stretch.end.index == snapshot && stretch.end.term != term);
-        stretches
+        ranges.pop_if(|counted| counted.end.index == snapshot && counted.end.term != term);
+        ranges
     }
 
     /// If the log lacks the entry of a snapshot, a new leader may have sent that snapshot, and replaced the last entries
@@ -171,25 +171,25 @@ impl Replay {
         replaced.map_or(snapshot, |replaced| replaced.start().prev())
     }
 
-    fn count_entries(&self, entries: &UnreplayedEntries<'_>) -> Vec<CountedStretch> {
+    fn count_entries(&self, entries: &UnreplayedEntries<'_>) -> Vec<CountedRange> {
         let first = *entries.range.start();
         let state = State::new(self.chosen.rules_at(first).node_pools);
-        let mut stretches = entries.reconstruct(&start::with_state(&self.chosen, Base::Empty, state, first));
-        for stretch in &mut stretches {
-            if self.fits_other_rule_better(entries, stretch) {
-                stretch.forget_counts();
+        let mut ranges = entries.reconstruct(&start::with_state(&self.chosen, Base::Empty, state, first));
+        for range in &mut ranges {
+            if self.fits_other_rule_better(entries, range) {
+                range.forget_counts();
             }
         }
-        stretches
+        ranges
     }
 
     /// The version is inferred from the entries that have a state. Nomad 1.0.4 changed how a new child is counted and
     /// nothing else that a stretch shows, so its counts stay unknown if the other rule would explain them better.
-    fn fits_other_rule_better(&self, entries: &UnreplayedEntries<'_>, stretch: &CountedStretch) -> bool {
-        if stretch.opening_error() == 0 {
+    fn fits_other_rule_better(&self, entries: &UnreplayedEntries<'_>, range: &CountedRange) -> bool {
+        if range.opening_error() == 0 {
             return false;
         }
-        let first = stretch.start.index.next();
+        let first = range.start.index.next();
         let rules = self.chosen.rules_at(first);
         let versions = self.chosen.stretches.iter().rfind(|versions| versions.first_index <= first);
         let mut fitting = versions.iter().flat_map(|versions| &versions.fitting).copied().map(Rules::for_version);
@@ -198,6 +198,6 @@ impl Replay {
         };
         let again = UnreplayedEntries { range: first..=*entries.range.end(), ..entries.clone() };
         let recounted = again.reconstruct(&Fsm::new(rival));
-        recounted.first().is_none_or(|recounted| recounted.opening_error() < stretch.opening_error())
+        recounted.first().is_none_or(|recounted| recounted.opening_error() < range.opening_error())
     }
 }

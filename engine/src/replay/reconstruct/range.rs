@@ -15,26 +15,26 @@ use crate::types::{Index, JobKey};
 #[derive(Debug, Default)]
 pub struct Reconstruction {
     /// The stretches are in order of index. A whole log has none.
-    pub stretches: Vec<CountedStretch>,
+    pub ranges: Vec<CountedRange>,
     /// The first of the entries without a state that no snapshot follows within the replay's range.
     pub(super) without_later_state: Option<Index>,
 }
 
-impl From<Vec<CountedStretch>> for Reconstruction {
-    fn from(stretches: Vec<CountedStretch>) -> Self {
-        Reconstruction { stretches, without_later_state: None }
+impl From<Vec<CountedRange>> for Reconstruction {
+    fn from(ranges: Vec<CountedRange>) -> Self {
+        Reconstruction { ranges, without_later_state: None }
     }
 }
 
 impl Reconstruction {
     /// Returns the stretches that end after the state at `earlier`, and no later than the state at `later`.
-    pub fn between(&self, earlier: Index, later: Index) -> &[CountedStretch] {
-        let count_up_to = |index| self.stretches.partition_point(|stretch| stretch.end.index <= index);
-        self.stretches.get(count_up_to(earlier)..count_up_to(later)).unwrap_or_default()
+    pub fn between(&self, earlier: Index, later: Index) -> &[CountedRange] {
+        let count_up_to = |index| self.ranges.partition_point(|range| range.end.index <= index);
+        self.ranges.get(count_up_to(earlier)..count_up_to(later)).unwrap_or_default()
     }
 
     /// Returns the stretches that end after the state at `earlier`.
-    pub fn after(&self, earlier: Index) -> &[CountedStretch] {
+    pub fn after(&self, earlier: Index) -> &[CountedRange] {
         self.between(earlier, Index(u64::MAX))
     }
 
@@ -44,26 +44,26 @@ impl Reconstruction {
     }
 
     /// Returns the stretch that has this entry.
-    pub fn stretch_with(&self, index: Index) -> Option<&CountedStretch> {
-        self.after(index.prev()).first().filter(|stretch| stretch.start.index < index)
+    pub fn range_with(&self, index: Index) -> Option<&CountedRange> {
+        self.after(index.prev()).first().filter(|range| range.start.index < index)
     }
 
     pub fn covers(&self, index: Index) -> bool {
-        self.stretch_with(index).is_some()
+        self.range_with(index).is_some()
     }
 
     pub fn entries(&self) -> impl Iterator<Item = &CountedEntry> {
-        self.stretches.iter().flat_map(|stretch| stretch.entries.values())
+        self.ranges.iter().flat_map(|range| range.entries.values())
     }
 
     pub fn entry(&self, index: Index) -> Option<&CountedEntry> {
-        self.stretch_with(index)?.entries.get(&index)
+        self.range_with(index)?.entries.get(&index)
     }
 }
 
 /// An unbroken run of entries without a state.
 #[derive(Debug)]
-pub struct CountedStretch {
+pub struct CountedRange {
     /// The state before the first entry.
     pub start: EntryRef,
     /// The state after the last entry.
@@ -80,7 +80,7 @@ pub struct CountedStretch {
     pub token_requests: Vec<Index>,
 }
 
-impl CountedStretch {
+impl CountedRange {
     pub fn range(&self) -> RangeInclusive<Index> {
         self.start.index.next()..=self.end.index
     }

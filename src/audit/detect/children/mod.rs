@@ -24,7 +24,7 @@ use crate::fsm::state::State;
 use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
 use crate::replay::counts::{Balance, CountEvent, count_events};
-use crate::replay::reconstruct::{CountedStretch, ParentStep};
+use crate::replay::reconstruct::{CountedRange, ParentStep};
 use crate::types::{Index, JobKey};
 
 #[derive(Default)]
@@ -70,18 +70,18 @@ impl ChildrenDetector {
     /// `next_state` is that of the next snapshot, if there is one.
     pub fn reconstructed(
         &mut self,
-        stretch: &CountedStretch,
+        range: &CountedRange,
         next_state: Option<&State>,
         findings: &mut FindingList<'_>,
     ) {
-        self.start_stretch(stretch, next_state, findings);
-        let source = CountSource::ReconstructedEntry { next_state, end: &stretch.end };
-        let mut elections = stretch.elections.iter().peekable();
-        let mut token_requests = stretch.token_requests.iter().peekable();
+        self.start_range(range, next_state, findings);
+        let source = CountSource::ReconstructedEntry { next_state, end: &range.end };
+        let mut elections = range.elections.iter().peekable();
+        let mut token_requests = range.token_requests.iter().peekable();
         // A later state shows whether the counts are right after a reconcile.
-        let reconciles = if next_state.is_some() { &[] } else { stretch.reconciles.as_slice() };
+        let reconciles = if next_state.is_some() { &[] } else { range.reconciles.as_slice() };
         let mut reconciles = reconciles.iter().peekable();
-        for (&index, counted) in &stretch.entries {
+        for (&index, counted) in &range.entries {
             while let Some(election) = elections.next_if(|election| election.index <= index) {
                 findings.leader_change = Some(election.clone());
             }
@@ -108,17 +108,17 @@ impl ChildrenDetector {
         }
     }
 
-    fn start_stretch(&mut self, stretch: &CountedStretch, next_state: Option<&State>, findings: &mut FindingList<'_>) {
-        let entry = &SentEntry { at: stretch.start.clone(), sender: None };
-        let has_earlier_entries = findings.has_unreplayed_entry_up_to(stretch.start.index);
+    fn start_range(&mut self, range: &CountedRange, next_state: Option<&State>, findings: &mut FindingList<'_>) {
+        let entry = &SentEntry { at: range.start.clone(), sender: None };
+        let has_earlier_entries = findings.has_unreplayed_entry_up_to(range.start.index);
         let source = CountSource::ReconstructedStart { next_state, has_earlier_entries };
-        for (parent, balance) in &stretch.opening {
+        for (parent, balance) in &range.opening {
             let audited = self.parents.remove(parent).or_else(|| self.unseen.remove(parent)).unwrap_or_default();
             let account = &mut self.parents.entry(parent.clone()).or_insert(audited).account;
-            account.lose_track(stretch.start.index.prev());
+            account.lose_track(range.start.index.prev());
             account.excuse_dead_children(balance.actual.dead.max);
             if balance.has_counters == Some(false) {
-                account.note_removal(ParentRemoval::BeforeEntries(stretch.start.clone()));
+                account.note_removal(ParentRemoval::BeforeEntries(range.start.clone()));
             }
             self.record(&ParentEvents { parent, entry, events: &[CountEvent::Observed(*balance)], source }, findings);
         }

@@ -18,7 +18,7 @@ use raftscope::query::filter::{Filter, JobFact};
 use raftscope::replay::base::Base;
 use raftscope::replay::counts::CountEvent;
 use raftscope::replay::notes::{Level, Notes};
-use raftscope::replay::reconstruct::{CountedStretch, ParentStep, Reconstruction};
+use raftscope::replay::reconstruct::{CountedRange, ParentStep, Reconstruction};
 use raftscope::replay::{Replay, Replayed};
 use raftscope::types::{Index, JobKey, Term};
 
@@ -131,21 +131,21 @@ impl<'f> ParentCounts<'f> {
     /// Prepares for the entries after the hole that has ended the replay.
     pub fn continue_without_state(&mut self) {
         self.is_whole = false;
-        self.read_stretches_up_to(Index(u64::MAX));
+        self.read_ranges_up_to(Index(u64::MAX));
     }
 
-    fn read_stretches_up_to(&mut self, last: Index) {
+    fn read_ranges_up_to(&mut self, last: Index) {
         let earlier = std::mem::replace(&mut self.last_searched, last);
-        for stretch in self.reconstruction.clone().between(earlier, last) {
-            self.read_stretch(stretch);
+        for range in self.reconstruction.clone().between(earlier, last) {
+            self.read_range(range);
         }
     }
 
     /// Finds the first negative counts among entries without a state. An entry is marked only if the counts have been known since
     /// they were last right.
-    fn read_stretch(&mut self, stretch: &CountedStretch) {
+    fn read_range(&mut self, range: &CountedRange) {
         let mut followed = BTreeSet::new();
-        for (&index, entry) in &stretch.entries {
+        for (&index, entry) in &range.entries {
             for (parent, step) in entry.parents.iter().filter(|(parent, _)| selects_parent(self.filter, parent)) {
                 if step.before.error.pending.min >= 0 && step.before.error.running.min >= 0 {
                     followed.insert(parent);
@@ -167,7 +167,7 @@ impl<'f> ParentCounts<'f> {
     }
 
     fn read_state(&mut self, state: &State, index: Index) {
-        self.read_stretches_up_to(index);
+        self.read_ranges_up_to(index);
         let mut counts = Vec::new();
         for (parent, summary) in state.summaries() {
             if !selects_parent(self.filter, parent) {

@@ -57,7 +57,7 @@ impl KnownCounts {
         let reconstruction = replay.reconstruction();
         let index = replay.range.1;
         let mut counts = KnownCounts { rows: Vec::new(), unknown: 0 };
-        for (parent, balance) in reconstruction.stretch_with(index)?.balances_after(index) {
+        for (parent, balance) in reconstruction.range_with(index)?.balances_after(index) {
             if balance.has_counters == Some(false) || !selects(filter, parent) {
                 continue;
             }
