@@ -113,7 +113,7 @@ impl<'l> AllocContext<'l> {
                 LivePurpose::Diagnosis if node_counter == Some(&*alloc.id) => true,
                 LivePurpose::Diagnosis => {
                     let is_deployed = || self.deployment(alloc).is_some_and(|deployment| deployment.is_active());
-                    (alloc.shows_trouble() || is_deployed()) && {
+                    (alloc.shows_issue() || is_deployed()) && {
                         let count: &mut usize = of_job.entry(alloc.job()).or_default();
                         *count += 1;
                         *count <= MOST_OF_JOB

@@ -92,7 +92,7 @@ impl JobChoice<'_> {
         if !specs.csi.is_empty() || (lacks_room && known.mounts_volumes && self.plan.has_host_volumes()) {
             return self.jobs_where(|_| true);
         }
-        let mut peers = self.jobs_with(ListedAlloc::shows_trouble);
+        let mut peers = self.jobs_with(ListedAlloc::shows_issue);
         if !peers.iter().any(|job| self.is_own(job)) {
             peers.clear();
         }
@@ -140,10 +140,10 @@ impl JobChoice<'_> {
 
     /// Returns the jobs that the lists show to work.
     fn working(&self) -> Jobs {
-        let troubled = self.jobs_with(|alloc| {
-            alloc.shows_trouble() || (alloc.desired_status == DesiredStatus::Run && !alloc.is_running())
+        let with_issues = self.jobs_with(|alloc| {
+            alloc.shows_issue() || (alloc.desired_status == DesiredStatus::Run && !alloc.is_running())
         });
-        &(&self.jobs_with(ListedAlloc::is_running) - &troubled) - &self.lists.jobs_without_room()
+        &(&self.jobs_with(ListedAlloc::is_running) - &with_issues) - &self.lists.jobs_without_room()
     }
 
     fn likely_providers(&self, needs: &[&FacilityNeed]) -> Jobs {

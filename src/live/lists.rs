@@ -183,7 +183,7 @@ impl ListedAlloc {
     }
 
     /// Returns true unless the allocation has simply run or ended.
-    pub fn shows_trouble(&self) -> bool {
+    pub fn shows_issue(&self) -> bool {
         !(self.is_running() || self.client_status == ClientStatus::Complete) || self.has_had_failure()
     }
 
@@ -404,7 +404,7 @@ impl JobLists {
         self.jobs.iter().any(|job| job.kind.is_on_every_node())
     }
 
-    /// Unlike [`Self::show_trouble`], this ignores failures that are long over, and a deployment that is going well.
+    /// Unlike [`Self::show_issues`], this ignores failures that are long over, and a deployment that is going well.
     pub fn show_present_failure(&self, now: Timestamp) -> bool {
         let age = |nanos| now.as_duration().saturating_sub(SignedDuration::from_nanos(nanos));
         let newest = self.deployments.iter().max_by_key(|deployment| deployment.create_index);
@@ -428,9 +428,9 @@ impl JobLists {
             || self.allocs.iter().any(|alloc| fails(alloc))
     }
 
-    pub fn show_trouble(&self) -> bool {
+    pub fn show_issues(&self) -> bool {
         let newest = self.deployments.iter().max_by_key(|deployment| deployment.create_index);
-        self.allocs.iter().any(|alloc| alloc.shows_trouble())
+        self.allocs.iter().any(|alloc| alloc.shows_issue())
             || newest.is_some_and(|last| last.status != DeploymentStatus::Successful)
     }
 }

@@ -188,7 +188,7 @@ impl ReadPlan<'_> {
         let allocs = lists
             .allocs
             .iter()
-            .filter(|alloc| is_alone || alloc.shows_trouble() || self.scope.is_asked_about(&alloc.job()));
+            .filter(|alloc| is_alone || alloc.shows_issue() || self.scope.is_asked_about(&alloc.job()));
         let ids: BTreeSet<_> = allocs.map(|alloc| &alloc.node_id).collect();
         if needs_all || !is_alone {
             let listed = self.api.list::<RowAddress>("nodes", &ApiPath::new("nodes"))?;

@@ -116,8 +116,8 @@ impl ReadScope {
     pub fn widened_for(&self, lists: &JobLists, api: &NomadApi) -> Option<Self> {
         let is_wider = !lists.jobs_without_room().is_empty()
             || lists.show_wrong_child_count()
-            || (lists.show_trouble() && self.is_cluster_small(api));
-        let has_failures = lists.allocs.iter().any(|alloc| alloc.shows_trouble());
+            || (lists.show_issues() && self.is_cluster_small(api));
+        let has_failures = lists.allocs.iter().any(|alloc| alloc.shows_issue());
         let search = if has_failures { ProviderSearch::UntilFound } else { ProviderSearch::Off };
         is_wider.then(|| ReadScope { is_widened: true, search, ..self.clone() })
     }

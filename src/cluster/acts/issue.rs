@@ -10,7 +10,7 @@ use crate::rows::Row;
 /// Without the job, nothing shows what is secret in a client's message, so the message is `None`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Trouble {
+pub(crate) enum TaskIssue {
     Exit {
         code: i64,
         signal: i64,
@@ -30,33 +30,33 @@ pub(crate) enum Trouble {
     },
 }
 
-impl Trouble {
+impl TaskIssue {
     /// `secrets` is called only if there is a message to keep.
     pub fn of_failure(failure: &TaskFailure, secrets: impl FnOnce() -> Option<JobSecrets>) -> Self {
         match failure {
-            &TaskFailure::Exit { code, signal } => Trouble::Exit { code, signal },
-            TaskFailure::OutOfMemory => Trouble::OutOfMemory,
-            TaskFailure::NotRestored => Trouble::NotRestored,
-            TaskFailure::Killed(message) => Trouble::Killed { message: quoted(message, secrets()) },
+            &TaskFailure::Exit { code, signal } => TaskIssue::Exit { code, signal },
+            TaskFailure::OutOfMemory => TaskIssue::OutOfMemory,
+            TaskFailure::NotRestored => TaskIssue::NotRestored,
+            TaskFailure::Killed(message) => TaskIssue::Killed { message: quoted(message, secrets()) },
             TaskFailure::Start { step, message } => {
-                Trouble::NotStarted { step: step.clone(), message: quoted(message, secrets()) }
+                TaskIssue::NotStarted { step: step.clone(), message: quoted(message, secrets()) }
             }
         }
     }
 
     pub fn message_mut(&mut self) -> Option<&mut String> {
         match self {
-            Trouble::Exit { .. } | Trouble::OutOfMemory | Trouble::NotRestored => None,
-            Trouble::Killed { message }
-            | Trouble::NotStarted { message, .. }
-            | Trouble::WaitsForTemplate { message } => message.as_mut(),
+            TaskIssue::Exit { .. } | TaskIssue::OutOfMemory | TaskIssue::NotRestored => None,
+            TaskIssue::Killed { message }
+            | TaskIssue::NotStarted { message, .. }
+            | TaskIssue::WaitsForTemplate { message } => message.as_mut(),
         }
     }
 
     pub fn of_step(step: &TaskStep, secrets: impl FnOnce() -> Option<JobSecrets>) -> Option<Self> {
         match step {
-            TaskStep::Failed(failure) => Some(Trouble::of_failure(failure, secrets)),
-            TaskStep::Waiting(message) => Some(Trouble::WaitsForTemplate { message: quoted(message, secrets()) }),
+            TaskStep::Failed(failure) => Some(TaskIssue::of_failure(failure, secrets)),
+            TaskStep::Waiting(message) => Some(TaskIssue::WaitsForTemplate { message: quoted(message, secrets()) }),
             _ => None,
         }
     }
@@ -97,7 +97,7 @@ pub(crate) struct TaskEventFacts {
 
 impl TaskEventFacts {
     pub fn of(event: &TaskEvent<'_>, job: Option<&Row>) -> Self {
-        let message = ClientMessage::of_trouble(event).and_then(|message| quoted(&message, job.map(JobSecrets::of)));
+        let message = ClientMessage::of_issue(event).and_then(|message| quoted(&message, job.map(JobSecrets::of)));
         TaskEventFacts { kind: event.kind.to_string(), exit: BadExit::of(event), message }
     }
 }

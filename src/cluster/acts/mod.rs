@@ -41,7 +41,7 @@ mod subject;
 mod summary;
 mod target;
 pub(crate) mod tasks;
-pub(crate) mod trouble;
+pub(crate) mod issue;
 pub(crate) mod versions;
 
 pub(crate) use act::*;

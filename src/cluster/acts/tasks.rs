@@ -102,7 +102,7 @@ impl ClientMessage {
     }
 
     /// `None` unless the event says why a task does not start.
-    pub(crate) fn of_trouble(event: &TaskEvent<'_>) -> Option<Self> {
+    pub(crate) fn of_issue(event: &TaskEvent<'_>) -> Option<Self> {
         matches!(TaskReader::default().step(event)?, TaskStep::Failed(_) | TaskStep::Waiting(_))
             .then(|| Self::of(event))
     }
@@ -388,7 +388,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::cluster::acts::trouble::Trouble;
+    use crate::cluster::acts::issue::TaskIssue;
     use crate::rows::Row;
 
     /// Each event is `Type`, `Type:exit code` or `Type:restart reason`.
@@ -411,7 +411,7 @@ mod tests {
         let news = reader.read(&task);
         assert_eq!(reader.read(&task), []);
         let words = |news: TaskNews| match news.step {
-            TaskStep::Failed(failure) => Some(Trouble::of_failure(&failure, || None).words()),
+            TaskStep::Failed(failure) => Some(TaskIssue::of_failure(&failure, || None).words()),
             _ => None,
         };
         news.into_iter().filter_map(words).collect()

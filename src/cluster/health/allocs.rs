@@ -15,7 +15,7 @@ use super::tasks::{EventContext, TrackedTask};
 use super::thresholds::UNRELATED_FAILURES;
 use super::{HealthRecord, TrackedRequest};
 use crate::cluster::acts::tasks::{ClientMessage, TaskWait};
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::model::LifecyclePhase;
 use crate::cluster::model::needs::{GroupNeeds, JobNeeds};
 use crate::cluster::model::replacements::{is_withdrawn, kept_original};
@@ -146,7 +146,7 @@ impl TrackedAlloc {
     pub(super) fn down_since(&self, now: Mark) -> Option<Mark> {
         // A poststop task waits for its turn while the allocation works.
         let is_down = |task: &&TrackedTask| {
-            (task.running_since.is_none() || task.has_trouble(now))
+            (task.running_since.is_none() || task.has_issue(now))
                 && !(self.has_run && task.pending == Some(TaskWait::Turn))
         };
         let marks = self.tasks.iter().filter(is_down).filter_map(|task| task.down_since);
@@ -244,7 +244,7 @@ impl TrackedAlloc {
     fn word_failures(&mut self, stored: &StoredValues<'_>) {
         for task in &mut self.tasks {
             if let Some(run) = task.run.as_mut().filter(|run| run.message().is_none()) {
-                run.trouble = Trouble::of_failure(&run.failure, || stored.secrets(self.job?));
+                run.issue = TaskIssue::of_failure(&run.failure, || stored.secrets(self.job?));
                 if run.memory.is_none() {
                     run.note_memory(|| stored.task_memory(self.job?, &self.name, &task.name));
                 }

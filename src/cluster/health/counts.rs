@@ -16,7 +16,7 @@ use super::restart_history::RestartTally;
 use super::runs::FailedTaskFacts;
 use super::tasks::TrackedTask;
 use super::timeline::{AllocAvailability, Correction, GroupAllocs};
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::model::needs::GroupNeeds;
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus, JobType};
 use crate::cluster::placement::NodeNeed;
@@ -88,8 +88,8 @@ pub struct JobAllocs {
     /// Those on a node that the job excludes, and since when.
     pub misplaced: BTreeMap<Id, Mark>,
     /// The unsettled allocations that have failed, have a task that has failed, or are disconnected.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub troubled: BTreeSet<Id>,
+    #[serde(rename = "troubled", default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub with_issues: BTreeSet<Id>,
     /// The allocations that run the current version of a service or a system job, and have no verdict on their health.
     #[serde(rename = "without_verdict", default, skip_serializing_if = "BTreeSet::is_empty")]
     pub without_health_report: BTreeSet<Id>,
@@ -319,7 +319,7 @@ impl JobAllocs {
             })
             .collect();
         (self.slots, self.unsettled, self.working_on, self.outdated) = Default::default();
-        self.troubled.clear();
+        self.with_issues.clear();
         self.without_health_report.clear();
         self.starts.clear();
         self.is_on_every_node = job.job_type().is_on_every_node();
@@ -419,8 +419,8 @@ impl JobAllocs {
         let is_newer = |first: &DeploymentFailure| first.deployment != row.deployment_id && first.placed <= placed;
         // A replacement that has started the same task shows that the obstacle to its start is gone.
         let has_got_further = |first: &DeploymentFailure| {
-            matches!(first.facts.trouble, Trouble::NotStarted { .. })
-                && matches!(run.trouble, Trouble::Exit { .. } | Trouble::OutOfMemory)
+            matches!(first.facts.issue, TaskIssue::NotStarted { .. })
+                && matches!(run.issue, TaskIssue::Exit { .. } | TaskIssue::OutOfMemory)
                 && first.placed < placed
                 && *first.facts.task == *task.name
                 && self.slot(row, tracked).is_some_and(|slot| slot.allocs.contains(&first.alloc))
@@ -446,7 +446,7 @@ impl JobAllocs {
         tracked.phase == Some(AllocPhase::Working)
             && (row.deployment_id.is_empty() || is_healthy)
             && slot.count.placed() == 1
-            && !tracked.tasks.iter().any(|task| task.has_trouble(now))
+            && !tracked.tasks.iter().any(|task| task.has_issue(now))
     }
 
     /// Notes the differences that begin or end now.

@@ -81,7 +81,7 @@ impl HealthRecord {
     /// Returns the jobs with a task or a run that began to fail within [`REPORT_DELAY`].
     pub fn newly_failing(&self) -> impl Iterator<Item = &JobKey> {
         self.jobs.iter().filter_map(|(key, job)| {
-            let tasks = job.allocs.troubled.iter().flat_map(|id| &self.alloc(id).tasks);
+            let tasks = job.allocs.with_issues.iter().flat_map(|id| &self.alloc(id).tasks);
             let of_runs = job.runs().failing.as_ref().map(|runs| runs.since);
             let mut starts = tasks.filter_map(|task| Some(task.run.as_ref()?.first)).chain(of_runs);
             starts.any(|start| self.now.is_within(REPORT_DELAY, start)).then_some(key)

@@ -8,7 +8,7 @@ use super::allocs::TrackedAlloc;
 use super::counts::{AllocPhase, JobAllocs};
 use super::series::EventSeries;
 use super::thresholds::REPEATED_LOSSES;
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
@@ -72,7 +72,8 @@ enum RecurringFault {
     Task {
         name: Box<str>,
         version: u64,
-        trouble: Trouble,
+        #[serde(rename = "trouble")]
+issue: TaskIssue,
     },
 }
 
@@ -103,7 +104,7 @@ impl Recurrence {
                 let fault = RecurringFault::Task {
                     name: task.name.clone(),
                     version: job.version,
-                    trouble: run.trouble.clone(),
+                    issue: run.issue.clone(),
                 };
                 (fault, (usize::try_from(wanted).ok()? / 2 + 1).max(2))
             }

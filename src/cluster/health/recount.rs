@@ -199,7 +199,7 @@ impl HealthRecord {
         let indexes = &mut of_job.allocs;
         let is_troubled = matches!(row.client_status(), ClientStatus::Failed | ClientStatus::Disconnected)
             || tracked.tasks.iter().any(|task| task.run.is_some());
-        set_member(&mut indexes.troubled, &row.id, is_troubled && indexes.unsettled.contains(&row.id));
+        set_member(&mut indexes.with_issues, &row.id, is_troubled && indexes.unsettled.contains(&row.id));
         let start_of = |id: &Id| {
             let is_running = state.alloc(id)?.client_status() == ClientStatus::Running;
             is_running.then_some(self.allocs.get(id)?.changed.index)
@@ -257,7 +257,7 @@ impl HealthRecord {
         });
         // Each pass over the set takes as long as the set ever was.
         unsettled.shrink_to(4 * unsettled.len());
-        job.allocs.troubled.retain(|id| unsettled.contains(id));
+        job.allocs.with_issues.retain(|id| unsettled.contains(id));
         job.allocs.unsettled = unsettled;
     }
 }

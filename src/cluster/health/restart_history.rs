@@ -7,7 +7,7 @@ use super::series::EventSeries;
 use super::tasks::FailureRun;
 use super::thresholds::{RESTARTS, ROUTINE_TEMPLATE_RESTARTS, TIME_TO_START};
 use crate::cluster::acts::tasks::RestartReason;
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::model::memory::TaskMemory;
 
 /// A task restarts often once it has had this many separate reasons to.
@@ -19,8 +19,8 @@ pub struct RestartTrigger {
     pub reason: RestartReason,
     pub at: Mark,
     /// The failure, if the task crashed or a check made the client end it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    trouble: Option<Trouble>,
+    #[serde(rename = "trouble", default, skip_serializing_if = "Option::is_none")]
+    issue: Option<TaskIssue>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     memory: Option<TaskMemory>,
     /// The failure continues a crash loop.
@@ -80,12 +80,12 @@ impl RestartTally {
 
 impl RestartTrigger {
     pub(super) fn new(reason: RestartReason, at: Mark) -> Self {
-        RestartTrigger { reason, at, trouble: None, memory: None, is_repeated_failure: false }
+        RestartTrigger { reason, at, issue: None, memory: None, is_repeated_failure: false }
     }
 
     pub(super) fn of_failure(reason: RestartReason, run: &FailureRun, at: Mark) -> Self {
-        let trouble = Some(run.trouble.clone());
-        RestartTrigger { reason, at, trouble, memory: run.memory, is_repeated_failure: run.count > 1 }
+        let issue = Some(run.issue.clone());
+        RestartTrigger { reason, at, issue, memory: run.memory, is_repeated_failure: run.count > 1 }
     }
 
     fn counts_after(&self, previous: &RestartTrigger) -> bool {
@@ -99,8 +99,8 @@ impl RestartTrigger {
 
     /// The clause that follows "because".
     pub fn words(&self) -> String {
-        match &self.trouble {
-            Some(trouble) => format!("the task {}{}", trouble.words(), TaskMemory::suffix(self.memory)),
+        match &self.issue {
+            Some(issue) => format!("the task {}{}", issue.words(), TaskMemory::suffix(self.memory)),
             None => self.reason.words().to_owned(),
         }
     }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::traces::GroupPast;
 use super::{HealthRecord, Mark};
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::{job_name, short};
 use crate::cluster::coverage::KnownState;
 use crate::cluster::model::memory::TaskMemory;
@@ -92,7 +92,8 @@ pub enum RunOutcome {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FailedTaskFacts {
     pub task: String,
-    pub trouble: Trouble,
+    #[serde(rename = "trouble")]
+pub issue: TaskIssue,
     /// The memory that the task had, if it ran out of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory: Option<TaskMemory>,
@@ -128,7 +129,7 @@ impl RunOutcome {
 /// `task main ended with exit code 3`.
 impl std::fmt::Display for FailedTaskFacts {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "task {} {}{}", self.task, self.trouble.words(), TaskMemory::suffix(self.memory))
+        write!(f, "task {} {}{}", self.task, self.issue.words(), TaskMemory::suffix(self.memory))
     }
 }
 

@@ -20,7 +20,7 @@ use crate::cluster::acts::job_secrets::JobSecrets;
 use crate::cluster::acts::tasks::{
     ClientMessage, Interruption, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep, TaskWait,
 };
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::model::memory::TaskMemory;
 use crate::cluster::model::statuses::{HasStatus, TaskStatus};
 use crate::entry::body::task_events::TaskState;
@@ -104,7 +104,8 @@ pub struct FailureRun {
     /// The last failure.
     pub failure: TaskFailure,
     /// The last failure without the secrets of the job.
-    pub trouble: Trouble,
+    #[serde(rename = "trouble")]
+pub issue: TaskIssue,
     /// The version of the job that had the last failure.
     pub version: u64,
     /// When the last failure happened, by the servers' clock.
@@ -155,11 +156,11 @@ impl FailureRun {
 
     /// What the client said of the last failure, without secrets.
     pub fn message(&self) -> Option<&str> {
-        self.trouble.message()
+        self.issue.message()
     }
 
     pub fn facts(&self, task: &str) -> FailedTaskFacts {
-        FailedTaskFacts { task: task.to_owned(), trouble: self.trouble.clone(), memory: self.memory }
+        FailedTaskFacts { task: task.to_owned(), issue: self.issue.clone(), memory: self.memory }
     }
 
     /// Returns true if a failure after a run of this length, in this version of the job, is one more of these failures.
@@ -173,10 +174,10 @@ impl FailureRun {
     }
 }
 
-impl Trouble {
+impl TaskIssue {
     /// What the client said of a failure, if it said anything.
     pub(crate) fn message(&self) -> Option<&str> {
-        let (Trouble::Killed { message } | Trouble::NotStarted { message, .. }) = self else { return None };
+        let (TaskIssue::Killed { message } | TaskIssue::NotStarted { message, .. }) = self else { return None };
         message.as_deref().filter(|message| !message.is_empty())
     }
 }
@@ -279,10 +280,10 @@ impl TrackedTask {
             message.redact(|message| Some(message.without_secrets(&secrets()?)));
         }
         // The failure can be that of an earlier version of the job, whose secrets its trouble already hides.
-        if let Some(FailureRun { failure, trouble, .. }) = self.run.as_deref_mut()
+        if let Some(FailureRun { failure, issue, .. }) = self.run.as_deref_mut()
             && let TaskFailure::Killed(message) | TaskFailure::Start { message, .. } = failure
         {
-            message.redact(|_| trouble.message().map(str::to_owned));
+            message.redact(|_| issue.message().map(str::to_owned));
         }
     }
 
@@ -436,7 +437,7 @@ impl TrackedTask {
             None => FailureRun {
                 first: context.at,
                 count: 1,
-                trouble: Trouble::of_failure(&failure, || None),
+                issue: TaskIssue::of_failure(&failure, || None),
                 failure,
                 version,
                 latest,
@@ -449,7 +450,7 @@ impl TrackedTask {
             },
         };
         if is_reworded {
-            run.trouble = Trouble::of_failure(&run.failure, || context.stored.secrets(context.job?));
+            run.issue = TaskIssue::of_failure(&run.failure, || context.stored.secrets(context.job?));
         }
         run.note_memory(|| context.stored.task_memory(context.job?, context.alloc_name, &self.name));
         run.judge_check(attempt, || context.stored.needs(context.job?).restart_window(context.alloc_name));

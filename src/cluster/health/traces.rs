@@ -130,7 +130,7 @@ impl HealthRecord {
         state: &State,
     ) -> BTreeMap<JobKey, CollectedRun> {
         for job in state.jobs().filter(|job| job.parent_id.is_empty() && self.covers(&job.key)) {
-            if self.job(&job.key).allocs.troubled.is_empty()
+            if self.job(&job.key).allocs.with_issues.is_empty()
                 && let Some(end) = self.traces(job, state).failure()
                 && matches!(end.outcome, RunOutcome::Failed(_))
             {

@@ -73,7 +73,7 @@ impl TrackedTask {
     }
 
     /// Whether its last failure still counts, or a template blocks it.
-    pub fn has_trouble(&self, now: Mark) -> bool {
+    pub fn has_issue(&self, now: Mark) -> bool {
         self.waiting.is_some() || !self.recovers_in(self.running_since.and_then(|since| now.elapsed(since)))
     }
 
@@ -94,7 +94,7 @@ impl TrackedAlloc {
     /// Returns what a task had shown by a moment. Only runs in allocations that were placed at `from` or later count.
     pub fn record(&self, task: &TrackedTask, job: JobType, from: Index, by: Mark) -> TrackRecord {
         let running = task.running_since.and_then(|since| by.elapsed(since)).unwrap_or_default();
-        if self.placed.index >= from && !task.has_failed_here && running > STEADY_RUN && !task.has_trouble(by) {
+        if self.placed.index >= from && !task.has_failed_here && running > STEADY_RUN && !task.has_issue(by) {
             return TrackRecord::Worked;
         }
         task.last_good_run(job).filter(|run| run.placed >= from).map_or(TrackRecord::NeverWorked, TaskRun::record)
@@ -102,7 +102,7 @@ impl TrackedAlloc {
 
     /// False if the allocation has not run, or if one of its tasks has only failed or was stopped at once.
     pub fn may_have_worked(&self, row: &Alloc, now: Mark) -> bool {
-        let mut doubtful = self.tasks.iter().filter(|task| task.has_trouble(now) || task.killed.is_some());
+        let mut doubtful = self.tasks.iter().filter(|task| task.has_issue(now) || task.killed.is_some());
         let has_run = self.has_run || (self.tasks.is_empty() && row.client_status() != ClientStatus::Pending);
         self.healthy.is_some()
             || (has_run

@@ -3,7 +3,7 @@
 use super::restores::{rollback, rollbacks, status_rollback};
 use super::storage::{claim, plugin_health};
 use super::summaries::summary;
-use super::tasks::{failed_task, task_event, task_kill, task_restart, task_trouble, unhealthy};
+use super::tasks::{failed_task, task_event, task_kill, task_restart, task_issue, unhealthy};
 use super::times::TimeStyle;
 use super::{Event, colon, first_few, job_changes, kind, node_changes, object_change, time_span};
 use crate::cluster::acts::job_changes::JobChange;
@@ -236,7 +236,7 @@ fn run(ending: &RunEnding, nanos: Option<i64>, cause: Option<&StopCause>) -> Eve
         RunEnding::Succeeded => line("run_succeeded", format!("succeeded{after}, exit code 0{despite}")),
         RunEnding::Completed => line("run_completed", format!("completed{after}{despite}")),
         RunEnding::Failed(reason) => {
-            line("run_failed", format!("failed{after}{}", colon(reason.as_ref().map(task_trouble).as_deref())))
+            line("run_failed", format!("failed{after}{}", colon(reason.as_ref().map(task_issue).as_deref())))
         }
         RunEnding::TimedOut => line("run_stopped", format!("timed out{after}: it exceeded max_run_duration")),
         RunEnding::Stopped => {
@@ -302,7 +302,7 @@ fn alloc(action: &AllocAction) -> Event {
             format!("reported as {}{}", status.as_str(), colon(failure.as_ref().map(failed_task).as_deref())),
         ),
         AllocAction::Health { is_healthy } => line("health", if *is_healthy { "healthy" } else { "unhealthy" }),
-        AllocAction::TaskTrouble(trouble) => line("task", task_trouble(trouble)),
+        AllocAction::TaskIssue(issue) => line("task", task_issue(issue)),
         AllocAction::TimedOut => line("timed_out", "timed out: it exceeded max_run_duration"),
         AllocAction::Ended { ending, nanos, cause } => run(ending, *nanos, cause.as_ref()),
         AllocAction::TaskRestart(restart) => line("task_restart", task_restart(restart)),

@@ -2,29 +2,29 @@
 
 use super::colon;
 use crate::cluster::acts::tasks::RestartReason;
-use crate::cluster::acts::trouble::{BadExit, FailedTask, TaskEventFacts, Trouble};
-use crate::cluster::acts::{TaskMessage, TaskRestart, TaskTrouble, VariableWrite};
+use crate::cluster::acts::issue::{BadExit, FailedTask, TaskEventFacts, TaskIssue};
+use crate::cluster::acts::{TaskMessage, TaskRestart, ReportedIssue, VariableWrite};
 
-impl Trouble {
+impl TaskIssue {
     /// What follows "task main".
     pub(crate) fn words(&self) -> String {
-        trouble(self)
+        issue(self)
     }
 }
 
-pub(super) fn task_trouble(TaskTrouble { task, what, is_last_repeat }: &TaskTrouble) -> String {
+pub(super) fn task_issue(ReportedIssue { task, what, is_last_repeat }: &ReportedIssue) -> String {
     let outlook = if *is_last_repeat { "; it is not restarted again" } else { "" };
-    format!("task {task} {}{outlook}", trouble(what))
+    format!("task {task} {}{outlook}", issue(what))
 }
 
-pub(super) fn task_restart(TaskRestart { task, reason, trouble: failure, after }: &TaskRestart) -> String {
+pub(super) fn task_restart(TaskRestart { task, reason, issue: failure, after }: &TaskRestart) -> String {
     let because = match (reason, failure) {
-        (Some(RestartReason::Crash), Some(failure)) => return format!("task {task} {}; it restarts", trouble(failure)),
+        (Some(RestartReason::Crash), Some(failure)) => return format!("task {task} {}; it restarts", issue(failure)),
         (Some(reason), _) => format!(" because {}", reason.words()),
         (None, _) => "; the event with the reason is gone".to_owned(),
     };
     let check = match failure {
-        Some(Trouble::Killed { message: Some(message) }) => Some(message.trim_start_matches("healthcheck: ")),
+        Some(TaskIssue::Killed { message: Some(message) }) => Some(message.trim_start_matches("healthcheck: ")),
         _ => None,
     };
     format!("task {task} restarts{because}{}{}", colon(check), after.as_ref().map(after_write).unwrap_or_default())
@@ -48,15 +48,15 @@ pub(super) fn unhealthy(TaskMessage { task, message }: &TaskMessage) -> String {
     format!("task {task} is reported as unhealthy{}", colon(message.as_deref()))
 }
 
-fn trouble(trouble: &Trouble) -> String {
-    match trouble {
-        Trouble::Exit { code, signal: 0 } => format!("ended with exit code {code}"),
-        Trouble::Exit { code, signal } => format!("was killed by signal {signal} (exit code {code})"),
-        Trouble::OutOfMemory => "ran out of memory (OOM kill)".to_owned(),
-        Trouble::NotRestored => "was gone when its client started again, as after a reboot".to_owned(),
-        Trouble::Killed { message } => format!("was stopped by its client{}", colon(message.as_deref())),
-        Trouble::NotStarted { step, message } => format!("did not start: {step}{}", colon(message.as_deref())),
-        Trouble::WaitsForTemplate { message } => format!("waits for a template{}", colon(message.as_deref())),
+fn issue(issue: &TaskIssue) -> String {
+    match issue {
+        TaskIssue::Exit { code, signal: 0 } => format!("ended with exit code {code}"),
+        TaskIssue::Exit { code, signal } => format!("was killed by signal {signal} (exit code {code})"),
+        TaskIssue::OutOfMemory => "ran out of memory (OOM kill)".to_owned(),
+        TaskIssue::NotRestored => "was gone when its client started again, as after a reboot".to_owned(),
+        TaskIssue::Killed { message } => format!("was stopped by its client{}", colon(message.as_deref())),
+        TaskIssue::NotStarted { step, message } => format!("did not start: {step}{}", colon(message.as_deref())),
+        TaskIssue::WaitsForTemplate { message } => format!("waits for a template{}", colon(message.as_deref())),
     }
 }
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::steps::RepairStep;
 use super::symptoms::JobSymptoms;
 use crate::cluster::acts::job_changes::{JobChange, JobField};
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
 use crate::cluster::model::dependencies::{FacilityNeed, services_needed};
@@ -262,7 +262,7 @@ impl DependencyStates {
             let (Some(failure), Some(update)) = (stage.symptom.failure(), stage.cause()) else { continue };
             // A node can still have the image to which a job was reverted.
             let is_new = update.act.as_ref().is_some_and(|act| matches!(act.change, ActChange::Updated { .. }));
-            if !is_new || !matches!(failure.trouble, Trouble::Exit { .. } | Trouble::OutOfMemory) {
+            if !is_new || !matches!(failure.issue, TaskIssue::Exit { .. } | TaskIssue::OutOfMemory) {
                 continue;
             }
             for change in update.job_changes() {

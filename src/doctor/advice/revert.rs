@@ -8,7 +8,7 @@ use super::AdviceInputs;
 use super::symptoms::JobSymptoms;
 use super::versions::{VersionRecord, changes_without_counts};
 use crate::cluster::acts::job_changes::{JobChange, JobField};
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::counts::AllocPhase;
 use crate::cluster::health::runs::FailedTaskFacts;
 use crate::cluster::health::tasks::FailureRun;
@@ -110,7 +110,7 @@ impl RevertCandidate {
             None => hidden_updates(job, symptoms).into_iter().max_by_key(strongest)?,
         };
         let versions = &VersionRecord::of(job)?;
-        if !has_current_version_trouble(job, versions, symptoms) {
+        if !is_current_version_affected(job, versions, symptoms) {
             return None;
         }
         let earlier = symptoms.stages().filter(|stage| stage.symptom.check() != CheckId::AwaitingPromotion);
@@ -170,7 +170,7 @@ fn has_failed_placement(job: &CheckedJob<'_>, versions: &VersionRecord<'_>) -> b
 }
 
 /// Returns false for a version that has yet to be tried, because it may be somebody's repair.
-fn has_current_version_trouble(job: &CheckedJob<'_>, versions: &VersionRecord<'_>, symptoms: &JobSymptoms<'_>) -> bool {
+fn is_current_version_affected(job: &CheckedJob<'_>, versions: &VersionRecord<'_>, symptoms: &JobSymptoms<'_>) -> bool {
     let deployed = versions.deployed;
     symptoms.is_collected()
         || job.unsettled().iter().any(|alloc| versions.shows_failure(*alloc))
@@ -245,7 +245,7 @@ impl Comparison<'_, '_> {
     }
 
     fn is_out_of_memory(&self) -> bool {
-        !self.failures.is_empty() && self.failures.iter().all(|failure| failure.trouble == Trouble::OutOfMemory)
+        !self.failures.is_empty() && self.failures.iter().all(|failure| failure.issue == TaskIssue::OutOfMemory)
     }
 
     fn has_old_failed(&self, symptoms: &JobSymptoms<'_>) -> bool {
@@ -278,7 +278,7 @@ impl Comparison<'_, '_> {
     fn has_outside_fault(&self, symptoms: &JobSymptoms<'_>) -> bool {
         let awaited = symptoms.failing_dependencies();
         let of_tasks = self.job.failing_tasks().iter().filter_map(|failing| failing.run.message());
-        let messages = self.failures.iter().filter_map(|failure| failure.trouble.message()).chain(of_tasks);
+        let messages = self.failures.iter().filter_map(|failure| failure.issue.message()).chain(of_tasks);
         messages.into_iter().collect::<BTreeSet<_>>().into_iter().any(|message| {
             let error = self.job.cluster.error(message);
             error.kind.is_outside_fault()

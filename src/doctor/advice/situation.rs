@@ -162,11 +162,11 @@ fn may_replacements_fail(job: &CheckedJob<'_>) -> bool {
     if job.tracked.allocs.outdated.iter().all(|id| failing.contains(id)) {
         return false;
     }
-    !failing.is_empty() || job.allocs().any(|alloc| shows_outside_trouble(job, alloc))
+    !failing.is_empty() || job.allocs().any(|alloc| shows_outside_issue(job, alloc))
 }
 
 /// Returns true if a template waits, or if the allocation had a recent failure that may not have been the job's fault.
-fn shows_outside_trouble(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool {
+fn shows_outside_issue(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool {
     let is_recent = |at: Mark| !job.cluster.has_passed(UNRELATED_FAILURES, at);
     let mut faults = alloc
         .failures()

@@ -99,7 +99,7 @@ impl<'e> VersionRecord<'e> {
         let has_failed = |task: &TrackedTask| {
             task.run.as_ref().is_some_and(|run| run.version >= self.deployed.version)
                 || (is_live && task.waiting.is_some())
-                || (has_run_version && task.has_failed_here && task.has_trouble(self.job.cluster.now))
+                || (has_run_version && task.has_failed_here && task.has_issue(self.job.cluster.now))
         };
         alloc.version() >= self.deployed.version
             && (alloc.tracked.tasks.iter().any(has_failed) || (has_run_version && alloc.is_healthy() == Some(false)))

@@ -11,7 +11,7 @@ use crate::fsm::table::TableName;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PluginUnhealthy {
     #[serde(flatten)]
-    failure: PluginTrouble,
+    failure: PluginFailure,
     /// The jobs that provide any part of the plugin.
     #[serde(default)]
     pub jobs: Vec<JobKey>,
@@ -28,7 +28,7 @@ pub struct PluginUnhealthy {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum PluginTrouble {
+enum PluginFailure {
     NoController { volumes: usize },
     NoNode { volumes: usize },
     OnNodes(NameList),
@@ -62,13 +62,13 @@ impl Check for PluginUnhealthy {
             let volumes = cluster.state.as_far_as_known(|| volumes().count());
             let has_unseen_volumes = !cluster.state.has_all(TableName::CsiVolumes);
             let failure = match missing_part(plugin) {
-                Some(Facility::Controller(_)) => PluginTrouble::NoController { volumes },
-                Some(_) => PluginTrouble::NoNode { volumes },
+                Some(Facility::Controller(_)) => PluginFailure::NoController { volumes },
+                Some(_) => PluginFailure::NoNode { volumes },
                 None => {
-                    PluginTrouble::OnNodes(NameList::of(unhealthy.iter().map(|(node, _)| cluster.former_name(node))))
+                    PluginFailure::OnNodes(NameList::of(unhealthy.iter().map(|(node, _)| cluster.former_name(node))))
                 }
             };
-            let blocks_volumes = volumes > 0 && !matches!(failure, PluginTrouble::OnNodes(_));
+            let blocks_volumes = volumes > 0 && !matches!(failure, PluginFailure::OnNodes(_));
             let state = cluster.state.untraced();
             let allocs = unhealthy.iter().filter_map(|(_, info)| state.alloc(&info.alloc_id));
             let unhealthy_jobs = NameList::of(match missing_part(plugin) {
@@ -103,19 +103,19 @@ impl Check for PluginUnhealthy {
             (true, _) => format!("at least {}", counted(volumes, "volume")),
         };
         match &self.failure {
-            PluginTrouble::NoController { volumes } => {
+            PluginFailure::NoController { volumes } => {
                 format!("{} no healthy controller for {}", tense.has(), in_words(volumes))
             }
-            PluginTrouble::NoNode { volumes } => {
+            PluginFailure::NoNode { volumes } => {
                 format!("{} no healthy node for {}", tense.has(), in_words(volumes))
             }
-            PluginTrouble::OnNodes(nodes) => format!("{} unhealthy on {nodes}", tense.is()),
+            PluginFailure::OnNodes(nodes) => format!("{} unhealthy on {nodes}", tense.is()),
         }
     }
 
     fn reason(&self, wording: Wording) -> Option<String> {
         let jobs = self.unhealthy_jobs.as_ref().map(|jobs| {
-            let part = if let PluginTrouble::NoController { .. } = self.failure { "its controller" } else { "it" };
+            let part = if let PluginFailure::NoController { .. } = self.failure { "its controller" } else { "it" };
             format!("{part} {} provided by {jobs}", wording.tense.is())
         });
         let reports = wording.tense.pick("reports", "reported");

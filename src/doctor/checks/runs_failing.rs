@@ -32,7 +32,7 @@ impl Check for RunsFailing {
             let last = &runs.last;
             let failure = if let RunOutcome::Failed(failure) = &last.end.outcome { failure.as_ref() } else { None };
             let task = failure.map_or("", |failure| &failure.task);
-            let message = failure.and_then(|failure| failure.trouble.message());
+            let message = failure.and_then(|failure| failure.issue.message());
             let symptom = RunsFailing {
                 count: runs.count,
                 certainty: runs.certainty,

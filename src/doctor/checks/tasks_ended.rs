@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::cluster::acts::job_name;
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::graph::Provider;
 use crate::cluster::health::joint_exits::JointExit;
 
@@ -72,7 +72,7 @@ fn follows_provider<'e>(job: &JobKey, exit: &JointExit, cluster: &'e ClusterView
     let allocs = exit.allocs.iter().filter_map(|id| cluster.alloc(id)).filter(|alloc| alloc.row.job_key == *job);
     let mut failures = allocs.flat_map(CheckedAlloc::failures);
     let has_own_error = exit.has_failure
-        && failures.all(|failing| matches!(failing.run.trouble, Trouble::Exit { code: 1..128, signal: 0 }));
+        && failures.all(|failing| matches!(failing.run.issue, TaskIssue::Exit { code: 1..128, signal: 0 }));
     let was_disturbed = |provider: &&Provider| {
         let outage = cluster.health.job(&provider.job).timeline.outage();
         provider.job != *job

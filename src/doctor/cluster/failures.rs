@@ -87,7 +87,7 @@ impl<'e> CheckedJob<'e> {
                 }
                 None => failing.task.waiting.is_none(),
             };
-            let allocs = if self.row.stop { Vec::new() } else { self.troubled() };
+            let allocs = if self.row.stop { Vec::new() } else { self.with_issues() };
             let mut tasks: Vec<_> = allocs.iter().flat_map(|alloc| alloc.failures()).filter(is_failing).collect();
             // In a snapshot, the entry of a failure is only the last that changed its allocation.
             if tasks.iter().all(|failing| failing.run.first.or_earlier) {

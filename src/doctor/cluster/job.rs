@@ -117,8 +117,8 @@ impl<'e> CheckedJob<'e> {
 
     /// Returns the unsettled allocations that have had a failure or are disconnected, oldest first. They are few even
     /// while thousands start.
-    pub fn troubled(&self) -> Vec<CheckedAlloc<'e>> {
-        oldest_first(self.allocs_in(&self.tracked.allocs.troubled).collect())
+    pub fn with_issues(&self) -> Vec<CheckedAlloc<'e>> {
+        oldest_first(self.allocs_in(&self.tracked.allocs.with_issues).collect())
     }
 
     /// Looks up allocations that the record of health lists.
@@ -245,7 +245,7 @@ impl<'e> CheckedJob<'e> {
 
     /// Returns true if an allocation has failed and has no replacement.
     pub fn has_failed_alloc(&self) -> bool {
-        self.allocs_in(&self.tracked.allocs.troubled).any(|alloc| self.is_left_failed(alloc))
+        self.allocs_in(&self.tracked.allocs.with_issues).any(|alloc| self.is_left_failed(alloc))
     }
 
     /// A group that has fewer allocations, started or not, than it should.

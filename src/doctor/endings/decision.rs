@@ -32,7 +32,7 @@ pub struct EndingCandidate {
     pub act: KnownAct,
     pub evidence: EndingEvidence,
     /// How long after the act the job still failed, or still found no room.
-    pub trouble_went_on: SignedDuration,
+    pub symptom_outlasted_by: SignedDuration,
 }
 
 #[derive(Default)]
@@ -48,17 +48,17 @@ pub struct EndingSituation {
 
 impl EndingCandidate {
     pub fn new(act: KnownAct, evidence: EndingEvidence) -> Self {
-        EndingCandidate { act, evidence, trouble_went_on: SignedDuration::ZERO }
+        EndingCandidate { act, evidence, symptom_outlasted_by: SignedDuration::ZERO }
     }
 
     /// Returns the evidence that is left if the trouble outlasted the act, or `None` if the act did not help.
     fn remaining_evidence(&self) -> Option<EndingEvidence> {
         match self.evidence {
-            EndingEvidence::Retried if self.trouble_went_on.is_positive() => None,
-            evidence if self.trouble_went_on < STEADY_RUN => Some(evidence),
-            EndingEvidence::BearsOnSymptom if self.trouble_went_on >= REPORT_DELAY => None,
+            EndingEvidence::Retried if self.symptom_outlasted_by.is_positive() => None,
+            evidence if self.symptom_outlasted_by < STEADY_RUN => Some(evidence),
+            EndingEvidence::BearsOnSymptom if self.symptom_outlasted_by >= REPORT_DELAY => None,
             // A provider can be slow to start, but a node helps at once or not at all.
-            _ if self.trouble_went_on >= REPORT_DELAY && matches!(self.act.what.object, ChangedObject::Node { .. }) => {
+            _ if self.symptom_outlasted_by >= REPORT_DELAY && matches!(self.act.what.object, ChangedObject::Node { .. }) => {
                 None
             }
             _ => Some(EndingEvidence::BearsOnSymptom),
@@ -115,7 +115,7 @@ mod tests {
         let candidates = acts.iter().zip(1..).map(|(&(evidence, seconds), index)| EndingCandidate {
             act: KnownAct { index: Index(index), ..act.clone() },
             evidence,
-            trouble_went_on: SignedDuration::from_secs(seconds),
+            symptom_outlasted_by: SignedDuration::from_secs(seconds),
         });
         EndingSituation {
             candidates: candidates.collect(),
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn an_act_that_the_trouble_outlasted_is_not_the_repair() {
+    fn an_act_that_the_symptom_outlasted_is_not_the_repair() {
         assert_eq!(outcome(recovery(&[(ChangedCause, 40)])), Some((EndingKind::AfterAct, Some(1))));
         assert_eq!(outcome(recovery(&[(BearsOnSymptom, 90), (Retried, 1)])), Some((EndingKind::NoAct, None)));
     }

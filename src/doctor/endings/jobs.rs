@@ -32,7 +32,7 @@ pub fn situation<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> EndingSit
         candidates.extend(setting.map(|act| EndingCandidate::new(act, EndingEvidence::Retried)));
     }
     candidates.extend(room(ended, job, recovery.as_ref()));
-    measure_trouble(ended, job, &mut candidates);
+    measure_symptom(ended, job, &mut candidates);
     // A version that came while the job had yet to run steadily may be the reason why it did. Room can also come
     // from acts that this search does not follow, such as the end of a batch run.
     let are_all_acts_known = job.cluster.tracker.heard_after < ended.problem.since.index
@@ -67,7 +67,7 @@ fn is_reconnected(ended: EndedProblem<'_>, CheckedAlloc { row, tracked }: Checke
 }
 
 /// Notes how long the trouble outlasted each act. The need for another version counts as trouble.
-fn measure_trouble<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>, candidates: &mut [EndingCandidate]) {
+fn measure_symptom<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>, candidates: &mut [EndingCandidate]) {
     let own = ChangedObject::Job(job.row.key.clone());
     let is_version = |one: &EndingCandidate| one.act.what.object == own && one.evidence != EndingEvidence::Retried;
     let last_version =
@@ -75,9 +75,9 @@ fn measure_trouble<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>, candidates
     for candidate in candidates.iter_mut().filter(|one| one.evidence < EndingEvidence::SetState) {
         let at = candidate.act.at();
         // The old allocations of a rolling update go on failing until they are replaced.
-        let trouble = if is_version(candidate) { None } else { last_trouble(ended, job) };
-        let lengths = trouble.into_iter().chain(last_version).filter_map(|last| last.elapsed(at));
-        candidate.trouble_went_on = lengths.max().unwrap_or_default();
+        let symptom = if is_version(candidate) { None } else { last_symptom(ended, job) };
+        let lengths = symptom.into_iter().chain(last_version).filter_map(|last| last.elapsed(at));
+        candidate.symptom_outlasted_by = lengths.max().unwrap_or_default();
         // Only a schedule explains why a repair would take this long to show.
         if !job.row.is_parent() && ended.until.elapsed(at).is_some_and(|delay| delay > FAIL_AFTER) {
             candidate.evidence = candidate.evidence.min(EndingEvidence::BearsOnSymptom);
@@ -110,7 +110,7 @@ fn room<'e>(
 }
 
 /// Returns the last moment at which a task failed, or at which the job still waited for room or for a value.
-fn last_trouble<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Option<Mark> {
+fn last_symptom<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Option<Mark> {
     let tasks = job.allocs().flat_map(|alloc| &alloc.tracked.tasks);
     let mut moments: Vec<_> = tasks.filter_map(|task| task.last_failure.as_deref().copied()).collect();
     moments.extend(job.tracked.runs().last_failed.as_ref().map(|run| run.end.at));

@@ -14,7 +14,7 @@ use super::group::{Commonality, Group, Timing, join, majority_cause};
 use super::members::IncidentMember;
 use super::{count_objects, followers, nodes, operations};
 use crate::cluster::acts::operations::OperationKind::{self, Drains, NodeReplacement, NodeUpgrade};
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::doctor::checks::{CheckId, Symptom};
 
 type Rule = for<'m> fn(Vec<Group<'m>>) -> Vec<Group<'m>>;
@@ -152,9 +152,9 @@ fn onset_kind<'m>(group: &Group<'m>) -> Option<OnsetKind<'m>> {
     if !is_unexplained(group) || !group.is_plain() || lead.problem.never_worked || lead.has_own_story() || !is_dated {
         return None;
     }
-    match first.and_then(Symptom::failure).map(|failure| &failure.trouble) {
-        Some(&Trouble::Exit { code, signal }) => Some(OnsetKind::Exit { code, signal }),
-        Some(Trouble::OutOfMemory) => Some(OnsetKind::OutOfMemory),
+    match first.and_then(Symptom::failure).map(|failure| &failure.issue) {
+        Some(&TaskIssue::Exit { code, signal }) => Some(OnsetKind::Exit { code, signal }),
+        Some(TaskIssue::OutOfMemory) => Some(OnsetKind::OutOfMemory),
         _ if lead.is_silence() => Some(OnsetKind::Silence),
         _ if lead.is_job() && lead.place().is_some() => Some(OnsetKind::Error { pattern: &lead.error()?.pattern }),
         _ => None,

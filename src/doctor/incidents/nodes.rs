@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::count_objects;
 use super::members::IncidentMember;
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::thresholds::JOINT_ONSET;
 use crate::doctor::checks::CheckId;
 use crate::doctor::types::places::Place;
@@ -92,8 +92,8 @@ fn is_node_at_fault(members: &[&IncidentMember<'_>]) -> bool {
 
 /// True if each task has exited by itself, and no two with the same code. That suggests a separate fault in each job.
 fn have_different_exit_codes(members: &[&IncidentMember<'_>]) -> bool {
-    let codes = members.iter().filter_map(|member| match member.first_failure()?.symptom.failure()?.trouble {
-        Trouble::Exit { code, signal: 0 } => Some(code),
+    let codes = members.iter().filter_map(|member| match member.first_failure()?.symptom.failure()?.issue {
+        TaskIssue::Exit { code, signal: 0 } => Some(code),
         _ => None,
     });
     codes.into_iter().collect::<BTreeSet<_>>().len() == members.len()

@@ -6,7 +6,7 @@ use super::facts::StageFacts;
 use super::identity::short_hash;
 use super::problem::Problem;
 use crate::cluster::acts::job_name;
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::errors::{ClientError, ExternalSystem, FailedStep, FailureReason};
 use crate::doctor::types::terms::{ProblemObject, ProblemSeverity};
@@ -88,7 +88,7 @@ impl Problem {
     /// Returns true if the job's tasks have only exited with 1, which nearly every program does for any error.
     pub(crate) fn has_only_generic_exits(&self) -> bool {
         let mut failures = self.stage_facts().filter_map(|stage| stage.symptom.failure()).peekable();
-        failures.peek().is_some() && failures.all(|failure| failure.trouble == Trouble::Exit { code: 1, signal: 0 })
+        failures.peek().is_some() && failures.all(|failure| failure.issue == TaskIssue::Exit { code: 1, signal: 0 })
     }
 
     /// Returns the outside system that fails in this stage of the problem, unless an act explains the error. A job that

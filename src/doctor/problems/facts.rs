@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::problem::{Problem, ProblemStage};
 use super::reasoning::Exposure;
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::Mark;
 use crate::cluster::health::runs::FailedTaskFacts;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
@@ -91,7 +91,7 @@ pub(crate) struct OtherTargets {
 
 impl StageFacts {
     pub(crate) fn client_error(&self) -> Option<ClientError> {
-        Some(ClientError::parse(self.symptom.failure()?.trouble.message()?))
+        Some(ClientError::parse(self.symptom.failure()?.issue.message()?))
     }
 
     pub fn cause(&self) -> Option<&ProblemCause> {
@@ -166,8 +166,8 @@ impl ProblemFacts {
     pub(crate) fn words_beside_reason(&self, failure: &FailedTaskFacts, today: Option<Timestamp>) -> String {
         let mut quoted = self.described_stages().filter_map(|stage| stage.symptom.failure());
         let mut failure = failure.clone();
-        if quoted.find(|own| own.trouble.message().is_some()) == Some(&failure)
-            && let Trouble::Killed { message } | Trouble::NotStarted { message, .. } = &mut failure.trouble
+        if quoted.find(|own| own.issue.message().is_some()) == Some(&failure)
+            && let TaskIssue::Killed { message } | TaskIssue::NotStarted { message, .. } = &mut failure.issue
         {
             *message = None;
         }

@@ -22,7 +22,7 @@ pub(crate) enum EndingSign {
     /// Entries are missing in which the problem can have ended without a trace.
     Gap,
     /// After a gap, the job is neither degraded nor has it ended without success.
-    UntroubledAfterGap,
+    NoProblemAfterGap,
     /// Somebody has restored a backup.
     Restore,
     /// The job asks for allocations again.
@@ -62,7 +62,7 @@ impl Problem {
             Some(FrequentElections | NodeFlapping | NodeIdShared | TokenExpired) => Vec::new(),
             Some(_) if self.job_collected().is_some() => vec![JobStarted],
             Some(RunsFailing) => vec![RunsSucceeded(self.successes_to_recover()), JobStopped, Restore],
-            Some(_) if self.is_outage() => vec![JobWorks, NewBatchVersion, JobStopped, UntroubledAfterGap, lost_track],
+            Some(_) if self.is_outage() => vec![JobWorks, NewBatchVersion, JobStopped, NoProblemAfterGap, lost_track],
             Some(DeploymentFailed) => vec![NewVersion, JobStopped, lost_track],
             Some(FrequentRestarts) => vec![NewVersion, JobStopped, Gap],
             Some(FrequentRollbacks) => vec![VersionAccepted, JobStopped, Gap],

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::facts::StageFacts;
 use super::problem::Problem;
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::Mark;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::decision::tests::candidate;
@@ -34,14 +34,14 @@ pub fn moment(second: u64) -> Mark {
 /// Returns an open problem of a job whose task keeps failing on one node, in the pool `default`.
 pub fn failure(job: &str, second: u64, node: &str, error: &str, candidates: Vec<Candidate>) -> Problem {
     let parsed = ClientError::parse(error);
-    let (trouble, shared) = match error {
-        EXIT => (Trouble::Exit { code: 1, signal: 0 }, SharedError::common(error)),
-        OTHER_EXIT => (Trouble::Exit { code: 2, signal: 0 }, SharedError::common(error)),
-        RARE_EXIT => (Trouble::Exit { code: 132, signal: 0 }, SharedError::common(error)),
-        _ => (Trouble::Killed { message: Some(error.to_owned()) }, SharedError::reported(error, &parsed, &[job])),
+    let (issue, shared) = match error {
+        EXIT => (TaskIssue::Exit { code: 1, signal: 0 }, SharedError::common(error)),
+        OTHER_EXIT => (TaskIssue::Exit { code: 2, signal: 0 }, SharedError::common(error)),
+        RARE_EXIT => (TaskIssue::Exit { code: 132, signal: 0 }, SharedError::common(error)),
+        _ => (TaskIssue::Killed { message: Some(error.to_owned()) }, SharedError::reported(error, &parsed, &[job])),
     };
     let scope = json!({"share": null, "nodes": NameList::of([node.to_owned()]), "next_attempt": null});
-    let symptom = json!({"failure": {"task": "t", "trouble": trouble}, "scope": scope, "will_retry": true});
+    let symptom = json!({"failure": {"task": "t", "trouble": issue}, "scope": scope, "will_retry": true});
     let stage = StageFacts {
         symptom: serde_json::from_value(json!({"task_failed": symptom})).unwrap(),
         since: moment(second),

@@ -183,11 +183,11 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
     }
     if let Some(outage) = outage.filter(|_| capacity.is_short()) {
         let is_placed = job.unplaced_group().is_none();
-        let is_untroubled = job.failing_tasks().is_empty() && (is_placed || job.pending_evals().next().is_some());
-        if is_untroubled && is_placed && is_between_runs(&job) {
+        let has_no_issue = job.failing_tasks().is_empty() && (is_placed || job.pending_evals().next().is_some());
+        if has_no_issue && is_placed && is_between_runs(&job) {
             return HealthStatus::BetweenRuns(working_count);
         }
-        if is_untroubled && !outage.began_with_loss && !job.has_failed_alloc() {
+        if has_no_issue && !outage.began_with_loss && !job.has_failed_alloc() {
             return HealthStatus::Starting(working_count);
         }
         return HealthStatus::Degraded { since: outage.since, working_count };
@@ -227,7 +227,7 @@ fn disconnected_copies<'e>(job: &CheckedJob<'e>) -> Option<DisconnectedCopies> {
     let is_copy = |alloc: &CheckedAlloc<'e>| {
         alloc.row.client_status() == ClientStatus::Disconnected && !alloc.row.is_terminal() && job.is_replaced(*alloc)
     };
-    let copies: Vec<_> = job.troubled().into_iter().filter(is_copy).collect();
+    let copies: Vec<_> = job.with_issues().into_iter().filter(is_copy).collect();
     Some(DisconnectedCopies {
         setting: job.setting_of(*copies.first()?, NomadReaction::AwaitsClient),
         count: copies.len(),

@@ -103,12 +103,12 @@ pub(crate) struct EndEvidence {
     pub is_long_running: bool,
     pub has_new_version: bool,
     /// True if the object has an open problem of the same kind under another ID.
-    pub has_same_trouble: bool,
+    pub has_similar_problem: bool,
 }
 
 impl EndEvidence {
     pub fn proves_end_of(&self, problem: &Problem) -> bool {
-        if self.has_same_trouble {
+        if self.has_similar_problem {
             return false;
         }
         let Some(leading) = CheckId::named(&problem.check) else { return problem.check == Problem::WRONG_COUNT };
@@ -177,7 +177,7 @@ mod tests {
             unchanged_until: ago(0),
             is_long_running: true,
             has_new_version: false,
-            has_same_trouble: false,
+            has_similar_problem: false,
         }
     }
 

@@ -77,7 +77,7 @@ impl ClusterView<'_> {
         let mut failing = 0;
         for alloc in self.allocs_on(node).map(|alloc| alloc.tracked) {
             let is_fine =
-                alloc.phase == Some(AllocPhase::Working) && !alloc.tasks.iter().any(|task| task.has_trouble(self.now));
+                alloc.phase == Some(AllocPhase::Working) && !alloc.tasks.iter().any(|task| task.has_issue(self.now));
             *(if is_fine { &mut working } else { &mut failing }) += 1;
         }
         working == 0 || 3 * working <= failing

@@ -51,7 +51,7 @@ impl Wording {
     /// `task main ended with exit code 3`.
     pub fn failure(self, failure: &FailedTaskFacts) -> String {
         let mut quoted = failure.clone();
-        if let Some(message) = quoted.trouble.message_mut() {
+        if let Some(message) = quoted.issue.message_mut() {
             *message = self.message(message).into_owned();
         }
         quoted.to_string()

@@ -129,7 +129,7 @@ fn end_evidence(
         unchanged_until,
         is_long_running: before.is_some_and(|job| job.is_long_running),
         has_new_version: before.zip(after).is_some_and(|(before, after)| before.version != after.version),
-        has_same_trouble: others.has_other(problem, gap.snapshot.index),
+        has_similar_problem: others.has_other(problem, gap.snapshot.index),
     })
 }
 

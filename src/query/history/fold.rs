@@ -11,7 +11,7 @@ use jiff::SignedDuration;
 use super::likeness::{ActInstance, ActPatterns};
 use super::routines::{FoldedRoutines, fold_routines};
 use crate::cluster::acts::tasks::RestartReason;
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::{
     Act, ActSummary, Action, AllocAction, Effect, JobAction, JobPart, Scope, ShortfallCourse, Target, TargetKind,
 };
@@ -195,7 +195,7 @@ fn is_common_report(act: &Act) -> bool {
     let Action::Alloc(JobPart { job: Some(_), .. }, action) = &act.action else { return false };
     match action {
         AllocAction::TaskRestart(_) | AllocAction::Unhealthy(_) | AllocAction::Ended { .. } => true,
-        AllocAction::TaskTrouble(trouble) => trouble.is_last_repeat,
+        AllocAction::TaskIssue(issue) => issue.is_last_repeat,
         _ => false,
     }
 }
@@ -212,19 +212,19 @@ fn put_kills_first(acts: &mut [Act]) {
 
 /// Leaves out a failure if the line of its restart says the same. A client can report the restart in a later entry.
 fn remove_restated_failures(acts: &mut Vec<Act>) {
-    let mut unanswered: HashMap<(&Id, &str), Vec<(usize, &Trouble)>> = HashMap::new();
+    let mut unanswered: HashMap<(&Id, &str), Vec<(usize, &TaskIssue)>> = HashMap::new();
     let mut restated = HashSet::new();
     for (line, act) in acts.iter().enumerate() {
         match &act.action {
             _ if act.is_gap() => unanswered.clear(),
-            Action::Alloc(alloc, AllocAction::TaskTrouble(trouble)) => {
-                unanswered.entry((&alloc.id, &trouble.task)).or_default().push((line, &trouble.what));
+            Action::Alloc(alloc, AllocAction::TaskIssue(issue)) => {
+                unanswered.entry((&alloc.id, &issue.task)).or_default().push((line, &issue.what));
             }
             Action::Alloc(alloc, AllocAction::TaskRestart(restart))
                 if restart.reason == Some(RestartReason::Crash) && act.effect == Effect::Applied =>
             {
                 let failures = unanswered.entry((&alloc.id, &restart.task)).or_default();
-                if let Some(position) = failures.iter().position(|(_, what)| Some(*what) == restart.trouble.as_ref()) {
+                if let Some(position) = failures.iter().position(|(_, what)| Some(*what) == restart.issue.as_ref()) {
                     restated.insert(failures.remove(position).0);
                 }
             }

@@ -3,10 +3,10 @@
 use std::cell::OnceCell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::{
     Act, ActSummary, Action, AllocAction, DeploymentAction, EvalAction, JobAction, JobPart, JobTarget, NodeTarget,
-    RunEnding, ShortfallCause, ShortfallCourse, ShortfallSummary, TaskRestart, TaskTrouble, parent_by_name,
+    RunEnding, ShortfallCause, ShortfallCourse, ShortfallSummary, TaskRestart, ReportedIssue, parent_by_name,
 };
 use crate::cluster::words::{InstanceKind, length_class};
 use crate::fsm::id::Id;
@@ -123,15 +123,15 @@ fn blank_alloc(part: &mut JobPart, action: &mut AllocAction) -> Option<ActInstan
             }
         }
         AllocAction::Replaced { by } => *by = Id::default(),
-        AllocAction::TaskRestart(TaskRestart { after, trouble, .. }) => {
+        AllocAction::TaskRestart(TaskRestart { after, issue, .. }) => {
             if let Some(write) = after {
                 write.index = 0;
             }
-            if let Some(trouble) = trouble {
-                blank_trouble(trouble);
+            if let Some(issue) = issue {
+                blank_issue(issue);
             }
         }
-        AllocAction::TaskTrouble(TaskTrouble { what, .. }) => blank_trouble(what),
+        AllocAction::TaskIssue(ReportedIssue { what, .. }) => blank_issue(what),
         AllocAction::Ended { ending, nanos, .. } => blank_ending(ending, nanos),
         _ => {}
     }
@@ -140,14 +140,14 @@ fn blank_alloc(part: &mut JobPart, action: &mut AllocAction) -> Option<ActInstan
 
 fn blank_ending(ending: &mut RunEnding, nanos: &mut Option<i64>) {
     *nanos = None;
-    if let RunEnding::Failed(Some(trouble)) = ending {
-        blank_trouble(&mut trouble.what);
+    if let RunEnding::Failed(Some(issue)) = ending {
+        blank_issue(&mut issue.what);
     }
 }
 
 /// The message of a failed start can have IDs and times in it.
-fn blank_trouble(trouble: &mut Trouble) {
-    if let Trouble::NotStarted { message, .. } = trouble {
+fn blank_issue(issue: &mut TaskIssue) {
+    if let TaskIssue::NotStarted { message, .. } = issue {
         *message = None;
     }
 }

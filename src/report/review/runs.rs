@@ -34,14 +34,14 @@ impl ParentReview {
         self.succeeded + self.failed + self.stopped + self.under_way + self.unknown
     }
 
-    pub fn had_trouble(&self) -> bool {
+    pub fn had_problems(&self) -> bool {
         self.has_serious_problem || self.failed > 0 || self.succeeded == 0
     }
 
     /// Sorts the worst job first.
     pub fn rank(&self) -> impl Ord + use<> {
         let failed_share = self.failed * 1000 / self.runs().max(1);
-        Reverse((self.had_trouble(), self.has_serious_problem, failed_share, self.failed))
+        Reverse((self.had_problems(), self.has_serious_problem, failed_share, self.failed))
     }
 }
 

@@ -52,13 +52,13 @@ pub(super) struct ReviewTimes {
 }
 
 impl ServiceReview {
-    pub fn had_trouble(&self) -> bool {
+    pub fn had_problems(&self) -> bool {
         self.has_serious_problem || self.outages + self.deploys.failed + self.deploys.reverted > 0
     }
 
     /// Sorts the worst job first.
     pub fn rank(&self) -> impl Ord + use<> {
-        Reverse((self.had_trouble(), self.times.down(), self.times.unknown(), self.times.degraded()))
+        Reverse((self.had_problems(), self.times.down(), self.times.unknown(), self.times.degraded()))
     }
 }
 

@@ -175,7 +175,7 @@ impl ReviewedJob<8> for ServiceReview {
     const DEFINITIONS: &'static str = SERVICE_DEFINITIONS;
 
     fn is_notable(&self) -> bool {
-        self.had_trouble()
+        self.had_problems()
             || self.times.share().is_none()
             || self.times.without_nodes.max(self.times.unknown()) >= SECOND
     }
@@ -242,7 +242,7 @@ impl ReviewedJob<4> for ParentReview {
     const DEFINITIONS: &'static str = PARENT_DEFINITIONS;
 
     fn is_notable(&self) -> bool {
-        self.had_trouble()
+        self.had_problems()
     }
 
     fn row(&self, name: String) -> [String; 4] {

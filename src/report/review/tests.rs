@@ -74,11 +74,11 @@ fn only_a_short_first_start_without_a_problem_is_left_out() {
     assert_eq!(start(at(10), 15).end(), Some(at(15)));
     assert_eq!(start(at(10), 80).end(), None);
     assert_eq!(start(Mark { or_earlier: true, ..at(10) }, 15).end(), None);
-    let mut troubled = start(at(10), 15);
-    troubled.note_problem(Index(99));
-    assert_eq!(troubled.end(), Some(at(15)));
-    troubled.note_problem(Index(10));
-    assert_eq!(troubled.end(), None);
+    let mut with_problem = start(at(10), 15);
+    with_problem.note_problem(Index(99));
+    assert_eq!(with_problem.end(), Some(at(15)));
+    with_problem.note_problem(Index(10));
+    assert_eq!(with_problem.end(), None);
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn a_run_counts_once_through_retries_and_gaps() {
 }
 
 #[test]
-fn a_large_cluster_lists_its_worst_jobs_and_folds_those_without_trouble() {
+fn a_large_cluster_lists_its_worst_jobs_and_folds_those_without_problems() {
     let service = |down: i64| {
         let times = times(&[(0, Wanted(Down)), (down, Wanted(Whole))], 100);
         let service = ServiceReview { times, outages: usize::from(down > 36), ..ServiceReview::default() };

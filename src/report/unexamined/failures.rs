@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::{
     Act, ActValidity, Action, AllocAction, DeploymentAction, EvalAction, JobAction, NodeAction, NodeLoss, RunEnding,
     TaskRestart, job_name, parent_by_name,
@@ -115,9 +115,9 @@ fn of_job(action: &JobAction) -> Option<FailureWords> {
 
 fn of_alloc(action: &AllocAction) -> Option<FailureWords> {
     match action {
-        AllocAction::TaskTrouble(trouble) => Some(of_task(&trouble.task, trouble.what.clone())),
-        AllocAction::TaskRestart(TaskRestart { task, trouble: Some(trouble), .. }) => {
-            Some(of_task(task, trouble.clone()))
+        AllocAction::TaskIssue(issue) => Some(of_task(&issue.task, issue.what.clone())),
+        AllocAction::TaskRestart(TaskRestart { task, issue: Some(issue), .. }) => {
+            Some(of_task(task, issue.clone()))
         }
         AllocAction::Unhealthy(report) => {
             Some(FailureWords::new(format!("task {} was reported as unhealthy", report.task), report.message.clone()))
@@ -128,15 +128,15 @@ fn of_alloc(action: &AllocAction) -> Option<FailureWords> {
     }
 }
 
-fn of_task(task: &str, mut trouble: Trouble) -> FailureWords {
-    let details = match &mut trouble {
-        Trouble::Killed { message } | Trouble::NotStarted { message, .. } | Trouble::WaitsForTemplate { message } => {
+fn of_task(task: &str, mut issue: TaskIssue) -> FailureWords {
+    let details = match &mut issue {
+        TaskIssue::Killed { message } | TaskIssue::NotStarted { message, .. } | TaskIssue::WaitsForTemplate { message } => {
             message.take()
         }
-        Trouble::Exit { .. } | Trouble::OutOfMemory | Trouble::NotRestored => None,
+        TaskIssue::Exit { .. } | TaskIssue::OutOfMemory | TaskIssue::NotRestored => None,
     };
-    let is_wait = matches!(trouble, Trouble::WaitsForTemplate { .. });
-    FailureWords { kind: format!("task {task} {}", trouble.words()), details, is_wait }
+    let is_wait = matches!(issue, TaskIssue::WaitsForTemplate { .. });
+    FailureWords { kind: format!("task {task} {}", issue.words()), details, is_wait }
 }
 
 fn of_ending(subject: &str, ending: &RunEnding) -> Option<FailureWords> {

@@ -165,7 +165,7 @@ impl Follower {
     /// Whether a step without entries shows that the server has written none.
     #[doc(hidden)]
     pub fn is_at_end(&self) -> bool {
-        self.tail.troubled_reads == 0 && !self.plan.committed_only && !self.has_waited
+        self.tail.failures_in_a_row == 0 && !self.plan.committed_only && !self.has_waited
     }
 
     /// A replay at the oldest base that is kept; `None` while the log is empty.

@@ -39,7 +39,7 @@ pub(super) struct LogTail {
     /// Until then an error more likely means a wrong path than a server that is away.
     has_begun: bool,
     /// How many reads in a row have had trouble.
-    pub troubled_reads: u64,
+    pub failures_in_a_row: u64,
     /// All reads whose trouble had lasted long enough for a warning.
     pub failed_reads: u64,
 }
@@ -56,7 +56,7 @@ impl LogTail {
             committed_only,
             unproven: Vec::new(),
             has_begun: is_unused(path),
-            troubled_reads: 0,
+            failures_in_a_row: 0,
             failed_reads: 0,
         }
     }
@@ -85,7 +85,7 @@ impl LogTail {
     pub fn refresh(&mut self, mut notes: impl Notes) -> Result<(), EvidenceError> {
         self.is_keeping_up.store(true, Ordering::Relaxed);
         let mut mirror = self.mirror();
-        let trouble = match mirror.refresh() {
+        let failure = match mirror.refresh() {
             Ok(()) => mirror.doubts.first().map(|doubt| format!("{}: {doubt}", self.path.display())),
             Err(error) if self.has_begun || error.is_overtaken() => Some(format!("{error}; it is tried again")),
             Err(error) => return Err(error),
@@ -97,10 +97,10 @@ impl LogTail {
         }
         drop(mirror);
         self.has_begun = true;
-        self.troubled_reads = if trouble.is_some() { self.troubled_reads + 1 } else { 0 };
-        self.failed_reads += u64::from(self.troubled_reads >= PATIENCE);
-        if let Some(trouble) = trouble.filter(|_| self.troubled_reads == PATIENCE) {
-            notes.warn(trouble);
+        self.failures_in_a_row = if failure.is_some() { self.failures_in_a_row + 1 } else { 0 };
+        self.failed_reads += u64::from(self.failures_in_a_row >= PATIENCE);
+        if let Some(failure) = failure.filter(|_| self.failures_in_a_row == PATIENCE) {
+            notes.warn(failure);
         }
         match departure {
             Some(Departure::Replaced) => (self.proven, self.counted, self.unproven) = Default::default(),

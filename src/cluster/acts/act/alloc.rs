@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{RunEnding, StatusRollback, StopCause};
 use crate::cluster::acts::tasks::RestartReason;
-use crate::cluster::acts::trouble::{FailedTask, TaskEventFacts, Trouble};
+use crate::cluster::acts::issue::{FailedTask, TaskEventFacts, TaskIssue};
 use crate::fsm::id::{Id, Word};
 
 /// A client's decision to start a task again.
@@ -14,8 +14,8 @@ pub(crate) struct TaskRestart {
     /// `None` if the event with the reason has dropped out of the client's list.
     pub reason: Option<RestartReason>,
     /// The failure behind a crash or a failed check.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub trouble: Option<Trouble>,
+    #[serde(rename = "trouble", default, skip_serializing_if = "Option::is_none")]
+    pub issue: Option<TaskIssue>,
     /// A write, shortly before a template's restart, of a variable that the template reads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<VariableWrite>,
@@ -39,9 +39,9 @@ pub(crate) struct TaskMessage {
 
 /// A task failed, or waits for a template.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct TaskTrouble {
+pub(crate) struct ReportedIssue {
     pub task: String,
-    pub what: Trouble,
+    pub what: TaskIssue,
     /// The failure repeats an earlier one, and the client has no restart left for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_last_repeat: bool,
@@ -77,7 +77,8 @@ pub(crate) enum AllocAction {
     Health {
         is_healthy: bool,
     },
-    TaskTrouble(TaskTrouble),
+    #[serde(rename = "task_trouble")]
+TaskIssue(ReportedIssue),
     /// It exceeded `max_run_duration`.
     TimedOut,
     /// An allocation of a batch job without a parent ended. `nanos` is how long it ran.

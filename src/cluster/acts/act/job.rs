@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{Changes, NodeTarget, Rollback, StatusRollback, TaskTrouble};
+use super::{Changes, NodeTarget, Rollback, StatusRollback, ReportedIssue};
 use crate::cluster::acts::job_changes::JobChange;
 use crate::cluster::acts::placement::UnplacedGroup;
 use crate::fsm::id::{Id, Word};
@@ -131,7 +131,7 @@ pub(crate) enum RunEnding {
     Succeeded,
     /// The client reported no exit.
     Completed,
-    Failed(Option<TaskTrouble>),
+    Failed(Option<ReportedIssue>),
     /// It exceeded `max_run_duration`.
     TimedOut,
     /// The client killed it before its work was done.

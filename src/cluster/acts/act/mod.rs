@@ -189,7 +189,7 @@ impl Act {
             )
             | Action::Alloc(
                 _,
-                A::TaskTrouble(_) | A::TimedOut | A::Ended { .. } | A::TaskRestart(_) | A::Unhealthy(_),
+                A::ReportedIssue(_) | A::TimedOut | A::Ended { .. } | A::TaskRestart(_) | A::Unhealthy(_),
             )
             | Action::Deployment(_, D::Ended { .. } | D::AutoPromoted)
             | Action::Node(_, N::Restored(_))

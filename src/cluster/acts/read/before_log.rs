@@ -13,7 +13,7 @@ use crate::cluster::acts::placement;
 use crate::cluster::acts::senders::Sender;
 use crate::cluster::acts::storage;
 use crate::cluster::acts::tasks::TaskReader;
-use crate::cluster::acts::trouble::TaskEventFacts;
+use crate::cluster::acts::issue::TaskEventFacts;
 use crate::cluster::acts::versions::{JobHistory, UncachedRows};
 use crate::cluster::acts::{
     Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobPart, JobTarget, NodeAction, NodeLoss,
@@ -64,7 +64,7 @@ impl ActReader<'_> {
                 if let Some(job) = state.job(key) {
                     self.older_versions(job, state);
                 }
-                self.older_trouble(key, state);
+                self.older_issues(key, state);
                 self.older_outcomes(key, state);
             }
             Some(Subject::Alloc(id)) => {
@@ -134,7 +134,7 @@ impl ActReader<'_> {
     }
 
     /// The last failure of each task, and the placements that wait.
-    fn older_trouble(&mut self, key: &JobKey, state: &State) {
+    fn older_issues(&mut self, key: &JobKey, state: &State) {
         let mut allocs: Vec<_> = state.allocs_of(key).collect();
         allocs.sort_by_key(|alloc| &alloc.id);
         for alloc in allocs {
@@ -142,8 +142,8 @@ impl ActReader<'_> {
             for (task, events) in task_events::read(&body.bytes, body.offset as u64).unwrap_or_default().tasks.0 {
                 let job = alloc.job.as_ref().map(|job| job.origin);
                 let mut news = TaskReader::default().read(&events).into_iter().rev();
-                if let Some((time, trouble)) = news.find_map(|n| Some((n.time, self.trouble(&task, &n.step, job)?))) {
-                    let action = Action::Alloc(JobPart::of(&alloc.id, key), AllocAction::TaskTrouble(trouble));
+                if let Some((time, issue)) = news.find_map(|n| Some((n.time, self.issue(&task, &n.step, job)?))) {
+                    let action = Action::Alloc(JobPart::of(&alloc.id, key), AllocAction::TaskIssue(issue));
                     self.older(alloc.indexes.modify, time, Sender::Client, action);
                 }
             }

@@ -7,9 +7,9 @@ use super::task_steps::{self, ReportedTask};
 use crate::cluster::acts::job_secrets::JobSecrets;
 use crate::cluster::acts::senders::Sender;
 use crate::cluster::acts::tasks::{Interruption, TaskNews, TaskReader, TaskStep};
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::{
-    Act, Action, AllocAction, JobAction, JobPart, JobTarget, RunEnding, StopCause, TaskTrouble,
+    Act, Action, AllocAction, JobAction, JobPart, JobTarget, RunEnding, StopCause, ReportedIssue,
 };
 use crate::cluster::acts::{ObjectRef, Scope, TargetKind, parent_by_name};
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
@@ -98,13 +98,13 @@ impl ActReader<'_> {
             if task.events.iter().all(|event| event.kind != "Not Restarting") {
                 continue;
             }
-            let troubles: Vec<_> = TaskReader::default().read(task).into_iter().filter(is_trouble).collect();
+            let troubles: Vec<_> = TaskReader::default().read(task).into_iter().filter(is_issue).collect();
             if let [.., previous, last] = &troubles[..]
                 && self.is_in_log(previous.time)
                 && repeats(last, previous)
-                && let Some(trouble) = self.trouble(name, &last.step, job)
+                && let Some(issue) = self.issue(name, &last.step, job)
             {
-                let action = AllocAction::TaskTrouble(TaskTrouble { is_last_repeat: true, ..trouble });
+                let action = AllocAction::TaskIssue(ReportedIssue { is_last_repeat: true, ..issue });
                 self.closing_acts.push(Act::new(self.at, Sender::Client, Action::Alloc(alloc.clone(), action)));
             }
         }
@@ -119,8 +119,8 @@ impl ActReader<'_> {
         let known = known.unwrap_or_default().tasks.0;
         for (name, task) in &tasks.tasks.0 {
             let before = known.iter().find(|(known, _)| known == name).map(|(_, task)| task);
-            for trouble in self.new_trouble(name, task, before, earlier) {
-                self.add(Sender::Client, Action::Alloc(alloc.clone(), AllocAction::TaskTrouble(trouble)));
+            for issue in self.new_issue(name, task, before, earlier) {
+                self.add(Sender::Client, Action::Alloc(alloc.clone(), AllocAction::TaskIssue(issue)));
             }
             let is_new = |time| match before {
                 Some(before) => before.events.iter().all(|event| event.time != time),
@@ -184,37 +184,37 @@ impl ActReader<'_> {
     }
 
     /// A task that fails the same way again and again gets one line.
-    fn new_trouble(
+    fn new_issue(
         &self,
         name: &str,
         task: &TaskState<'_>,
         before: Option<&TaskState<'_>>,
         earlier: EarlierReport,
-    ) -> Vec<TaskTrouble> {
+    ) -> Vec<ReportedIssue> {
         let mut reader = TaskReader::default();
         // A failure from before the log has no line, so it cannot stand for later ones.
         let is_in_log = |news: &TaskNews| self.is_in_log(news.time);
-        let mut last = before.and_then(|task| reader.read(task).into_iter().rfind(is_trouble)).filter(is_in_log);
+        let mut last = before.and_then(|task| reader.read(task).into_iter().rfind(is_issue)).filter(is_in_log);
         // The first report about an allocation that is older than the log repeats events from before it.
         let is_first_report = earlier.tasks.is_none() && earlier.job.is_none();
         let mut lines = Vec::new();
-        for news in reader.read(task).into_iter().filter(is_trouble) {
+        for news in reader.read(task).into_iter().filter(is_issue) {
             let is_repeat = last.take().is_some_and(|last| repeats(&news, &last));
             if is_first_report && !is_in_log(&news) {
                 continue;
             }
             if !is_repeat {
-                lines.extend(self.trouble(name, &news.step, earlier.job));
+                lines.extend(self.issue(name, &news.step, earlier.job));
             }
             last = Some(news);
         }
         lines
     }
 
-    pub(super) fn trouble(&self, task: &str, step: &TaskStep, job: Option<Origin>) -> Option<TaskTrouble> {
-        Some(TaskTrouble {
+    pub(super) fn issue(&self, task: &str, step: &TaskStep, job: Option<Origin>) -> Option<ReportedIssue> {
+        Some(ReportedIssue {
             task: task.to_owned(),
-            what: Trouble::of_step(step, || self.secrets_of(job))?,
+            what: TaskIssue::of_step(step, || self.secrets_of(job))?,
             is_last_repeat: false,
         })
     }
@@ -235,7 +235,7 @@ impl ActReader<'_> {
             .collect();
         if work.has_failed {
             return RunEnding::Failed(
-                ends.iter().find_map(|(name, step)| self.trouble(name, step.as_ref()?, work.job)),
+                ends.iter().find_map(|(name, step)| self.issue(name, step.as_ref()?, work.job)),
             );
         }
         let finished = ends.iter().filter(|(_, step)| *step == Some(TaskStep::Finished)).count();
@@ -261,7 +261,7 @@ fn is_end_after_loss(alloc: &JobPart, request: &Request<'_>) -> bool {
     })
 }
 
-fn is_trouble(news: &TaskNews) -> bool {
+fn is_issue(news: &TaskNews) -> bool {
     matches!(news.step, TaskStep::Failed(_) | TaskStep::Waiting(_))
 }
 

@@ -11,7 +11,7 @@ use crate::cluster::acts::object::{ClusterObject, ObjectKind};
 use crate::cluster::acts::tasks::{
     Interruption, RESTART_SIGNAL, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep,
 };
-use crate::cluster::acts::trouble::{Trouble, quoted};
+use crate::cluster::acts::issue::{TaskIssue, quoted};
 use crate::cluster::acts::{Act, AllocAction, Effect, ObjectAction, Scope, TaskMessage, TaskRestart, VariableWrite};
 use crate::cluster::model::JobModel;
 use crate::entry::body::task_events::{self, TaskState};
@@ -123,7 +123,7 @@ impl ActReader<'_> {
 
     /// `news` ends at the restart.
     fn restart(&self, task: ReportedTask<'_>, news: &[&TaskNews]) -> TaskRestart {
-        let mut restart = TaskRestart { task: task.name.to_owned(), reason: None, trouble: None, after: None };
+        let mut restart = TaskRestart { task: task.name.to_owned(), reason: None, issue: None, after: None };
         let is_reason = |news: &&TaskNews| {
             matches!(news.step, TaskStep::Failed(_) | TaskStep::Interrupted(Interruption::Restart(_)))
         };
@@ -134,7 +134,7 @@ impl ActReader<'_> {
                 // The other kills by a client fail the task for good.
                 let is_check = matches!(failure, TaskFailure::Killed(_));
                 restart.reason = Some(if is_check { RestartReason::Check } else { RestartReason::Crash });
-                restart.trouble = Some(Trouble::of_failure(failure, || self.secrets_of_task(task)));
+                restart.issue = Some(TaskIssue::of_failure(failure, || self.secrets_of_task(task)));
             }
             TaskStep::Interrupted(Interruption::Restart(reason)) => {
                 restart.reason = Some(*reason);

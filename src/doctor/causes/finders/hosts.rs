@@ -2,7 +2,7 @@
 
 use foldhash::HashSet;
 
-use super::tasks::{TaskSymptom, TroubleKind};
+use super::tasks::{TaskSymptom, IssueKind};
 use crate::cluster::acts::node_changes::{NodeChange, NodeField, NodeValue, is_version};
 use crate::cluster::health::counts::AllocPhase;
 use crate::cluster::health::nodes::NodeTurnKind;
@@ -114,7 +114,7 @@ pub fn add_new_versions<'e>(
     elsewhere.retain(|other| other.version() == alloc.version() && other.row.id != alloc.row.id);
     let fails_elsewhere = elsewhere.iter().any(|other| {
         other.row.indexes.create > changed.index
-            && other.task(symptom.task).is_some_and(|task| task.has_failed_here && task.has_trouble(now))
+            && other.task(symptom.task).is_some_and(|task| task.has_failed_here && task.has_issue(now))
     });
     if fails_elsewhere {
         return;
@@ -125,7 +125,7 @@ pub fn add_new_versions<'e>(
     {
         if works_elsewhere {
             update.add(CauseEvidence::WorksOnOlderNodes);
-        } else if symptom.kind == TroubleKind::Start && !runs_other_work {
+        } else if symptom.kind == IssueKind::Start && !runs_other_work {
             update.add(CauseEvidence::NodeRunsNothing);
         } else {
             update.add(CauseEvidence::NodeChanged);

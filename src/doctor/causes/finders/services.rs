@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::providers::{ProviderRollout, RootSearch, recent_update, unnoticed_death};
-use super::tasks::{TaskSymptom, TroubleKind};
+use super::tasks::{TaskSymptom, IssueKind};
 use crate::cluster::acts::job_name;
 use crate::cluster::health::Mark;
 use crate::cluster::health::graph::{Provider, ProviderOutage};
@@ -28,12 +28,12 @@ use crate::rows::Row;
 /// Proposes an act for each service that bears on the symptom. `spec` is the version of the job that has it.
 pub fn of_task(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, search: &RootSearch) -> Vec<Candidate> {
     // Any task can keep an allocation from starting or from passing its checks.
-    let is_of_group = matches!(symptom.kind, TroubleKind::Unhealthy | TroubleKind::SlowStart);
+    let is_of_group = matches!(symptom.kind, IssueKind::Unhealthy | IssueKind::SlowStart);
     let tasks = JobModel::of(spec).select_tasks(symptom.group, (!is_of_group).then_some(symptom.task));
     let mut candidates = Vec::new();
     let task = JobModel::of(spec).task(symptom.group, symptom.task);
     // Before a task runs, only its templates use a service.
-    for need in services_needed(tasks).iter().filter(|need| need.is_in_template || symptom.kind != TroubleKind::Start) {
+    for need in services_needed(tasks).iter().filter(|need| need.is_in_template || symptom.kind != IssueKind::Start) {
         if job.cluster.health.graph.providers(need).is_empty() {
             let is_in_consul = matches!(need.facility, Facility::ConsulService { .. });
             job.cluster.state.depend_on_unread(|other| {
@@ -121,7 +121,7 @@ impl ServiceUse<'_, '_> {
 
     fn updates(self) -> Vec<Candidate> {
         let ServiceUse { job, need, symptom, .. } = self;
-        if matches!(symptom.kind, TroubleKind::Start | TroubleKind::OutOfMemory) {
+        if matches!(symptom.kind, IssueKind::Start | IssueKind::OutOfMemory) {
             return Vec::new();
         }
         let mut candidates = Vec::new();
@@ -217,7 +217,7 @@ fn has_worked_since(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, moment: Mar
     }
     let mut later =
         job.allocs().filter(|alloc| *alloc.row.task_group == *symptom.group && alloc.tracked.placed.is_after(moment));
-    symptom.kind == TroubleKind::Unhealthy
+    symptom.kind == IssueKind::Unhealthy
         && job.needs().group(symptom.group).is_some_and(|group| group.is_judged_by_checks)
         && later.any(|alloc| alloc.is_healthy() == Some(true))
 }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use super::providers::RootSearch;
 use super::{hosts, placement, services, storage, updates, variables};
 use crate::cluster::acts::tasks::TaskFailure;
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::Mark;
 use crate::cluster::health::parent_runs::FailedRuns;
 use crate::cluster::health::runs::RunOutcome;
@@ -29,7 +29,7 @@ pub struct TaskSymptom<'s> {
     pub group: &'s str,
     pub task: &'s str,
     pub since: Mark,
-    pub kind: TroubleKind,
+    pub kind: IssueKind,
     pub error: Option<Rc<ClientError>>,
     /// The task's last run that did not fail.
     pub good: Option<TaskRun>,
@@ -40,7 +40,7 @@ pub struct TaskSymptom<'s> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum TroubleKind {
+pub enum IssueKind {
     /// The task could not be started, or a template waits for a value.
     Start,
     /// The start takes too long, as when a prestart task does not end.
@@ -53,19 +53,19 @@ pub enum TroubleKind {
     Unhealthy,
 }
 
-impl TroubleKind {
-    fn of(trouble: &Trouble) -> Self {
-        match trouble {
-            Trouble::NotStarted { .. } | Trouble::WaitsForTemplate { .. } => TroubleKind::Start,
-            Trouble::Killed { .. } => TroubleKind::Killed,
-            Trouble::Exit { .. } | Trouble::NotRestored => TroubleKind::Crash,
-            Trouble::OutOfMemory => TroubleKind::OutOfMemory,
+impl IssueKind {
+    fn of(issue: &TaskIssue) -> Self {
+        match issue {
+            TaskIssue::NotStarted { .. } | TaskIssue::WaitsForTemplate { .. } => IssueKind::Start,
+            TaskIssue::Killed { .. } => IssueKind::Killed,
+            TaskIssue::Exit { .. } | TaskIssue::NotRestored => IssueKind::Crash,
+            TaskIssue::OutOfMemory => IssueKind::OutOfMemory,
         }
     }
 }
 
 impl<'s> TaskSymptom<'s> {
-    fn new(group: &'s str, task: &'s str, since: Mark, kind: TroubleKind) -> Self {
+    fn new(group: &'s str, task: &'s str, since: Mark, kind: IssueKind) -> Self {
         TaskSymptom { group, task, since, kind, error: None, good: None, reloaded: None, signalled: None }
     }
 
@@ -102,7 +102,7 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, latest: FailingTask<'e>, search: &Ro
         good: task.last_good_run(job.row.job_type()),
         reloaded: run.reloaded,
         signalled: run.signalled,
-        ..TaskSymptom::new(&alloc.row.task_group, &task.name, run.first, TroubleKind::of(&run.trouble))
+        ..TaskSymptom::new(&alloc.row.task_group, &task.name, run.first, IssueKind::of(&run.issue))
     };
     let updates::ProposedUpdates { mut candidates, doubtful_since } = updates::of_task(job, alloc, &symptom);
     hindsight::of_failure(job, failing, &mut candidates);
@@ -222,7 +222,7 @@ fn first_like<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> FailingTask
     let is_unrecovered = |other: &FailingTask<'e>| {
         let mut later = allocs.iter().filter(|alloc| alloc.row.indexes.create > other.run.first.index);
         let is_recent = failing.run.first.is_within(UNRELATED_FAILURES, other.run.latest);
-        other.task.has_trouble(job.cluster.now)
+        other.task.has_issue(job.cluster.now)
             && (is_recent || job.is_left_failed(other.alloc))
             && !later.any(|alloc| alloc.has_run_well(job, name, failing.run.first))
     };
@@ -234,11 +234,11 @@ fn first_like<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> FailingTask
 
 /// Proposes acts for the failure of the newest runs of a periodic or parameterized job.
 pub fn of_runs(job: &CheckedJob<'_>, runs: &FailedRuns) -> Vec<Candidate> {
-    let mut symptom = TaskSymptom::new(&runs.last.group, "", runs.since, TroubleKind::Crash);
+    let mut symptom = TaskSymptom::new(&runs.last.group, "", runs.since, IssueKind::Crash);
     if let RunOutcome::Failed(Some(failure)) = &runs.last.end.outcome {
         symptom.task = &failure.task;
-        symptom.kind = TroubleKind::of(&failure.trouble);
-        symptom.error = failure.trouble.message().map(|message| job.cluster.error(message));
+        symptom.kind = IssueKind::of(&failure.issue);
+        symptom.error = failure.issue.message().map(|message| job.cluster.error(message));
     }
     // The record of the runs has the error without the job's values, by which the error can name an update.
     let failing = job.cluster.alloc(&runs.last.end.alloc).and_then(|alloc| alloc.failures().next());
@@ -286,17 +286,17 @@ pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark, 
     }
     let pending = tasks.iter().find(|task| task.pending.is_some());
     let (Some(task), Some(spec)) = (pending.or(tasks.first()), job.spec_of(alloc)) else { return Vec::new() };
-    let kind = if pending.is_some() { TroubleKind::SlowStart } else { TroubleKind::Unhealthy };
+    let kind = if pending.is_some() { IssueKind::SlowStart } else { IssueKind::Unhealthy };
     let good = tasks.iter().filter_map(|task| task.good).max_by_key(|good| good.started.index);
     let symptom = TaskSymptom { good, ..TaskSymptom::new(group, &task.name, since, kind) };
     let mut candidates = updates::of_task(job, alloc, &symptom).candidates;
     hosts::add_new_versions(job, alloc, &symptom, &mut candidates);
     candidates.extend(services::of_task(job, &spec, &symptom, search));
-    if kind == TroubleKind::SlowStart && !alloc.tracked.has_run {
+    if kind == IssueKind::SlowStart && !alloc.tracked.has_run {
         candidates.extend(storage::of_mounts(job, group, since));
     }
     // A drain or a lost node does not make a start slow, but it explains why the group needed one.
-    if kind == TroubleKind::SlowStart {
+    if kind == IssueKind::SlowStart {
         candidates.extend(eviction_before(job, alloc).map(|act| Candidate::new(act, CauseEvidence::StartedAgain)));
     }
     candidates
@@ -317,7 +317,7 @@ pub fn of_template<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, search: &R
     let symptom = TaskSymptom {
         error: Some(job.cluster.error(wait.message.unredacted())),
         good: task.good,
-        ..TaskSymptom::new(&alloc.row.task_group, &task.name, wait.since, TroubleKind::Start)
+        ..TaskSymptom::new(&alloc.row.task_group, &task.name, wait.since, IssueKind::Start)
     };
     let mut candidates = updates::of_task(job, alloc, &symptom).candidates;
     candidates.extend(variables::denials(job, &symptom));

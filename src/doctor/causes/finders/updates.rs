@@ -3,7 +3,7 @@
 //! The search goes back through the versions that changed something which bears on the symptom, and ends at the first
 //! in which the task may have worked.
 
-use super::tasks::{TaskSymptom, TroubleKind};
+use super::tasks::{TaskSymptom, IssueKind};
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{RECENT_CHANGE, SOON_AFTER_DEPLOY, STEADY_RUN};
 use crate::cluster::health::track_record::TrackRecord;
@@ -37,23 +37,23 @@ impl TaskSymptom<'_> {
     /// Returns the fields that bear on the symptom. `spec` is the row of the job.
     fn class(&self, spec: Option<&Row>) -> FieldClass {
         match self.kind {
-            TroubleKind::Start if spec.is_some_and(|spec| !reads_environment(spec, self.group, FieldClass::Start)) => {
+            IssueKind::Start if spec.is_some_and(|spec| !reads_environment(spec, self.group, FieldClass::Start)) => {
                 FieldClass::Start
             }
-            TroubleKind::Killed | TroubleKind::Unhealthy => FieldClass::Health,
+            IssueKind::Killed | IssueKind::Unhealthy => FieldClass::Health,
             _ => FieldClass::Execution,
         }
     }
 
     fn focus(&self) -> ChangeFocus<'_> {
         let fields = match (self.kind, &self.error) {
-            (TroubleKind::OutOfMemory, _) => SuspectFields::MemoryLimit,
-            (TroubleKind::Killed | TroubleKind::Unhealthy, _) => SuspectFields::Checks,
-            (TroubleKind::Start, Some(error)) => SuspectFields::OfTask(fields_of(error.kind.step)),
+            (IssueKind::OutOfMemory, _) => SuspectFields::MemoryLimit,
+            (IssueKind::Killed | IssueKind::Unhealthy, _) => SuspectFields::Checks,
+            (IssueKind::Start, Some(error)) => SuspectFields::OfTask(fields_of(error.kind.step)),
             _ => SuspectFields::Usual,
         };
         // Any task can keep an allocation from starting or from becoming healthy.
-        let is_of_group = self.task.is_empty() || matches!(self.kind, TroubleKind::Unhealthy | TroubleKind::SlowStart);
+        let is_of_group = self.task.is_empty() || matches!(self.kind, IssueKind::Unhealthy | IssueKind::SlowStart);
         let subjects = self.error.as_ref().map(|error| error.subjects.as_slice()).unwrap_or_default();
         ChangeFocus { group: self.group, task: (!is_of_group).then_some(self.task), fields, subjects }
     }
@@ -65,7 +65,7 @@ impl TaskSymptom<'_> {
     /// Returns what the error says about a version. A task that runs out of memory names its memory limit.
     fn evidence_about(&self, version: JobVersion<'_>) -> Option<CauseEvidence> {
         let previous = version.previous()?;
-        if self.kind == TroubleKind::OutOfMemory && self.memory_limit(version.row()) < self.memory_limit(previous) {
+        if self.kind == IssueKind::OutOfMemory && self.memory_limit(version.row()) < self.memory_limit(previous) {
             return Some(CauseEvidence::NamedInError);
         }
         TaskChange { old: previous, new: version.row(), group: self.group, task: Some(self.task) }
@@ -76,7 +76,7 @@ impl TaskSymptom<'_> {
         let focus = self.focus();
         let of_error = self.evidence_about(version);
         let is_named = of_error == Some(CauseEvidence::NamedInError);
-        let is_crash = matches!(self.kind, TroubleKind::Crash | TroubleKind::OutOfMemory | TroubleKind::Killed);
+        let is_crash = matches!(self.kind, IssueKind::Crash | IssueKind::OutOfMemory | IssueKind::Killed);
         let mut candidate = match record {
             TrackRecord::NeverWorked => focus.update(version, CauseEvidence::NotWorkedSince)?,
             _ if is_crash && self.since.is_within(SOON_AFTER_DEPLOY, version.at()) => {
@@ -109,7 +109,7 @@ pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &Task
     let history = job.history();
     let allocs = job.all_allocs(symptom.group);
     // A change of the services or of the update strategy reaches an allocation in place.
-    let is_about_health = matches!(symptom.kind, TroubleKind::Killed | TroubleKind::Unhealthy);
+    let is_about_health = matches!(symptom.kind, IssueKind::Killed | IssueKind::Unhealthy);
     let by = if is_about_health { symptom.since.index } else { alloc.row.indexes.create };
     let mut proposed = ProposedUpdates::default();
     for version in history.changes(symptom.group, class, job.cluster.now.index) {
@@ -162,7 +162,7 @@ fn was_rescheduled_before(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, updat
         // If the allocation of that time is still there, its own failure says more.
         let is_collected =
             after.first().is_some_and(|event| job.cluster.state.alloc(&Id::new(&event.previous)).is_none());
-        !before.is_empty() && is_collected && symptom.kind != TroubleKind::Killed
+        !before.is_empty() && is_collected && symptom.kind != IssueKind::Killed
     })
 }
 
@@ -201,7 +201,7 @@ fn record_of(
     let at = version.at();
     let has_worked = match alloc.task(symptom.task) {
         _ if alloc.version() < version.number() => false,
-        _ if symptom.kind == TroubleKind::Unhealthy => {
+        _ if symptom.kind == IssueKind::Unhealthy => {
             alloc.tracked.healthy.is_some_and(|healthy| healthy.is_after(at))
         }
         // A later version added the task.

@@ -197,7 +197,7 @@ impl<'e> CheckedJob<'e> {
     pub fn error_of(&self, FailingTask { alloc, task, run }: FailingTask<'e>) -> SharedError {
         match run.message() {
             Some(message) => self.reported_error(message, alloc, &task.name),
-            None => SharedError::common(&format!("a task {}", run.trouble.words())),
+            None => SharedError::common(&format!("a task {}", run.issue.words())),
         }
     }
 

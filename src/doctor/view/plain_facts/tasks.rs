@@ -3,7 +3,7 @@
 use super::{PlainFact, PlainFactKind, alloc_words, timed};
 use crate::cluster::acts::job_secrets::JobSecrets;
 use crate::cluster::acts::tasks::{ClientMessage, TaskFailure};
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::Mark;
 use crate::cluster::model::memory::TaskMemory;
 use crate::cluster::model::statuses::{HasJobType, HasStatus, TaskStatus};
@@ -34,7 +34,7 @@ enum TaskCourse {
         last_event: Option<String>,
     },
     Succeeded,
-    Failed(Trouble),
+    Failed(TaskIssue),
     Stopped {
         reason: &'static str,
     },
@@ -120,10 +120,10 @@ impl TaskFact {
             TaskCourse::Running => format!("{name} has been running{}", timed("since", self.at, now)),
             TaskCourse::Pending { last_event } => format!("{name} waits to start{}", quoted(last_event)),
             TaskCourse::Succeeded => format!("{name} ended with exit code 0{at}"),
-            TaskCourse::Failed(kill @ Trouble::OutOfMemory) => {
+            TaskCourse::Failed(kill @ TaskIssue::OutOfMemory) => {
                 format!("{name} {} with {}{at}", kill.words(), self.memory)
             }
-            TaskCourse::Failed(trouble) => format!("{name} {}{at}", trouble.words()),
+            TaskCourse::Failed(issue) => format!("{name} {}{at}", issue.words()),
             TaskCourse::Stopped { reason } => format!("{name} was stopped{at}{reason}"),
             TaskCourse::Ended { last_event } => format!("{name} has ended{}", quoted(last_event)),
         }
@@ -145,7 +145,7 @@ impl TaskCourse {
         let start = state.events.iter().rposition(|event| ["Started", "Restarting"].contains(&&*event.kind));
         for event in state.events.iter().skip(start.unwrap_or(0)) {
             if event.kind != "Template"
-                && let Some(error) = ClientMessage::of_trouble(event)
+                && let Some(error) = ClientMessage::of_issue(event)
             {
                 return TaskCourse::Ended { last_event: Some(excerpt(&error.without_secrets(secrets)).into_owned()) };
             }
@@ -155,7 +155,7 @@ impl TaskCourse {
                 "Main Tasks Dead" => TaskCourse::Stopped { reason: " because the main tasks had ended" },
                 "Killing" => TaskCourse::Stopped { reason: "" },
                 "Terminated" if TaskFailure::of_exit(event) == TaskFailure::CLEAN_EXIT => TaskCourse::Succeeded,
-                "Terminated" => TaskCourse::Failed(Trouble::of_failure(&TaskFailure::of_exit(event), || None)),
+                "Terminated" => TaskCourse::Failed(TaskIssue::of_failure(&TaskFailure::of_exit(event), || None)),
                 _ => continue,
             };
         }

@@ -17,7 +17,7 @@ const STOP_REASONS: &str =
     "'stopped', 'purged', 'scaled_to_zero', 'group_scaled_to_zero', 'registered_with_zero', 'has_zero'";
 
 /// An idle job is untroubled only if the ledger knows why it is idle.
-static UNTROUBLED_AFTER_GAP: LazyLock<String> = LazyLock::new(|| {
+static NO_PROBLEM_AFTER_GAP: LazyLock<String> = LazyLock::new(|| {
     format!(
         "SELECT min(idx) FROM snapshot JOIN health USING (idx)
           WHERE idx > ?1 AND role IN ('base', 'gap') AND object_kind = 'job' AND namespace = ?2 AND object = ?3
@@ -106,7 +106,7 @@ pub(super) fn find(conn: &Connection, sign: EndingSign, problem: &Problem, after
     match sign {
         EndingSign::AnyState => Ok(Some(after.next())),
         EndingSign::Gap => conn.find_index(GAP, [idx]),
-        EndingSign::UntroubledAfterGap => conn.find_index(&UNTROUBLED_AFTER_GAP, params![idx, namespace, job]),
+        EndingSign::NoProblemAfterGap => conn.find_index(&NO_PROBLEM_AFTER_GAP, params![idx, namespace, job]),
         EndingSign::Restore => conn.find_index(RESTORE, [idx]),
         EndingSign::JobStarted => conn.find_index(JOB_STARTED, params![idx, namespace, job]),
         EndingSign::JobStopped => conn.find_index(&JOB_STOPPED, params![idx, namespace, job]),
