@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use super::base::{Base, Holdings};
-use super::infer::trial::{ReplayCourse, infer_lazily};
+use super::infer::trial::{PlannedReplay, infer_lazily};
 use super::infer::{LogSurvey, infer};
 use super::notes::Notes;
 use super::range::EntryBounds;
@@ -48,10 +48,10 @@ impl ReplaySource {
             return Ok(None);
         };
 
-        let course = ReplayCourse { purpose: plan.purpose, base, last: range.1 };
+        let planned = PlannedReplay { purpose: plan.purpose, base, last: range.1 };
         let (mut chosen, trial) = match named_rules {
             Some(rules) => (Chosen::new(rules, RulesFrom::Flag), None),
-            None if infers_lazily => infer_lazily(&evidence, &holdings, survey, &mut snapshots, course)?,
+            None if infers_lazily => infer_lazily(&evidence, &holdings, survey, &mut snapshots, planned)?,
             None => (infer(&evidence, &holdings, survey, &mut snapshots)?, None),
         };
         chosen.rules.restart_type = plan.types.lookup(restart::NAME);

@@ -112,13 +112,14 @@ pub(crate) struct ShortfallSummary {
     pub is_partial: bool,
     /// How often it happened in a row.
     pub times: usize,
-    pub course: ShortfallCourse,
+    #[serde(rename = "course")]
+pub outcome: ShortfallOutcome,
     pub cause: Option<ShortfallCause>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum ShortfallCourse {
+pub(crate) enum ShortfallOutcome {
     /// It lasted so long in all; `None` if the log has no times.
     Lasted {
         nanos: Option<i64>,

@@ -3,7 +3,7 @@
 use super::acts::line;
 use super::{Event, counted, time_span};
 use crate::cluster::acts::{
-    ActSummary, Horizon, RestartSummary, RunChange, RunVerb, RunningCount, ShortfallCause, ShortfallCourse,
+    ActSummary, Horizon, RestartSummary, RunChange, RunVerb, RunningCount, ShortfallCause, ShortfallOutcome,
     ShortfallSummary, short,
 };
 
@@ -22,15 +22,15 @@ fn restarted(restart: &RestartSummary) -> String {
     let is_intervention = |change: &&RunChange| {
         change.verb.is_interruption() || matches!(change.verb, RunVerb::Resumed | RunVerb::TakenOver)
     };
-    let mut course: Vec<String> = restart.changes.iter().filter(is_intervention).map(run_change).collect();
-    course.extend(match restart.status.as_deref() {
+    let mut outcome: Vec<String> = restart.changes.iter().filter(is_intervention).map(run_change).collect();
+    outcome.extend(match restart.status.as_deref() {
         _ if restart.changes.last().is_some_and(|last| last.verb.is_interruption()) => None,
         Some("complete") if !restart.is_driven => None,
         Some(status) => Some(status.to_owned()),
         None => Some("ending unknown".to_owned()),
     });
-    let course: String = course.iter().map(|change| format!("; {change}")).collect();
-    format!("{what}{}{}{course}", pace(restart), lowest_count(restart))
+    let outcome: String = outcome.iter().map(|change| format!("; {change}")).collect();
+    format!("{what}{}{}{outcome}", pace(restart), lowest_count(restart))
 }
 
 /// If only parts of a restart were seen, no count is certain to be the lowest, except for 0.
@@ -83,7 +83,7 @@ fn shortfall(shortfall: &ShortfallSummary) -> Event {
         has_varied,
         is_partial,
         times,
-        course,
+        outcome,
         cause,
     } = shortfall;
     let down_to = if *has_varied || *times > 1 { "down to " } else { "" };
@@ -100,11 +100,11 @@ fn shortfall(shortfall: &ShortfallSummary) -> Event {
     let lasted = |nanos: &Option<i64>| {
         nanos.map_or("an unknown time".to_owned(), |nanos| at_least.to_owned() + &time_span(nanos))
     };
-    let what = match course {
-        ShortfallCourse::Began if *unknown > 0 => format!("too few allocations{} known to work", named(" of ")),
-        ShortfallCourse::Began => format!("too few allocations{} running", named(" of ")),
-        ShortfallCourse::Lasted { nanos } => format!("{running} for {}{often}", lasted(nanos)),
-        ShortfallCourse::Open(horizon) if !down_to.is_empty() => {
+    let what = match outcome {
+        ShortfallOutcome::Began if *unknown > 0 => format!("too few allocations{} known to work", named(" of ")),
+        ShortfallOutcome::Began => format!("too few allocations{} running", named(" of ")),
+        ShortfallOutcome::Lasted { nanos } => format!("{running} for {}{often}", lasted(nanos)),
+        ShortfallOutcome::Open(horizon) if !down_to.is_empty() => {
             let end = match horizon {
                 Horizon::Log => "the end of the log".to_owned(),
                 Horizon::Range => "the end of the range".to_owned(),
@@ -112,10 +112,10 @@ fn shortfall(shortfall: &ShortfallSummary) -> Event {
             };
             format!("{running}, and not recovered by {end}")
         }
-        ShortfallCourse::Open(Horizon::Log) => format!("{running} to the end of the log"),
-        ShortfallCourse::Open(Horizon::Range) => format!("{running} to the end of the range"),
-        ShortfallCourse::Open(Horizon::Entry(last)) => format!("{running} at least until entry {last}"),
-        ShortfallCourse::Ended { nanos } => {
+        ShortfallOutcome::Open(Horizon::Log) => format!("{running} to the end of the log"),
+        ShortfallOutcome::Open(Horizon::Range) => format!("{running} to the end of the range"),
+        ShortfallOutcome::Open(Horizon::Entry(last)) => format!("{running} at least until entry {last}"),
+        ShortfallOutcome::Ended { nanos } => {
             return line("shortfall_ended", format!("shortfall ended: {running} for {}{often}", lasted(nanos)));
         }
     };

@@ -20,7 +20,7 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::facts::{DatedError, OtherTargets, ProblemFacts, StageFacts};
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::running_counts::RunningCounts;
-use crate::doctor::severity::{self, ProblemCourse};
+use crate::doctor::severity::{self, ProblemHistory};
 use crate::types::Index;
 use outage::OutageReading;
 use recorded::ProblemAlias;
@@ -284,9 +284,9 @@ impl Episode {
         }
     }
 
-    fn course(&self, lead: CheckId, has_ended: bool) -> ProblemCourse {
+    fn history(&self, lead: CheckId, has_ended: bool) -> ProblemHistory {
         let can_relapse = self.outage.is_some() || lead.info().is_series;
-        ProblemCourse { has_paged: self.has_paged, has_ended, can_relapse }
+        ProblemHistory { has_paged: self.has_paged, has_ended, can_relapse }
     }
 
     pub fn open_problem(&self) -> Option<Problem> {
@@ -311,7 +311,7 @@ impl Episode {
                 problem.set_cause(known.explanation.cause().cloned());
             }
         }
-        problem.severity = severity::of_problem(problem.severity, self.course(lead.check(), false));
+        problem.severity = severity::of_problem(problem.severity, self.history(lead.check(), false));
         let are_runs = !problem.evidence.jobs.is_empty();
         let start = lead.latest.finding.since.index;
         let own_start =
@@ -362,7 +362,7 @@ impl Episode {
         problem.open = false;
         problem.until = Some(until);
         problem.outage = self.was_down && !self.outage.as_ref().is_some_and(OutageReading::rules_out_downtime);
-        problem.severity = severity::of_problem(problem.severity, self.course(lead.check(), true));
+        problem.severity = severity::of_problem(problem.severity, self.history(lead.check(), true));
         problem.links.is_in_past_tense = !matches!(lead.worst.finding.symptom, Symptom::Older(_));
         problem.links.closed = Some(now.index).filter(|closed| *closed != until.index);
         if let Some(lowest) = &mut problem.links.lowest {

@@ -10,7 +10,7 @@ use crate::cluster::health::Mark;
 use crate::cluster::health::parent_runs::RunCountCertainty;
 use crate::cluster::health::run_tally::SUCCESSES_TO_RECOVER;
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
-use crate::doctor::severity::{self, ProblemCourse};
+use crate::doctor::severity::{self, ProblemHistory};
 use crate::doctor::types::terms::ProblemSeverity;
 use crate::types::Index;
 
@@ -119,16 +119,16 @@ impl Problem {
             whole = Problem { open: later.open, until: later.until, ..self.clone() };
             whole.links.closed = later.links.closed;
         }
-        whole.severity = severity::of_problem(later.severity, self.course_with(later));
+        whole.severity = severity::of_problem(later.severity, self.history_with(later));
         if let Some(failed) = self.failed_runs_with(later) {
             whole.set_failed_runs(failed);
         }
         whole
     }
 
-    fn course_with(&self, later: &Problem) -> ProblemCourse {
+    fn history_with(&self, later: &Problem) -> ProblemHistory {
         let is_series = CheckId::named(&later.check).is_some_and(|check| check.info().is_series);
-        ProblemCourse {
+        ProblemHistory {
             // A problem without facts is a wrong count, or was judged by the rules of an older release.
             has_paged: self.severity == ProblemSeverity::Error && self.links.facts.is_some(),
             has_ended: !later.open,

@@ -5,7 +5,7 @@ mod tests;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::harm::{MeasuredHarm, ProblemCourse, RunProgress, Yielding};
+use super::harm::{MeasuredHarm, ProblemHistory, RunProgress, Yielding};
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{
     FAIL_AFTER, QUICK_CRASH, TIME_TO_PROVIDE, TOLERATED_LAUNCH_WAIT, TOLERATED_OUTAGE, TOLERATED_PREEMPTION, WARN_AFTER,
@@ -71,8 +71,8 @@ fn while_yielding(yielding: Yielding, harm: &MeasuredHarm) -> Urgency {
 
 /// Returns the severity of a whole problem whose leading symptom has this one. A page must not resolve before its
 /// problem has ended, and a problem that has ended is known by its worst moment.
-pub fn of_problem(symptom: ProblemSeverity, course: ProblemCourse) -> ProblemSeverity {
-    if course.has_paged && (course.has_ended || course.can_relapse) { ProblemSeverity::Error } else { symptom }
+pub fn of_problem(symptom: ProblemSeverity, history: ProblemHistory) -> ProblemSeverity {
+    if history.has_paged && (history.has_ended || history.can_relapse) { ProblemSeverity::Error } else { symptom }
 }
 
 /// The trouble of one run matters once its job gets no work done. A run that is at work gets the time to finish.

@@ -42,7 +42,7 @@ pub enum Yielding {
 
 /// How a problem has fared, apart from its present symptom.
 #[derive(Clone, Copy, Debug)]
-pub struct ProblemCourse {
+pub struct ProblemHistory {
     pub has_paged: bool,
     pub has_ended: bool,
     /// The problem is an outage or a series of failures, so its symptom can ease although nothing has been repaired.

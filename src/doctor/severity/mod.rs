@@ -12,7 +12,7 @@ use crate::doctor::types::effect::SymptomEffect;
 use crate::doctor::types::terms::ProblemSeverity;
 pub use decision::of_problem;
 use decision::{Urgency, urgency};
-pub use harm::{MeasuredHarm, ProblemCourse};
+pub use harm::{MeasuredHarm, ProblemHistory};
 
 /// Returns the severity at this moment. If time alone will make an error of it, the target is examined again then.
 pub fn severity(effect: SymptomEffect, harm: &MeasuredHarm, cluster: &ClusterView<'_>) -> ProblemSeverity {

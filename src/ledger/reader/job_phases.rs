@@ -43,7 +43,7 @@ pub(crate) enum JobPhase {
     Ended,
 }
 
-pub(crate) enum CourseStep {
+pub(crate) enum PhaseEvent {
     /// The job has been in this phase since `at`. The rows of a snapshot have no time of their own.
     Change { job: JobKey, at: Mark, phase: JobPhase },
     /// The job has had health checks since this entry, or has had none.
@@ -56,14 +56,14 @@ pub(crate) enum CourseStep {
 
 impl LedgerFile {
     /// Hands out every change up to the end of the period, in order. Those before the period show how it began.
-    pub(crate) fn course(&self, period: &RecordedPeriod, take: &mut dyn FnMut(CourseStep)) -> Result<(), LedgerError> {
+    pub(crate) fn job_phases(&self, period: &RecordedPeriod, take: &mut dyn FnMut(PhaseEvent)) -> Result<(), LedgerError> {
         let columns = "idx, time, namespace, object, condition, working, wanted, facts, state, correction";
         let mut previous_end = None;
         for range in &period.ranges {
             // Retention keeps the rows that hold at the start under their old indexes.
             let mut first = Index(0);
             if let Some(last_known) = previous_end.replace(range.last) {
-                take(CourseStep::Gap(StateGap { last_known, snapshot: range.first }));
+                take(PhaseEvent::Gap(StateGap { last_known, snapshot: range.first }));
                 first = range.first.index;
             }
             let entries = first..=range.last.index.min(period.last.index);
@@ -73,14 +73,14 @@ impl LedgerFile {
                 let at =
                     Mark { index, time: if is_snapshot { None } else { time_at(row, 1)? }, or_earlier: is_snapshot };
                 if row.get_ref(9)? != ValueRef::Null {
-                    take(CourseStep::Correction { job: job_at(row, 2)?, states: json_at(row, 9)? });
+                    take(PhaseEvent::Correction { job: job_at(row, 2)?, states: json_at(row, 9)? });
                 }
                 if row.get_ref(4)?.as_str()? == "working"
                     && let Some(exist) = json_at::<HealthStatus>(row, 7)?.has_checks()
                 {
-                    take(CourseStep::Checks { job: job_at(row, 2)?, since: index, exist });
+                    take(PhaseEvent::Checks { job: job_at(row, 2)?, since: index, exist });
                 }
-                take(CourseStep::Change { job: job_at(row, 2)?, at, phase: phase(row, at)? });
+                take(PhaseEvent::Change { job: job_at(row, 2)?, at, phase: phase(row, at)? });
                 Ok(())
             })?;
         }

@@ -1,7 +1,7 @@
 //! Answers from a ledger alone, for what the log has lost.
 
 pub(super) mod counts;
-pub(super) mod course;
+pub(super) mod job_phases;
 mod entries;
 mod errors;
 mod events;

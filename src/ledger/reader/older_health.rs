@@ -25,7 +25,7 @@ impl LedgerFile {
         })?;
         acts.retain(|act| act.effect != Effect::Nothing && act.validity <= ActValidity::Unproven);
         let (idle, start) = match subject {
-            Subject::Job(job) => job_course(job, &acts),
+            Subject::Job(job) => idle_status_or_start(job, &acts),
             _ => (
                 None,
                 acts.iter().rfind(|act| matches!(act.action, Action::Node(_, NodeAction::Joined | NodeAction::Back))),
@@ -43,7 +43,7 @@ fn mark(act: &Act) -> Mark {
 
 /// Returns the job's standing if it runs nothing, and otherwise the act that last started it. The acts show that every
 /// count is 0 only if they include the registration.
-fn job_course<'a>(job: &JobKey, acts: &'a [Act]) -> (Option<HealthStatus>, Option<&'a Act>) {
+fn idle_status_or_start<'a>(job: &JobKey, acts: &'a [Act]) -> (Option<HealthStatus>, Option<&'a Act>) {
     let mut idle = None::<HealthStatus>;
     let mut start = None;
     let mut counts = None;

@@ -6,7 +6,7 @@ use rusqlite::{Result as Sqlite, params};
 
 use super::LedgerFile;
 use crate::cluster::acts::{
-    Act, ActSummary, Action, AllocAction, Horizon, Scope, ShortfallCourse, ShortfallSummary, Subject,
+    Act, ActSummary, Action, AllocAction, Horizon, Scope, ShortfallOutcome, ShortfallSummary, Subject,
 };
 use crate::ledger::act_row::ActRow;
 use crate::ledger::sql::int;
@@ -66,7 +66,7 @@ impl LedgerFile {
                 }
                 Action::Summary(
                     _,
-                    ActSummary::Shortfall(ShortfallSummary { course: ShortfallCourse::Open(end), .. }),
+                    ActSummary::Shortfall(ShortfallSummary { outcome: ShortfallOutcome::Open(end), .. }),
                 ) => {
                     *end = cut_off.map_or(if last < self.last { Horizon::Range } else { Horizon::Log }, Horizon::Entry);
                 }

@@ -9,7 +9,7 @@ use crate::cluster::acts::{RestartSummary, RunVerb, released};
 use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, index, indexes, insert, stored};
 use crate::query::restarts::labels::{deciding_write, is_still_valid};
-use crate::query::restarts::runs::RunCourse;
+use crate::query::restarts::runs::RunTracker;
 use crate::query::restarts::{RestartStatus, WriteLabel};
 use crate::types::Index;
 
@@ -80,9 +80,9 @@ pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Op
     let written = mark(conn, last.index)?;
     let has_start = restart.changes.first().is_some_and(|change| change.verb == RunVerb::Started)
         || is_first_write(conn, first.index)?;
-    let mut course = RunCourse::default();
+    let mut tracker = RunTracker::default();
     let changes = won.iter().filter_map(|write| {
-        let change = course.change(&write.status, &write.sender, has_start)?;
+        let change = tracker.change(&write.status, &write.sender, has_start)?;
         // If writes are missing, another sender may also have resumed it after a pause.
         (change.verb != RunVerb::TakenOver || is_stored(&write.expected)).then_some(change)
     });

@@ -13,7 +13,7 @@ use super::routines::{FoldedRoutines, fold_routines};
 use crate::cluster::acts::tasks::RestartReason;
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::{
-    Act, ActSummary, Action, AllocAction, Effect, JobAction, JobPart, Scope, ShortfallCourse, Target, TargetKind,
+    Act, ActSummary, Action, AllocAction, Effect, JobAction, JobPart, Scope, ShortfallOutcome, Target, TargetKind,
 };
 use crate::cluster::words::{self, Event, RepeatCount};
 use crate::fsm::id::Id;
@@ -174,8 +174,8 @@ fn count_repeats(series: &[usize], acts: &[Act]) -> RepeatCount {
     let mut instances = HashSet::new();
     for act in series.iter().map(|&line| &acts[line]) {
         let (times, nanos) = match &act.action {
-            Action::Summary(_, ActSummary::Shortfall(shortfall)) => match shortfall.course {
-                ShortfallCourse::Lasted { nanos } => (shortfall.times, nanos),
+            Action::Summary(_, ActSummary::Shortfall(shortfall)) => match shortfall.outcome {
+                ShortfallOutcome::Lasted { nanos } => (shortfall.times, nanos),
                 _ => (shortfall.times, None),
             },
             _ => (1, None),

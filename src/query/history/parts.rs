@@ -5,7 +5,7 @@
 
 use super::SummedUp;
 use crate::cluster::acts::{
-    Act, ActSummary, Action, RecordWrites, RestartSummary, RunningCount, ShortfallCause, ShortfallCourse,
+    Act, ActSummary, Action, RecordWrites, RestartSummary, RunningCount, ShortfallCause, ShortfallOutcome,
     ShortfallSummary,
 };
 use crate::cluster::words::Event;
@@ -226,8 +226,8 @@ impl ShortfallSummary {
             self.counts_working = later.counts_working;
         }
         self.times = self.times.max(later.times);
-        self.course = later.course;
-        if let ShortfallCourse::Lasted { nanos: Some(nanos) } = &mut self.course {
+        self.outcome = later.outcome;
+        if let ShortfallOutcome::Lasted { nanos: Some(nanos) } = &mut self.outcome {
             // The delay belongs to the shortfall only if it had no pause. A drain's line begins with the drain.
             let is_unbroken = self.times == 1 && !matches!(self.cause, Some(ShortfallCause::Drain(_)));
             match delay {

@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::{
     Act, ActSummary, Action, AllocAction, DeploymentAction, EvalAction, JobAction, JobPart, JobTarget, NodeTarget,
-    RunEnding, ShortfallCause, ShortfallCourse, ShortfallSummary, TaskRestart, ReportedIssue, parent_by_name,
+    RunEnding, ShortfallCause, ShortfallOutcome, ShortfallSummary, TaskRestart, ReportedIssue, parent_by_name,
 };
 use crate::cluster::words::{InstanceKind, length_class};
 use crate::fsm::id::Id;
@@ -172,7 +172,7 @@ fn blank_deployment(action: &mut DeploymentAction) {
 fn blank_shortfall(shortfall: &mut ShortfallSummary) -> Option<ActInstance> {
     shortfall.times = 0;
     shortfall.has_varied = false;
-    if let ShortfallCourse::Lasted { nanos: Some(nanos) } = &mut shortfall.course {
+    if let ShortfallOutcome::Lasted { nanos: Some(nanos) } = &mut shortfall.outcome {
         *nanos = length_class(*nanos / 1_000_000_000);
     }
     match shortfall.cause.as_mut()? {

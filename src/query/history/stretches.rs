@@ -8,7 +8,7 @@ use crate::cluster::acts::object::ObjectKind;
 use crate::cluster::acts::senders::Sender;
 use crate::cluster::acts::{
     Act, ActSummary, Action, AllocAction, NodeAction, RecordWrites, RestartSummary, RestartedStep, RunningCount, Scope,
-    ShortfallCause, ShortfallCourse, ShortfallSummary, Stamp, Subject,
+    ShortfallCause, ShortfallOutcome, ShortfallSummary, Stamp, Subject,
 };
 use crate::cluster::health::losses::{Loss, LossKind};
 use crate::fsm::id::Id;
@@ -278,23 +278,23 @@ impl ActHistory<'_> {
     }
 
     pub(super) fn summed_up(&self, job: &JobKey, line: &ShortfallLine) -> SummedUp {
-        let course = match line.until {
-            Some(_) => ShortfallCourse::Lasted { nanos: line.lasted },
-            None => ShortfallCourse::Open(self.horizon),
+        let outcome = match line.until {
+            Some(_) => ShortfallOutcome::Lasted { nanos: line.lasted },
+            None => ShortfallOutcome::Open(self.horizon),
         };
         let last = line.until.map_or(self.restarts.now().index, |until| until.index);
-        SummedUp { act: self.shortfall(job, line, course), last }
+        SummedUp { act: self.shortfall(job, line, outcome), last }
     }
 
     /// An act for each beginning and each end of a shortfall since the last call.
     pub(super) fn take_shortfall_edges(&mut self) -> Vec<Act> {
         let edges = std::mem::take(&mut self.shortfalls.edges);
         let act = |ShortfallEdge { job, line }| match line.until {
-            None => Act { at: line.from, ..self.shortfall(&job, &line, ShortfallCourse::Began) },
+            None => Act { at: line.from, ..self.shortfall(&job, &line, ShortfallOutcome::Began) },
             Some(until) => Act::new(
                 until,
                 Sender::Unnamed,
-                summary(&job, &line, ShortfallCourse::Ended { nanos: line.lasted }, None),
+                summary(&job, &line, ShortfallOutcome::Ended { nanos: line.lasted }, None),
             ),
         };
         edges.into_iter().map(act).collect()
@@ -308,8 +308,8 @@ impl ActHistory<'_> {
         Act { at: stamp(last), ..self.restarted(restart) }
     }
 
-    fn shortfall(&self, job: &JobKey, shortfall: &ShortfallLine, course: ShortfallCourse) -> Act {
-        let act = |at, sender, cause| Act::new(at, sender, summary(job, shortfall, course, cause));
+    fn shortfall(&self, job: &JobKey, shortfall: &ShortfallLine, outcome: ShortfallOutcome) -> Act {
+        let act = |at, sender, cause| Act::new(at, sender, summary(job, shortfall, outcome, cause));
         let at = shortfall.from;
         let Some(Loss { kind, object }) = shortfall.loss.clone() else { return act(at, Sender::Server, None) };
         let (sender, cause) = match kind {
@@ -323,7 +323,7 @@ impl ActHistory<'_> {
             }
             LossKind::Update => match self.causes.rollout(job, at.index) {
                 Some(&Rollout { version, has_failed, .. }) => {
-                    let has_failed = has_failed && course != ShortfallCourse::Began;
+                    let has_failed = has_failed && outcome != ShortfallOutcome::Began;
                     (Sender::Server, ShortfallCause::Deployment { version, has_failed })
                 }
                 None => (Sender::Server, ShortfallCause::StoppedByScheduler(object)),
@@ -374,7 +374,7 @@ impl ActHistory<'_> {
     }
 }
 
-fn summary(job: &JobKey, shortfall: &ShortfallLine, course: ShortfallCourse, cause: Option<ShortfallCause>) -> Action {
+fn summary(job: &JobKey, shortfall: &ShortfallLine, outcome: ShortfallOutcome, cause: Option<ShortfallCause>) -> Action {
     let ShortfallLine { fewest, has_varied, is_partial, times, .. } = shortfall.clone();
     let least = RunningCount { running: fewest.running, wanted: fewest.wanted };
     let summary = ShortfallSummary {
@@ -385,7 +385,7 @@ fn summary(job: &JobKey, shortfall: &ShortfallLine, course: ShortfallCourse, cau
         has_varied,
         is_partial,
         times,
-        course,
+        outcome,
         cause,
     };
     Action::Summary(job.clone(), ActSummary::Shortfall(summary))

@@ -31,11 +31,11 @@ impl DriverRecord {
 
     /// Empty without labels.
     pub(super) fn changes_of(&self, driver: &RestartDriver, senders: &RunSenders) -> Vec<(Moment, RunChange)> {
-        let mut course = RunCourse::default();
+        let mut tracker = RunTracker::default();
         let writes = self.writes_of(driver).into_iter();
         writes
             .filter_map(|write| {
-                Some((write.at, course.change(write.status()?, senders.of(write.at.index), write.is_first)?))
+                Some((write.at, tracker.change(write.status()?, senders.of(write.at.index), write.is_first)?))
             })
             .collect()
     }
@@ -43,11 +43,11 @@ impl DriverRecord {
 
 /// Follows the writes of one run, in order.
 #[derive(Default)]
-pub(crate) struct RunCourse<'w> {
+pub(crate) struct RunTracker<'w> {
     before: Option<(&'w RestartStatus, &'w Sender)>,
 }
 
-impl<'w> RunCourse<'w> {
+impl<'w> RunTracker<'w> {
     /// Returns what the next write changes. `has_start` is false if the run can have earlier writes than those given.
     pub fn change(&mut self, status: &'w RestartStatus, sender: &'w Sender, has_start: bool) -> Option<RunChange> {
         let verb = match (self.before.replace((status, sender)), status) {

@@ -20,7 +20,7 @@ use jiff::Timestamp;
 use crate::cluster::acts::Subject;
 use crate::cluster::acts::object::ObjectKind;
 use crate::doctor::{ProblemObject, ProblemSeverity};
-use crate::ledger::{CourseStep, LedgerError, LedgerFile, LedgerSpan, RecordedPeriod};
+use crate::ledger::{PhaseEvent, LedgerError, LedgerFile, LedgerSpan, RecordedPeriod};
 use crate::query::filter::{EntryType, Facts, Filter, JobFact};
 use crate::types::{Index, JobKey, Term};
 use coverage::CoveredClock;
@@ -44,7 +44,7 @@ impl PeriodReview {
         let names = ledger.services_in(&period)?.into_iter().filter(|job| is_selected(filter, job, None, last));
         let services = names.map(|job| (job, ServiceReview::default())).collect();
         let mut review = PeriodReview { clock: CoveredClock::new(&period), period, services, parents: BTreeMap::new() };
-        let mut logs = review.read_course(ledger)?;
+        let mut logs = review.read_phases(ledger)?;
         review.parents.retain(|job, _| is_selected(filter, job, Some(&job.id), last));
         if review.services.is_empty() && review.parents.is_empty() {
             return Ok(None);
@@ -66,29 +66,29 @@ impl PeriodReview {
     }
 
     /// Returns the phases of each service.
-    fn read_course(&mut self, ledger: &LedgerFile) -> Result<BTreeMap<JobKey, PhaseLog>, LedgerError> {
+    fn read_phases(&mut self, ledger: &LedgerFile) -> Result<BTreeMap<JobKey, PhaseLog>, LedgerError> {
         let mut runs = RunCounter::new(self.period.first.index);
         let mut logs: BTreeMap<_, _> = self.services.keys().map(|job| (job.clone(), PhaseLog::default())).collect();
-        ledger.course(&self.period, &mut |step| match step {
-            CourseStep::Gap(gap) => {
+        ledger.job_phases(&self.period, &mut |step| match step {
+            PhaseEvent::Gap(gap) => {
                 let now = self.clock.advance(gap.last_known);
                 for log in logs.values_mut() {
                     log.enter(None, now);
                 }
                 runs.interrupt(gap.snapshot.index);
             }
-            CourseStep::Correction { job, states } => {
+            PhaseEvent::Correction { job, states } => {
                 let Some(log) = logs.get_mut(&job) else { return };
                 for (state, time) in states.iter().filter_map(|change| Some((change.state, change.at.time?))) {
                     log.correct(state, self.clock.covered_by(time));
                 }
             }
-            CourseStep::Checks { job, since, exist } => {
+            PhaseEvent::Checks { job, since, exist } => {
                 let Some(service) = self.services.get_mut(&job) else { return };
                 let had_some = service.has_checks == Some(true) && since > self.period.first.index;
                 service.has_checks = Some(exist || had_some);
             }
-            CourseStep::Change { job, at, phase } => {
+            PhaseEvent::Change { job, at, phase } => {
                 if let Some(log) = logs.get_mut(&job) {
                     log.enter(Some(phase), self.clock.advance(at));
                     log.first_start.note_phase(phase, at);

@@ -41,7 +41,7 @@ pub enum TrialOutcome {
 
 /// The part of the log that a replay is going to apply.
 #[derive(Clone, Copy)]
-pub(in crate::replay) struct ReplayCourse {
+pub(in crate::replay) struct PlannedReplay {
     pub purpose: Purpose,
     pub base: Base,
     pub last: Index,
@@ -53,7 +53,7 @@ pub(in crate::replay) fn infer_lazily(
     holdings: &Holdings,
     log: LogSurvey<'_>,
     snapshots: &mut SnapshotCache,
-    course: ReplayCourse,
+    planned: PlannedReplay,
 ) -> Result<(Chosen, Option<Trial>), EvidenceError> {
     let survey = Survey::of(evidence, log)?;
     let mut inference = Inference { evidence, holdings, survey: &survey, snapshots };
@@ -62,11 +62,11 @@ pub(in crate::replay) fn infer_lazily(
     let Some(era) = era else { return Ok((inference.finish(None)?, None)) };
     let mut run = inference.begin(era, era.first..=holdings.last().unwrap_or_default())?;
     // A backup is checked against later entries before the replay starts, and that needs the final rules.
-    if backup_at(evidence, course.base.index()).is_none() {
-        let wanted = WantedState { base: course.base, index: course.last };
-        if course.purpose == Purpose::State && wanted.is_early_in(&run) {
+    if backup_at(evidence, planned.base.index()).is_none() {
+        let wanted = WantedState { base: planned.base, index: planned.last };
+        if planned.purpose == Purpose::State && wanted.is_early_in(&run) {
             inference.probe_for(era, &mut run, wanted)?;
-        } else if can_lead_replay(&run, course.base) {
+        } else if can_lead_replay(&run, planned.base) {
             return Ok((Chosen::new(run.rules.clone(), RulesFrom::Writer), Some(Trial { survey, run })));
         }
     }

@@ -18,11 +18,11 @@ use crate::cluster::health::thresholds::{SHORTEST_OUTAGE, TIME_TO_PLACE};
 
 /// What the steps up to some moment show.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Course {
+pub(super) struct OutageHistory {
     /// The current or last outage.
     pub outage: Option<Box<Outage>>,
     /// The groups that have worked since the job began to want them.
-    pub groups: Vec<GroupCourse>,
+    pub groups: Vec<GroupHistory>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -62,7 +62,7 @@ pub struct Shortfall {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct GroupCourse {
+pub(super) struct GroupHistory {
     pub name: Arc<str>,
     wanted: i64,
     /// The current or last outage.
@@ -151,12 +151,12 @@ impl GroupOutage {
     }
 }
 
-impl GroupCourse {
+impl GroupHistory {
     pub(super) fn in_outage(group: &GroupAllocs, since: Mark, replaced_group: Option<Arc<str>>) -> Self {
         let GroupAllocs { name, wanted, .. } = group.clone();
         let down_since = (group.state() == ServiceState::Down).then_some(since);
         let outage = GroupOutage { group: name.clone(), since, until: None, down_since, wanted, replaced_group };
-        GroupCourse { name, wanted, outage: Some(Box::new(outage)) }
+        GroupHistory { name, wanted, outage: Some(Box::new(outage)) }
     }
 
     fn follow(&mut self, group: &GroupAllocs, at: Mark) {
@@ -165,13 +165,13 @@ impl GroupCourse {
             (Some(outage), ServiceState::Down) => outage.down_since = outage.down_since.or(Some(at)),
             (Some(outage), ServiceState::Unknown) => outage.down_since = None,
             (Some(outage), _) => outage.until = Some(at),
-            (None, ServiceState::Down | ServiceState::Unknown) => *self = GroupCourse::in_outage(group, at, None),
+            (None, ServiceState::Down | ServiceState::Unknown) => *self = GroupHistory::in_outage(group, at, None),
             (None, _) => {}
         }
     }
 }
 
-impl Course {
+impl OutageHistory {
     /// Reads the next step. `news` gets each shortfall that begins, deepens or ends with it.
     pub fn follow(&mut self, step: &Step, news: &mut Vec<Shortfall>) {
         self.follow_groups(step);
@@ -202,11 +202,11 @@ impl Course {
         let is_nothing_left = groups.iter().all(|group| group.working == 0);
         for group in groups.iter().filter(|group| group.wanted > 0 && new.contains_key(&*group.name)) {
             if group.working > 0 {
-                self.groups.push(GroupCourse { name: group.name.clone(), wanted: group.wanted, outage: None });
+                self.groups.push(GroupHistory { name: group.name.clone(), wanted: group.wanted, outage: None });
             } else {
                 // A new group takes the place of a removed one if it has the same count, or if nothing else is left.
                 let old = removed.iter().find(|old| is_nothing_left || old.wanted == group.wanted);
-                self.groups.extend(old.map(|old| GroupCourse::in_outage(group, *at, Some(old.name.clone()))));
+                self.groups.extend(old.map(|old| GroupHistory::in_outage(group, *at, Some(old.name.clone()))));
             }
         }
     }

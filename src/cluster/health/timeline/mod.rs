@@ -4,14 +4,14 @@
 //! lowest count and all durations from it.
 //!
 //! - `counts.rs` has the numbers of one moment, and the state that follows from them. `working_count.rs` words them.
-//! - `course.rs` finds the outages and shortfalls in a sequence of steps.
+//! - `history.rs` finds the outages and shortfalls in a sequence of steps.
 //! - `measure.rs` says how bad they were for one group or for the job, and `depth.rs` keeps all those measures.
 //!
 //! A later report can correct the recent steps, which are then read again. Older steps are settled: only what they
 //! have shown is kept, so that memory stays bounded.
 
 mod counts;
-mod course;
+mod history;
 mod depth;
 mod measure;
 mod working_count;
@@ -27,8 +27,8 @@ use super::Mark;
 use super::losses::{Loss, LossKind};
 use crate::types::Index;
 pub use counts::{AllocAvailability, Capacity, GroupAllocs, ServiceState};
-use course::{Course, GroupCourse};
-pub use course::{GroupOutage, Outage, Recovery, Shortfall};
+use history::{OutageHistory, GroupHistory};
+pub use history::{GroupOutage, Outage, Recovery, Shortfall};
 pub use depth::{JobMeasure, OutageDepth};
 pub use measure::{OutageMeasure, StateSince, StateTimes};
 pub use working_count::WorkingCount;
@@ -101,11 +101,12 @@ pub struct Timeline {
     /// Oldest first. No correction changes the first.
     steps: Vec<Step>,
     /// What the steps up to and including the first show.
-    settled: Course,
+    settled: OutageHistory,
     /// The entry that ended the last outage that `settled` no longer has.
     forgotten_until: Option<Index>,
     /// What all steps show.
-    course: Course,
+    #[serde(rename = "course")]
+history: OutageHistory,
     position: TimelinePosition,
     /// The start of the earliest correction that the entry `position.revised` has made.
     corrected_from: Option<Mark>,
@@ -165,7 +166,7 @@ impl Timeline {
 
     /// Returns the current or last outage.
     pub fn outage(&self) -> Option<&Outage> {
-        self.course.outage.as_deref()
+        self.history.outage.as_deref()
     }
 
     /// Returns the outage that is not over, although everything may work at the moment.
@@ -175,7 +176,7 @@ impl Timeline {
 
     /// Returns the current or last outage of each group that has had one.
     pub fn group_outages(&self) -> impl Iterator<Item = &GroupOutage> {
-        self.course.groups.iter().filter_map(|group| group.outage.as_deref())
+        self.history.groups.iter().filter_map(|group| group.outage.as_deref())
     }
 
     pub fn current_group_outages(&self) -> impl Iterator<Item = &GroupOutage> {
@@ -247,10 +248,10 @@ impl Timeline {
         if let Some(from) = starts.into_iter().min_by_key(|from| (from.index, from.time)) {
             self.position.revised = step.at.index;
             self.corrected_from = Some(from);
-            self.course = self.settled.clone();
-            news.shortfalls.extend(self.course.outage.as_ref().and_then(|outage| outage.shortfall.clone()));
+            self.history = self.settled.clone();
+            news.shortfalls.extend(self.history.outage.as_ref().and_then(|outage| outage.shortfall.clone()));
             for step in self.steps.iter().skip(1) {
-                self.course.follow(step, &mut news.shortfalls);
+                self.history.follow(step, &mut news.shortfalls);
             }
             news.corrected_from = Some(from.index);
         }
@@ -259,10 +260,10 @@ impl Timeline {
             || (step.loss.is_some() && step.is_short())
             || (step.probation != probation && self.ongoing_outage(step.at).is_some());
         if is_new {
-            self.course.follow(&step, &mut news.shortfalls);
+            self.history.follow(&step, &mut news.shortfalls);
             if self.steps.is_empty() {
                 self.position.origin = step.at.index;
-                self.settled = self.course.clone();
+                self.settled = self.history.clone();
             }
             self.steps.push(step);
             self.position.steps += 1;
@@ -353,11 +354,11 @@ impl Timeline {
     }
 
     /// Changes what the steps show, for knowledge that no step holds. That settles all of them.
-    fn amend(&mut self, now: Mark, change: impl FnOnce(&mut Course, &Step)) {
+    fn amend(&mut self, now: Mark, change: impl FnOnce(&mut OutageHistory, &Step)) {
         self.settle(self.steps.len().saturating_sub(1));
         let Some(last) = self.steps.last() else { return };
-        change(&mut self.course, last);
-        self.settled = self.course.clone();
+        change(&mut self.history, last);
+        self.settled = self.history.clone();
         self.position.revised = now.index;
         self.corrected_from = None;
     }
@@ -365,8 +366,8 @@ impl Timeline {
     /// Dates an outage that a snapshot shows by the earliest time that the evidence supports. The job has had its
     /// present counts since `counts_since`.
     pub fn backdate_outage(&mut self, since: Mark, counts_since: Mark, now: Mark) {
-        self.amend(now, |course, last| {
-            let Some(outage) = &mut course.outage else { return };
+        self.amend(now, |history, last| {
+            let Some(outage) = &mut history.outage else { return };
             outage.since = since;
             outage.began_with_loss = false;
             outage.depth = OutageDepth::default();
@@ -377,16 +378,16 @@ impl Timeline {
 
     /// Notes that a group which is down in a snapshot had been working, and lost its last allocation by `since`.
     pub fn backdate_group(&mut self, name: &str, since: Mark, now: Mark) {
-        self.amend(now, |course, last| {
+        self.amend(now, |history, last| {
             let group = last.groups.iter().find(|group| *group.name == *name);
-            course.groups.extend(group.map(|group| GroupCourse::in_outage(group, since, None)));
+            history.groups.extend(group.map(|group| GroupHistory::in_outage(group, since, None)));
         });
     }
 
     /// Returns true if the job wants allocations of this group, and no step has shown that one of them worked.
     pub fn has_never_seen_working(&self, name: &str) -> bool {
         self.groups().iter().any(|group| *group.name == *name && group.wanted > 0)
-            && self.course.groups.iter().all(|known| *known.name != *name)
+            && self.history.groups.iter().all(|known| *known.name != *name)
     }
 
     /// Continues an outage that an earlier replay saw begin at `since`. If the steps show no outage, it goes on only if
@@ -399,8 +400,8 @@ impl Timeline {
         if !is_open && doubted.is_none_or(|recovery| !now.is_within(recovery.probation, recovery.at)) {
             return;
         }
-        self.amend(now, |course, _| {
-            let outage = match &mut course.outage {
+        self.amend(now, |history, _| {
+            let outage = match &mut history.outage {
                 Some(outage) if is_open => outage,
                 other => other.insert(Box::new(Outage { recovery: doubted, ..*Outage::begin(since, false) })),
             };

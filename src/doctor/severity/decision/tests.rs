@@ -112,9 +112,9 @@ fn two_slow_crashes_are_an_error_in_most_allocations() {
 #[test]
 fn a_page_lasts_until_a_problem_that_can_relapse_has_ended() {
     use ProblemSeverity::{Error, Warning};
-    let paged = ProblemCourse { has_paged: true, has_ended: false, can_relapse: true };
+    let paged = ProblemHistory { has_paged: true, has_ended: false, can_relapse: true };
     assert_eq!(of_problem(Warning, paged), Error);
-    assert_eq!(of_problem(Warning, ProblemCourse { can_relapse: false, ..paged }), Warning);
-    assert_eq!(of_problem(Warning, ProblemCourse { can_relapse: false, has_ended: true, ..paged }), Error);
-    assert_eq!(of_problem(Warning, ProblemCourse { has_paged: false, ..paged }), Warning);
+    assert_eq!(of_problem(Warning, ProblemHistory { can_relapse: false, ..paged }), Warning);
+    assert_eq!(of_problem(Warning, ProblemHistory { can_relapse: false, has_ended: true, ..paged }), Error);
+    assert_eq!(of_problem(Warning, ProblemHistory { has_paged: false, ..paged }), Warning);
 }

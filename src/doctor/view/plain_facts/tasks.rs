@@ -19,7 +19,7 @@ const MOST_TASKS: usize = 4;
 struct TaskFact {
     /// `prestart task migrate`.
     name: String,
-    course: TaskCourse,
+    progress: TaskProgress,
     /// The time of the task's last start or end, by its client's clock.
     at: Mark,
     memory: TaskMemory,
@@ -28,7 +28,7 @@ struct TaskFact {
 }
 
 #[derive(PartialEq)]
-enum TaskCourse {
+enum TaskProgress {
     Running,
     Pending {
         last_event: Option<String>,
@@ -60,11 +60,11 @@ pub fn overview(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<PlainFa
             Some(TaskFact::of(task, state, &secrets, should_run_on))
         })
         .collect();
-    let has_main = |course| tasks.iter().any(|task| task.is_main && task.course == course);
+    let has_main = |progress| tasks.iter().any(|task| task.is_main && task.progress == progress);
     let is_held_open = is_batch
         && !group.tasks().any(TaskModel::is_leader)
-        && has_main(TaskCourse::Succeeded)
-        && has_main(TaskCourse::Running);
+        && has_main(TaskProgress::Succeeded)
+        && has_main(TaskProgress::Running);
     let ended = states.iter().filter(|(_, state)| state.status() == TaskStatus::Dead);
     let mut ended = ended.filter_map(|(name, _)| group.task(name));
     let has_unwatched_template =
@@ -90,13 +90,13 @@ pub fn overview(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<PlainFa
 impl TaskFact {
     /// `should_run_on` is true in a live allocation of a service or a system job.
     fn of(task: TaskModel<'_>, state: &TaskState<'_>, secrets: &JobSecrets, should_run_on: bool) -> Self {
-        let course = TaskCourse::of(state, secrets);
-        let is_usual = match course {
-            TaskCourse::Running => task.is_sidecar() || (should_run_on && task.lifecycle_phase() == LifecyclePhase::Main),
-            TaskCourse::Pending { .. } => task.lifecycle_phase() == LifecyclePhase::Poststop,
-            TaskCourse::Succeeded => !should_run_on,
-            TaskCourse::Stopped { .. } => task.is_sidecar(),
-            TaskCourse::Failed(_) | TaskCourse::Ended { .. } => false,
+        let progress = TaskProgress::of(state, secrets);
+        let is_usual = match progress {
+            TaskProgress::Running => task.is_sidecar() || (should_run_on && task.lifecycle_phase() == LifecyclePhase::Main),
+            TaskProgress::Pending { .. } => task.lifecycle_phase() == LifecyclePhase::Poststop,
+            TaskProgress::Succeeded => !should_run_on,
+            TaskProgress::Stopped { .. } => task.is_sidecar(),
+            TaskProgress::Failed(_) | TaskProgress::Ended { .. } => false,
         };
         let noun = match task.hook() {
             _ if task.is_sidecar() => "sidecar".to_owned(),
@@ -104,42 +104,42 @@ impl TaskFact {
             None if task.is_leader() => "leader task".to_owned(),
             None => "task".to_owned(),
         };
-        let kind = if course == TaskCourse::Running { "Started" } else { "Terminated" };
+        let kind = if progress == TaskProgress::Running { "Started" } else { "Terminated" };
         let at =
             Mark::at(Index(0), state.events.iter().rfind(|event| event.kind == kind).map_or(0, |event| event.time));
         let name = format!("{noun} {}", task.name());
-        TaskFact { name, course, at, memory: task.memory(), is_main: task.hook().is_none(), is_usual }
+        TaskFact { name, progress, at, memory: task.memory(), is_main: task.hook().is_none(), is_usual }
     }
 
     fn words(&self, now: Mark) -> String {
         let name = &self.name;
         let at = timed("at", self.at, now);
         let quoted = |event: &Option<String>| event.as_ref().map(|text| format!(" (\"{text}\")")).unwrap_or_default();
-        match &self.course {
-            TaskCourse::Running if self.is_usual || self.at.time.is_none() => format!("{name} runs"),
-            TaskCourse::Running => format!("{name} has been running{}", timed("since", self.at, now)),
-            TaskCourse::Pending { last_event } => format!("{name} waits to start{}", quoted(last_event)),
-            TaskCourse::Succeeded => format!("{name} ended with exit code 0{at}"),
-            TaskCourse::Failed(kill @ TaskIssue::OutOfMemory) => {
+        match &self.progress {
+            TaskProgress::Running if self.is_usual || self.at.time.is_none() => format!("{name} runs"),
+            TaskProgress::Running => format!("{name} has been running{}", timed("since", self.at, now)),
+            TaskProgress::Pending { last_event } => format!("{name} waits to start{}", quoted(last_event)),
+            TaskProgress::Succeeded => format!("{name} ended with exit code 0{at}"),
+            TaskProgress::Failed(kill @ TaskIssue::OutOfMemory) => {
                 format!("{name} {} with {}{at}", kill.words(), self.memory)
             }
-            TaskCourse::Failed(issue) => format!("{name} {}{at}", issue.words()),
-            TaskCourse::Stopped { reason } => format!("{name} was stopped{at}{reason}"),
-            TaskCourse::Ended { last_event } => format!("{name} has ended{}", quoted(last_event)),
+            TaskProgress::Failed(issue) => format!("{name} {}{at}", issue.words()),
+            TaskProgress::Stopped { reason } => format!("{name} was stopped{at}{reason}"),
+            TaskProgress::Ended { last_event } => format!("{name} has ended{}", quoted(last_event)),
         }
     }
 }
 
-impl TaskCourse {
+impl TaskProgress {
     fn of(state: &TaskState<'_>, secrets: &JobSecrets) -> Self {
         let last_event = || {
             let event = state.events.last().filter(|event| event.kind != "Received" && !event.message.is_empty())?;
             Some(excerpt(&ClientMessage::of(event).without_secrets(secrets)).into_owned())
         };
         match state.status() {
-            TaskStatus::Running => return TaskCourse::Running,
+            TaskStatus::Running => return TaskProgress::Running,
             TaskStatus::Dead => {}
-            _ => return TaskCourse::Pending { last_event: last_event() },
+            _ => return TaskProgress::Pending { last_event: last_event() },
         }
         // The first of these events in the last attempt shows who ended it.
         let start = state.events.iter().rposition(|event| ["Started", "Restarting"].contains(&&*event.kind));
@@ -147,18 +147,18 @@ impl TaskCourse {
             if event.kind != "Template"
                 && let Some(error) = ClientMessage::of_issue(event)
             {
-                return TaskCourse::Ended { last_event: Some(excerpt(&error.without_secrets(secrets)).into_owned()) };
+                return TaskProgress::Ended { last_event: Some(excerpt(&error.without_secrets(secrets)).into_owned()) };
             }
             return match &*event.kind {
-                "Leader Task Dead" => TaskCourse::Stopped { reason: " because the leader task had ended" },
-                "Sibling Task Failed" => TaskCourse::Stopped { reason: " because another task had failed" },
-                "Main Tasks Dead" => TaskCourse::Stopped { reason: " because the main tasks had ended" },
-                "Killing" => TaskCourse::Stopped { reason: "" },
-                "Terminated" if TaskFailure::of_exit(event) == TaskFailure::CLEAN_EXIT => TaskCourse::Succeeded,
-                "Terminated" => TaskCourse::Failed(TaskIssue::of_failure(&TaskFailure::of_exit(event), || None)),
+                "Leader Task Dead" => TaskProgress::Stopped { reason: " because the leader task had ended" },
+                "Sibling Task Failed" => TaskProgress::Stopped { reason: " because another task had failed" },
+                "Main Tasks Dead" => TaskProgress::Stopped { reason: " because the main tasks had ended" },
+                "Killing" => TaskProgress::Stopped { reason: "" },
+                "Terminated" if TaskFailure::of_exit(event) == TaskFailure::CLEAN_EXIT => TaskProgress::Succeeded,
+                "Terminated" => TaskProgress::Failed(TaskIssue::of_failure(&TaskFailure::of_exit(event), || None)),
                 _ => continue,
             };
         }
-        TaskCourse::Ended { last_event: last_event() }
+        TaskProgress::Ended { last_event: last_event() }
     }
 }
