@@ -13,7 +13,7 @@ use std::mem::{replace, take};
 use serde::{Deserialize, Serialize};
 
 use super::Doctor;
-use super::cluster::view::{ClusterView, Occasion};
+use super::cluster::view::{ClusterView, ChangeSource};
 use super::episodes::RecordedProblems;
 use super::episodes::schedule::Agenda;
 use crate::fsm::state::State;
@@ -67,10 +67,10 @@ impl Doctor<'_> {
             self.tracker.reload(problem, recorded.known_through, state);
         }
         let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, ChangeSource::Entry);
         let due = self.episodes.adopt(recorded, &cluster);
         if !due.is_empty() {
-            self.examine(Agenda { due, postponed: Vec::new() }, state, Occasion::Entry);
+            self.examine(Agenda { due, postponed: Vec::new() }, state, ChangeSource::Entry);
         }
     }
 }

@@ -70,7 +70,7 @@ pub use causes::cause::{CauseBasis, ProblemCause};
 pub use cluster::errors::ExternalSystem;
 use cluster::targets::{self, CheckTarget};
 use cluster::tracker::Tracker;
-use cluster::view::{ClusterView, Occasion};
+use cluster::view::{ClusterView, ChangeSource};
 pub(crate) use episodes::DescriptionSource;
 pub(crate) use episodes::RecordedProblems;
 pub(crate) use episodes::revisions::ProblemRevision;
@@ -204,7 +204,7 @@ impl<'b> Doctor<'b> {
     /// It changes nothing, so what the doctor says of an entry never depends on when that was read.
     pub(crate) fn problems_after(&self, quiet: Duration, state: &State, source: DescriptionSource) -> Vec<Problem> {
         let now = self.now.after(quiet);
-        let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, Occasion::Entry);
+        let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, ChangeSource::Entry);
         self.episodes.problems(&cluster, &self.schedule.outstanding(now), source)
     }
 
@@ -261,7 +261,7 @@ impl<'b> Doctor<'b> {
     pub(crate) fn summary(&mut self, subject: Subject, state: &State) -> Option<StatusSummary> {
         let status = self.take_statuses().pop().map(|change| change.status);
         let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, ChangeSource::Entry);
         if self.gap_of(&subject, state) == CheckGap::OwnSymptoms {
             return None;
         }
@@ -270,7 +270,7 @@ impl<'b> Doctor<'b> {
 
     fn is_taken_down(&self, job: &JobKey, state: &State) -> bool {
         let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, ChangeSource::Entry);
         cluster.state.known(|| status::derive::of_job(job, &cluster).is_taken_down()) == Some(true)
     }
 
@@ -283,7 +283,7 @@ impl<'b> Doctor<'b> {
         }
         let row = state.job(key)?;
         let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, ChangeSource::Entry);
         let job = cluster::job::CheckedJob::new(&cluster, row);
         Some(DeployMoment::of(&job, &self.problems(state), self.now.time?))
     }
@@ -305,13 +305,13 @@ impl<'b> Doctor<'b> {
         self.now = Mark { index, time: time.map(|at| at.time).or(self.now.time), or_earlier: false };
     }
 
-    fn examine(&mut self, Agenda { due, postponed }: Agenda, state: &State, occasion: Occasion) {
+    fn examine(&mut self, Agenda { due, postponed }: Agenda, state: &State, change_source: ChangeSource) {
         for target in &due {
             if let CheckTarget::Job(key) = target {
                 self.tracker.health.settle(key, state);
             }
         }
-        let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, occasion);
+        let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, change_source);
         let mut examine = |episodes: &mut Episodes, target: &CheckTarget| {
             episodes.examine(target, &cluster);
             if let Some(time) = cluster.recheck.take() {
@@ -344,7 +344,7 @@ impl<'b> Doctor<'b> {
                 }
             }
         }
-        self.episodes.revise(&ClusterView { occasion: Occasion::Entry, ..cluster }, &due);
+        self.episodes.revise(&ClusterView { change_source: ChangeSource::Entry, ..cluster }, &due);
     }
 
     fn load(&mut self, state: &State, index: Index) {
@@ -365,14 +365,14 @@ impl<'b> Doctor<'b> {
         }
     }
 
-    fn examine_all(&mut self, state: &State, occasion: Occasion) {
+    fn examine_all(&mut self, state: &State, change_source: ChangeSource) {
         let mut due = targets::all(state, &self.tracker);
         due.extend(self.episodes.targets());
         if let Some(statuses) = &self.statuses {
             due.extend(statuses.removed_targets(state, &self.tracker.health));
         }
         self.schedule.all_examined();
-        self.examine(Agenda { due, postponed: Vec::new() }, state, occasion);
+        self.examine(Agenda { due, postponed: Vec::new() }, state, change_source);
     }
 }
 
@@ -421,14 +421,14 @@ impl Subscriber for Doctor<'_> {
         self.reader.base(state, index, term);
         if !std::mem::replace(&mut self.has_base, true) {
             self.load(state, index);
-            self.examine_all(state, Occasion::Snapshot);
+            self.examine_all(state, ChangeSource::Snapshot);
         }
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         self.reader.rebase(rebased);
         self.load(rebased.state, rebased.index);
-        self.examine_all(rebased.state, Occasion::Snapshot);
+        self.examine_all(rebased.state, ChangeSource::Snapshot);
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
@@ -438,11 +438,11 @@ impl Subscriber for Doctor<'_> {
         self.tracker.restored = Some(self.now);
         if restored.before.jobs().next().is_none() {
             // A cluster without jobs is being rebuilt. Whatever is wrong in its backup was wrong before.
-            self.examine_all(restored.state, Occasion::Snapshot);
+            self.examine_all(restored.state, ChangeSource::Snapshot);
         } else {
             restore.at = self.now;
             self.tracker.health.restore = Some(restore);
-            self.examine_all(restored.state, Occasion::Restore);
+            self.examine_all(restored.state, ChangeSource::Restore);
         }
         let brought_back = restored.state.nodes().filter(|node| restored.before.node(&node.id).is_none());
         self.tracker.restored_nodes = brought_back.map(|node| node.id.clone()).collect();
@@ -474,12 +474,12 @@ impl Subscriber for Doctor<'_> {
         if self.statuses.is_some() {
             agenda.also_count(targets::parents_of_changed_runs(&entry));
         }
-        let occasion = match entry.message {
-            Some(Ok(Message::EvalDelete(delete))) if !delete.user_initiated => Occasion::Collection,
-            Some(Ok(Message::DeploymentDelete(_) | Message::NodeBatchDeregister(_))) => Occasion::Collection,
-            Some(Ok(Message::JobBatchDeregister(_))) => Occasion::Collection,
-            _ => Occasion::Entry,
+        let change_source = match entry.message {
+            Some(Ok(Message::EvalDelete(delete))) if !delete.user_initiated => ChangeSource::Collection,
+            Some(Ok(Message::DeploymentDelete(_) | Message::NodeBatchDeregister(_))) => ChangeSource::Collection,
+            Some(Ok(Message::JobBatchDeregister(_))) => ChangeSource::Collection,
+            _ => ChangeSource::Entry,
         };
-        self.examine(agenda, entry.state, occasion);
+        self.examine(agenda, entry.state, change_source);
     }
 }

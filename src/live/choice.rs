@@ -15,7 +15,7 @@ use super::failure::LiveError;
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, ListedAlloc, ListedJob, OfJob};
 use crate::cluster::health::thresholds::RECENT_CHANGE;
-use crate::cluster::model::dependencies::{Facility, FacilityNeed};
+use crate::cluster::model::dependencies::{JobDependency, DependencyNeed};
 use crate::cluster::model::resources::Resource;
 use crate::cluster::model::statuses::DesiredStatus;
 use crate::types::JobKey;
@@ -146,11 +146,11 @@ impl JobChoice<'_> {
         &(&self.jobs_with(ListedAlloc::is_running) - &with_issues) - &self.lists.jobs_without_room()
     }
 
-    fn likely_providers(&self, needs: &[&FacilityNeed]) -> Jobs {
+    fn likely_providers(&self, needs: &[&DependencyNeed]) -> Jobs {
         let working = self.working();
         let is_possible = |job: &ListedJob| needs.iter().any(|need| can_provide(job, need));
         let is_namesake = |job: &ListedJob| {
-            needs.iter().any(|need| matches!(&need.facility, Facility::ConsulService { name, .. } if *name == job.id))
+            needs.iter().any(|need| matches!(&need.dependency, JobDependency::ConsulService { name, .. } if *name == job.id))
         };
         let failing = self.jobs_where(|job| is_possible(job) && (!working.contains(&job.key()) || is_namesake(job)));
         let updated = self.last_updated(|job| {
@@ -162,10 +162,10 @@ impl JobChoice<'_> {
 
     /// Returns true if no further provider could change whether the service is down. The registrations of a Nomad
     /// service name every provider that works, whereas one in Consul is known to be down only if all jobs were read.
-    fn is_settled(&self, need: &FacilityNeed, known: &ReadDependencies) -> bool {
+    fn is_settled(&self, need: &DependencyNeed, known: &ReadDependencies) -> bool {
         let providers = known.providers_of(need);
-        match need.facility {
-            Facility::NomadService { .. } => !providers.is_empty(),
+        match need.dependency {
+            JobDependency::NomadService { .. } => !providers.is_empty(),
             _ if self.plan.scope.search == ProviderSearch::Exhaustive => false,
             _ => {
                 let working = self.working();
@@ -178,9 +178,9 @@ impl JobChoice<'_> {
     }
 }
 
-fn can_provide(job: &ListedJob, need: &FacilityNeed) -> bool {
+fn can_provide(job: &ListedJob, need: &DependencyNeed) -> bool {
     let is_elsewhere =
-        matches!(&need.facility, Facility::NomadService { namespace, .. } if *namespace != job.namespace);
+        matches!(&need.dependency, JobDependency::NomadService { namespace, .. } if *namespace != job.namespace);
     job.kind.is_long_running() && !is_elsewhere
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use crate::cluster::health::Mark;
 use crate::cluster::health::graph::{DependencyGraph, Provider};
 use crate::cluster::model::JobModel;
-use crate::cluster::model::dependencies::{Facility, FacilityNeed, services_needed};
+use crate::cluster::model::dependencies::{JobDependency, DependencyNeed, services_needed};
 use crate::types::JobKey;
 
 /// Where the providers of a job's services can be.
@@ -31,7 +31,7 @@ pub(super) enum ProviderSearch {
 #[derive(Default)]
 pub(super) struct ReadDependencies {
     graph: DependencyGraph,
-    needs: HashMap<JobKey, Vec<FacilityNeed>>,
+    needs: HashMap<JobKey, Vec<DependencyNeed>>,
     pub static_ports: BTreeSet<i64>,
     pub mounts_volumes: bool,
 }
@@ -52,16 +52,16 @@ impl ReadDependencies {
         needs.dedup();
     }
 
-    pub fn providers_of(&self, need: &FacilityNeed) -> Vec<&Provider> {
+    pub fn providers_of(&self, need: &DependencyNeed) -> Vec<&Provider> {
         self.graph.providers(need)
     }
 
-    pub fn offered_by(&self, job: &JobKey) -> impl Iterator<Item = &Facility> + use<'_> {
+    pub fn offered_by(&self, job: &JobKey) -> impl Iterator<Item = &JobDependency> + use<'_> {
         self.graph.offered_by(job)
     }
 
     /// Returns what the job needs, and what its providers need in turn.
-    pub fn needs_behind(&self, job: &JobKey) -> Vec<&FacilityNeed> {
+    pub fn needs_behind(&self, job: &JobKey) -> Vec<&DependencyNeed> {
         self.upstream_of(job).iter().chain([job]).filter_map(|job| self.needs.get(job)).flatten().collect()
     }
 
@@ -75,8 +75,8 @@ impl ReadDependencies {
 
     /// Returns `None` if the job names no service.
     pub fn reach_of(&self, job: &JobKey) -> Option<ProviderReach> {
-        let reach = |need: &FacilityNeed| match need.facility {
-            Facility::NomadService { .. } => ProviderReach::OwnNamespace,
+        let reach = |need: &DependencyNeed| match need.dependency {
+            JobDependency::NomadService { .. } => ProviderReach::OwnNamespace,
             _ => ProviderReach::AllNamespaces,
         };
         self.needs_behind(job).into_iter().map(reach).max()

@@ -13,7 +13,7 @@ use super::jobs::JobSpecs;
 use super::lists::JobLists;
 use super::names::NamedJobs;
 use super::rights::{NamespaceRight, TokenRights};
-use crate::cluster::model::dependencies::FacilityNeed;
+use crate::cluster::model::dependencies::DependencyNeed;
 use crate::cluster::words::first_few;
 use crate::error::Error;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
@@ -123,7 +123,7 @@ impl ReadScope {
     }
 
     /// Returns the needs whose providers are to be found.
-    pub fn sought_needs<'k>(&self, known: &'k ReadDependencies) -> Vec<&'k FacilityNeed> {
+    pub fn sought_needs<'k>(&self, known: &'k ReadDependencies) -> Vec<&'k DependencyNeed> {
         match &self.job {
             Some(job) if self.search != ProviderSearch::Off => known.needs_behind(job),
             _ => Vec::new(),

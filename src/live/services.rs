@@ -10,7 +10,7 @@ use super::dependencies::ReadDependencies;
 use super::failure::{LiveError, unless};
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, OfJob};
-use crate::cluster::model::dependencies::Facility;
+use crate::cluster::model::dependencies::JobDependency;
 use crate::evidence::answers::AnsweredState;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::{RowKey, TableName};
@@ -97,8 +97,8 @@ impl ReadPlan<'_> {
         let providers = needs.iter().flat_map(|need| known.providers_of(need));
         let offered = providers.flat_map(|provider| known.offered_by(&provider.job));
         let mut wanted = BTreeSet::new();
-        for facility in needs.iter().map(|need| &need.facility).chain(offered) {
-            if let Facility::NomadService { namespace, name } = facility {
+        for dependency in needs.iter().map(|need| &need.dependency).chain(offered) {
+            if let JobDependency::NomadService { namespace, name } = dependency {
                 wanted.insert(RowKey::new(&**namespace, &**name));
             }
         }

@@ -142,7 +142,7 @@ impl NumberedIncident<'_> {
             }
             // The cause of another stage must not read as that of the main one.
             let unexplained = self.view.attributions.first().filter(|main| main.is_unexplained_stage());
-            let cause = self.view.telling_attributions().find(|one| !one.is_about_reaction());
+            let cause = self.view.informative_attributions().find(|one| !one.is_about_reaction());
             sentences.extend(unexplained.into_iter().chain(cause).map(|cause| cause.words(clock.today.time).sentence));
         } else if !self.view.is_open {
             sentences.extend(self.view.reason.iter().map(|reason| format!("Details: {reason}")));

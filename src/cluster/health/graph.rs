@@ -12,17 +12,17 @@ use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
 use super::Mark;
-use crate::cluster::model::dependencies::{Facility, FacilityNeed, JobOffer};
+use crate::cluster::model::dependencies::{JobDependency, DependencyNeed, JobOffer};
 use crate::types::JobKey;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct DependencyGraph {
     /// Each list is sorted by job.
     #[serde(with = "crate::cluster::acts::pairs")]
-    providers: HashMap<Facility, Vec<Provider>>,
+    providers: HashMap<JobDependency, Vec<Provider>>,
     /// What the current version of each job offers.
     #[serde(with = "crate::cluster::acts::pairs")]
-    offered: HashMap<JobKey, BTreeSet<Facility>>,
+    offered: HashMap<JobKey, BTreeSet<JobDependency>>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -36,24 +36,24 @@ pub struct Provider {
 impl DependencyGraph {
     /// Takes the offers of a job's new version. A job that was deleted has none.
     pub fn declare(&mut self, job: &JobKey, offers: &[JobOffer], now: Mark) {
-        for facility in self.offered.remove(job).unwrap_or_default() {
-            for provider in self.providers.get_mut(&facility).into_iter().flatten().filter(|one| one.job == *job) {
+        for dependency in self.offered.remove(job).unwrap_or_default() {
+            for provider in self.providers.get_mut(&dependency).into_iter().flatten().filter(|one| one.job == *job) {
                 provider.withdrawn.get_or_insert(now);
             }
         }
         for offer in offers {
-            let providers = self.providers.entry(offer.facility.clone()).or_default();
+            let providers = self.providers.entry(offer.dependency.clone()).or_default();
             providers.retain(|provider| provider.job != *job || provider.offer != *offer);
             let position = providers.partition_point(|provider| provider.job <= *job);
             providers.insert(position, Provider { job: job.clone(), offer: offer.clone(), withdrawn: None });
-            self.offered.entry(job.clone()).or_default().insert(offer.facility.clone());
+            self.offered.entry(job.clone()).or_default().insert(offer.dependency.clone());
         }
     }
 
     /// A version that cannot be read shows neither that it provides something, nor that it withdraws it.
     pub fn declare_unknown(&mut self, job: &JobKey) {
-        for facility in self.offered.remove(job).unwrap_or_default() {
-            if let Some(providers) = self.providers.get_mut(&facility) {
+        for dependency in self.offered.remove(job).unwrap_or_default() {
+            if let Some(providers) = self.providers.get_mut(&dependency) {
                 providers.retain(|provider| provider.job != *job);
             }
         }
@@ -71,17 +71,17 @@ impl DependencyGraph {
     }
 
     /// Returns true if the current version of any job offers the facility.
-    pub fn is_offered(&self, facility: &Facility) -> bool {
-        self.providers.get(facility).is_some_and(|all| all.iter().any(|provider| provider.withdrawn.is_none()))
+    pub fn is_offered(&self, dependency: &JobDependency) -> bool {
+        self.providers.get(dependency).is_some_and(|all| all.iter().any(|provider| provider.withdrawn.is_none()))
     }
 
-    pub fn offered_by(&self, job: &JobKey) -> impl Iterator<Item = &Facility> + use<'_> {
+    pub fn offered_by(&self, job: &JobKey) -> impl Iterator<Item = &JobDependency> + use<'_> {
         self.offered.get(job).into_iter().flatten()
     }
 
     /// Returns those that meet a need in any datacenter, and those that did until their jobs stopped offering it.
-    pub fn providers(&self, need: &FacilityNeed) -> Vec<&Provider> {
-        let all = self.providers.get(&need.facility).into_iter().flatten();
+    pub fn providers(&self, need: &DependencyNeed) -> Vec<&Provider> {
+        let all = self.providers.get(&need.dependency).into_iter().flatten();
         let mut providers: Vec<_> = all.filter(|provider| provider.offer.may_meet(need)).collect();
         let current: BTreeSet<_> = providers.iter().filter(|one| one.withdrawn.is_none()).map(|one| &one.job).collect();
         providers.retain(|provider| provider.withdrawn.is_none() || !current.contains(&provider.job));
@@ -89,7 +89,7 @@ impl DependencyGraph {
     }
 
     /// Returns the jobs that `job` depends on, directly or through others. It is among them if it is part of a cycle.
-    pub fn upstream_of(&self, job: &JobKey, needs_of: impl Fn(&JobKey) -> Vec<FacilityNeed>) -> BTreeSet<&JobKey> {
+    pub fn upstream_of(&self, job: &JobKey, needs_of: impl Fn(&JobKey) -> Vec<DependencyNeed>) -> BTreeSet<&JobKey> {
         let mut found = BTreeSet::new();
         let mut needs = needs_of(job);
         while let Some(need) = needs.pop() {

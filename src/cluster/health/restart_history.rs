@@ -44,7 +44,8 @@ pub struct UnrequestedRestarts {
     pub has_one_reason: bool,
     /// The length of the series without routine restarts by a template. A crash loop, which is a problem of its own,
     /// counts once, together with the restarts by a template that interrupt it.
-    occasions: usize,
+    #[serde(rename = "occasions")]
+counted_restarts: usize,
 }
 
 /// The sum of several series of restarts that overlap, in the tasks and allocations of one job.
@@ -117,8 +118,8 @@ impl RestartHistory {
                 has_one_reason: earlier
                     .as_ref()
                     .is_none_or(|old| old.has_one_reason && old.last.reason == trigger.reason),
-                occasions: earlier
-                    .map_or(1, |earlier| earlier.occasions + usize::from(trigger.counts_after(&earlier.last))),
+                counted_restarts: earlier
+                    .map_or(1, |earlier| earlier.counted_restarts + usize::from(trigger.counts_after(&earlier.last))),
                 last: trigger.clone(),
             });
         }
@@ -130,8 +131,8 @@ impl RestartHistory {
         self.unrequested.as_ref().filter(|unrequested| {
             let EventSeries { first, count, .. } = unrequested.series;
             // The unseen restarts are probably like the seen ones, so they count only if all of those do.
-            let has_lost_some = first.or_earlier && restarts > count as u64 && unrequested.occasions == count;
-            unrequested.occasions + usize::from(has_lost_some) >= FREQUENT
+            let has_lost_some = first.or_earlier && restarts > count as u64 && unrequested.counted_restarts == count;
+            unrequested.counted_restarts + usize::from(has_lost_some) >= FREQUENT
         })
     }
 }

@@ -12,7 +12,7 @@ use crate::cluster::acts::cache::Cache;
 use crate::cluster::acts::job_secrets::{JobSecrets, JobSecretsCache};
 use crate::cluster::acts::revealed_values::SecretValues;
 use crate::cluster::model::JobModel;
-use crate::cluster::model::dependencies::{FacilityNeed, JobOffer, services_needed};
+use crate::cluster::model::dependencies::{DependencyNeed, JobOffer, services_needed};
 use crate::cluster::model::memory::TaskMemory;
 use crate::cluster::model::needs::JobNeeds;
 use crate::cluster::model::resources::ResourceAmounts;
@@ -48,7 +48,7 @@ pub struct StoredValues<'b> {
     /// For each job, the groups whose reschedule policy is unlimited.
     unlimited_groups: Cache<Origin, Rc<[String]>>,
     offers: Cache<Origin, Rc<[JobOffer]>>,
-    named_services: Cache<Origin, Rc<[FacilityNeed]>>,
+    named_services: Cache<Origin, Rc<[DependencyNeed]>>,
     unknown_pool_settings: Cache<Origin, bool>,
     reschedules: Cache<Origin, Rc<[Reschedule]>>,
     has_failed: Cell<bool>,
@@ -173,7 +173,7 @@ impl<'b> StoredValues<'b> {
     }
 
     /// Returns the services that any task of a job names.
-    pub fn named_services(&self, job: Origin) -> Rc<[FacilityNeed]> {
+    pub fn named_services(&self, job: Origin) -> Rc<[DependencyNeed]> {
         let read = || self.job(job).map(|row| services_needed(JobModel::of(&row).tasks()));
         self.named_services.get(self.copies.first(job), || read().unwrap_or_default().into())
     }

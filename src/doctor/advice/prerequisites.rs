@@ -12,7 +12,7 @@ use crate::cluster::acts::job_changes::{JobChange, JobField};
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
-use crate::cluster::model::dependencies::{FacilityNeed, services_needed};
+use crate::cluster::model::dependencies::{DependencyNeed, services_needed};
 use crate::cluster::model::templates::{InputKind, TemplateModel};
 use crate::cluster::model::{JobModel, TaskModel};
 use crate::doctor::cluster::acts::ActChange;
@@ -88,7 +88,7 @@ fn systems_of(task: TaskModel<'_>) -> Vec<Dependency> {
 }
 
 /// Returns the jobs that can provide a service, unless the job that needs it is one of them.
-fn providers_of(need: &FacilityNeed, job: &CheckedJob<'_>) -> BTreeSet<DependencyId> {
+fn providers_of(need: &DependencyNeed, job: &CheckedJob<'_>) -> BTreeSet<DependencyId> {
     let mut providers = job.cluster.providers(need);
     let state = job.cluster.state.untraced();
     providers.retain(|one| one.withdrawn.is_none() && state.job(&one.job).is_some_and(|row| !row.stop));

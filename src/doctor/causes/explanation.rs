@@ -16,7 +16,7 @@ use crate::cluster::coverage::{TableSet, Traced};
 use crate::cluster::health::Mark;
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::view::ClusterView;
-use crate::doctor::types::inquiry::{Inquiry, JobInquiry};
+use crate::doctor::types::cause_query::{CauseQuery, JobCauseQuery};
 use crate::types::Index;
 
 const MAX_CANDIDATES: usize = 6;
@@ -48,9 +48,9 @@ impl CauseExplanation {
     }
 
     /// Looks for the cause of a symptom that began at `since`.
-    pub fn find<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Self {
-        let room = if let Inquiry::Job(job, JobInquiry::Placement) = inquiry { FreeRoom::of(job) } else { None };
-        CauseExplanation { room, ..CauseExplanation::search(cluster, || finders::candidates(inquiry, since, cluster)) }
+    pub fn find<'e>(cause_query: CauseQuery<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Self {
+        let room = if let CauseQuery::Job(job, JobCauseQuery::Placement) = cause_query { FreeRoom::of(job) } else { None };
+        CauseExplanation { room, ..CauseExplanation::search(cluster, || finders::candidates(cause_query, since, cluster)) }
     }
 
     /// Decides among the candidates that `propose` returns. None is proven if an unknown row could add a rival.
@@ -65,12 +65,12 @@ impl CauseExplanation {
     }
 
     /// Adds what the job has shown since the search. It returns `None` if that changes nothing.
-    pub fn with_hindsight(&self, inquiry: &Inquiry<'_>) -> Option<Self> {
-        match inquiry {
-            Inquiry::Job(job, JobInquiry::TaskFailure(failing)) if self.cause.is_some() => {
+    pub fn with_hindsight(&self, cause_query: &CauseQuery<'_>) -> Option<Self> {
+        match cause_query {
+            CauseQuery::Job(job, JobCauseQuery::TaskFailure(failing)) if self.cause.is_some() => {
                 self.revised(|candidates| hindsight::of_failure(job, *failing, candidates))
             }
-            Inquiry::Job(job, JobInquiry::Placement)
+            CauseQuery::Job(job, JobCauseQuery::Placement)
                 if self.cause().is_some_and(|cause| hindsight::is_undone(job, cause)) =>
             {
                 let undone = self.candidates().first()?.clone().with(CauseEvidence::Undone);
@@ -82,7 +82,7 @@ impl CauseExplanation {
                 });
                 Some(CauseExplanation { room: FreeRoom::of(job), ..revised })
             }
-            Inquiry::Job(job, JobInquiry::Placement) if self.room.as_ref()?.is_outdated(job) => {
+            CauseQuery::Job(job, JobCauseQuery::Placement) if self.room.as_ref()?.is_outdated(job) => {
                 Some(CauseExplanation { room: FreeRoom::of(job), ..self.clone() })
             }
             _ => None,

@@ -37,7 +37,7 @@ impl Check for AwaitingPromotion {
             let symptom = AwaitingPromotion { version: last.job_version, canaries: canaries.len() };
             Diagnosis::new(since.unwrap_or(job.cluster.by_now()), symptom)
                 .decided_by(canaries.iter().find_map(|alloc| job.setting_of(**alloc, NomadReaction::AwaitsPromotion)))
-                .about(job, JobInquiry::Promotion(last))
+                .about(job, JobCauseQuery::Promotion(last))
                 .in_allocs(canaries.iter().map(|alloc| alloc.row))
                 .in_deployment(last)
         })

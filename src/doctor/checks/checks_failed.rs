@@ -34,7 +34,7 @@ impl Check for ChecksFailed {
             Diagnosis::new(since.unwrap_or(job.cluster.by_now()), symptom)
                 .magnitude(allocs.len())
                 .decided_by(job.setting_of(first, NomadReaction::CallsUnhealthy))
-                .about(job, JobInquiry::Delay(first))
+                .about(job, JobCauseQuery::Delay(first))
                 .in_allocs(allocs.iter().map(|alloc| alloc.row))
                 .next_why(&first.row.id)
         })

@@ -3,9 +3,9 @@
 use super::*;
 use crate::cluster::acts::job_name;
 use crate::cluster::acts::storage::ClaimState;
-use crate::cluster::model::dependencies::Facility;
+use crate::cluster::model::dependencies::JobDependency;
 use crate::doctor::cluster::tracker::storage::{TrackedClaim, VolumeHolder};
-use crate::doctor::types::inquiry::Inquiry;
+use crate::doctor::types::cause_query::CauseQuery;
 use crate::fsm::csi::Volume;
 use crate::fsm::table::global;
 
@@ -38,7 +38,7 @@ impl AwaitedController {
             return None;
         }
         let plugin = volume.plugin_id.to_string();
-        let jobs = NameList::of(cluster.jobs_providing(Facility::Controller(plugin.clone())).into_iter().map(job_name));
+        let jobs = NameList::of(cluster.jobs_providing(JobDependency::Controller(plugin.clone())).into_iter().map(job_name));
         Some(AwaitedController { plugin, jobs, is_last_step })
     }
 
@@ -70,7 +70,7 @@ impl Check for ClaimStuck {
             let symptom =
                 ClaimStuck { holder: claim.holder(id, cluster), status, releases: claim.releases, controller };
             let mut diagnosis = Diagnosis::new(since, symptom).effect(SymptomEffect::Stuck).magnitude(claim.releases);
-            diagnosis.inquiry = Inquiry::Claim(key, id, claim);
+            diagnosis.cause_query = CauseQuery::Claim(key, id, claim);
             diagnosis.finding.evidence.allocations.extend(stuck.iter().map(|(id, _)| id.to_string()));
             diagnosis
                 .finding

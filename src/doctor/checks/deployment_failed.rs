@@ -109,7 +109,7 @@ fn collected<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             .with_counts()
             .with_error(failing.map(|failing| job.error_of(failing)))
             .with_client_error(failing.and_then(|failing| failing.error(job.cluster)))
-            .about(job, failing.map(JobInquiry::TaskFailure))
+            .about(job, failing.map(JobCauseQuery::TaskFailure))
             .in_allocs(alloc.map(|alloc| alloc.row))
     })
 }
@@ -213,7 +213,7 @@ pub fn diagnose<'e>(job: &'e CheckedJob<'e>, failed: &'e Deployment, symptom: im
     }
     diagnosis
         .decided_by(cluster.state.known(|| deciding_setting(job, failed, failing)).flatten())
-        .about(job, failing.map_or(JobInquiry::FailedDeployment(failed), JobInquiry::TaskFailure))
+        .about(job, failing.map_or(JobCauseQuery::FailedDeployment(failed), JobCauseQuery::TaskFailure))
 }
 
 /// Returns the setting by which Nomad failed the deployment, or rolled it back.

@@ -66,7 +66,7 @@ impl Check for DeploymentStalled {
                     SymptomEffect::Delay { since: stall.began, expected: stall.probation },
                 )
                 .magnitude(usize::from(!is_new))
-                .about(job, oldest.map_or(JobInquiry::Placement, JobInquiry::Delay))
+                .about(job, oldest.map_or(JobCauseQuery::Placement, JobCauseQuery::Delay))
                 .at(job.place(&allocs.iter().map(|alloc| &alloc.row.node_id).collect()))
                 .in_allocs(allocs.iter().map(|alloc| alloc.row))
                 .needing_scheduler(is_queued)

@@ -65,7 +65,7 @@ impl Check for DuplicateName {
                     job.cluster
                         .state
                         .deployment(&newer.row.deployment_id)
-                        .map(|deployment| JobInquiry::Rollout(deployment)),
+                        .map(|deployment| JobCauseQuery::Rollout(deployment)),
                 )
                 .in_allocs([older.row, newer.row])
                 .next_why(&newer.row.id)

@@ -43,7 +43,7 @@ impl Check for FrequentRestarts {
                 last: newest.last.clone(),
                 has_one_reason: reason.is_some(),
             };
-            let restarts = JobInquiry::TemplateRestarts { alloc, task: &task.name, last: newest.series.last };
+            let restarts = JobCauseQuery::TemplateRestarts { alloc, task: &task.name, last: newest.series.last };
             let is_by_template = newest.has_one_reason && newest.last.reason == RestartReason::Template;
             let has_failed =
                 newest.has_one_reason && matches!(newest.last.reason, RestartReason::Crash | RestartReason::Check);

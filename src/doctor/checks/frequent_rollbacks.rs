@@ -34,7 +34,7 @@ impl Check for FrequentRollbacks {
             Diagnosis::new(series.first, symptom)
                 .magnitude(series.count)
                 .last_seen(series.last)
-                .about(job, first.map(JobInquiry::Rollout))
+                .about(job, first.map(JobCauseQuery::Rollout))
         })
     }
 

@@ -24,7 +24,7 @@ impl Check for GroupReplaced {
             let entry = outage.since.index;
             let previous = job.history().current_at(entry).and_then(|renamed| renamed.number().checked_sub(1));
             Diagnosis::new(outage.since, symptom)
-                .about(job, previous.map(|version| JobInquiry::Replacement { version, entry }))
+                .about(job, previous.map(|version| JobCauseQuery::Replacement { version, entry }))
         })
     }
 

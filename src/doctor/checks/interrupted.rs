@@ -61,15 +61,15 @@ impl Check for Interrupted {
             };
             let evicted = lost.map(|last| evicted_with(job, last)).unwrap_or_default();
             let wait = starting.zip(symptom.wait.as_ref()).and_then(|(alloc, wait)| wait.setting(job, alloc));
-            let inquiry = lost.map(|alloc| match job.cluster.replacement_of(alloc.row) {
+            let cause_query = lost.map(|alloc| match job.cluster.replacement_of(alloc.row) {
                 Some(next) if symptom.loss == Some(LossKind::Update) && next.version() > alloc.version() => {
-                    JobInquiry::Replacement { version: alloc.version(), entry: outage.since.index }
+                    JobCauseQuery::Replacement { version: alloc.version(), entry: outage.since.index }
                 }
-                _ => JobInquiry::Displacement(evicted, outage.since.index),
+                _ => JobCauseQuery::Displacement(evicted, outage.since.index),
             });
             Diagnosis::new(outage.since, symptom)
                 .decided_by(wait.or_else(|| setting_of_loss(job, outage)))
-                .about(job, inquiry)
+                .about(job, cause_query)
                 .in_allocs(lost.into_iter().chain(starting).map(|alloc| alloc.row))
         })
     }

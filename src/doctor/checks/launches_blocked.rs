@@ -113,7 +113,7 @@ fn with_cause<'e>(
         Some(revived) => {
             diagnosis.set_by(move || Some(cluster.event(revived.restore, ChangedObject::Cluster, ActChange::Restored)))
         }
-        None => diagnosis.about(job, JobInquiry::BlockingRun(child)),
+        None => diagnosis.about(job, JobCauseQuery::BlockingRun(child)),
     }
 }
 

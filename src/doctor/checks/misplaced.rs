@@ -38,7 +38,7 @@ impl Check for Misplaced {
             });
             Diagnosis::new(since, Misplaced { count: misplaced.len(), unfit })
                 .magnitude(misplaced.len())
-                .about(job, JobInquiry::Misplacement(first))
+                .about(job, JobCauseQuery::Misplacement(first))
                 .in_allocs(misplaced.keys().filter_map(|id| Some(&**cluster.state.alloc(id)?)))
                 .next_why(id)
         })

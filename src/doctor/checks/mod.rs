@@ -71,7 +71,7 @@ use crate::doctor::cluster::tracker::tokens::TrackedToken;
 use crate::doctor::cluster::view::{CheckedNode, CheckedObject, ClusterView};
 use crate::doctor::settings::NomadReaction;
 use crate::doctor::types::effect::SymptomEffect;
-use crate::doctor::types::inquiry::JobInquiry;
+use crate::doctor::types::cause_query::JobCauseQuery;
 use crate::doctor::types::name_list::NameList;
 use crate::doctor::types::shared_error::SharedError;
 use crate::doctor::types::terms::ProblemObject;

@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::cluster::acts::{job_name, message};
-use crate::cluster::model::dependencies::Facility;
+use crate::cluster::model::dependencies::JobDependency;
 use crate::doctor::cluster::storage::{missing_part, parts_of};
-use crate::doctor::types::inquiry::Inquiry;
+use crate::doctor::types::cause_query::CauseQuery;
 use crate::entry::body::csi_details::InstanceReport;
 use crate::fsm::table::TableName;
 
@@ -62,7 +62,7 @@ impl Check for PluginUnhealthy {
             let volumes = cluster.state.as_far_as_known(|| volumes().count());
             let has_unseen_volumes = !cluster.state.has_all(TableName::CsiVolumes);
             let failure = match missing_part(plugin) {
-                Some(Facility::Controller(_)) => PluginFailure::NoController { volumes },
+                Some(JobDependency::Controller(_)) => PluginFailure::NoController { volumes },
                 Some(_) => PluginFailure::NoNode { volumes },
                 None => {
                     PluginFailure::OnNodes(NameList::of(unhealthy.iter().map(|(node, _)| cluster.former_name(node))))
@@ -90,7 +90,7 @@ impl Check for PluginUnhealthy {
             let mut diagnosis = Diagnosis::new(since, symptom)
                 .effect_if(blocks_volumes, SymptomEffect::Stuck)
                 .needing(ProblemObject::Job, needed);
-            diagnosis.inquiry = Inquiry::Plugin(plugin);
+            diagnosis.cause_query = CauseQuery::Plugin(plugin);
             diagnosis.finding.evidence.nodes.extend(unhealthy.iter().map(|(node, _)| node.to_string()));
             diagnosis.next_nomad("plugin status -verbose", "", &plugin.id)
         })

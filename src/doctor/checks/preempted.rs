@@ -31,7 +31,7 @@ impl Check for Preempted {
             Diagnosis::new(since, Preempted { count: evicted.len(), by })
                 .magnitude(evicted.len())
                 .effect_if(job.lacks_replacements(&evicted), SymptomEffect::Unplaced { since })
-                .about(job, JobInquiry::Displacement(vec![first], job.cluster.now.index))
+                .about(job, JobCauseQuery::Displacement(vec![first], job.cluster.now.index))
                 .in_allocs(evicted.iter().map(|alloc| alloc.row))
                 .next_why(&first.row.id)
         })

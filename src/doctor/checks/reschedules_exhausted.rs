@@ -30,7 +30,7 @@ impl Check for ReschedulesExhausted {
             .decided_by(job.setting_of(alloc, NomadReaction::DoesNotReplace))
             .with_error(failing.map(|failing| job.error_of(failing)))
             .with_client_error(failing.and_then(|failing| failing.error(job.cluster)))
-            .about(job, failing.map(JobInquiry::TaskFailure))
+            .about(job, failing.map(JobCauseQuery::TaskFailure))
             .in_allocs([alloc.row])
             .next_why(&alloc.row.id)
         })

@@ -62,7 +62,7 @@ impl Check for RunUnfinished {
 }
 
 /// Asks for the drain, preemption or node failure that ended a run, if the run was killed.
-pub fn kill_of<'e>(cluster: &'e ClusterView<'e>, end: &RunEnd) -> Option<JobInquiry<'e>> {
+pub fn kill_of<'e>(cluster: &'e ClusterView<'e>, end: &RunEnd) -> Option<JobCauseQuery<'e>> {
     let RunOutcome::Killed(_) = end.outcome else { return None };
-    Some(JobInquiry::Displacement(vec![cluster.alloc(&end.alloc)?], end.at.index))
+    Some(JobCauseQuery::Displacement(vec![cluster.alloc(&end.alloc)?], end.at.index))
 }

@@ -49,12 +49,12 @@ impl Check for RunsFailing {
                     .effect(effect(job, runs))
                     .in_child(&last.child)
                     .in_alloc_of(&last.end);
-            let inquiry = match last.end.outcome {
+            let cause_query = match last.end.outcome {
                 RunOutcome::Killed(_) if runs.count > 1 => None,
                 RunOutcome::Killed(_) => run_unfinished::kill_of(job.cluster, &last.end),
-                _ => Some(JobInquiry::FailedRuns(runs)),
+                _ => Some(JobCauseQuery::FailedRuns(runs)),
             };
-            diagnosis.about(job, inquiry)
+            diagnosis.about(job, cause_query)
         })
     }
 

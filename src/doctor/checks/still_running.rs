@@ -97,7 +97,7 @@ fn told_to_stop<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         };
         let diagnosis = match cluster.job_removal(&job.row.key).filter(|stop| stop.index <= since.index) {
             Some(stop) => Diagnosis::new(since, symptom).set_by(|| Some(stop)),
-            None => Diagnosis::new(since, symptom).about(job, JobInquiry::Displacement(vec![first], since.index)),
+            None => Diagnosis::new(since, symptom).about(job, JobCauseQuery::Displacement(vec![first], since.index)),
         };
         diagnosis
             .magnitude(allocs.len())

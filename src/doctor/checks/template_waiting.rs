@@ -73,7 +73,7 @@ impl Check for TemplateWaiting {
             let nodes = job.nodes_to_name(waits.iter().map(|(alloc, ..)| *alloc));
             Diagnosis::new(wait.since, TemplateWaiting { task: task.name.to_string(), missing, nodes })
                 .effect(SymptomEffect::Blocked { since: wait.since })
-                .about(job, JobInquiry::Delay(alloc))
+                .about(job, JobCauseQuery::Delay(alloc))
                 .with_client_error(Some(job.cluster.error(wait.message.unredacted())))
                 .with_error(error)
                 .at(job.place(&waits.iter().map(|(alloc, ..)| &alloc.row.node_id).collect()).map(Place::only_pool))

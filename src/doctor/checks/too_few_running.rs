@@ -193,7 +193,7 @@ fn not_started<'e>(
     let nodes = NameList::of(all.iter().map(|alloc| job.cluster.host_of(alloc.row)));
     Diagnosis::new(since, TooFewRunning::NotStarted { wait, nodes })
         .effect(SymptomEffect::delay(waiting_since(job, first)))
-        .about(job, JobInquiry::Delay(first))
+        .about(job, JobCauseQuery::Delay(first))
         .with_error(error)
         .decided_by(setting)
         .at(job.place(&all.iter().map(|alloc| &alloc.row.node_id).collect()))
@@ -257,7 +257,7 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
     diagnosis.finding.reason = objection.map(|(node, _)| node.row.id.to_string());
     diagnosis.finding.evidence.nodes.extend(absent.iter().map(ToString::to_string));
     diagnosis.finding.evidence.evaluations.extend(pending.map(|eval| eval.id.to_string()));
-    diagnosis.about(job, group.map(|group| JobInquiry::MissingAlloc { group, node }))
+    diagnosis.about(job, group.map(|group| JobCauseQuery::MissingAlloc { group, node }))
 }
 
 /// The nodes that have no allocation of a system job's group, the first to lack one first.

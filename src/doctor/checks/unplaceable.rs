@@ -132,7 +132,7 @@ fn refused<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             .diagnosis(since)
             .effect(effect)
             .decided_by(if matches!(effect, SymptomEffect::Stuck) { None } else { setting })
-            .about(job, JobInquiry::Placement)
+            .about(job, JobCauseQuery::Placement)
             .for_reason(format!("{reason} since {}", unplaced.since.index))
             .in_eval(&eval.id);
         if let Some(error) = &mut diagnosis.finding.clues.error {

@@ -7,7 +7,7 @@ use crate::cluster::health::counts::AllocPhase;
 use crate::cluster::health::graph::{Provider, ProviderOutage};
 use crate::cluster::health::nodes::TrackedNode;
 use crate::cluster::model::constraints::is_glob_match;
-use crate::cluster::model::dependencies::FacilityNeed;
+use crate::cluster::model::dependencies::DependencyNeed;
 use crate::types::JobKey;
 
 fn is_in_datacenter(node: &TrackedNode, datacenter: &str) -> bool {
@@ -15,7 +15,7 @@ fn is_in_datacenter(node: &TrackedNode, datacenter: &str) -> bool {
 }
 
 impl<'e> ClusterView<'e> {
-    pub fn providers(&self, need: &FacilityNeed) -> Vec<&'e Provider> {
+    pub fn providers(&self, need: &DependencyNeed) -> Vec<&'e Provider> {
         let mut providers = self.health.graph.providers(need);
         if let Some(datacenter) = &need.datacenter {
             providers.retain(|provider| self.serves_datacenter(provider, datacenter));
@@ -44,14 +44,14 @@ impl<'e> ClusterView<'e> {
     }
 
     /// Returns the last provider of a need to go down, if all were down at that moment.
-    pub fn outage_at(&'e self, need: &FacilityNeed, at: Mark) -> Option<ProviderOutage<'e>> {
+    pub fn outage_at(&'e self, need: &DependencyNeed, at: Mark) -> Option<ProviderOutage<'e>> {
         ProviderOutage::of_all(&self.providers(need), |provider| {
             self.down_since(provider, need, at).filter(|since| !since.is_after(at))
         })
     }
 
     /// Returns the start of the provider's last outage, unless that had ended before `at`.
-    fn down_since(&'e self, provider: &Provider, need: &FacilityNeed, at: Mark) -> Option<Mark> {
+    fn down_since(&'e self, provider: &Provider, need: &DependencyNeed, at: Mark) -> Option<Mark> {
         if provider.withdrawn.is_some() {
             return provider.withdrawn;
         }
@@ -70,7 +70,7 @@ impl<'e> ClusterView<'e> {
 
 impl<'e> CheckedJob<'e> {
     /// Returns when the last allocation that could meet the need stopped doing so steadily, or `None` if one still does.
-    fn out_of_service_since(&self, provider: &Provider, need: &FacilityNeed) -> Option<Mark> {
+    fn out_of_service_since(&self, provider: &Provider, need: &DependencyNeed) -> Option<Mark> {
         let mut last: Option<Mark> = None;
         for alloc in self.allocs().filter(|alloc| *alloc.row.task_group == provider.offer.group) {
             let node = self.cluster.health.nodes.get(&alloc.row.node_id);

@@ -8,7 +8,7 @@ use super::view::ClusterView;
 use crate::cluster::acts::storage::ClaimState;
 use crate::cluster::acts::tasks::TaskFailure;
 use crate::cluster::health::thresholds::{PLUGIN_START, WARN_AFTER};
-use crate::cluster::model::dependencies::Facility;
+use crate::cluster::model::dependencies::JobDependency;
 use crate::entry::body::csi_details::VolumeReleases;
 use crate::fsm::csi::{Plugin, Volume};
 use crate::fsm::id::Id;
@@ -28,15 +28,15 @@ pub struct StorageFault {
 }
 
 /// Returns the part without which no volume of the plugin can be used, if it has no healthy instance.
-pub fn missing_part(plugin: &Plugin) -> Option<Facility> {
+pub fn missing_part(plugin: &Plugin) -> Option<JobDependency> {
     if plugin.controller_required && plugin.controllers.healthy == 0 {
-        return Some(Facility::Controller(plugin.id.to_string()));
+        return Some(JobDependency::Controller(plugin.id.to_string()));
     }
-    (plugin.nodes.healthy == 0).then(|| Facility::NodePlugin(plugin.id.to_string()))
+    (plugin.nodes.healthy == 0).then(|| JobDependency::NodePlugin(plugin.id.to_string()))
 }
 
-pub fn parts_of(plugin: &str) -> [Facility; 2] {
-    [Facility::Controller(plugin.to_owned()), Facility::NodePlugin(plugin.to_owned())]
+pub fn parts_of(plugin: &str) -> [JobDependency; 2] {
+    [JobDependency::Controller(plugin.to_owned()), JobDependency::NodePlugin(plugin.to_owned())]
 }
 
 impl<'e> ClusterView<'e> {
@@ -49,7 +49,7 @@ impl<'e> ClusterView<'e> {
     }
 
     /// Returns the jobs whose current versions have this part of a plugin, even if they are stopped.
-    pub fn jobs_providing(&self, part: Facility) -> BTreeSet<&'e JobKey> {
+    pub fn jobs_providing(&self, part: JobDependency) -> BTreeSet<&'e JobKey> {
         self.providers(&part.into()).into_iter().filter(|one| one.withdrawn.is_none()).map(|one| &one.job).collect()
     }
 

@@ -25,7 +25,7 @@ use crate::types::{Index, JobKey};
 
 /// What changed the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Occasion {
+pub(crate) enum ChangeSource {
     Entry,
     /// Garbage collection, which removes symptoms and repairs nothing.
     Collection,
@@ -40,7 +40,7 @@ pub(crate) struct ClusterView<'e> {
     pub stored: &'e StoredValues<'e>,
     pub senders: &'e Senders<'e>,
     pub now: Mark,
-    pub occasion: Occasion,
+    pub change_source: ChangeSource,
     pub recheck: Cell<Option<Timestamp>>,
     /// The jobs that the search for a cause is passing through, each of which needs the next.
     pub chain: RefCell<Vec<JobKey>>,
@@ -72,7 +72,7 @@ impl<'e> ClusterView<'e> {
         stored: &'e StoredValues<'e>,
         senders: &'e Senders<'e>,
         now: Mark,
-        occasion: Occasion,
+        change_source: ChangeSource,
     ) -> Self {
         ClusterView {
             state: KnownState::new(state),
@@ -81,7 +81,7 @@ impl<'e> ClusterView<'e> {
             stored,
             senders,
             now,
-            occasion,
+            change_source,
             recheck: Cell::new(None),
             chain: RefCell::default(),
         }
@@ -114,15 +114,15 @@ impl<'e> ClusterView<'e> {
 
     /// When a problem that is new to the doctor began: now, or in a snapshot, by the last change of its row.
     pub fn onset(&self, changed: Index, nanos: i64) -> Mark {
-        match self.occasion {
-            Occasion::Snapshot => Mark::at(changed, nanos).at_the_latest(),
+        match self.change_source {
+            ChangeSource::Snapshot => Mark::at(changed, nanos).at_the_latest(),
             _ => self.now,
         }
     }
 
     /// The same where no row shows when.
     pub fn by_now(&self) -> Mark {
-        Mark { or_earlier: self.occasion == Occasion::Snapshot, ..self.now }
+        Mark { or_earlier: self.change_source == ChangeSource::Snapshot, ..self.now }
     }
 
     pub fn creation_of(&self, eval: &Eval) -> Mark {

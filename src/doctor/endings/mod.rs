@@ -16,7 +16,7 @@ use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
-use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::doctor::cluster::view::{ClusterView, ChangeSource};
 use crate::doctor::problems::ending::ProblemEnding;
 use crate::doctor::problems::problem::Problem;
 use decision::{EndingCandidate, EndingEvidence, EndingSituation, decide};
@@ -59,9 +59,9 @@ pub fn ending_of<'e>(
 ) -> Option<ProblemEnding> {
     let ended = EndedProblem { problem, until: problem.until?, cluster };
     let mut situation = EndingSituation::default();
-    match (cluster.occasion, target) {
-        (Occasion::Snapshot, _) => return None,
-        (Occasion::Restore, _) => {
+    match (cluster.change_source, target) {
+        (ChangeSource::Snapshot, _) => return None,
+        (ChangeSource::Restore, _) => {
             let restore = cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored);
             situation.candidates.push(EndingCandidate::new(restore, EndingEvidence::SetState));
             situation.candidates.retain(|restore| ended.covers(restore.act.at()));

@@ -292,8 +292,8 @@ impl Episode {
     pub fn open_problem(&self) -> Option<Problem> {
         let mut described: Vec<_> = self.stages.iter().enumerate().filter(|(_, stage)| stage.until.is_none()).collect();
         described.sort_by_key(|(_, stage)| (!stage.latest.is_fault, stage.check()));
-        let most_telling = self.stages.iter().enumerate().min_by_key(|(_, stage)| stage.rank())?;
-        let (position, lead) = described.first().copied().unwrap_or(most_telling);
+        let most_informative = self.stages.iter().enumerate().min_by_key(|(_, stage)| stage.rank())?;
+        let (position, lead) = described.first().copied().unwrap_or(most_informative);
         let described = if described.is_empty() {
             vec![position]
         } else {
@@ -302,7 +302,7 @@ impl Episode {
         let mut problem = self.problem(&lead.latest, described, self.working_count.clone());
         if lead.check().info().role == CheckRole::LastResort {
             // While the job only waits for its next attempt, the problem is still known by what went wrong.
-            let known = &most_telling.1.worst;
+            let known = &most_informative.1.worst;
             problem.check = known.check().name().to_owned();
             problem.links.clues.error.clone_from(&known.finding.clues.error);
             problem.links.clues.place.clone_from(&known.finding.clues.place);

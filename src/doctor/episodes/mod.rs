@@ -33,7 +33,7 @@ use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::tracker::Tracker;
 use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
-use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::doctor::cluster::view::{ClusterView, ChangeSource};
 use crate::doctor::endings::ending_of;
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::doctor::problems::problem::Problem;
@@ -148,12 +148,12 @@ impl Episodes {
     /// Time passes only with entries, so the entry that ends an outage or a run can be the first to show how long it was.
     fn look_back(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let CheckTarget::Job(job) = target else { return };
-        if cluster.occasion == Occasion::Entry && cluster.health.job(job).runs().launch_ended_at(cluster.now).is_some()
+        if cluster.change_source == ChangeSource::Entry && cluster.health.job(job).runs().launch_ended_at(cluster.now).is_some()
         {
             self.note_symptoms(target, cluster, true);
         }
         let mut ended = cluster.health.job(job).timeline.group_outages_ended_at(cluster.now).peekable();
-        if ended.peek().is_none() || cluster.occasion != Occasion::Entry {
+        if ended.peek().is_none() || cluster.change_source != ChangeSource::Entry {
             return;
         }
         let key = EpisodeKey { topic: ProblemTopic::Outage, object: job.clone() };
@@ -252,16 +252,16 @@ impl Episodes {
             return None;
         }
         let cluster = result.cluster;
-        let (mut description, inquiry) = result.describe();
+        let (mut description, cause_query) = result.describe();
         // An outage that has just ended goes on if the symptom began during it.
         let ended = self
             .recent
             .get(&key.object)
             .filter(|ended| key.topic == ProblemTopic::Outage && ended.covers(description.finding.since));
         match episode.or(ended.map(|ended| &ended.episode)) {
-            Some(episode) => episode.explain(&mut description, inquiry, cluster),
+            Some(episode) => episode.explain(&mut description, cause_query, cluster),
             None => {
-                description.explanation = Arc::new(CauseExplanation::find(inquiry, description.finding.since, cluster));
+                description.explanation = Arc::new(CauseExplanation::find(cause_query, description.finding.since, cluster));
             }
         }
         Some(description)
@@ -330,7 +330,7 @@ impl Episodes {
     /// `found` is empty if the target has the symptom, but another target describes it.
     fn note(&mut self, key: EpisodeKey, target: &CheckTarget, found: Vec<Description>, cluster: &ClusterView<'_>) {
         let is_outage = key.topic == ProblemTopic::Outage;
-        if is_outage && !self.open.contains_key(&key) && cluster.occasion != Occasion::Restore {
+        if is_outage && !self.open.contains_key(&key) && cluster.change_source != ChangeSource::Restore {
             self.resume(&key, &found, cluster);
         }
         if let Some(episode) = self.open.get_mut(&key) {
@@ -368,14 +368,14 @@ impl Episodes {
         else {
             return false;
         };
-        let collection = (cluster.occasion == Occasion::Collection).then_some(cluster.now);
+        let collection = (cluster.change_source == ChangeSource::Collection).then_some(cluster.now);
         if matches!(target, CheckTarget::Job(job) if *job == key.object && cluster.state.job(job).is_none()) {
             // Nobody can stop or purge a job that is gone, so only a new registration or time ends its problem.
             let collected = episode.job_collected.or(collection).filter(|at| key.has_counts() && at.time.is_some());
             return collected.is_some_and(|at| !cluster.has_passed(COLLECTED_JOB_MEMORY, at));
         }
         let collected = episode.collected.or(collection.map(|at| at.index));
-        let Some(collected) = collected.filter(|_| cluster.occasion != Occasion::Restore) else { return false };
+        let Some(collected) = collected.filter(|_| cluster.change_source != ChangeSource::Restore) else { return false };
         match target {
             CheckTarget::Node(id) => {
                 cluster.state.node(id).is_none()

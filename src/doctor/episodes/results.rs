@@ -17,7 +17,7 @@ use crate::doctor::cluster::view::{CheckedObject, ClusterView};
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::doctor::severity::{MeasuredHarm, severity};
 use crate::doctor::types::commands::NextCommand;
-use crate::doctor::types::inquiry::{Inquiry, JobInquiry};
+use crate::doctor::types::cause_query::{CauseQuery, JobCauseQuery};
 use crate::doctor::types::terms::{NeededObject, ProblemObject};
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::table::{Detail, RowKey, TableName, global};
@@ -197,10 +197,10 @@ impl<'e> CheckResult<'e> {
     }
 
     /// Returns the description without an explanation, and the inquiry from which a caller that needs one can get it.
-    pub fn describe(self) -> (Description, Inquiry<'e>) {
+    pub fn describe(self) -> (Description, CauseQuery<'e>) {
         let object = self.object();
         let object_kind = self.target.kind();
-        let Diagnosis { mut finding, effect, inquiry } = (self.diagnosis)();
+        let Diagnosis { mut finding, effect, cause_query } = (self.diagnosis)();
         let CheckFinding { since, reason, evidence, details, clues, .. } = &mut finding;
         let named = |noun: &str, prefix: &str| (format!("{noun} {}", job_name(&object)), format!("{prefix}:{object}"));
         let (subject, history_of) = match (self.target, object_kind) {
@@ -241,9 +241,9 @@ impl<'e> CheckResult<'e> {
             .and_then(ErrorKind::system);
         let is_outside_fault = details.error_kind.is_some_and(ErrorKind::is_outside_fault);
         // A parent keeps trying with each run.
-        details.given_up = match (self.job, &inquiry) {
+        details.given_up = match (self.job, &cause_query) {
             (Some(job), _) if !is_outside_fault || job.row.is_parent() => None,
-            (_, Inquiry::Job(job, JobInquiry::TaskFailure(failing))) => job.last_attempt_like(*failing),
+            (_, CauseQuery::Job(job, JobCauseQuery::TaskFailure(failing))) => job.last_attempt_like(*failing),
             (Some(_), _) => Some(*since),
             (None, _) => None,
         };
@@ -269,7 +269,7 @@ impl<'e> CheckResult<'e> {
             never_worked,
             explanation: Arc::default(),
         };
-        (description, inquiry)
+        (description, cause_query)
     }
 }
 

@@ -15,7 +15,7 @@ use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
-use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::doctor::cluster::view::{ClusterView, ChangeSource};
 
 /// Opens an episode for symptoms that no open one has.
 pub fn begin(
@@ -30,7 +30,7 @@ pub fn begin(
     if let Some(restore) = cluster.health.restore.as_ref().filter(|restore| first <= restore.at.index) {
         for description in &mut found {
             description.finding.since = restore.at.max_by_entry(description.finding.since);
-            if cluster.occasion == Occasion::Restore {
+            if cluster.change_source == ChangeSource::Restore {
                 let act = cluster.event(restore.at, ChangedObject::Cluster, ActChange::Restored);
                 description.explanation =
                     Arc::new(CauseExplanation::of(vec![Candidate::new(act, CauseEvidence::SetState)]));

@@ -31,8 +31,8 @@ impl SeenSymptoms {
 
         // A failure says more than a pending check, and the oldest allocation has had the most time to pass.
         let has_failed = self.unsound.as_ref().is_some_and(|last| last.checks == CheckFacts::Failing);
-        let telling = allocs.iter().filter(|alloc| !has_failed || alloc.checks != CheckFacts::Pending);
-        let unsound = telling.copied().filter(|alloc| alloc.unsound_check.is_some());
+        let informative = allocs.iter().filter(|alloc| !has_failed || alloc.checks != CheckFacts::Pending);
+        let unsound = informative.copied().filter(|alloc| alloc.unsound_check.is_some());
         if let Some(alloc) = unsound.min_by_key(|alloc| (alloc.checks == CheckFacts::Pending, alloc.placed, &alloc.id))
         {
             self.unsound = Some(alloc.clone());

@@ -231,7 +231,7 @@ impl Problem {
     }
 
     /// Returns the stages without the vague ones, such as the first failure of a crash loop, unless those lead.
-    pub(crate) fn telling_stages(&self) -> impl Iterator<Item = &ProblemStage> {
+    pub(crate) fn informative_stages(&self) -> impl Iterator<Item = &ProblemStage> {
         self.stages.iter().filter(|stage| {
             stage.check == self.check || CheckId::named(&stage.check).is_none_or(|check| !check.info().is_vague)
         })

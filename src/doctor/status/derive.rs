@@ -19,7 +19,7 @@ use crate::doctor::checks::support::schedule::WrittenSchedule;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
 use crate::doctor::cluster::versions::VersionHistory;
-use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::doctor::cluster::view::{ClusterView, ChangeSource};
 use crate::doctor::settings::NomadReaction;
 use crate::doctor::types::commands::NomadCommand;
 use crate::doctor::types::name_list::NameList;
@@ -55,12 +55,12 @@ fn of_removed_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStatus {
     let target = ActTarget::Job(key.clone());
     let last = cluster.health.acts.on(&target).last();
     match cluster.health.acts.deletion(&target) {
-        _ if cluster.occasion == Occasion::Restore => HealthStatus::idle(IdleReason::Gone, None),
+        _ if cluster.change_source == ChangeSource::Restore => HealthStatus::idle(IdleReason::Gone, None),
         Some(purge) => HealthStatus::idle(IdleReason::Purged, Some(idle_act(purge))),
         None if last.is_some_and(|act| matches!(act.reason, Some(ActReason::JobStopped))) => {
             HealthStatus::idle(IdleReason::Stopped, last.map(idle_act))
         }
-        None if cluster.occasion == Occasion::Snapshot => HealthStatus::idle(IdleReason::Gone, None),
+        None if cluster.change_source == ChangeSource::Snapshot => HealthStatus::idle(IdleReason::Gone, None),
         None => HealthStatus::idle(IdleReason::Collected, Some(IdleAct { at: cluster.now, by: None })),
     }
 }
@@ -343,9 +343,9 @@ fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
 pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStatus {
     let Some(node) = cluster.node(id) else {
         let removal = cluster.health.acts.deletion(&ActTarget::Node(id.clone())).map(idle_act);
-        let is_seen = !matches!(cluster.occasion, Occasion::Snapshot | Occasion::Restore);
+        let is_seen = !matches!(cluster.change_source, ChangeSource::Snapshot | ChangeSource::Restore);
         let act = removal.or(is_seen.then_some(IdleAct { at: cluster.now, by: None }));
-        return HealthStatus::idle(IdleReason::Gone, act.filter(|_| cluster.occasion != Occasion::Restore));
+        return HealthStatus::idle(IdleReason::Gone, act.filter(|_| cluster.change_source != ChangeSource::Restore));
     };
     match node.row.status() {
         NodeStatus::Ready => {

@@ -24,7 +24,7 @@ use crate::cluster::health::{HealthRecord, Mark};
 use crate::doctor::checks::deployment_reverted::DeploymentReverted;
 use crate::doctor::checks::support::schedule::WrittenSchedule;
 use crate::doctor::cluster::targets::CheckTarget;
-use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::doctor::cluster::view::{ClusterView, ChangeSource};
 use crate::doctor::settings::DecidingSetting;
 use crate::doctor::types::commands::NomadCommand;
 use crate::doctor::types::name_list::NameList;
@@ -383,7 +383,7 @@ impl StatusLog {
 
     /// At a snapshot, this also repeats a standing that has not changed, because a ledger may lack the time before it.
     pub fn note(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
-        let is_snapshot = matches!(cluster.occasion, Occasion::Snapshot | Occasion::Restore);
+        let is_snapshot = matches!(cluster.change_source, ChangeSource::Snapshot | ChangeSource::Restore);
         let (object, status, timeline) = match target {
             _ if self.only.as_ref().is_some_and(|only| only != target) => return,
             CheckTarget::Job(key) => {

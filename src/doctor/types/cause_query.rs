@@ -13,7 +13,7 @@ use crate::fsm::row::{Alloc, Deployment, Job};
 use crate::fsm::table::RowKey;
 use crate::types::Index;
 
-pub enum Inquiry<'e> {
+pub enum CauseQuery<'e> {
     /// No act can explain the symptom.
     Nothing,
     /// The symptom is the state that an act has set, such as a pause. The function looks that act up.
@@ -21,10 +21,10 @@ pub enum Inquiry<'e> {
     /// The allocation with this ID has ended, and still claims the volume.
     Claim(&'e RowKey, &'e Id, &'e TrackedClaim),
     Plugin(&'e Plugin),
-    Job(&'e CheckedJob<'e>, JobInquiry<'e>),
+    Job(&'e CheckedJob<'e>, JobCauseQuery<'e>),
 }
 
-pub enum JobInquiry<'e> {
+pub enum JobCauseQuery<'e> {
     TaskFailure(FailingTask<'e>),
     FailedRuns(&'e FailedRuns),
     /// The allocation does not start or does not become healthy, although none of its tasks fails.

@@ -3,7 +3,7 @@
 pub mod commands;
 pub mod effect;
 pub mod excerpt;
-pub mod inquiry;
+pub mod cause_query;
 pub mod name_list;
 pub mod places;
 pub mod shared_error;

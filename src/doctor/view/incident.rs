@@ -465,7 +465,7 @@ impl<'p> IncidentView<'p> {
     }
 
     /// The attributions that add something to the headline.
-    pub(crate) fn telling_attributions(&self) -> impl Iterator<Item = &CauseAttribution<'p>> {
+    pub(crate) fn informative_attributions(&self) -> impl Iterator<Item = &CauseAttribution<'p>> {
         self.attributions.iter().filter(|one| !one.names_nothing())
     }
 }

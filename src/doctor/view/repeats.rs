@@ -63,31 +63,31 @@ impl RepeatSummary {
 
 /// What two problems must share to be repeats of each other. Their times, counts and versions may differ.
 #[derive(PartialEq, Eq, Hash)]
-struct ProblemLikeness<'p> {
+struct RepeatKey<'p> {
     key: ProblemKey,
     check: &'p str,
     is_outage: bool,
     is_error: bool,
     length_class: i64,
     error: Option<String>,
-    cause: Option<CauseLikeness<'p>>,
+    cause: Option<CauseKey<'p>>,
 }
 
 #[derive(PartialEq, Eq, Hash)]
-struct CauseLikeness<'p> {
+struct CauseKey<'p> {
     is_proven: bool,
     sender: Option<&'p str>,
     act: Option<(&'p ChangedObject, Discriminant<ActChange>)>,
 }
 
-impl<'p> ProblemLikeness<'p> {
+impl<'p> RepeatKey<'p> {
     fn of(problem: &'p Problem) -> Self {
-        let cause = problem.cause.as_ref().map(|cause| CauseLikeness {
+        let cause = problem.cause.as_ref().map(|cause| CauseKey {
             is_proven: cause.is_proven(),
             sender: cause.accessor.as_deref().or(cause.by.as_deref()),
             act: cause.act.as_deref().map(|act| (&act.object, discriminant(&act.change))),
         });
-        ProblemLikeness {
+        RepeatKey {
             key: problem.key(),
             check: &problem.check,
             is_outage: problem.outage,
@@ -128,10 +128,10 @@ fn grouped<T, K: Eq + Hash>(items: impl Iterator<Item = T>, mut key_of: impl FnM
 impl<'p> IncidentView<'p> {
     /// Keeps only the first of the ended incidents that have the same problems, and of the same problems in each.
     pub fn fold_repeats(views: Vec<Self>) -> Vec<Self> {
-        let mut numbers: HashMap<ProblemLikeness<'p>, usize> = HashMap::default();
+        let mut numbers: HashMap<RepeatKey<'p>, usize> = HashMap::default();
         let mut number_of = |problem: &'p Problem| {
             let next = numbers.len();
-            *numbers.entry(ProblemLikeness::of(problem)).or_insert(next)
+            *numbers.entry(RepeatKey::of(problem)).or_insert(next)
         };
         let numbered = views.into_iter().enumerate();
         let mut kept = Vec::new();
@@ -152,7 +152,7 @@ impl<'p> IncidentView<'p> {
 
     fn fold_problems(&mut self) {
         let mut hidden: BTreeSet<&str> = BTreeSet::new();
-        for alike in grouped(self.problems(), |problem| ProblemLikeness::of(problem)) {
+        for alike in grouped(self.problems(), |problem| RepeatKey::of(problem)) {
             let periods: Vec<_> = alike.iter().map(|problem| ViewPeriod::of(problem, self.clock)).collect();
             if let Some(repeats) = RepeatSummary::of(&periods)
                 && let Some((&shown, rest)) = alike.split_first()

@@ -19,7 +19,7 @@ pub fn judge(mut tally: ComparisonTally<'_>) -> Comparison {
     let parts = clusters(&tally);
     // Servers of two clusters hold telling entries at the same index: all of them differ.
     let mut across = tally.pairs.iter().filter(|pair| parts.get(pair.servers.0) != parts.get(pair.servers.1));
-    let foreign = across.any(|pair| pair.telling > 0 || pair.separation.is_some());
+    let foreign = across.any(|pair| pair.distinctive > 0 || pair.separation.is_some());
     let separated = tally.pairs.iter().filter_map(|pair| Some((pair.servers, pair.separation.as_ref()?)));
     let separation = separation::difference(&tally.servers, &separated.collect::<Vec<_>>());
     let (committed, proof) = if foreign { Default::default() } else { committed(&tally) };
@@ -113,7 +113,7 @@ fn clusters(tally: &ComparisonTally<'_>) -> Vec<usize> {
         let y = ids(b);
         // Any two clusters of a version may begin with the same few commands, so where the servers are known
         // and others, the logs must be the same for the most part.
-        let enough = if x.is_empty() || y.is_empty() { 1 } else { pair.telling.div_ceil(2).max(1) };
+        let enough = if x.is_empty() || y.is_empty() { 1 } else { pair.distinctive.div_ceil(2).max(1) };
         let is_one_cluster = match &pair.separation {
             Some(separation) if separation.lasts() => false,
             Some(separation) if separation.has_ended() => true,

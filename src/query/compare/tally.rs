@@ -15,8 +15,8 @@ const MOST_LISTED: usize = 1000;
 pub struct Pair {
     pub servers: (usize, usize),
     /// Commands and configurations above entry 1 that both hold, by index.
-    pub telling: u64,
-    /// How many of the entries counted in `telling` are equal on both servers.
+    pub distinctive: u64,
+    /// How many of the entries counted in `distinctive` are equal on both servers.
     pub equal: u64,
     /// Set if the servers were not always of one cluster.
     pub separation: Option<Separation>,
@@ -61,7 +61,7 @@ impl<'g> ComparisonTally<'g> {
         let side = |n: usize| servers.get(n).zip(prints.get(n));
         let pair = |(a, b): (usize, usize)| {
             let separation = side(a).zip(side(b)).and_then(|(a, b)| Separation::between(a, b));
-            Pair { servers: (a, b), telling: 0, equal: 0, separation, parted: None }
+            Pair { servers: (a, b), distinctive: 0, equal: 0, separation, parted: None }
         };
         let leader = servers.iter().max_by_key(|server| server.position);
         let configuration = leader.and_then(|server| server.configuration.clone());
@@ -129,11 +129,11 @@ impl<'g> ComparisonTally<'g> {
             let (a, b) = pair.servers;
             let (Some(Some(left)), Some(Some(right))) = (row.get(a), row.get(b)) else { continue };
             // A new leader's empty entry says nothing about whose it is, and neither does the bootstrap.
-            let telling = |c: &Content| c.bytes > 0 && matches!(c.kind, LogType::Command | LogType::Configuration);
+            let distinctive = |c: &Content| c.bytes > 0 && matches!(c.kind, LogType::Command | LogType::Configuration);
             if let (Some(x), Some(y)) = (&left.content, &right.content)
-                && (index > Index(1) && telling(x) && telling(y))
+                && (index > Index(1) && distinctive(x) && distinctive(y))
             {
-                pair.telling += 1;
+                pair.distinctive += 1;
                 pair.equal += u64::from(left.term == right.term && x.is_same(y));
             }
             match pair.parted {

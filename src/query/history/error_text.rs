@@ -22,12 +22,12 @@ pub(crate) struct ErrorText {
 /// A greater one is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ErrorFit {
-    likeness: Likeness,
+    similarity: Similarity,
     is_same_operation: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Likeness {
+enum Similarity {
     /// About the same object, and partly in the same words.
     Similar,
     /// The text begins or ends inside a word of the error.
@@ -70,11 +70,11 @@ impl ErrorText {
         let subject = if target.object.is_empty() { &target.job } else { &target.object };
         let operation = operation_words(message_type);
         let is_same_operation = !operation.is_empty() && operation.iter().all(|word| self.operation.contains(word));
-        Some(ErrorFit { likeness: self.likeness(error, subject, is_same_operation)?, is_same_operation })
+        Some(ErrorFit { similarity: self.similarity(error, subject, is_same_operation)?, is_same_operation })
     }
 
     /// `subject` is the name of the object that the request is about, or empty.
-    fn likeness(&self, error: &str, subject: &str, is_same_operation: bool) -> Option<Likeness> {
+    fn similarity(&self, error: &str, subject: &str, is_same_operation: bool) -> Option<Similarity> {
         // raftscope can add an ID in brackets, and a program can wrap the server's error in its own words.
         let servers = ErrorWords::of(error.rsplit_once(" (").map_or(error, |(servers, _)| servers));
         let line = format!("request refused: {error}");
@@ -82,11 +82,11 @@ impl ErrorText {
         let operation = is_same_operation.then_some(&*self.operation);
         if ErrorWords::of(&line).quotes(&self.words) || self.words.quotes(&servers) || own.rewords(&self.words, subject)
         {
-            Some(Likeness::Same)
+            Some(Similarity::Same)
         } else if !self.is_whole && !self.plain.is_empty() && plain_words(&line).contains(&self.plain) {
-            Some(Likeness::CutOff)
+            Some(Similarity::CutOff)
         } else {
-            own.resembles(&self.words, subject, operation).then_some(Likeness::Similar)
+            own.resembles(&self.words, subject, operation).then_some(Similarity::Similar)
         }
     }
 }
@@ -109,8 +109,8 @@ mod tests {
 
     const IN_USE: &str = "volume default/orders-data is in use";
 
-    fn likeness(pasted: &str, error: &str) -> Option<Likeness> {
-        ErrorText::new(pasted).likeness(error, "orders-data", pasted.contains("nomad.fsm"))
+    fn similarity(pasted: &str, error: &str) -> Option<Similarity> {
+        ErrorText::new(pasted).similarity(error, "orders-data", pasted.contains("nomad.fsm"))
     }
 
     #[test]
@@ -122,9 +122,9 @@ mod tests {
             r#"{"@level":"error","@message":"CSIVolumeDeregister failed","error":"volume in use: orders-data"}"#,
             "Error deregistering volume: Unexpected response code: 500 (rpc error: volume in use: orders-data)",
         ] {
-            assert_eq!(likeness(pasted, IN_USE), Some(Likeness::Same), "{pasted}");
+            assert_eq!(similarity(pasted, IN_USE), Some(Similarity::Same), "{pasted}");
         }
-        assert_eq!(likeness("alloc not found", "allocation 0a1b2c3d does not exist"), Some(Likeness::Same));
+        assert_eq!(similarity("alloc not found", "allocation 0a1b2c3d does not exist"), Some(Similarity::Same));
     }
 
     #[test]
@@ -140,17 +140,17 @@ mod tests {
             "the, of",
             "",
         ] {
-            assert_eq!(likeness(pasted, IN_USE), None, "{pasted}");
+            assert_eq!(similarity(pasted, IN_USE), None, "{pasted}");
         }
-        assert_eq!(likeness("job not found", r#"job "web" version 9 not found"#), None);
+        assert_eq!(similarity("job not found", r#"job "web" version 9 not found"#), None);
         let longer_name = ErrorText::new("volume not found: orders-data");
-        assert_eq!(longer_name.likeness("volume not found: orders", "orders", false), None);
+        assert_eq!(longer_name.similarity("volume not found: orders", "orders", false), None);
     }
 
     #[test]
     fn other_words_about_the_same_object_are_similar() {
         let error = "volume default/orders-data is another one: its identity cannot be changed";
-        assert_eq!(likeness("volume identity cannot be updated: orders-data", error), Some(Likeness::Similar));
-        assert_eq!(likeness("volume identity cannot be updated: wiki", error), None);
+        assert_eq!(similarity("volume identity cannot be updated: orders-data", error), Some(Similarity::Similar));
+        assert_eq!(similarity("volume identity cannot be updated: wiki", error), None);
     }
 }

@@ -8,7 +8,7 @@ use std::hash::{Hash, Hasher};
 
 use jiff::SignedDuration;
 
-use super::likeness::{ActInstance, ActPatterns};
+use super::patterns::{ActInstance, ActPatterns};
 use super::routines::{FoldedRoutines, fold_routines};
 use crate::cluster::acts::tasks::RestartReason;
 use crate::cluster::acts::issue::TaskIssue;

@@ -12,7 +12,7 @@ mod event_id;
 #[doc(hidden)]
 pub mod focus;
 mod fold;
-mod likeness;
+mod patterns;
 mod live;
 mod operations;
 mod order;

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use jiff::SignedDuration;
 
 use super::fold::{RepeatSeries, is_within};
-use super::likeness::{ActPatterns, hash_of};
+use super::patterns::{ActPatterns, hash_of};
 use crate::cluster::acts::{Act, Action, ClusterAction, Scope, Target};
 use crate::types::ChildId;
 

@@ -42,7 +42,7 @@ pub(super) struct CountSample {
 
 /// While an allocation could be restarted: from when it ran until it ended or was replaced.
 #[derive(Debug)]
-struct Tenure {
+struct Lifetime {
     group: Arc<str>,
     from: Index,
     until: Option<Index>,
@@ -50,7 +50,7 @@ struct Tenure {
     absences: Vec<Range<Index>>,
 }
 
-impl Tenure {
+impl Lifetime {
     /// A tenure that lasts ends after every entry.
     fn end(&self) -> Index {
         self.until.unwrap_or(Index(u64::MAX))
@@ -70,8 +70,8 @@ pub(crate) struct JobCounts {
     groups: BTreeMap<Arc<str>, AllocCounts>,
     /// By group, in order of the log.
     samples: Vec<(Arc<str>, CountSample)>,
-    tenures: HashMap<Id, Tenure>,
-    /// The allocations that have a tenure, by [`Tenure::end`].
+    lifetimes: HashMap<Id, Lifetime>,
+    /// The allocations that have a tenure, by [`Lifetime::end`].
     ends: BTreeMap<Index, BTreeSet<Id>>,
 }
 
@@ -87,9 +87,9 @@ impl Counts {
             if has_restart(job) {
                 return true;
             }
-            counts.tenures.retain(|alloc, tenure| tenure.until.is_none() && state.alloc(alloc).is_some());
+            counts.lifetimes.retain(|alloc, lifetime| lifetime.until.is_none() && state.alloc(alloc).is_some());
             counts.ends.retain(|_, allocs| {
-                allocs.retain(|alloc| counts.tenures.contains_key(alloc));
+                allocs.retain(|alloc| counts.lifetimes.contains_key(alloc));
                 !allocs.is_empty()
             });
             counts.forget_samples();
@@ -165,18 +165,18 @@ impl JobCounts {
         }
         let is_linked = !alloc.next.is_empty();
         let is_over = after.is_none() || alloc.is_terminal() || (is_linked && !is_in_service(alloc));
-        let old_end = self.tenures.get(&alloc.id).map(Tenure::end);
-        match self.tenures.get_mut(&alloc.id) {
-            Some(tenure) if is_over => _ = tenure.until.get_or_insert(at.index),
-            Some(tenure) if is_linked => tenure.absences.extend(tenure.until.take().map(|left| left..at.index)),
+        let old_end = self.lifetimes.get(&alloc.id).map(Lifetime::end);
+        match self.lifetimes.get_mut(&alloc.id) {
+            Some(lifetime) if is_over => _ = lifetime.until.get_or_insert(at.index),
+            Some(lifetime) if is_linked => lifetime.absences.extend(lifetime.until.take().map(|left| left..at.index)),
             None if is_running(alloc) && !is_over => {
                 let absences: Vec<_> = is_linked.then_some(Index(0)..at.index).into_iter().collect();
-                self.tenures
-                    .insert(alloc.id.clone(), Tenure { group: group.clone(), from: at.index, until: None, absences });
+                self.lifetimes
+                    .insert(alloc.id.clone(), Lifetime { group: group.clone(), from: at.index, until: None, absences });
             }
             _ => {}
         }
-        if let Some(end) = self.tenures.get(&alloc.id).map(Tenure::end)
+        if let Some(end) = self.lifetimes.get(&alloc.id).map(Lifetime::end)
             && old_end != Some(end)
         {
             if let Some(allocs) = old_end.and_then(|old| self.ends.get_mut(&old)) {
@@ -209,7 +209,7 @@ impl JobCounts {
 
     /// The task group of an allocation that ran once; empty if it is not known.
     pub(super) fn group_of(&self, alloc: &Id) -> Arc<str> {
-        self.tenures.get(alloc).map_or_else(|| "".into(), |tenure| tenure.group.clone())
+        self.lifetimes.get(alloc).map_or_else(|| "".into(), |lifetime| lifetime.group.clone())
     }
 
     pub(super) fn group_names(&self) -> Vec<Arc<str>> {
@@ -218,18 +218,18 @@ impl JobCounts {
 
     /// Whether an allocation ran, and had neither ended nor been replaced by that entry.
     pub(super) fn ran_until(&self, alloc: &Id, index: Index) -> bool {
-        self.tenures.get(alloc).is_some_and(|tenure| tenure.lasts_through(index, index))
+        self.lifetimes.get(alloc).is_some_and(|lifetime| lifetime.lasts_through(index, index))
     }
 
     /// Returns true if the allocation had outlived a replacement by that entry. `nomad job restart` then skips it.
     pub(super) fn had_returned(&self, alloc: &Id, index: Index) -> bool {
-        self.tenures.get(alloc).is_some_and(|tenure| tenure.absences.iter().any(|absence| absence.end <= index))
+        self.lifetimes.get(alloc).is_some_and(|lifetime| lifetime.absences.iter().any(|absence| absence.end <= index))
     }
 
     /// The allocations of these groups that ran from before `first` until after `last`, in order.
     pub(super) fn running_through(&self, groups: &[Arc<str>], first: Index, last: Index) -> Vec<Id> {
-        let ran = |tenure: &Tenure| tenure.from < first && tenure.lasts_through(first, last);
-        let is_wanted = |id: &&Id| self.tenures.get(*id).is_some_and(|own| ran(own) && groups.contains(&own.group));
+        let ran = |lifetime: &Lifetime| lifetime.from < first && lifetime.lasts_through(first, last);
+        let is_wanted = |id: &&Id| self.lifetimes.get(*id).is_some_and(|own| ran(own) && groups.contains(&own.group));
         let mut ids: Vec<_> =
             self.ends.range(last..).flat_map(|(_, allocs)| allocs).filter(is_wanted).cloned().collect();
         ids.sort();

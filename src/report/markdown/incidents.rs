@@ -119,7 +119,7 @@ fn line(one: &NumberedIncident<'_>, clock: ReportClock) -> String {
     let view = &one.view;
     let mut sentences = vec![format!("{} ({})", plain(&view.headline.to_string()), one.when(clock))];
     sentences.extend(view.reason.iter().map(|reason| format!("**Reason:** {}", plain(reason))));
-    sentences.extend(view.telling_attributions().map(|attribution| cause(attribution, clock)));
+    sentences.extend(view.informative_attributions().map(|attribution| cause(attribution, clock)));
     sentences.extend(view.ending.map(|ending| plain(&ending.short_sentence())));
     if names(&one.incident).len() > 1 {
         sentences.push(affected(&one.incident, PROBLEMS));

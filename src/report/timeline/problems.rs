@@ -18,7 +18,7 @@ pub(in crate::report) struct ProblemTurn {
 /// Returns the start, the later symptoms and the end of a problem, in that order.
 pub(in crate::report) fn turns(problem: &Problem) -> Vec<ProblemTurn> {
     let (first, later): (Vec<&ProblemStage>, _) =
-        problem.telling_stages().partition(|stage| !stage.since.is_after(problem.since));
+        problem.informative_stages().partition(|stage| !stage.since.is_after(problem.since));
     let words = match first.first() {
         Some(stage) => check_words(&stage.check),
         None if problem.is_outage() && !later.is_empty() => "too few allocations working".to_owned(),

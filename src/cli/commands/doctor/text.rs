@@ -394,12 +394,12 @@ impl<'t> ProblemText<'t> {
     /// Prints the candidates of each listed problem. Stages that have the same candidates share one list.
     pub fn reasoning(&mut self, all: bool) {
         for problem in self.report.problems.iter().filter(|problem| all || problem.open) {
-            let telling: Vec<_> = problem
+            let informative: Vec<_> = problem
                 .stages
                 .iter()
                 .filter(|stage| stage.check == problem.check || !stage.candidates.is_empty())
                 .collect();
-            for stages in telling.chunk_by(|a, b| a.candidates == b.candidates) {
+            for stages in informative.chunk_by(|a, b| a.candidates == b.candidates) {
                 let Some(first) = stages.first() else { continue };
                 let symptoms = stages.iter().map(|stage| stage.check.replace('_', " ")).collect::<Vec<_>>().join(", ");
                 self.line(

@@ -23,7 +23,7 @@ fn declare(graph: &mut DependencyGraph, job: &str, service: Value) {
     graph.declare(&key(job), &JobModel::of(&spec(job, json!({"Services": [service]}))).offers(), at(1));
 }
 
-fn needs(job: &str, template: &str) -> Vec<FacilityNeed> {
+fn needs(job: &str, template: &str) -> Vec<DependencyNeed> {
     services_needed(JobModel::of(&spec(job, json!({"Templates": [{"EmbeddedTmpl": template}]}))).tasks())
 }
 
@@ -99,7 +99,7 @@ fn a_monolith_provides_both_parts_of_a_plugin() {
         let spec = spec(role, json!({"CSIPluginConfig": {"ID": "disk", "Type": role}}));
         graph.declare(&key(role), &JobModel::of(&spec).offers(), at(1));
     }
-    let jobs = |part: Facility| graph.providers(&part.into()).iter().map(|one| &*one.job.id).collect::<Vec<_>>();
-    assert_eq!(jobs(Facility::Controller("disk".into())), ["controller", "monolith"]);
-    assert_eq!(jobs(Facility::NodePlugin("disk".into())), ["monolith", "node"]);
+    let jobs = |part: JobDependency| graph.providers(&part.into()).iter().map(|one| &*one.job.id).collect::<Vec<_>>();
+    assert_eq!(jobs(JobDependency::Controller("disk".into())), ["controller", "monolith"]);
+    assert_eq!(jobs(JobDependency::NodePlugin("disk".into())), ["monolith", "node"]);
 }

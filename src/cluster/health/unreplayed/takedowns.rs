@@ -222,7 +222,7 @@ impl HealthRecord {
             for name in &names {
                 let offer = JobOffer::of_registration(&takedown.job.namespace, name);
                 let is_certain = names.len() == 1 || **name == *takedown.job.id;
-                if !offers.contains(&offer) && (is_certain || !self.graph.is_offered(&offer.facility)) {
+                if !offers.contains(&offer) && (is_certain || !self.graph.is_offered(&offer.dependency)) {
                     offers.push(offer);
                 }
             }

@@ -17,7 +17,7 @@ use names::ServiceQuery;
 
 /// Something that one job can provide, and another can need.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Facility {
+pub enum JobDependency {
     NomadService {
         namespace: String,
         name: String,
@@ -41,7 +41,8 @@ pub struct TagDigest([u8; 3]);
 /// A `service` or `csi_plugin` block.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct JobOffer {
-    pub facility: Facility,
+    #[serde(rename = "facility")]
+pub dependency: JobDependency,
     /// The name as the job spells it. It keeps the variables that only a client can fill in.
     pub name: String,
     pub group: String,
@@ -56,8 +57,8 @@ pub struct JobOffer {
 
 /// The name of a service can come from a secret text, so only the name of a matching [`JobOffer`] may be shown.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct FacilityNeed {
-    pub facility: Facility,
+pub struct DependencyNeed {
+    pub dependency: JobDependency,
     tag: Option<TagDigest>,
     /// A datacenter of Consul.
     pub datacenter: Option<String>,
@@ -73,9 +74,9 @@ impl TagDigest {
     }
 }
 
-impl From<Facility> for FacilityNeed {
-    fn from(facility: Facility) -> Self {
-        FacilityNeed { facility, tag: None, datacenter: None, is_in_template: false, is_watched: false }
+impl From<JobDependency> for DependencyNeed {
+    fn from(dependency: JobDependency) -> Self {
+        DependencyNeed { dependency, tag: None, datacenter: None, is_in_template: false, is_watched: false }
     }
 }
 
@@ -83,7 +84,7 @@ impl JobOffer {
     /// Returns the offer of a Nomad service that is known only from a registration.
     pub fn of_registration(namespace: &str, name: &str) -> Self {
         JobOffer {
-            facility: Facility::NomadService { namespace: namespace.to_owned(), name: name.to_owned() },
+            dependency: JobDependency::NomadService { namespace: namespace.to_owned(), name: name.to_owned() },
             name: name.to_owned(),
             group: String::new(),
             task: None,
@@ -94,12 +95,12 @@ impl JobOffer {
     }
 
     /// Ignores the datacenter, which depends on the nodes.
-    pub fn may_meet(&self, need: &FacilityNeed) -> bool {
-        self.facility == need.facility && need.tag.is_none_or(|tag| self.has_unknown_tags || self.tags.contains(&tag))
+    pub fn may_meet(&self, need: &DependencyNeed) -> bool {
+        self.dependency == need.dependency && need.tag.is_none_or(|tag| self.has_unknown_tags || self.tags.contains(&tag))
     }
 
     pub fn is_nomad_service(&self) -> bool {
-        matches!(self.facility, Facility::NomadService { .. })
+        matches!(self.dependency, JobDependency::NomadService { .. })
     }
 
     /// Returns true if a client may register the service under this name.
@@ -126,7 +127,7 @@ impl JobModel<'_> {
 }
 
 /// Returns the services that these tasks name, each once.
-pub fn services_needed<'j>(tasks: impl IntoIterator<Item = TaskModel<'j>>) -> Vec<FacilityNeed> {
+pub fn services_needed<'j>(tasks: impl IntoIterator<Item = TaskModel<'j>>) -> Vec<DependencyNeed> {
     let mut needs = Vec::new();
     for task in tasks {
         let owner = BlockOwner { group: task.group(), task: Some(task) };
@@ -160,24 +161,24 @@ impl<'j> BlockOwner<'j> {
     }
 
     /// A name without a Consul namespace or partition has those of its own block.
-    fn facility(self, registry: ServiceRegistry, query: ServiceQuery<'_>) -> Facility {
+    fn dependency(self, registry: ServiceRegistry, query: ServiceQuery<'_>) -> JobDependency {
         if registry == ServiceRegistry::Nomad {
-            return Facility::NomadService { namespace: self.namespace().to_owned(), name: query.name.to_owned() };
+            return JobDependency::NomadService { namespace: self.namespace().to_owned(), name: query.name.to_owned() };
         }
         let [own, of_group] = [self.row(), self.group.row()].map(|row| &row["Consul"]);
         let of_job = self.job().text("ConsulNamespace");
         let namespace = first_or_default([query.namespace, own.text("Namespace"), of_group.text("Namespace"), of_job]);
         let partition = first_or_default([query.partition, own.text("Partition"), of_group.text("Partition")]);
-        Facility::ConsulService {
+        JobDependency::ConsulService {
             partition: partition.to_ascii_lowercase(),
             namespace: namespace.to_ascii_lowercase(),
             name: query.name.to_ascii_lowercase(),
         }
     }
 
-    fn offer(self, facility: Facility, name: &str) -> JobOffer {
+    fn offer(self, dependency: JobDependency, name: &str) -> JobOffer {
         JobOffer {
-            facility,
+            dependency,
             name: name.to_owned(),
             group: self.group.name().to_owned(),
             task: self.task.map(|task| task.name().to_owned()),
@@ -189,7 +190,7 @@ impl<'j> BlockOwner<'j> {
 
     fn service(self, service: &Row) -> JobOffer {
         let name = self.interpolate(service.text("Name"));
-        let facility = self.facility(ServiceRegistry::of(service.text("Provider")), ServiceQuery::named(&name));
+        let dependency = self.dependency(ServiceRegistry::of(service.text("Provider")), ServiceQuery::named(&name));
         let tags: Vec<_> =
             service.list("Tags").iter().filter_map(Row::as_text).map(|tag| self.interpolate(tag)).collect();
         // A tag such as `traefik.rule=${X}` is a setting, which no job asks for.
@@ -197,31 +198,31 @@ impl<'j> BlockOwner<'j> {
         JobOffer {
             has_unknown_tags: has_variable || service["EnableTagOverride"] == Row::Bool(true),
             tags: tags.iter().map(|tag| TagDigest::of(tag)).collect(),
-            ..self.offer(facility, &name)
+            ..self.offer(dependency, &name)
         }
     }
 
     fn plugin(self) -> Vec<JobOffer> {
         let block = &self.row()["CSIPluginConfig"];
         let id = block.text("ID");
-        let facilities = match block.text("Type") {
-            "controller" => vec![Facility::Controller(id.to_owned())],
-            "node" => vec![Facility::NodePlugin(id.to_owned())],
-            "monolith" => vec![Facility::Controller(id.to_owned()), Facility::NodePlugin(id.to_owned())],
+        let dependencies = match block.text("Type") {
+            "controller" => vec![JobDependency::Controller(id.to_owned())],
+            "node" => vec![JobDependency::NodePlugin(id.to_owned())],
+            "monolith" => vec![JobDependency::Controller(id.to_owned()), JobDependency::NodePlugin(id.to_owned())],
             _ => Vec::new(),
         };
-        facilities.into_iter().map(|facility| self.offer(facility, id)).collect()
+        dependencies.into_iter().map(|dependency| self.offer(dependency, id)).collect()
     }
 
-    fn need(self, registry: ServiceRegistry, query: ServiceQuery<'_>) -> FacilityNeed {
-        FacilityNeed {
+    fn need(self, registry: ServiceRegistry, query: ServiceQuery<'_>) -> DependencyNeed {
+        DependencyNeed {
             tag: (!query.tag.is_empty()).then(|| TagDigest::of(query.tag)),
             datacenter: (!query.datacenter.is_empty()).then(|| query.datacenter.to_owned()),
-            ..self.facility(registry, query).into()
+            ..self.dependency(registry, query).into()
         }
     }
 
-    fn services_in(self, template: TemplateModel<'j>) -> impl Iterator<Item = FacilityNeed> {
+    fn services_in(self, template: TemplateModel<'j>) -> impl Iterator<Item = DependencyNeed> {
         template.inputs().filter_map(move |input| {
             let mut query = ServiceQuery::in_template(input.query)?;
             let registry = match input.kind {
@@ -233,7 +234,7 @@ impl<'j> BlockOwner<'j> {
                 }
                 _ => return None,
             };
-            Some(FacilityNeed {
+            Some(DependencyNeed {
                 is_in_template: true,
                 is_watched: template.watches_inputs(),
                 ..self.need(registry, query)
@@ -241,7 +242,7 @@ impl<'j> BlockOwner<'j> {
         })
     }
 
-    fn dns_names(self, task: TaskModel<'j>) -> Vec<FacilityNeed> {
+    fn dns_names(self, task: TaskModel<'j>) -> Vec<DependencyNeed> {
         let row = task.row();
         let mut values = vec![&row["Env"]];
         values.extend(["args", "command", "entrypoint", "jvm_options"].map(|key| &row["Config"][key]));
@@ -254,7 +255,7 @@ impl<'j> BlockOwner<'j> {
         needs
     }
 
-    fn upstreams(self) -> Vec<FacilityNeed> {
+    fn upstreams(self) -> Vec<DependencyNeed> {
         let proxies = self.row().list("Services").iter().map(|service| &service["Connect"]["SidecarService"]["Proxy"]);
         let mut needs = Vec::new();
         for upstream in proxies.flat_map(|proxy| proxy.list("Upstreams")) {

@@ -8,11 +8,11 @@ fn job(group: Value) -> Row {
     )
 }
 
-fn needs_of(group: Value) -> Vec<FacilityNeed> {
+fn needs_of(group: Value) -> Vec<DependencyNeed> {
     services_needed(JobModel::of(&job(group)).tasks())
 }
 
-fn in_template(text: &str) -> Vec<FacilityNeed> {
+fn in_template(text: &str) -> Vec<DependencyNeed> {
     needs_of(json!({"Tasks": [{"Templates": [{"EmbeddedTmpl": text}]}]}))
 }
 
@@ -20,7 +20,7 @@ fn offer(service: Value) -> JobOffer {
     JobModel::of(&job(json!({"Services": [service]}))).offers().remove(0)
 }
 
-fn names_pg(needs: &[FacilityNeed]) -> bool {
+fn names_pg(needs: &[DependencyNeed]) -> bool {
     needs.iter().any(|need| offer(json!({"Name": "Pg", "Tags": ["primary", "v1.2"]})).may_meet(need))
 }
 

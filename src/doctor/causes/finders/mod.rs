@@ -23,16 +23,16 @@ use crate::cluster::health::Mark;
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
-use crate::doctor::types::inquiry::{Inquiry, JobInquiry};
+use crate::doctor::types::cause_query::{CauseQuery, JobCauseQuery};
 use providers::RootSearch;
 
-pub fn candidates<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {
-    match inquiry {
-        Inquiry::Nothing => Vec::new(),
-        Inquiry::Act(look_up) => look_up().map(of_state).into_iter().collect(),
-        Inquiry::Claim(volume, holder, claim) => storage::of_claim(cluster, volume, holder, claim),
-        Inquiry::Plugin(plugin) => storage::of_plugin(cluster, plugin, since),
-        Inquiry::Job(job, inquiry) => of_job(job, inquiry, since),
+pub fn candidates<'e>(cause_query: CauseQuery<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {
+    match cause_query {
+        CauseQuery::Nothing => Vec::new(),
+        CauseQuery::Act(look_up) => look_up().map(of_state).into_iter().collect(),
+        CauseQuery::Claim(volume, holder, claim) => storage::of_claim(cluster, volume, holder, claim),
+        CauseQuery::Plugin(plugin) => storage::of_plugin(cluster, plugin, since),
+        CauseQuery::Job(job, cause_query) => of_job(job, cause_query, since),
     }
 }
 
@@ -42,25 +42,25 @@ fn of_state(act: KnownAct) -> Candidate {
     Candidate::new(act, CauseEvidence::SetState).with_if(may_be_older, CauseEvidence::UnseenActs)
 }
 
-fn of_job<'e>(job: &'e CheckedJob<'e>, inquiry: JobInquiry<'e>, since: Mark) -> Vec<Candidate> {
-    match inquiry {
-        JobInquiry::TaskFailure(failing) => tasks::of_failure(job, failing, &RootSearch::default()),
-        JobInquiry::FailedRuns(runs) => tasks::of_runs(job, runs),
-        JobInquiry::Delay(alloc) => tasks::of_delay(job, alloc, since, &RootSearch::default()),
-        JobInquiry::TemplateRestarts { alloc, task, last } => variables::of_restarts(job, alloc, task, [since, last]),
-        JobInquiry::Placement => placement::of_job(job),
-        JobInquiry::NoNode { group } => placement::of_absence(job, group, since),
-        JobInquiry::MissingAlloc { group, node: None } => placement::of_loss(job, group),
-        JobInquiry::MissingAlloc { group, node: Some(node) } => placement::of_removal(job, group, node),
-        JobInquiry::Displacement(allocs, by) => placement::displacements(job.cluster, &allocs, by),
-        JobInquiry::Replacement { version, entry } => deployments::of_replacement(job, version, entry),
-        JobInquiry::Misplacement(alloc) => requirements::of_misplacement(job, alloc, since),
-        JobInquiry::FailedDeployment(deployment) => deployments::of_failure(job, deployment, since),
-        JobInquiry::Promotion(deployment) => deployments::deployed(job, deployment, CauseEvidence::SetState, since),
-        JobInquiry::Rollout(deployment) => deployments::deployed(job, deployment, CauseEvidence::CameBefore, since),
-        JobInquiry::BlockingRun(run) if job.cluster.health.job(&run.key).unplaced.is_some() => {
+fn of_job<'e>(job: &'e CheckedJob<'e>, cause_query: JobCauseQuery<'e>, since: Mark) -> Vec<Candidate> {
+    match cause_query {
+        JobCauseQuery::TaskFailure(failing) => tasks::of_failure(job, failing, &RootSearch::default()),
+        JobCauseQuery::FailedRuns(runs) => tasks::of_runs(job, runs),
+        JobCauseQuery::Delay(alloc) => tasks::of_delay(job, alloc, since, &RootSearch::default()),
+        JobCauseQuery::TemplateRestarts { alloc, task, last } => variables::of_restarts(job, alloc, task, [since, last]),
+        JobCauseQuery::Placement => placement::of_job(job),
+        JobCauseQuery::NoNode { group } => placement::of_absence(job, group, since),
+        JobCauseQuery::MissingAlloc { group, node: None } => placement::of_loss(job, group),
+        JobCauseQuery::MissingAlloc { group, node: Some(node) } => placement::of_removal(job, group, node),
+        JobCauseQuery::Displacement(allocs, by) => placement::displacements(job.cluster, &allocs, by),
+        JobCauseQuery::Replacement { version, entry } => deployments::of_replacement(job, version, entry),
+        JobCauseQuery::Misplacement(alloc) => requirements::of_misplacement(job, alloc, since),
+        JobCauseQuery::FailedDeployment(deployment) => deployments::of_failure(job, deployment, since),
+        JobCauseQuery::Promotion(deployment) => deployments::deployed(job, deployment, CauseEvidence::SetState, since),
+        JobCauseQuery::Rollout(deployment) => deployments::deployed(job, deployment, CauseEvidence::CameBefore, since),
+        JobCauseQuery::BlockingRun(run) if job.cluster.health.job(&run.key).unplaced.is_some() => {
             placement::of_job(&CheckedJob::new(job.cluster, run))
         }
-        JobInquiry::BlockingRun(_) => updates::of_long_run(job, since.index).into_iter().collect(),
+        JobCauseQuery::BlockingRun(_) => updates::of_long_run(job, since.index).into_iter().collect(),
     }
 }

@@ -11,7 +11,7 @@ use crate::cluster::acts::job_name;
 use crate::cluster::health::Mark;
 use crate::cluster::health::graph::{Provider, ProviderOutage};
 use crate::cluster::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_PROVIDER_UPDATE, TIME_TO_PLACE};
-use crate::cluster::model::dependencies::Facility;
+use crate::cluster::model::dependencies::JobDependency;
 use crate::cluster::model::fields::FieldClass;
 use crate::cluster::model::fields::suspects::SuspectFields;
 use crate::doctor::causes::candidate::Candidate;
@@ -31,7 +31,7 @@ const LONGEST_CHAIN: usize = 12;
 /// The search for the cause of one symptom. It explains each provider once, however many paths lead there.
 #[derive(Default)]
 pub struct RootSearch {
-    explained: RefCell<HashMap<(JobKey, Facility), Option<Candidate>>>,
+    explained: RefCell<HashMap<(JobKey, JobDependency), Option<Candidate>>>,
 }
 
 impl RootSearch {
@@ -47,7 +47,7 @@ impl RootSearch {
         if user == Some(job) || length >= LONGEST_CHAIN || cluster.chain.borrow().contains(job) {
             return None;
         }
-        let key = (job.clone(), offer.facility.clone());
+        let key = (job.clone(), offer.dependency.clone());
         if let Some(known) = self.explained.borrow().get(&key) {
             return known.clone();
         }

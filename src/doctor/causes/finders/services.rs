@@ -9,7 +9,7 @@ use crate::cluster::health::Mark;
 use crate::cluster::health::graph::{Provider, ProviderOutage};
 use crate::cluster::health::tasks::TaskRun;
 use crate::cluster::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SURVIVAL_WITHOUT_SERVICE};
-use crate::cluster::model::dependencies::{Facility, FacilityNeed, services_needed};
+use crate::cluster::model::dependencies::{JobDependency, DependencyNeed, services_needed};
 use crate::cluster::model::statuses::HasJobType;
 use crate::cluster::model::templates::{InputKind, TemplateModel};
 use crate::cluster::model::{JobModel, TaskModel};
@@ -35,7 +35,7 @@ pub fn of_task(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, sear
     // Before a task runs, only its templates use a service.
     for need in services_needed(tasks).iter().filter(|need| need.is_in_template || symptom.kind != IssueKind::Start) {
         if job.cluster.health.graph.providers(need).is_empty() {
-            let is_in_consul = matches!(need.facility, Facility::ConsulService { .. });
+            let is_in_consul = matches!(need.dependency, JobDependency::ConsulService { .. });
             job.cluster.state.depend_on_unread(|other| {
                 other.job_type().is_long_running() && (is_in_consul || other.key.namespace == job.row.key.namespace)
             });
@@ -70,7 +70,7 @@ fn asks_for(query: &str, service: &str) -> bool {
 struct ServiceUse<'s, 'e> {
     job: &'s CheckedJob<'e>,
     task: Option<TaskModel<'s>>,
-    need: &'s FacilityNeed,
+    need: &'s DependencyNeed,
     symptom: &'s TaskSymptom<'s>,
 }
 
@@ -111,7 +111,7 @@ impl ServiceUse<'_, '_> {
             return None;
         }
         // Nomad keeps a service until it gives up the node, whereas Consul can notice the death at any time before that.
-        let is_in_consul = matches!(need.facility, Facility::ConsulService { .. });
+        let is_in_consul = matches!(need.dependency, JobDependency::ConsulService { .. });
         let has_own_event = symptom
             .signalled
             .or(symptom.reloaded)
@@ -140,7 +140,7 @@ impl ServiceUse<'_, '_> {
 
     /// Adds the step from the outage of the provider to this job.
     fn through(self, provider: &Provider, cause: Candidate) -> Candidate {
-        if let Facility::ConsulService { .. } = self.need.facility {
+        if let JobDependency::ConsulService { .. } = self.need.dependency {
             // A job in any namespace could provide the service too.
             self.job.cluster.state.depend_on(TableName::Jobs);
         }
@@ -177,11 +177,11 @@ impl ServiceUse<'_, '_> {
 ///
 /// Jobs that were skipped on purpose do not count. The reader of a cluster asks for each job that has registered a
 /// needed Nomad service, and for every possible provider while a Consul service is down.
-fn may_have_unread_provider(job: &CheckedJob<'_>, need: &FacilityNeed) -> bool {
+fn may_have_unread_provider(job: &CheckedJob<'_>, need: &DependencyNeed) -> bool {
     let cluster = job.cluster;
-    let could_provide = |other: &Job| match &need.facility {
+    let could_provide = |other: &Job| match &need.dependency {
         _ if other.stop || !other.job_type().is_long_running() => false,
-        Facility::NomadService { namespace, name } => {
+        JobDependency::NomadService { namespace, name } => {
             *other.key.namespace == **namespace && has_registered(cluster, other, name)
         }
         _ => cluster.state.as_far_as_known(|| cluster.outage_at(need, cluster.now)).is_some(),

@@ -8,7 +8,7 @@ use crate::cluster::acts::job_name;
 use crate::cluster::acts::storage::ClaimState;
 use crate::cluster::health::Mark;
 use crate::cluster::health::acts::ActTarget;
-use crate::cluster::model::dependencies::Facility;
+use crate::cluster::model::dependencies::JobDependency;
 use crate::cluster::model::needs::GroupNeeds;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
@@ -25,7 +25,7 @@ use crate::fsm::table::{RowKey, TableName, global};
 use crate::types::JobKey;
 
 /// Proposes what took down the jobs of a part of a plugin, if all of them are down now.
-fn of_part<'e>(cluster: &'e ClusterView<'e>, part: Facility, user: Option<&JobKey>) -> Option<Candidate> {
+fn of_part<'e>(cluster: &'e ClusterView<'e>, part: JobDependency, user: Option<&JobKey>) -> Option<Candidate> {
     RootSearch::default().cause_of(cluster.outage_at(&part.into(), cluster.now)?, user, cluster)
 }
 
@@ -55,7 +55,7 @@ pub fn of_mounts(job: &CheckedJob<'_>, group: &str, since: Mark) -> Vec<Candidat
     for (id, volume) in volumes.map(|volume| (&*volume.plugin_id, volume)).collect::<BTreeMap<_, _>>() {
         // Nomad deletes a plugin together with the last of its jobs.
         let plugin = cluster.plugin_of(volume);
-        let Some(part) = plugin.map_or(Some(Facility::NodePlugin(id.to_owned())), missing_part) else { continue };
+        let Some(part) = plugin.map_or(Some(JobDependency::NodePlugin(id.to_owned())), missing_part) else { continue };
         let causes = match plugin.zip(cluster.tracker.storage.unhealthy_plugins.get(&global(id))) {
             Some((plugin, unhealthy_since)) => of_plugin(cluster, plugin, *unhealthy_since),
             None => of_part(cluster, part, Some(&job.row.key)).into_iter().collect::<Vec<_>>(),
@@ -91,7 +91,7 @@ pub fn of_claim<'e>(
         for candidate in &mut candidates {
             candidate.add(CauseEvidence::HeldByController);
         }
-        if let Some(cause) = of_part(cluster, Facility::Controller(plugin.id.to_string()), None) {
+        if let Some(cause) = of_part(cluster, JobDependency::Controller(plugin.id.to_string()), None) {
             candidates.retain(|known| !known.act.is_same(&cause.act));
             let link =
                 CauseLink::PluginDown { plugin: plugin.id.to_string(), user: format!("volume {}", job_name(volume)) };

@@ -13,7 +13,7 @@ use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::settings::DecidingSetting;
 use crate::doctor::types::commands::{NextCommand, NomadCommand};
 use crate::doctor::types::effect::SymptomEffect;
-use crate::doctor::types::inquiry::{Inquiry, JobInquiry};
+use crate::doctor::types::cause_query::{CauseQuery, JobCauseQuery};
 use crate::doctor::types::places::Place;
 use crate::doctor::types::shared_error::SharedError;
 use crate::doctor::types::terms::{NeededObject, ProblemObject};
@@ -35,13 +35,13 @@ pub(crate) fn found<'e>(describe: impl FnOnce() -> Diagnosis<'e> + 'e) -> Option
 pub(crate) struct Diagnosis<'e> {
     pub finding: CheckFinding,
     pub effect: SymptomEffect,
-    pub inquiry: Inquiry<'e>,
+    pub cause_query: CauseQuery<'e>,
 }
 
 impl<'e> Diagnosis<'e> {
     pub fn new(since: Mark, symptom: impl Into<Symptom>) -> Self {
         let finding = CheckFinding::new(since, symptom.into());
-        Diagnosis { finding, effect: SymptomEffect::Nothing, inquiry: Inquiry::Nothing }
+        Diagnosis { finding, effect: SymptomEffect::Nothing, cause_query: CauseQuery::Nothing }
     }
 
     pub fn effect(self, effect: SymptomEffect) -> Self {
@@ -107,12 +107,12 @@ impl<'e> Diagnosis<'e> {
 
     /// Says that the symptom is the state which this act has set.
     pub fn set_by(self, act: impl FnOnce() -> Option<KnownAct> + 'e) -> Self {
-        Diagnosis { inquiry: Inquiry::Act(Box::new(act)), ..self }
+        Diagnosis { cause_query: CauseQuery::Act(Box::new(act)), ..self }
     }
 
     /// Says what the search for a cause has to explain.
-    pub fn about(self, job: &'e CheckedJob<'e>, inquiry: impl Into<Option<JobInquiry<'e>>>) -> Self {
-        Diagnosis { inquiry: inquiry.into().map_or(Inquiry::Nothing, |inquiry| Inquiry::Job(job, inquiry)), ..self }
+    pub fn about(self, job: &'e CheckedJob<'e>, cause_query: impl Into<Option<JobCauseQuery<'e>>>) -> Self {
+        Diagnosis { cause_query: cause_query.into().map_or(CauseQuery::Nothing, |cause_query| CauseQuery::Job(job, cause_query)), ..self }
     }
 
     pub fn next(mut self, command: NextCommand) -> Self {

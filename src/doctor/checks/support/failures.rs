@@ -14,7 +14,7 @@ use crate::doctor::checks::answer::diagnosis::Diagnosis;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::types::effect::SymptomEffect;
-use crate::doctor::types::inquiry::JobInquiry;
+use crate::doctor::types::cause_query::JobCauseQuery;
 use crate::doctor::types::name_list::NameList;
 use crate::doctor::types::shared_error::SharedError;
 use crate::doctor::types::terms::ProblemObject;
@@ -149,7 +149,7 @@ impl<'e> CheckedJob<'e> {
             .effect(self.effect_of(first, tasks))
             .decided_by(self.setting_for_failure(first))
             .with_client_error(first.error(self.cluster))
-            .about(self, JobInquiry::TaskFailure(first))
+            .about(self, JobCauseQuery::TaskFailure(first))
             .with_error(self.error_of(first))
             .at(self.place(&tasks.iter().flat_map(|failing| self.nodes_of_run(*failing)).collect()))
             .needing(

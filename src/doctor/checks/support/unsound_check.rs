@@ -8,7 +8,7 @@ use crate::cluster::words::{Tense, counted, health_check};
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::answer::diagnosis::Diagnosis;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::doctor::types::inquiry::JobInquiry;
+use crate::doctor::types::cause_query::JobCauseQuery;
 use crate::doctor::types::name_list::NameList;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -94,7 +94,7 @@ impl<'e> CheckedJob<'e> {
         let is_about_job = worst.is_none_or(|check| check.kind.is_about_job());
         Diagnosis::new(first.tracked.failing_checks_since(self.cluster.now), symptom)
             .magnitude(allocs.len())
-            .about(self, is_about_job.then_some(JobInquiry::Delay(first)))
+            .about(self, is_about_job.then_some(JobCauseQuery::Delay(first)))
             .in_allocs(allocs.iter().map(|alloc| alloc.row))
             .next_why(&first.row.id)
     }

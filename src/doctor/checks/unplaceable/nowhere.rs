@@ -48,7 +48,7 @@ pub(super) fn check<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         Unplaceable { obstacles, runs_nowhere: true, has_no_allocs: true }
             .diagnosis(since)
             .effect(effect)
-            .about(job, JobInquiry::NoNode { group: &first.name })
+            .about(job, JobCauseQuery::NoNode { group: &first.name })
             .for_reason("it fits no node".to_owned())
     })
 }

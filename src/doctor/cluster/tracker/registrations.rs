@@ -9,7 +9,7 @@ use super::Tracker;
 use crate::cluster::acts::senders::Sender;
 use crate::cluster::health::Mark;
 use crate::cluster::health::stored::StoredValues;
-use crate::cluster::model::dependencies::Facility;
+use crate::cluster::model::dependencies::JobDependency;
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::entry::body::details::ServiceDetails;
@@ -39,7 +39,7 @@ impl Tracker {
         let mut offered = self.health.graph.offered_by(&alloc.job_key);
         let should_have_some = alloc.client_status() == ClientStatus::Running
             && !alloc.is_server_terminal()
-            && offered.any(|facility| matches!(facility, Facility::NomadService { .. }))
+            && offered.any(|dependency| matches!(dependency, JobDependency::NomadService { .. }))
             && state.alloc(&alloc.id).is_some()
             && may_have_had_registrations(state);
         let (true, Some(job)) = (should_have_some, &alloc.job) else { return BTreeSet::new() };

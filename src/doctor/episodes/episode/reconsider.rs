@@ -13,7 +13,7 @@ use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::episodes::description::Description;
-use crate::doctor::types::inquiry::Inquiry;
+use crate::doctor::types::cause_query::CauseQuery;
 use crate::types::Index;
 
 impl Episode {
@@ -22,19 +22,19 @@ impl Episode {
     }
 
     /// Gives a new description its explanation, from what is known of the same symptom or from a new search.
-    pub fn explain<'e>(&self, description: &mut Description, inquiry: Inquiry<'e>, cluster: &'e ClusterView<'e>) {
+    pub fn explain<'e>(&self, description: &mut Description, cause_query: CauseQuery<'e>, cluster: &'e ClusterView<'e>) {
         let check = description.check();
         let is_wait = check.info().role == CheckRole::LastResort;
         let Some(stage) = self.stage_like(description) else {
             // The wait for a retry or for the repair is a stage too, but what it waits for is not to blame.
             if !is_wait || description.finding.reason.is_some() || self.is_only_interrupted() {
-                description.explanation = Arc::new(CauseExplanation::find(inquiry, description.finding.since, cluster));
+                description.explanation = Arc::new(CauseExplanation::find(cause_query, description.finding.since, cluster));
             }
             return;
         };
         let earlier = &stage.latest;
         let mut known =
-            earlier.explanation.with_hindsight(&inquiry).map_or_else(|| earlier.explanation.clone(), Arc::new);
+            earlier.explanation.with_hindsight(&cause_query).map_or_else(|| earlier.explanation.clone(), Arc::new);
         let is_new = if is_wait {
             description.finding.reason.is_some() && earlier.finding.reason.is_none()
         } else {
@@ -47,7 +47,7 @@ impl Episode {
                 && cluster.now.is_within(TIME_TO_PLACE, lost)
         });
         if stage.is_cause_outdated || is_unexplained || may_precede_loss {
-            let found = CauseExplanation::find(inquiry, description.finding.since, cluster);
+            let found = CauseExplanation::find(cause_query, description.finding.since, cluster);
             known = with_dead_nodes(&known, &found).map_or(known, Arc::new);
             if is_unexplained && !stage.is_cause_outdated {
                 let since = if earlier.finding.symptom.failure().is_some() { stage.since } else { cluster.now };
