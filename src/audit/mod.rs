@@ -1,8 +1,8 @@
 //! Finds what is wrong in a replayed history, since when, and which entry caused it.
 //!
-//! This module has the stages of an audit. It prints nothing and reads no files.
+//! This module has the steps of an audit. It prints nothing and reads no files.
 //!
-//! | stage | module | what it does |
+//! | step | module | what it does |
 //! | --- | --- | --- |
 //! | follow | `subscriber`, `unreplayed` | An [`Audit`] passes each replayed or reconstructed entry to the detectors. |
 //! | detect | `detect` | A detector opens a [`finding`] when something becomes wrong, and names its [`mechanism`]. |
@@ -30,8 +30,8 @@ pub mod report;
 pub mod restarts;
 pub mod restore;
 mod results;
-mod unreplayed;
 mod subscriber;
+mod unreplayed;
 pub(crate) mod verdict;
 pub mod words;
 

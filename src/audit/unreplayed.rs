@@ -1,4 +1,4 @@
-//! Audits the entries that the replay cannot apply, from their reconstructed counts.
+//! Audits the unreplayed entries, which have no state to be applied to, from their reconstructed counts.
 //!
 //! Each parent's account continues across the holes between them. What it knew becomes unknown at a hole, and a symptom
 //! stays as it was until later evidence decides.

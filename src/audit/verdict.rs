@@ -1,6 +1,6 @@
 //! Decides the verdict of an audit.
 //!
-//! Each stage that meets a limit of the evidence adds an [`AuditDoubt`] to the draft of the report. [`judge`] alone
+//! Each step that meets a limit of the evidence adds an [`AuditDoubt`] to the draft of the report. [`judge`] alone
 //! turns the findings and those doubts into the verdict, once the filter and the baseline have been applied.
 
 use super::fault::Fault;

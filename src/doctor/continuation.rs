@@ -13,7 +13,7 @@ use std::mem::{replace, take};
 use serde::{Deserialize, Serialize};
 
 use super::Doctor;
-use super::cluster::view::{ClusterView, ChangeSource};
+use super::cluster::view::{ChangeSource, ClusterView};
 use super::episodes::RecordedProblems;
 use super::episodes::schedule::Agenda;
 use crate::fsm::state::State;
@@ -26,7 +26,7 @@ struct SavedMemory<T, E, S, L> {
     episodes: E,
     schedule: S,
     #[serde(rename = "standings")]
-statuses: L,
+    statuses: L,
 }
 
 impl Doctor<'_> {

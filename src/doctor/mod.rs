@@ -1,6 +1,6 @@
 //! What is wrong with jobs, nodes and the cluster, since when, and what led to it.
 //!
-//! [`Doctor`] subscribes to a replay, and examines what each entry touched. The work has these stages, and a stage
+//! [`Doctor`] subscribes to a replay, and examines what each entry touched. The work has these layers, and a layer
 //! imports only from those above it.
 //!
 //! | folder | its question |
@@ -70,7 +70,7 @@ pub use causes::cause::{CauseBasis, ProblemCause};
 pub use cluster::errors::ExternalSystem;
 use cluster::targets::{self, CheckTarget};
 use cluster::tracker::Tracker;
-use cluster::view::{ClusterView, ChangeSource};
+use cluster::view::{ChangeSource, ClusterView};
 pub(crate) use episodes::DescriptionSource;
 pub(crate) use episodes::RecordedProblems;
 pub(crate) use episodes::revisions::ProblemRevision;
@@ -144,7 +144,7 @@ pub struct Doctor<'b> {
     tracker: Tracker,
     episodes: Episodes,
     now: Mark,
-    /// `None` unless somebody wants verdicts.
+    /// `None` unless somebody wants status summaries.
     statuses: Option<StatusLog>,
     /// `None` unless somebody wants the times in which jobs were stopped.
     pub(crate) stops: Option<StopLog>,
@@ -204,7 +204,8 @@ impl<'b> Doctor<'b> {
     /// It changes nothing, so what the doctor says of an entry never depends on when that was read.
     pub(crate) fn problems_after(&self, quiet: Duration, state: &State, source: DescriptionSource) -> Vec<Problem> {
         let now = self.now.after(quiet);
-        let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, ChangeSource::Entry);
+        let cluster =
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, ChangeSource::Entry);
         self.episodes.problems(&cluster, &self.schedule.outstanding(now), source)
     }
 
@@ -228,7 +229,7 @@ impl<'b> Doctor<'b> {
         self.tracker.recent_elections.iter().filter(|at| now.is_within(RECENT_ELECTIONS, **at)).count()
     }
 
-    /// From now on, notes each change in the facts of a problem, and in the standing of a job or a node.
+    /// From now on, notes each change in the facts of a problem, and in the status of a job or a node.
     pub(crate) fn keep_revisions(&mut self) {
         self.episodes.revisions = Some(Revisions::default());
         self.statuses = Some(StatusLog::default());
@@ -248,7 +249,7 @@ impl<'b> Doctor<'b> {
         self.tracker.health.live_checks = checks;
     }
 
-    /// From now on, follows the standing of the subject, so that [`Doctor::summary`] can answer.
+    /// From now on, follows the status of the subject, so that [`Doctor::summary`] can answer.
     pub(crate) fn watch(&mut self, subject: &Subject) {
         self.statuses = match subject {
             Subject::Job(key) => Some(StatusLog::of(CheckTarget::Job(key.clone()))),
@@ -311,7 +312,8 @@ impl<'b> Doctor<'b> {
                 self.tracker.health.settle(key, state);
             }
         }
-        let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, change_source);
+        let cluster =
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, change_source);
         let mut examine = |episodes: &mut Episodes, target: &CheckTarget| {
             episodes.examine(target, &cluster);
             if let Some(time) = cluster.recheck.take() {

@@ -64,7 +64,7 @@ pub use output::OutputFile;
 pub use reader::StoredEntry;
 #[doc(hidden)]
 pub use reader::counts::StoredCounts;
-pub(crate) use reader::job_phases::{PhaseEvent, JobPhase};
+pub(crate) use reader::job_phases::{JobPhase, PhaseEvent};
 pub(crate) use reader::period::{RecordedPeriod, RecordedRange};
 pub use reader::{LedgerFile, LedgerReader, LedgerSpan, SpecDoubts};
 pub use retention::Retention;

@@ -1,7 +1,7 @@
 //! Adds the allocations. Their list lacks the job, the deployment and the predecessor of each.
 //!
 //! Reading every allocation by itself would cost a server many times as much as a backup. So those fields are taken from
-//! other rows, and only the allocations that show trouble, or whose job is not among the versions, are read.
+//! other rows, and only the allocations that show an issue, or whose job is not among the versions, are read.
 
 use std::collections::{HashMap, HashSet};
 

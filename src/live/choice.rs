@@ -1,6 +1,6 @@
 //! Chooses the other jobs whose details can change the answer about a named job.
 //!
-//! Those are the jobs with the same kind of trouble, those that may have taken its room, and its providers. Each
+//! Those are the jobs with the same kind of issue, those that may have taken its room, and its providers. Each
 //! specification can name further services, so the jobs are chosen in turns.
 
 use std::cmp::Reverse;
@@ -10,12 +10,12 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::ReadPlan;
 use super::dependencies::{ProviderSearch, ReadDependencies};
-use super::scope::is_in_family;
 use super::failure::LiveError;
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, ListedAlloc, ListedJob, OfJob};
+use super::scope::is_in_family;
 use crate::cluster::health::thresholds::RECENT_CHANGE;
-use crate::cluster::model::dependencies::{JobDependency, DependencyNeed};
+use crate::cluster::model::dependencies::{DependencyNeed, JobDependency};
 use crate::cluster::model::resources::Resource;
 use crate::cluster::model::statuses::DesiredStatus;
 use crate::types::JobKey;
@@ -84,7 +84,7 @@ impl JobChoice<'_> {
         highest(self.lists.jobs.iter().filter(|job| is_wanted(job)).map(|job| (job.key(), job.job_modify_index)))
     }
 
-    /// Returns the jobs that can share the trouble of the named one, or compete with it.
+    /// Returns the jobs that can share the issues of the named one, or compete with it.
     fn peers(&self, specs: &JobSpecs, known: &ReadDependencies) -> Jobs {
         let unplaced = self.lists.jobs_without_room();
         let lacks_room = unplaced.iter().any(|job| self.is_own(job));
@@ -150,7 +150,9 @@ impl JobChoice<'_> {
         let working = self.working();
         let is_possible = |job: &ListedJob| needs.iter().any(|need| can_provide(job, need));
         let is_namesake = |job: &ListedJob| {
-            needs.iter().any(|need| matches!(&need.dependency, JobDependency::ConsulService { name, .. } if *name == job.id))
+            needs
+                .iter()
+                .any(|need| matches!(&need.dependency, JobDependency::ConsulService { name, .. } if *name == job.id))
         };
         let failing = self.jobs_where(|job| is_possible(job) && (!working.contains(&job.key()) || is_namesake(job)));
         let updated = self.last_updated(|job| {

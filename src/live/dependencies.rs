@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use crate::cluster::health::Mark;
 use crate::cluster::health::graph::{DependencyGraph, Provider};
 use crate::cluster::model::JobModel;
-use crate::cluster::model::dependencies::{JobDependency, DependencyNeed, services_needed};
+use crate::cluster::model::dependencies::{DependencyNeed, JobDependency, services_needed};
 use crate::types::JobKey;
 
 /// Where the providers of a job's services can be.

@@ -11,9 +11,9 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 
 use super::api::{ApiPath, ListedRow};
-use super::scope::is_in_family;
 use super::failure::LiveError;
 use super::names::unlisted_job;
+use super::scope::is_in_family;
 use super::services::ReadServices;
 use super::traffic::together;
 use super::{LivePurpose, ReadPlan};
@@ -255,7 +255,7 @@ pub(super) struct JobLists {
 }
 
 impl JobLists {
-    /// `jobs` is a list that has just been read, and has all jobs of the extent.
+    /// `jobs` is a list that has just been read, and has all jobs of the scope.
     pub fn read(plan: &ReadPlan<'_>, mut jobs: Option<Vec<ListedRow<ListedJob>>>) -> Result<Self, LiveError> {
         for _ in 1..ATTEMPTS {
             let lists = JobLists::read_once(plan, jobs.take())?;

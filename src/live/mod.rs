@@ -21,7 +21,6 @@ mod clients;
 mod consul;
 mod csi;
 mod dependencies;
-mod scope;
 mod failure;
 mod jobs;
 mod launches;
@@ -33,6 +32,7 @@ mod owners;
 mod receipt;
 mod retries;
 mod rights;
+mod scope;
 mod servers;
 mod services;
 mod submissions;
@@ -60,7 +60,6 @@ use crate::replay::notes::Notes;
 use crate::types::JobKey;
 use api::{ApiPath, FirstAnswer, NomadApi};
 pub use api::{LiveProgress, ProgressListener};
-use scope::{JobAccess, ReadScope};
 use failure::LiveError;
 use jobs::JobSpecs;
 use lists::{JobLists, OfJob};
@@ -68,6 +67,7 @@ use names::{NameMeaning, NamedJobs, TypedName};
 pub use output::FailedAllocOutput;
 pub use owners::job_behind_id;
 use rights::TokenRights;
+use scope::{JobAccess, ReadScope};
 use traffic::{locked, together};
 pub use wait::{DeployRequest, JudgedDeploy, wait_for_deploy};
 
@@ -86,7 +86,7 @@ pub enum LivePurpose {
 
 pub struct LiveRequest<'r> {
     pub purpose: LivePurpose,
-    /// If this is the whole name of a job, other jobs are read only if they can explain its trouble.
+    /// If this is the whole name of a job, other jobs are read only if they can explain its issues.
     pub name: Option<&'r str>,
     /// It overrides `NOMAD_NAMESPACE`, and `*` stands for all namespaces.
     pub namespace: Option<&'r str>,
@@ -147,7 +147,7 @@ struct ReadPlan<'p> {
     failures: &'p Mutex<BTreeSet<String>>,
 }
 
-/// Everything that was read for one extent.
+/// Everything that was read for one scope.
 struct Reading {
     state: AnsweredState,
     specs: JobSpecs,
@@ -262,7 +262,7 @@ fn read_in_mode(
     Ok((evidence, LiveCluster { api, job, namespace, checks: Arc::new(checks), origin, other_regions, asked_id: None }))
 }
 
-/// What is known before the extent is.
+/// What is known before the scope has been chosen.
 struct Opening {
     first: FirstAnswer,
     rights: TokenRights,
@@ -300,7 +300,7 @@ impl ReadPlan<'_> {
         *self.purpose == LivePurpose::Diagnosis && self.mode == ReadMode::Once
     }
 
-    /// Returns true if other jobs may be read to explain the trouble of a named one.
+    /// Returns true if other jobs may be read to explain the issues of a named one.
     fn may_widen(&self) -> bool {
         self.is_tolerant() && self.scope.job.is_some() && !self.scope.is_unlisted
     }
@@ -314,7 +314,7 @@ impl ReadPlan<'_> {
         }
     }
 
-    /// Reads the extent, and widens it for as long as other jobs can explain the trouble of a named one.
+    /// Reads the scope, and widens it for as long as other jobs can explain the issues of a named one.
     fn read(&self, named: NamedJobs, first: &FirstAnswer) -> Result<Reading, LiveError> {
         let has_family = self.scope.job.is_some() && self.scope.job == self.scope.root;
         let known = has_family.then_some(named.answer);

@@ -7,17 +7,17 @@ use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
 use super::api::{ApiPath, ListedRow, NamedRow};
-use super::scope::in_namespaces;
 use super::failure::{LiveError, RequestFailure, unless};
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, OfJob};
 use super::rights::NamespaceRight;
+use super::scope::in_namespaces;
 use super::{LivePurpose, ReadMode, ReadPlan};
 use crate::evidence::answers::AnsweredState;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::TableName;
 
-/// With at most this many nodes, any trouble of a job is reason enough to read them all.
+/// With at most this many nodes, any issue with a job is reason enough to read them all.
 const FEW_NODES: usize = 128;
 
 #[derive(Deserialize)]

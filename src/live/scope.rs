@@ -19,7 +19,7 @@ use crate::error::Error;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::types::{ChildId, JobKey, LaunchKind, suggest};
 
-/// In a cluster with at most this many jobs, any trouble of a job is reason enough to read the others.
+/// In a cluster with at most this many jobs, any issue with a job is reason enough to read the others.
 const SMALL_CLUSTER: usize = 300;
 
 #[derive(Clone, Default)]
@@ -73,13 +73,7 @@ impl ReadScope {
         // A run is judged together with its parent and the other runs.
         let root = if job.parent_id.is_empty() || named.are_unlisted { &*job.id } else { root_of(&job.parent_id) };
         let root = Some(JobKey::new(&*job.namespace, root));
-        Ok(ReadScope {
-            namespace,
-            root,
-            is_unlisted: named.are_unlisted,
-            job: Some(job.key()),
-            ..ReadScope::default()
-        })
+        Ok(ReadScope { namespace, root, is_unlisted: named.are_unlisted, job: Some(job.key()), ..ReadScope::default() })
     }
 
     /// Returns the root, if nothing but it and its descendants is read.
@@ -112,7 +106,7 @@ impl ReadScope {
         api.keeping::<Vec<IgnoredAny>>(&path, 0, || api.get(&path)).is_ok_and(|page| page.len() <= SMALL_CLUSTER)
     }
 
-    /// Returns an extent with the other jobs, if they can explain the trouble in the lists of the named one.
+    /// Returns a scope with the other jobs, if they can explain the issues in the lists of the named one.
     pub fn widened_for(&self, lists: &JobLists, api: &NomadApi) -> Option<Self> {
         let is_wider = !lists.jobs_without_room().is_empty()
             || lists.show_wrong_child_count()
@@ -137,7 +131,7 @@ impl ReadScope {
         }
     }
 
-    /// Returns an extent with more of the jobs that can provide the services behind the named one, if there are more.
+    /// Returns a scope with more of the jobs that can provide the services behind the named one, if there are more.
     /// `unsound` has the jobs that fail a health check.
     pub fn widened_for_dependencies(&self, specs: &JobSpecs, unsound: &BTreeSet<JobKey>) -> Option<Self> {
         let reach = specs.dependencies.as_ref()?.reach_of(self.job.as_ref()?)?;

@@ -120,8 +120,8 @@ pub(super) fn ends(finding: &Finding) -> impl Iterator<Item = Index> {
     [Some(finding.at.index), finding.end(), finding.cause.as_ref().map(|cause| cause.at.index)].into_iter().flatten()
 }
 
-/// About `most` of the changes. Those at the indexes of `keep` stay, and the ones before them; of each stretch of the log
-/// the first, the last, and the lowest and highest of each counter.
+/// About `most` of the changes. Those at the indexes of `keep` stay, and the ones before them; of each bucket of the
+/// log the first, the last, and the lowest and highest of each counter.
 pub(super) fn thinned(changes: &[CountChange], keep: &BTreeSet<Index>, most: usize) -> Vec<CountChange> {
     /// Two for each of three counters, and the first and last.
     const PER_BUCKET: usize = 8;
@@ -155,7 +155,7 @@ pub(super) fn thinned(changes: &[CountChange], keep: &BTreeSet<Index>, most: usi
     kept.into_iter().map(|i| changes[i].clone()).collect()
 }
 
-/// The highest counts in each of `most` stretches, if there are more changes: what comes and goes all the time would
+/// The highest counts in each of `most` buckets, if there are more changes: what comes and goes all the time would
 /// only be a block of colour.
 fn highest(changes: &[CountChange], most: usize) -> Vec<CountChange> {
     let highest = |bucket: &[CountChange]| {

@@ -87,8 +87,10 @@ impl<'p> JobImpact<'p> {
         let affected = format!(" {} had a problem", counted(self.jobs.len(), "job"));
         let is_of_groups = self.jobs.iter().any(|(_, job)| job.had_only_groups_down());
         let place = if is_of_groups { " in some group" } else { "" };
-        let mut counts = self.jobs.iter().flat_map(|(_, job)| &job.problems).filter_map(|problem| problem.working_count());
-        let ran_without_working = counts.any(|working_count| working_count.running == 0 && working_count.counts_working);
+        let mut counts =
+            self.jobs.iter().flat_map(|(_, job)| &job.problems).filter_map(|problem| problem.working_count());
+        let ran_without_working =
+            counts.any(|working_count| working_count.running == 0 && working_count.counts_working);
         let adjective = if ran_without_working { "working" } else { self.basis.adjective() };
         // A log shows failed health checks only until an allocation has been healthy once.
         let may_miss_failed_checks = ran_without_working && self.basis != ReportBasis::Live;

@@ -112,7 +112,7 @@ pub enum Purpose {
     State,
 }
 
-/// How far back a range can reach.
+/// How far back in the log the range of a replay may begin.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Lookback {

@@ -10,8 +10,8 @@ use super::range::EntryBounds;
 use super::rules::{Chosen, RulesFrom, RulesName};
 use super::submissions::SubmissionTrail;
 use super::{
-    EntryPreview, Purpose, Reached, Replay, Lookback, ReplayPlan, ReplaySource, StartOptions, UnusedEntries,
-    backups, committed, start,
+    EntryPreview, Lookback, Purpose, Reached, Replay, ReplayPlan, ReplaySource, StartOptions, UnusedEntries, backups,
+    committed, start,
 };
 use crate::entry::body::restart;
 use crate::error::Error;

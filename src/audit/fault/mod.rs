@@ -23,7 +23,7 @@ use crate::replay::clock::{EntryRef, EntryTime};
 use crate::replay::counts::ChildCounts;
 use crate::types::{Index, JobKey};
 
-/// One job and one unbroken stretch of entries in which its counts were wrong.
+/// One job and one unbroken range of entries in which its counts were wrong.
 #[derive(Clone, Debug)]
 pub struct Fault {
     pub namespace: Arc<str>,
@@ -183,7 +183,7 @@ fn counted_job(finding: &Finding, state: &dyn FinalJobs) -> Option<JobKey> {
 pub(super) fn join(findings: Vec<Finding>, state: &dyn FinalJobs) -> (Vec<Fault>, Vec<Finding>) {
     let mut periods: Vec<(JobKey, Vec<Finding>)> = Vec::new();
     let mut others = Vec::new();
-    // For each job its last stretch, and the first entry after it; `None` if it lasts.
+    // For each job its last range, and the first entry after it; `None` if it lasts.
     let mut last: BTreeMap<JobKey, (usize, Option<Index>)> = BTreeMap::new();
     for finding in findings {
         let Some(key) = counted_job(&finding, state) else {
@@ -350,7 +350,7 @@ pub(crate) fn counter_named(name: &str) -> Option<&'static str> {
 pub(super) fn causes(findings: &[Finding]) -> Vec<FaultCause> {
     let mut by_mechanism: BTreeMap<Mechanism, (&Cause, BTreeSet<Index>)> = BTreeMap::new();
     let since = findings.first().map(|finding| finding.at.index);
-    // A snapshot in the middle of the stretch found wrong what had been wrong before.
+    // A snapshot in the middle of the range found wrong what had been wrong before.
     let is_inherited = |cause: &Cause| cause.rule == Rule::Base && !restore::is_at(&cause.at);
     let is_news = |cause: &Cause, seen_at: Index| !is_inherited(cause) || Some(cause.at.index.min(seen_at)) <= since;
     for finding in findings {

@@ -107,7 +107,7 @@ impl OlderCopy {
         let seen = first.at.index;
         let knows_better = match earlier.since.at.index.cmp(&fault.since.at.index) {
             Ordering::Less => fault.lacks_beginning(),
-            // A ledger has recalled this beginning, but not the findings that followed it.
+            // A ledger has supplied this beginning, but not the findings that followed it.
             Ordering::Equal => fault.wrong_now && fault.since.at.index < seen,
             Ordering::Greater => false,
         };

@@ -7,6 +7,8 @@ use super::tasks::{ClientMessage, TaskFailure, TaskStep};
 use crate::entry::body::task_events::TaskEvent;
 use crate::rows::Row;
 
+/// A task's failure, or its wait for a template.
+///
 /// Without the job, nothing shows what is secret in a client's message, so the message is `None`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -15,6 +15,7 @@ pub(crate) mod cache;
 pub mod carried;
 mod facts;
 pub(crate) mod hidden_values;
+pub(crate) mod issue;
 pub(crate) mod job_changes;
 pub(crate) mod job_secrets;
 pub(crate) mod job_settings;
@@ -41,7 +42,6 @@ mod subject;
 mod summary;
 mod target;
 pub(crate) mod tasks;
-pub(crate) mod issue;
 pub(crate) mod versions;
 
 pub(crate) use act::*;

@@ -78,7 +78,7 @@ pub(super) fn shown_text(value: &Row, secrecy: Secrecy, secrets: &RecordSecrets)
     }
 }
 
-/// The stretch of lines in which two texts differ.
+/// The range of lines in which two texts differ.
 fn changed_lines(before: &str, after: &str) -> ObjectChange {
     let [mut old, mut new] = [before, after].map(|text| text.lines().map(str::trim).collect::<VecDeque<_>>());
     while !old.is_empty() && old.front() == new.front() {

@@ -113,7 +113,7 @@ pub(crate) struct ShortfallSummary {
     /// How often it happened in a row.
     pub times: usize,
     #[serde(rename = "course")]
-pub outcome: ShortfallOutcome,
+    pub outcome: ShortfallOutcome,
     pub cause: Option<ShortfallCause>,
 }
 

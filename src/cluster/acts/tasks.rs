@@ -121,7 +121,7 @@ impl ClientMessage {
 
     /// One line. A short file name of a task's program stays, since most driver errors are about it.
     pub fn without_secrets(&self, secrets: &JobSecrets) -> String {
-        // The telling part of an error is its end, so only an error that is far longer than usual is cut.
+        // The informative part of an error is its end, so only an error that is far longer than usual is cut.
         const LONGEST: usize = 1000;
         let line = secrets.redactor().without_credentials(&self.text).split_whitespace().collect::<Vec<_>>().join(" ");
         cut(&line, LONGEST).into_owned()

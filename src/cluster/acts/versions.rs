@@ -1,7 +1,7 @@
 //! The versions that Nomad keeps of a job, and what they show of how each came about.
 //!
-//! Acts, causes, repairs and verdicts all read a job's versions through [`JobHistory`]. It builds the row of a version
-//! only when somebody asks for it.
+//! Acts, causes, repairs and status summaries all read a job's versions through [`JobHistory`]. It builds the row of a
+//! version only when somebody asks for it.
 
 use std::cell::OnceCell;
 use std::rc::Rc;

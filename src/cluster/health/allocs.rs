@@ -14,8 +14,8 @@ use super::stored::{StoredValues, read_at};
 use super::tasks::{EventContext, TrackedTask};
 use super::thresholds::UNRELATED_FAILURES;
 use super::{HealthRecord, TrackedRequest};
-use crate::cluster::acts::tasks::{ClientMessage, TaskWait};
 use crate::cluster::acts::issue::TaskIssue;
+use crate::cluster::acts::tasks::{ClientMessage, TaskWait};
 use crate::cluster::model::LifecyclePhase;
 use crate::cluster::model::needs::{GroupNeeds, JobNeeds};
 use crate::cluster::model::replacements::{is_withdrawn, kept_original};
@@ -65,7 +65,7 @@ pub struct TrackedAlloc {
     pub is_drained: bool,
     /// Its client has called it unhealthy in its current deployment.
     #[serde(rename = "has_verdict")]
-has_health_report: bool,
+    has_health_report: bool,
     status: Word,
     version: u64,
     /// For reports without a state.
@@ -96,7 +96,7 @@ impl TrackedAlloc {
     }
 
     /// Returns true if it has never been healthy, and still has time to pass its checks. An update in place erases
-    /// Nomad's verdict, but gives time only to the checks that Consul has registered again and has yet to run.
+    /// Nomad's own judgement, but gives time only to the checks that Consul has registered again and has yet to run.
     fn is_in_grace(&self, row: &Alloc, checks: &AllocChecks, now: Mark, state: &State, needs: &JobNeeds) -> bool {
         let deadline = needs.group(&row.task_group).map_or(DEFAULT_HEALTHY_DEADLINE, |group| group.healthy_deadline);
         let is_recent = |start: Mark| now.elapsed(start).is_some_and(|age| age < deadline);
@@ -253,12 +253,14 @@ impl TrackedAlloc {
         }
     }
 
-    /// Takes its client's verdict for a deployment. The client gives the same reason whether the tasks started too late
-    /// or their checks did not pass, so only tasks that had run for long enough show that it was the checks.
+    /// Takes its client's health report for a deployment. The client gives the same reason whether the tasks started
+    /// too late or their checks did not pass, so only tasks that had run for long enough show that it was the checks.
     fn note_health_report(&mut self, row: &Alloc, at: Mark, stored: &StoredValues<'_>) {
         match row.health.and_then(|health| health.healthy) {
             Some(true) => self.failed_checks = None,
-            Some(false) if self.failed_checks.is_none() && !self.has_health_report && self.unhealthy_message().is_some() => {
+            Some(false)
+                if self.failed_checks.is_none() && !self.has_health_report && self.unhealthy_message().is_some() =>
+            {
                 let needs = stored.needs(self.job);
                 let has_run_long_enough = |group: &GroupNeeds, task: &TrackedTask| {
                     let ran = task.last_start().and_then(|start| at.since(start));
@@ -424,7 +426,7 @@ impl HealthRecord {
         }
     }
 
-    /// Gives each allocation the verdict of its checks, if their results are known.
+    /// Gives each allocation the health that its checks show, if their results are known.
     pub(super) fn judge_live_checks(&mut self, state: &State, stored: &StoredValues<'_>) {
         let Some(results) = &self.live_checks else { return };
         let checked: Vec<_> = results.all().filter_map(|(id, checks)| Some((state.alloc(id)?, checks))).collect();

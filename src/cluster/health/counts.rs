@@ -90,7 +90,8 @@ pub struct JobAllocs {
     /// The unsettled allocations that have failed, have a task that has failed, or are disconnected.
     #[serde(rename = "troubled", default, skip_serializing_if = "BTreeSet::is_empty")]
     pub with_issues: BTreeSet<Id>,
-    /// The allocations that run the current version of a service or a system job, and have no verdict on their health.
+    /// The allocations that run the current version of a service or a system job, and whose clients have not reported
+    /// on their health.
     #[serde(rename = "without_verdict", default, skip_serializing_if = "BTreeSet::is_empty")]
     pub without_health_report: BTreeSet<Id>,
     /// The allocations of a batch job that have begun to run, by the entry that reported it. One that has ended is

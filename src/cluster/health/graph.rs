@@ -1,6 +1,6 @@
 //! Which jobs provide each service and CSI plugin, and so which jobs another one depends on.
 //!
-//! The graph stores only what jobs offer. What a job needs is read from the version that has the trouble, because few
+//! The graph stores only what jobs offer. What a job needs is read from the version that has the problem, because few
 //! jobs are ever asked, and because the texts that name a service can be secret.
 
 #[cfg(test)]
@@ -12,7 +12,7 @@ use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
 use super::Mark;
-use crate::cluster::model::dependencies::{JobDependency, DependencyNeed, JobOffer};
+use crate::cluster::model::dependencies::{DependencyNeed, JobDependency, JobOffer};
 use crate::types::JobKey;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -70,7 +70,7 @@ impl DependencyGraph {
         });
     }
 
-    /// Returns true if the current version of any job offers the facility.
+    /// Returns true if the current version of any job offers the dependency.
     pub fn is_offered(&self, dependency: &JobDependency) -> bool {
         self.providers.get(dependency).is_some_and(|all| all.iter().any(|provider| provider.withdrawn.is_none()))
     }

@@ -41,7 +41,13 @@ pub(super) struct AllocUpdate<'a> {
     pub now: Mark,
 }
 
-fn correction(row: &Alloc, from: Mark, was: AllocAvailability, is: AllocAvailability, loss: Option<LossKind>) -> Correction {
+fn correction(
+    row: &Alloc,
+    from: Mark,
+    was: AllocAvailability,
+    is: AllocAvailability,
+    loss: Option<LossKind>,
+) -> Correction {
     let loss = loss.map(|kind| Loss { kind, object: row.id.clone() });
     Correction { group: row.task_group.clone(), from, until: None, was, is, loss }
 }
@@ -62,8 +68,12 @@ impl Doubt {
 
     /// Returns false once the checks of a working allocation have had their time.
     pub(super) fn is_open(self, row: &Alloc, now: Mark) -> bool {
-        let awaits_health_report = !row.deployment_id.is_empty() && row.health.is_none_or(|health| health.healthy.is_none());
-        self.awaits_client() || awaits_health_report || self.is_on_trial(now) || now.is_within(UNRELATED_FAILURES, self.since)
+        let awaits_health_report =
+            !row.deployment_id.is_empty() && row.health.is_none_or(|health| health.healthy.is_none());
+        self.awaits_client()
+            || awaits_health_report
+            || self.is_on_trial(now)
+            || now.is_within(UNRELATED_FAILURES, self.since)
     }
 }
 

@@ -73,7 +73,7 @@ enum RecurringFault {
         name: Box<str>,
         version: u64,
         #[serde(rename = "trouble")]
-issue: TaskIssue,
+        issue: TaskIssue,
     },
 }
 
@@ -101,11 +101,8 @@ impl Recurrence {
                 let mut failed = alloc.tasks.iter().filter_map(|task| Some((task, task.run.as_deref()?)));
                 let (task, run) = failed.find(|(task, run)| task.running_since.is_none() && run.count == 1)?;
                 let wanted = job.groups.iter().find(|group| group.name == row.task_group)?.count;
-                let fault = RecurringFault::Task {
-                    name: task.name.clone(),
-                    version: job.version,
-                    issue: run.issue.clone(),
-                };
+                let fault =
+                    RecurringFault::Task { name: task.name.clone(), version: job.version, issue: run.issue.clone() };
                 (fault, (usize::try_from(wanted).ok()? / 2 + 1).max(2))
             }
             _ => return None,

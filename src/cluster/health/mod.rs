@@ -1,7 +1,7 @@
 //! The record of each job's health: what the job wants, what works, and what became of its tasks and runs.
 //!
 //! [`HealthRecord`] follows a replay. Everything that raftscope says about a job's health is derived from it: the
-//! doctor's problems and verdicts, the shortfalls in a history, the impact in a report, and the metrics.
+//! doctor's problems and status summaries, the shortfalls in a history, the impact in a report, and the metrics.
 //!
 //! - `tasks.rs` and `allocs.rs` follow each task and allocation through the reports of its client.
 //!   `live_checks.rs` adds the results of health checks, if a running cluster has given them.
@@ -16,9 +16,9 @@
 //! - `fit/` compares what a group needs with what a node has.
 //! - `graph.rs` says which jobs provide each service and CSI plugin.
 //!
-//! Requests fill the record, so entries that are older than every snapshot count too. `unreplayed/` keeps what they show
-//! of jobs that are gone by the snapshot, and `backdating.rs` adds what a snapshot shows of the past. A ledger stores
-//! the record in its checkpoints, within the limits of `checkpoint.rs`.
+//! Requests fill the record, so entries that are older than every snapshot count too. `unreplayed/` keeps what they
+//! show of jobs that are gone by the snapshot, and `backdating.rs` adds what a snapshot shows of the past. A ledger
+//! stores the record in its checkpoints, within the limits of `checkpoint.rs`.
 
 pub mod acts;
 pub mod allocs;
@@ -47,13 +47,13 @@ pub mod rollouts;
 pub mod run_tally;
 pub mod runs;
 pub mod series;
-mod unreplayed;
 pub mod stored;
 pub mod tasks;
 pub mod thresholds;
 pub mod timeline;
 pub mod traces;
 pub mod track_record;
+mod unreplayed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -79,9 +79,9 @@ use jobs::TrackedJob;
 use live_checks::LiveChecks;
 use nodes::{RemovedNode, TrackedNode};
 use outages::ShortfallQueue;
-use unreplayed::{UnreplayedRecord, WorkingTakedown};
 use stored::StoredValues;
 use thresholds::{RECENT_CHANGE, WITHDRAWN_SERVICE_MEMORY};
+use unreplayed::{UnreplayedRecord, WorkingTakedown};
 
 /// The timelines settle their old steps once in so many entries.
 const SETTLE_ENTRIES: u64 = 1024;

@@ -28,7 +28,7 @@ pub struct TrackedNode {
     pub takes_work: bool,
     /// The word that says why the node takes no work, such as `down` or `draining`.
     #[serde(rename = "standing")]
-pub status_word: String,
+    pub status_word: String,
     /// True if it is down or disconnected.
     pub is_down: bool,
     /// The last entry by which its client was back, after the node had been down or disconnected.
@@ -221,7 +221,7 @@ fn status_word(node: &Node) -> &str {
     }
 }
 
-/// The most telling first.
+/// The most informative first.
 fn traits(node: &Node, details: &NodeDetails<'_>, versions: Vec<String>) -> Vec<Arc<str>> {
     let own = [("datacenter", &*details.datacenter), ("pool", &node.node_pool), ("class", &details.class)];
     let own = own.into_iter().filter_map(|(key, value)| Some(format!("{key} = {}", message(value)?)));

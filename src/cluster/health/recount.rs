@@ -193,13 +193,13 @@ impl HealthRecord {
         self.check_place(row, job, exists);
     }
 
-    /// Keeps the indexes by which the standing of a job is found without a look at all of its allocations.
+    /// Keeps the indexes by which the status of a job is found without a look at all of its allocations.
     fn update_indexes(&mut self, row: &Alloc, job: &Job, state: &State) {
         let (Some(of_job), Some(tracked)) = (self.jobs.get_mut(&job.key), self.allocs.get(&row.id)) else { return };
         let indexes = &mut of_job.allocs;
-        let is_troubled = matches!(row.client_status(), ClientStatus::Failed | ClientStatus::Disconnected)
+        let has_issue = matches!(row.client_status(), ClientStatus::Failed | ClientStatus::Disconnected)
             || tracked.tasks.iter().any(|task| task.run.is_some());
-        set_member(&mut indexes.with_issues, &row.id, is_troubled && indexes.unsettled.contains(&row.id));
+        set_member(&mut indexes.with_issues, &row.id, has_issue && indexes.unsettled.contains(&row.id));
         let start_of = |id: &Id| {
             let is_running = state.alloc(id)?.client_status() == ClientStatus::Running;
             is_running.then_some(self.allocs.get(id)?.changed.index)
@@ -208,7 +208,11 @@ impl HealthRecord {
         if of_job.needs.is_some() {
             let is_current = row.job.as_ref().map_or(0, |own| own.version) == job.version;
             let has_health_report = row.health.is_some_and(|health| health.healthy.is_some());
-            set_member(&mut indexes.without_health_report, &row.id, start.is_some() && is_current && !has_health_report);
+            set_member(
+                &mut indexes.without_health_report,
+                &row.id,
+                start.is_some() && is_current && !has_health_report,
+            );
             return;
         }
         indexes.starts.extend(start.map(|entry| AllocStart { entry, alloc: row.id.clone() }));

@@ -6,8 +6,8 @@ use super::Mark;
 use super::series::EventSeries;
 use super::tasks::FailureRun;
 use super::thresholds::{RESTARTS, ROUTINE_TEMPLATE_RESTARTS, TIME_TO_START};
-use crate::cluster::acts::tasks::RestartReason;
 use crate::cluster::acts::issue::TaskIssue;
+use crate::cluster::acts::tasks::RestartReason;
 use crate::cluster::model::memory::TaskMemory;
 
 /// A task restarts often once it has had this many separate reasons to.
@@ -45,7 +45,7 @@ pub struct UnrequestedRestarts {
     /// The length of the series without routine restarts by a template. A crash loop, which is a problem of its own,
     /// counts once, together with the restarts by a template that interrupt it.
     #[serde(rename = "occasions")]
-counted_restarts: usize,
+    counted_restarts: usize,
 }
 
 /// The sum of several series of restarts that overlap, in the tasks and allocations of one job.

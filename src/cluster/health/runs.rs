@@ -26,13 +26,13 @@ pub struct RunEnd {
     /// The end of an allocation that succeeded although Nomad had replaced it, if a replacement succeeded too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duplicate: Option<Box<RunEnd>>,
-    /// The last entry that submitted the job without a change after this end. Only a verdict sets it.
+    /// The last entry that submitted the job without a change after this end. Only a status summary sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resubmitted: Option<Index>,
-    /// The restore that brought the run back after it had ended before. Only a verdict sets it.
+    /// The restore that brought the run back after it had ended before. Only a status summary sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revived: Option<Mark>,
-    /// The evaluation that still keeps the job pending. Only a verdict sets it.
+    /// The evaluation that still keeps the job pending. Only a status summary sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Box<super::evals::StatusHold>>,
 }
@@ -93,7 +93,7 @@ pub enum RunOutcome {
 pub struct FailedTaskFacts {
     pub task: String,
     #[serde(rename = "trouble")]
-pub issue: TaskIssue,
+    pub issue: TaskIssue,
     /// The memory that the task had, if it ran out of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory: Option<TaskMemory>,

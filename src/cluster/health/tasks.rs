@@ -16,11 +16,11 @@ use super::restart_history::{RestartHistory, RestartTrigger, UnrequestedRestarts
 use super::runs::FailedTaskFacts;
 use super::stored::StoredValues;
 use super::thresholds::{FIRST_ATTEMPT, SHORTEST_WORK, SIGNAL_EFFECT, STEADY_RUN, TIME_TO_START, UNRELATED_FAILURES};
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::job_secrets::JobSecrets;
 use crate::cluster::acts::tasks::{
     ClientMessage, Interruption, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep, TaskWait,
 };
-use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::model::memory::TaskMemory;
 use crate::cluster::model::statuses::{HasStatus, TaskStatus};
 use crate::entry::body::task_events::TaskState;
@@ -105,7 +105,7 @@ pub struct FailureRun {
     pub failure: TaskFailure,
     /// The last failure without the secrets of the job.
     #[serde(rename = "trouble")]
-pub issue: TaskIssue,
+    pub issue: TaskIssue,
     /// The version of the job that had the last failure.
     pub version: u64,
     /// When the last failure happened, by the servers' clock.
@@ -279,7 +279,7 @@ impl TrackedTask {
         for message in [step, template, self.killed.as_mut(), self.unhealthy.as_mut()].into_iter().flatten() {
             message.redact(|message| Some(message.without_secrets(&secrets()?)));
         }
-        // The failure can be that of an earlier version of the job, whose secrets its trouble already hides.
+        // The failure can be that of an earlier version of the job, whose secrets its task issue already hides.
         if let Some(FailureRun { failure, issue, .. }) = self.run.as_deref_mut()
             && let TaskFailure::Killed(message) | TaskFailure::Start { message, .. } = failure
         {

@@ -43,7 +43,7 @@ pub mod texts;
 
 pub use group::GroupModel;
 pub use job::JobModel;
-pub use task::{TaskModel, LifecyclePhase};
+pub use task::{LifecyclePhase, TaskModel};
 
 #[cfg(test)]
 mod tests;

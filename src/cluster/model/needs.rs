@@ -72,7 +72,9 @@ impl JobNeeds {
 
     /// Returns true if the allocations of a group are known to work without this task.
     pub fn works_without(&self, group: &str, task: &str) -> bool {
-        self.group(group).and_then(|group| group.lifecycle_phase(task)).is_some_and(|lifecycle_phase| !lifecycle_phase.is_essential())
+        self.group(group)
+            .and_then(|group| group.lifecycle_phase(task))
+            .is_some_and(|lifecycle_phase| !lifecycle_phase.is_essential())
     }
 
     /// The time within which a check stops a task that fails it from its start. `alloc` is a name such as `web.api[0]`.

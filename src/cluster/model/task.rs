@@ -83,6 +83,7 @@ fn mentions(value: &Row, property: &str) -> bool {
     }
 }
 
+/// When a task runs in the life of its allocation, according to its `lifecycle` block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LifecyclePhase {
     /// The main tasks start when it has finished.
@@ -105,7 +106,7 @@ impl LifecyclePhase {
         }
     }
 
-    /// Returns true if an allocation does not work while a task of this stage waits or fails.
+    /// Returns true if an allocation does not work while a task of this phase waits or fails.
     pub fn is_essential(self) -> bool {
         matches!(self, LifecyclePhase::Prestart | LifecyclePhase::Main)
     }

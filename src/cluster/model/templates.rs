@@ -228,11 +228,11 @@ fn quoted(quote: char, text: &str) -> (Token<'_>, &str) {
     }
 }
 
-/// One stage of a pipeline.
+/// One command of a pipeline.
 #[derive(Default)]
 struct Command<'r> {
     head: Option<CommandHead<'r>>,
-    /// The head of the previous stage.
+    /// The head of the previous command.
     piped: Option<CommandHead<'r>>,
 }
 

@@ -57,12 +57,12 @@ pub(super) enum NeedAnswer<'n> {
 pub struct Shortcoming<'n> {
     pub lack: Lack,
     pub(super) values: Vec<Cow<'n, str>>,
-    pub amounts: Option<ResourceAmounts>,
+    pub amounts: Option<NodeResource>,
 }
 
 /// How much of a resource a node has.
 #[derive(Clone, Copy)]
-pub struct ResourceAmounts {
+pub struct NodeResource {
     pub capacity: i64,
     pub free: i64,
 }
@@ -106,7 +106,7 @@ impl<'n> NeedAnswer<'n> {
         NeedAnswer::Unmet(Shortcoming {
             lack: Lack::Exhausted,
             values: Vec::new(),
-            amounts: Some(ResourceAmounts { capacity, free }),
+            amounts: Some(NodeResource { capacity, free }),
         })
     }
 }

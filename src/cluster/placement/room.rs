@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use foldhash::HashMap;
 
 use super::need::{Lack, Need};
-use super::request::{NeedAnswer, ResourceAmounts, PlacementRequest};
+use super::request::{NeedAnswer, NodeResource, PlacementRequest};
 use super::usage::{NodeUsage, Occupant};
 use crate::cluster::acts::job_name;
 use crate::cluster::health::nodes::TrackedNode;
@@ -126,13 +126,13 @@ impl GroupNeeds {
 
 impl NodeUsage {
     /// Returns `None` if the node does not report the resource.
-    pub fn amounts(&self, resource: Resource, node: &TrackedNode) -> Option<ResourceAmounts> {
+    pub fn amounts(&self, resource: Resource, node: &TrackedNode) -> Option<NodeResource> {
         let capacity = match (resource, node.equipment.reservable_cores, node.capacity.of(resource)) {
             (Resource::Cores, Some(cores), _) => cores,
             (_, _, 0) => return None,
             (_, _, amount) => amount.max(0),
         };
-        Some(ResourceAmounts { capacity, free: capacity.saturating_sub(self.held(resource)).max(0) })
+        Some(NodeResource { capacity, free: capacity.saturating_sub(self.held(resource)).max(0) })
     }
 }
 

@@ -3,7 +3,7 @@
 use super::restores::{rollback, rollbacks, status_rollback};
 use super::storage::{claim, plugin_health};
 use super::summaries::summary;
-use super::tasks::{failed_task, task_event, task_kill, task_restart, task_issue, unhealthy};
+use super::tasks::{failed_task, task_event, task_issue, task_kill, task_restart, unhealthy};
 use super::times::TimeStyle;
 use super::{Event, colon, first_few, job_changes, kind, node_changes, object_change, time_span};
 use crate::cluster::acts::job_changes::JobChange;

@@ -1,9 +1,9 @@
 //! The words for what happened to a task.
 
 use super::colon;
-use crate::cluster::acts::tasks::RestartReason;
 use crate::cluster::acts::issue::{BadExit, FailedTask, TaskEventFacts, TaskIssue};
-use crate::cluster::acts::{TaskMessage, TaskRestart, ReportedIssue, VariableWrite};
+use crate::cluster::acts::tasks::RestartReason;
+use crate::cluster::acts::{ReportedIssue, TaskMessage, TaskRestart, VariableWrite};
 
 impl TaskIssue {
     /// What follows "task main".

@@ -180,7 +180,7 @@ fn would_revert_help(candidate: &RevertCandidate) -> bool {
 }
 
 /// An outside fault that breaks only new starts looks like a bad deploy. A working allocation that is replaced is then
-/// lost, so it may be replaced only if the trouble is known to be of another kind.
+/// lost, so it may be replaced only if the problem is known to be of another kind.
 fn cost_of(candidate: &RevertCandidate) -> Option<RevertCost> {
     let can_start = (candidate.is_change_named && candidate.is_about_resources)
         || (candidate.crashed_soon_after_risky_change && candidate.runs_between_crashes);

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::steps::RepairStep;
 use super::symptoms::JobSymptoms;
-use crate::cluster::acts::job_changes::{JobChange, JobField};
 use crate::cluster::acts::issue::TaskIssue;
+use crate::cluster::acts::job_changes::{JobChange, JobField};
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
 use crate::cluster::model::dependencies::{DependencyNeed, services_needed};

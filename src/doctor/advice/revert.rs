@@ -7,8 +7,8 @@ use foldhash::HashMap;
 use super::AdviceInputs;
 use super::symptoms::JobSymptoms;
 use super::versions::{VersionRecord, changes_without_counts};
-use crate::cluster::acts::job_changes::{JobChange, JobField};
 use crate::cluster::acts::issue::TaskIssue;
+use crate::cluster::acts::job_changes::{JobChange, JobField};
 use crate::cluster::health::counts::AllocPhase;
 use crate::cluster::health::runs::FailedTaskFacts;
 use crate::cluster::health::tasks::FailureRun;
@@ -59,7 +59,7 @@ pub struct RevertCandidate {
     pub old_works_beside: bool,
     /// The error, or the scheduler's reason, names what has changed since the old version.
     pub is_change_named: bool,
-    /// The trouble is a lack of memory or of a node, which no outside system can cause.
+    /// The problem is a lack of memory or of a node, which no outside system can cause.
     pub is_about_resources: bool,
     pub has_new_run_steadily: bool,
     /// The image or the command has changed or a resource was lowered, and the first crash came soon afterwards.
@@ -69,7 +69,7 @@ pub struct RevertCandidate {
     pub has_other_suspect: bool,
     /// The old version has failed too, just before the update or since.
     pub has_old_failed: bool,
-    /// The trouble has a reason that the old version would meet as well: a node, an outside system or a lack of room.
+    /// The problem has a reason that the old version would meet as well: a node, an outside system or a lack of room.
     pub would_old_fail_too: bool,
     /// The scaling policy of the old version does not allow a current count.
     pub forbids_current_count: bool,
@@ -96,7 +96,7 @@ fn is_update(cause: &&ProblemCause) -> bool {
 }
 
 impl RevertCandidate {
-    /// Returns `None` unless an update is blamed, the current version has the trouble, and an older one has worked.
+    /// Returns `None` unless an update is blamed, the current version has the problem, and an older one has worked.
     pub fn of<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'e>, inputs: &mut AdviceInputs) -> Option<Self> {
         // Any version can crash once and be restarted.
         let is_serious = symptoms.problems.iter().any(|problem| problem.links.is_fault || problem.is_open_error())
@@ -239,7 +239,7 @@ impl Comparison<'_, '_> {
                 .all(|old| current.task(old.group().name(), old.name()).is_some_and(|new| new.has_as_much_as(old)))
     }
 
-    /// Returns true if the only trouble is that the scheduler finds no node.
+    /// Returns true if the only problem is that the scheduler finds no node.
     fn is_unplaced(&self) -> bool {
         self.failures.is_empty() && has_failed_placement(self.job, self.versions)
     }
@@ -293,7 +293,8 @@ impl Comparison<'_, '_> {
         })
     }
 
-    /// If the trouble is a lack of room, the old version must fit in full. Otherwise it must fit as well as the new one.
+    /// If the problem is a lack of room, the old version must fit in full. Otherwise it must fit as well as the new
+    /// one.
     fn would_old_be_placed(&self, inputs: &mut AdviceInputs) -> bool {
         let job = self.job;
         let is_unplaced = self.is_unplaced();
@@ -334,9 +335,9 @@ impl Comparison<'_, '_> {
         removed.iter().map(|group| group.name.to_string()).collect()
     }
 
-    /// Returns true if the allocation runs, and does not share the job's trouble.
+    /// Returns true if the allocation runs, and does not share the job's problem.
     fn works(&self, alloc: CheckedAlloc<'_>) -> bool {
-        // If no task fails, the trouble is that allocations run without becoming healthy.
+        // If no task fails, the problem is that allocations run without becoming healthy.
         let is_healthy = alloc.is_healthy().unwrap_or(alloc.row.deployment_id.is_empty() || !self.failures.is_empty());
         alloc.tracked.phase == Some(AllocPhase::Working)
             && is_healthy

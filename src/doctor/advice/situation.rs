@@ -156,7 +156,7 @@ fn has_all_canaries(job: &CheckedJob<'_>, deployment: &Deployment) -> bool {
     })
 }
 
-/// A healthy canary shows only that one start worked, on one node. Trouble in an older version may hit the others.
+/// A healthy canary shows only that one start worked, on one node. A problem in an older version may hit the others.
 fn may_replacements_fail(job: &CheckedJob<'_>) -> bool {
     let failing: HashSet<_> = job.failing_tasks().iter().map(|failing| &failing.alloc.row.id).collect();
     if job.tracked.allocs.outdated.iter().all(|id| failing.contains(id)) {

@@ -49,8 +49,12 @@ impl CauseExplanation {
 
     /// Looks for the cause of a symptom that began at `since`.
     pub fn find<'e>(cause_query: CauseQuery<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Self {
-        let room = if let CauseQuery::Job(job, JobCauseQuery::Placement) = cause_query { FreeRoom::of(job) } else { None };
-        CauseExplanation { room, ..CauseExplanation::search(cluster, || finders::candidates(cause_query, since, cluster)) }
+        let room =
+            if let CauseQuery::Job(job, JobCauseQuery::Placement) = cause_query { FreeRoom::of(job) } else { None };
+        CauseExplanation {
+            room,
+            ..CauseExplanation::search(cluster, || finders::candidates(cause_query, since, cluster))
+        }
     }
 
     /// Decides among the candidates that `propose` returns. None is proven if an unknown row could add a rival.

@@ -38,7 +38,8 @@ impl AwaitedController {
             return None;
         }
         let plugin = volume.plugin_id.to_string();
-        let jobs = NameList::of(cluster.jobs_providing(JobDependency::Controller(plugin.clone())).into_iter().map(job_name));
+        let jobs =
+            NameList::of(cluster.jobs_providing(JobDependency::Controller(plugin.clone())).into_iter().map(job_name));
         Some(AwaitedController { plugin, jobs, is_last_step })
     }
 

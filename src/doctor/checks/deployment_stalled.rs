@@ -106,7 +106,7 @@ struct Stall<'e> {
     waiting: Vec<CheckedAlloc<'e>>,
     oldest: Option<CheckedAlloc<'e>>,
     began: Mark,
-    /// The job itself can ask for a long time without a verdict, or for one by hand.
+    /// The job itself can ask for a long time without a health report, or for one by hand.
     probation: SignedDuration,
     is_manual: bool,
 }

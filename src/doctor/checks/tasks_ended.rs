@@ -1,8 +1,8 @@
 //! Most tasks of a node ended together although nobody asked for it, as when its Docker daemon restarts.
 
 use super::*;
-use crate::cluster::acts::job_name;
 use crate::cluster::acts::issue::TaskIssue;
+use crate::cluster::acts::job_name;
 use crate::cluster::health::graph::Provider;
 use crate::cluster::health::joint_exits::JointExit;
 

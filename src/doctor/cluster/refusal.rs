@@ -61,7 +61,7 @@ impl RefusedGroup {
         Some(RefusedGroup::of(job, groups.first()?))
     }
 
-    /// The scheduler's word that room was lacking stands, because it saw the nodes when the trouble began. Its filters
+    /// The scheduler's word that room was lacking stands, because it saw the nodes when the problem began. Its filters
     /// count only if the comparison has no answer, because they include those of distant nodes.
     pub fn of<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup) -> Self {
         let mut blockers: Vec<_> = group.obstacles.iter().map(Blocker::quoted).collect();

@@ -100,7 +100,8 @@ impl<'e> CheckedJob<'e> {
         }
         let needs = self.needs();
         let needs = needs.group(group)?;
-        let mut main = alloc.tracked.tasks.iter().filter(|task| needs.lifecycle_phase(&task.name) == Some(LifecyclePhase::Main));
+        let mut main =
+            alloc.tracked.tasks.iter().filter(|task| needs.lifecycle_phase(&task.name) == Some(LifecyclePhase::Main));
         if main.all(|task| task.running_since.is_some()) { alloc.tracked.running_since() } else { None }
     }
 }

@@ -97,7 +97,7 @@ pub fn is_unplaced(job: &CheckedJob<'_>, group: &str, version: JobVersion<'_>, s
             && (at.index..=since.index).contains(&eval.indexes.create)
             && (eval.status() == EvalStatus::Pending || eval.indexes.modify >= since.index)
     };
-    // In a much later snapshot, only trouble that began at once rules out an earlier run.
+    // In a much later snapshot, only a problem that began at once rules out an earlier run.
     let limit = if job.cluster.now.is_within(RECENT_CHANGE, at) { RECENT_CHANGE } else { STEADY_RUN };
     // Otherwise it may have had allocations that were collected. A scaling copies the flag `Stable`.
     is_short

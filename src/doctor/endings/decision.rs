@@ -1,6 +1,6 @@
 //! Chooses how a problem ended. Nothing else in raftscope calls an act the repair.
 //!
-//! The act with the strongest evidence is chosen, and among equals the latest. An act after which the trouble went on
+//! The act with the strongest evidence is chosen, and among equals the latest. An act after which the symptom went on
 //! is not the repair. A recovery has no act only if the evidence shows every act of that time.
 
 use std::sync::Arc;
@@ -51,14 +51,16 @@ impl EndingCandidate {
         EndingCandidate { act, evidence, symptom_outlasted_by: SignedDuration::ZERO }
     }
 
-    /// Returns the evidence that is left if the trouble outlasted the act, or `None` if the act did not help.
+    /// Returns the evidence that is left if the symptom outlasted the act, or `None` if the act did not help.
     fn remaining_evidence(&self) -> Option<EndingEvidence> {
         match self.evidence {
             EndingEvidence::Retried if self.symptom_outlasted_by.is_positive() => None,
             evidence if self.symptom_outlasted_by < STEADY_RUN => Some(evidence),
             EndingEvidence::BearsOnSymptom if self.symptom_outlasted_by >= REPORT_DELAY => None,
             // A provider can be slow to start, but a node helps at once or not at all.
-            _ if self.symptom_outlasted_by >= REPORT_DELAY && matches!(self.act.what.object, ChangedObject::Node { .. }) => {
+            _ if self.symptom_outlasted_by >= REPORT_DELAY
+                && matches!(self.act.what.object, ChangedObject::Node { .. }) =>
+            {
                 None
             }
             _ => Some(EndingEvidence::BearsOnSymptom),
@@ -107,7 +109,7 @@ mod tests {
     use crate::doctor::cluster::acts::CauseAct;
     use crate::types::Index;
 
-    /// Each act has its evidence and the seconds for which the trouble went on. The first is at entry 1.
+    /// Each act has its evidence and the seconds for which the symptom went on. The first is at entry 1.
     fn recovery(acts: &[(EndingEvidence, i64)]) -> EndingSituation {
         let what = Arc::new(CauseAct { object: ChangedObject::SchedulerConfig, change: ActChange::Changed });
         let act =

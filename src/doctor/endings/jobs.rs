@@ -1,4 +1,4 @@
-//! Proposes the acts that may have ended a problem of a job, and measures how long its trouble outlasted each.
+//! Proposes the acts that may have ended a problem of a job, and measures how long its symptom outlasted each.
 
 use std::collections::BTreeSet;
 
@@ -66,7 +66,7 @@ fn is_reconnected(ended: EndedProblem<'_>, CheckedAlloc { row, tracked }: Checke
         && tracked.running_since().is_some_and(|since| since.index < ended.problem.since.index)
 }
 
-/// Notes how long the trouble outlasted each act. The need for another version counts as trouble.
+/// Notes how long the symptom outlasted each act. The need for another version counts as a symptom.
 fn measure_symptom<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>, candidates: &mut [EndingCandidate]) {
     let own = ChangedObject::Job(job.row.key.clone());
     let is_version = |one: &EndingCandidate| one.act.what.object == own && one.evidence != EndingEvidence::Retried;

@@ -16,7 +16,7 @@ use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
-use crate::doctor::cluster::view::{ClusterView, ChangeSource};
+use crate::doctor::cluster::view::{ChangeSource, ClusterView};
 use crate::doctor::problems::ending::ProblemEnding;
 use crate::doctor::problems::problem::Problem;
 use decision::{EndingCandidate, EndingEvidence, EndingSituation, decide};

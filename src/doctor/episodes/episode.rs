@@ -38,7 +38,7 @@ pub(crate) struct Episode {
     errors: Vec<DatedError>,
     /// How much of the job runs now.
     #[serde(rename = "supply")]
-working_count: Option<WorkingCount>,
+    working_count: Option<WorkingCount>,
     fewest_running: Option<WorkingCount>,
     /// `None` unless this is the problem of a job's outage.
     outage: Option<OutageReading>,

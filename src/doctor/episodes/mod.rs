@@ -33,7 +33,7 @@ use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::tracker::Tracker;
 use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
-use crate::doctor::cluster::view::{ClusterView, ChangeSource};
+use crate::doctor::cluster::view::{ChangeSource, ClusterView};
 use crate::doctor::endings::ending_of;
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::doctor::problems::problem::Problem;
@@ -148,7 +148,8 @@ impl Episodes {
     /// Time passes only with entries, so the entry that ends an outage or a run can be the first to show how long it was.
     fn look_back(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let CheckTarget::Job(job) = target else { return };
-        if cluster.change_source == ChangeSource::Entry && cluster.health.job(job).runs().launch_ended_at(cluster.now).is_some()
+        if cluster.change_source == ChangeSource::Entry
+            && cluster.health.job(job).runs().launch_ended_at(cluster.now).is_some()
         {
             self.note_symptoms(target, cluster, true);
         }
@@ -261,7 +262,8 @@ impl Episodes {
         match episode.or(ended.map(|ended| &ended.episode)) {
             Some(episode) => episode.explain(&mut description, cause_query, cluster),
             None => {
-                description.explanation = Arc::new(CauseExplanation::find(cause_query, description.finding.since, cluster));
+                description.explanation =
+                    Arc::new(CauseExplanation::find(cause_query, description.finding.since, cluster));
             }
         }
         Some(description)
@@ -375,7 +377,9 @@ impl Episodes {
             return collected.is_some_and(|at| !cluster.has_passed(COLLECTED_JOB_MEMORY, at));
         }
         let collected = episode.collected.or(collection.map(|at| at.index));
-        let Some(collected) = collected.filter(|_| cluster.change_source != ChangeSource::Restore) else { return false };
+        let Some(collected) = collected.filter(|_| cluster.change_source != ChangeSource::Restore) else {
+            return false;
+        };
         match target {
             CheckTarget::Node(id) => {
                 cluster.state.node(id).is_none()

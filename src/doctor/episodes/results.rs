@@ -16,8 +16,8 @@ use crate::doctor::cluster::track_record::has_never_worked;
 use crate::doctor::cluster::view::{CheckedObject, ClusterView};
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::doctor::severity::{MeasuredHarm, severity};
-use crate::doctor::types::commands::NextCommand;
 use crate::doctor::types::cause_query::{CauseQuery, JobCauseQuery};
+use crate::doctor::types::commands::NextCommand;
 use crate::doctor::types::terms::{NeededObject, ProblemObject};
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::table::{Detail, RowKey, TableName, global};
@@ -196,7 +196,7 @@ impl<'e> CheckResult<'e> {
         }
     }
 
-    /// Returns the description without an explanation, and the inquiry from which a caller that needs one can get it.
+    /// Returns the description without an explanation, and the query from which a caller that needs one can get it.
     pub fn describe(self) -> (Description, CauseQuery<'e>) {
         let object = self.object();
         let object_kind = self.target.kind();

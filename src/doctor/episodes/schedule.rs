@@ -34,7 +34,7 @@ struct Postponement {
 #[derive(Default)]
 pub(crate) struct Agenda {
     pub due: Vec<CheckTarget>,
-    /// These jobs get their counts and their standing updated, but no check runs on them now.
+    /// These jobs get their counts and their status updated, but no check runs on them now.
     pub postponed: Vec<JobKey>,
 }
 

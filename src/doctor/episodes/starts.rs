@@ -15,7 +15,7 @@ use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
-use crate::doctor::cluster::view::{ClusterView, ChangeSource};
+use crate::doctor::cluster::view::{ChangeSource, ClusterView};
 
 /// Opens an episode for symptoms that no open one has.
 pub fn begin(

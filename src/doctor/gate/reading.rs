@@ -8,7 +8,7 @@ use crate::cluster::acts::short;
 use crate::cluster::acts::tasks::TaskWait;
 use crate::cluster::coverage::topics;
 use crate::cluster::health::counts::AllocPhase;
-use crate::cluster::health::live_checks::{CheckStatus, CheckHealth, UnreadChecks};
+use crate::cluster::health::live_checks::{CheckHealth, CheckStatus, UnreadChecks};
 use crate::cluster::health::rollouts::rollback_target;
 use crate::cluster::health::runs::RunOutcome;
 use crate::cluster::health::tasks::TrackedTask;
@@ -166,9 +166,9 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
     let checks = checks(job, alloc);
     let progress = match AllocPhase::of_row(alloc.row) {
         AllocPhase::Stopping => AllocProgress::Stopping,
-        AllocPhase::Ended => stage_of_ended(job, alloc),
+        AllocPhase::Ended => progress_of_ended(job, alloc),
         AllocPhase::Unknown => AllocProgress::Gone,
-        _ => stage_of_live(job, alloc, checks),
+        _ => progress_of_live(job, alloc, checks),
     };
     let collected_crashes = collected_crashes(job, alloc);
     let unread = job.check_results(alloc).and_then(|results| results.unread);
@@ -240,7 +240,7 @@ fn last_failure(alloc: CheckedAlloc<'_>) -> Option<LastTaskFailure> {
     Some(LastTaskFailure { time: last.run.latest.time?, clause })
 }
 
-fn stage_of_ended<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocProgress {
+fn progress_of_ended<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocProgress {
     let row = alloc.row;
     let is_left = if job.is_on_every_node() {
         row.client_status() == ClientStatus::Failed && !row.is_server_terminal() && !job.is_replaced(alloc)
@@ -265,12 +265,14 @@ fn is_between_runs(task: &TrackedTask) -> bool {
     }
 }
 
-fn stage_of_live(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, checks: CheckFacts) -> AllocProgress {
+fn progress_of_live(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, checks: CheckFacts) -> AllocProgress {
     let needs = job.needs();
     let tasks = &alloc.tracked.tasks;
     let phase_of = |task: &TrackedTask| needs.group(&alloc.row.task_group)?.lifecycle_phase(&task.name);
-    let due: Vec<_> =
-        tasks.iter().filter(|task| task.pending.is_some() && phase_of(task) != Some(LifecyclePhase::Poststop)).collect();
+    let due: Vec<_> = tasks
+        .iter()
+        .filter(|task| task.pending.is_some() && phase_of(task) != Some(LifecyclePhase::Poststop))
+        .collect();
     let has_just_resumed = |task: &TrackedTask| {
         exits_by_design(task)
             && task.running_since.is_some_and(|start| job.cluster.now.is_within(TIME_TO_PASS_CHECKS, start))

@@ -326,7 +326,7 @@ impl DeployView<'_> {
         self.older_allocs().filter(|alloc| alloc.progress.is_live()).count()
     }
 
-    /// Returns the stage of the last deployment of the current version.
+    /// Returns the progress of the last deployment of the current version.
     fn deployment(&self) -> Option<DeploymentProgress> {
         let own = self.moment.deployments.iter().filter(|own| own.version == self.moment.version);
         own.max_by_key(|own| own.changed).map(|own| own.progress)
@@ -381,8 +381,9 @@ impl DeployView<'_> {
 
     fn note_checks(&self, known: &mut BTreeMap<Id, RememberedChecks>) {
         // A check may fail while its task starts, and the deployment judges that time.
-        let is_deployed =
-            self.deployment().is_none_or(|progress| progress == DeploymentProgress::Successful || progress.is_failure());
+        let is_deployed = self
+            .deployment()
+            .is_none_or(|progress| progress == DeploymentProgress::Successful || progress.is_failure());
         for alloc in self.allocs().filter(|alloc| is_deployed || alloc.checks == CheckFacts::Fine) {
             let own =
                 known.entry(alloc.id.clone()).or_insert(RememberedChecks { facts: alloc.checks, failing_since: None });

@@ -163,7 +163,7 @@ fn precedes_dead_node(member: &IncidentMember<'_>) -> bool {
     member.origin.is_some_and(|cause| cause.links.contains(&CauseLink::NoticedLate))
 }
 
-/// Returns false if the member already had trouble of its own before the object that it needs broke.
+/// Returns false if the member already had a problem of its own before the object that it needs broke.
 fn may_have_begun_with(member: &IncidentMember<'_>, needed: &IncidentMember<'_>) -> bool {
     let since = member.problem.since;
     let broken = needed.problem.since;

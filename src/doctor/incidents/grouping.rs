@@ -5,16 +5,16 @@
 //! that have one key and are close enough in time. A group is never split again.
 //!
 //! Two faults are kept apart in two ways. A group that a proven cause explains has no key for errors, places or onsets,
-//! so no likeness can join it with another fault. And suspects come after those, so that an innocent act cannot pull a
-//! problem away from the others that share its error or its nodes.
+//! so no similarity can join it with another fault. And suspects come after those, so that an innocent act cannot pull
+//! a problem away from the others that share its error or its nodes.
 
 use std::collections::BTreeMap;
 
 use super::group::{Commonality, Group, Timing, join, majority_cause};
 use super::members::IncidentMember;
 use super::{count_objects, followers, nodes, operations};
-use crate::cluster::acts::operations::OperationKind::{self, Drains, NodeReplacement, NodeUpgrade};
 use crate::cluster::acts::issue::TaskIssue;
+use crate::cluster::acts::operations::OperationKind::{self, Drains, NodeReplacement, NodeUpgrade};
 use crate::doctor::checks::{CheckId, Symptom};
 
 type Rule = for<'m> fn(Vec<Group<'m>>) -> Vec<Group<'m>>;

@@ -40,7 +40,11 @@ impl<'m> AffectedJobs<'m> {
             let jobs: Vec<_> = self.0.iter().copied().filter(|job| job.problem.harm() == harm).collect();
             let loss = match harm {
                 JobHarm::GroupDown => "a group down",
-                _ if jobs.iter().filter_map(|job| job.problem.working_count()).any(|working_count| working_count.counts_working) => {
+                _ if jobs
+                    .iter()
+                    .filter_map(|job| job.problem.working_count())
+                    .any(|working_count| working_count.counts_working) =>
+                {
                     "nothing working"
                 }
                 _ => "nothing running",
@@ -156,7 +160,7 @@ pub(super) fn shared_error<'p>(members: &[&IncidentMember<'p>]) -> Option<&'p st
     errors.iter().all(|error| error.pattern == first.pattern).then_some(&first.pattern)
 }
 
-/// Returns the telling part of [`shared_error`], in which the names and addresses that all have in common stay.
+/// Returns the informative part of [`shared_error`], in which the names and addresses that all have in common stay.
 fn shared_excerpt(members: &[&IncidentMember<'_>]) -> Option<String> {
     shared_error(members)?;
     let errors = members.iter().filter_map(|member| Some(member.error()?.text.as_str()));

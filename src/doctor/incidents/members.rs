@@ -193,7 +193,7 @@ impl<'p> IncidentMember<'p> {
         self.problem.cause.as_ref().is_some_and(|cause| cause.version.is_some())
     }
 
-    /// Returns true if the problem has a better explanation than its likeness to others: a job that it needs is down,
+    /// Returns true if the problem has a better explanation than its similarity to others: a job that it needs is down,
     /// or it only exits with 1 after an act on a job or a variable.
     pub fn has_own_story(&self) -> bool {
         let Some(cause) = self.origin else { return false };

@@ -56,7 +56,8 @@ impl Problem {
         if may_be_older || keeps_returning || !is_clearly_shorter(lasted, self.nanos()?) {
             return None;
         }
-        let bound = if working_count.running <= measure.capacity.working && self.may_overcount() { " or earlier" } else { "" };
+        let bound =
+            if working_count.running <= measure.capacity.working && self.may_overcount() { " or earlier" } else { "" };
         Some(format!("since {}{bound}", wording.time(start.time?)))
     }
 

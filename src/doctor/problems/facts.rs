@@ -32,7 +32,7 @@ pub(crate) struct ProblemFacts {
     pub(crate) is_outage: bool,
     /// In the order in which they first appeared.
     pub(crate) stages: Vec<StageFacts>,
-    /// The positions of the stages that the sentence describes, the most telling first.
+    /// The positions of the stages that the sentence describes, the most informative first.
     pub(crate) described: Vec<usize>,
     /// The different errors of an outage, the oldest first. It is empty unless there are several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -96,7 +96,10 @@ impl Problem {
         let mut count = facts.count(self.open);
         let remarks = facts.remarks(self.open);
         let is_recovering = facts.is_recovering(self.open);
-        let shortfall = facts.working_count.as_ref().filter(|working_count| facts.is_outage && working_count.is_short() && !is_recovering);
+        let shortfall = facts
+            .working_count
+            .as_ref()
+            .filter(|working_count| facts.is_outage && working_count.is_short() && !is_recovering);
         if shortfall.is_some_and(|working_count| self.is_between_crashes(working_count)) {
             count = None;
         } else if let Some(working_count) = shortfall {

@@ -53,7 +53,7 @@ impl NodeSet {
         nodes.sort();
         let unmet = example.unmet.iter().map(|unmet| TableEntry {
             reason: NeedReason::of(unmet, all.iter().copied(), ReasonScope::Some),
-            free: all.iter().filter_map(|fit| Some(fit.find(unmet)?.has.working_count?.free)).max(),
+            free: all.iter().filter_map(|fit| Some(fit.find(unmet)?.has.amounts?.free)).max(),
         });
         let fits = if example.unmet.is_empty() { example.is_certain.then_some(true) } else { Some(false) };
         let unknown = example.unknown.iter().copied().cloned().collect();

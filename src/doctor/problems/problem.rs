@@ -29,7 +29,7 @@ pub(crate) fn seconds_in_words(seconds: i64) -> String {
     time_span(seconds.saturating_mul(SECOND))
 }
 
-/// One thing that is wrong with one object, over one unbroken stretch of the log. An outage of a job is one problem,
+/// One thing that is wrong with one object, over one unbroken range of the log. An outage of a job is one problem,
 /// whatever its symptoms.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]

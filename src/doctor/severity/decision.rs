@@ -75,7 +75,7 @@ pub fn of_problem(symptom: ProblemSeverity, history: ProblemHistory) -> ProblemS
     if history.has_paged && (history.has_ended || history.can_relapse) { ProblemSeverity::Error } else { symptom }
 }
 
-/// The trouble of one run matters once its job gets no work done. A run that is at work gets the time to finish.
+/// A problem with one run matters once its job gets no work done. A run that is at work gets the time to finish.
 /// Returns `None` if the other runs of the job do not decide.
 fn of_one_run(effect: SymptomEffect, harm: &MeasuredHarm) -> Option<Urgency> {
     let others = harm.other_runs?;

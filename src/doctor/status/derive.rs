@@ -1,4 +1,4 @@
-//! Derives the standing of a job, a node or a volume from the record of health.
+//! Derives the status of a job, a node or a volume from the record of health.
 
 use jiff::Timestamp;
 
@@ -19,7 +19,7 @@ use crate::doctor::checks::support::schedule::WrittenSchedule;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
 use crate::doctor::cluster::versions::VersionHistory;
-use crate::doctor::cluster::view::{ClusterView, ChangeSource};
+use crate::doctor::cluster::view::{ChangeSource, ClusterView};
 use crate::doctor::settings::NomadReaction;
 use crate::doctor::types::commands::NomadCommand;
 use crate::doctor::types::name_list::NameList;
@@ -179,7 +179,12 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
         cluster.state.depend_on_job(TableName::Allocs, &row.key);
         let watched = job.allocs_in(&tracked.allocs.without_health_report).next();
         let setting = watched.and_then(|alloc| job.setting_of(alloc, reaction));
-        return HealthStatus::Deploying { version: row.version, submitted: row.job_modify_index, working_count, setting };
+        return HealthStatus::Deploying {
+            version: row.version,
+            submitted: row.job_modify_index,
+            working_count,
+            setting,
+        };
     }
     if let Some(outage) = outage.filter(|_| capacity.is_short()) {
         let is_placed = job.unplaced_group().is_none();

@@ -12,7 +12,7 @@ use crate::doctor::checks::{CheckId, CheckRole, HidingTime, Symptom};
 use crate::doctor::problems::problem::Problem;
 use crate::types::Index;
 
-/// The stretch between a known state and the snapshot that has the next one.
+/// The range between a known state and the snapshot that has the next one.
 #[derive(Clone, Copy)]
 pub(crate) struct StateGap {
     pub last_known: Mark,
@@ -95,9 +95,9 @@ impl StateGap {
 /// A missing symptom proves little: garbage collection removes symptoms, and a task runs between its crashes. An end is
 /// therefore proven only if the object has been well for as long as each of the problem's symptoms can stay hidden.
 pub(crate) struct EndEvidence {
-    /// The standing of the job or the node at the snapshot, if the ledger has one.
+    /// The status of the job or the node at the snapshot, if the ledger has one.
     pub status: Option<HealthStatus>,
-    /// The object is known to have kept its standing until this moment.
+    /// The object is known to have kept its status until this moment.
     pub unchanged_until: Mark,
     /// True if the object was a service or a system job before the gap.
     pub is_long_running: bool,

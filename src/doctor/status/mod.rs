@@ -1,7 +1,7 @@
 //! How a job, a node or a volume is doing, apart from its problems.
 //!
 //! A [`HealthStatus`] is a function of the record of health, and `derive.rs` computes it. The doctor notes it whenever
-//! it changes, and a ledger stores these notes, so a log and its ledger give the same verdict.
+//! it changes, and a ledger stores these notes, so a log and its ledger give the same summary.
 
 pub mod derive;
 pub mod gaps;
@@ -24,14 +24,14 @@ use crate::cluster::health::{HealthRecord, Mark};
 use crate::doctor::checks::deployment_reverted::DeploymentReverted;
 use crate::doctor::checks::support::schedule::WrittenSchedule;
 use crate::doctor::cluster::targets::CheckTarget;
-use crate::doctor::cluster::view::{ClusterView, ChangeSource};
+use crate::doctor::cluster::view::{ChangeSource, ClusterView};
 use crate::doctor::settings::DecidingSetting;
 use crate::doctor::types::commands::NomadCommand;
 use crate::doctor::types::name_list::NameList;
 use crate::fsm::state::State;
 use crate::types::Index;
 
-/// How an object stands. Ledgers store this type, so a new field needs a default.
+/// How a job, a node or a volume is doing. Ledgers store this type, so a new field needs a default.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum HealthStatus {
@@ -41,7 +41,7 @@ pub(crate) enum HealthStatus {
         version: u64,
         submitted: Index,
         #[serde(rename = "supply")]
-working_count: Option<WorkingCount>,
+        working_count: Option<WorkingCount>,
         /// The setting that makes the deployment slow.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         setting: Option<DecidingSetting>,
@@ -54,7 +54,7 @@ working_count: Option<WorkingCount>,
     Degraded {
         since: Mark,
         #[serde(rename = "supply")]
-working_count: Option<WorkingCount>,
+        working_count: Option<WorkingCount>,
     },
     /// A batch job is under way.
     Running {
@@ -93,7 +93,7 @@ pub(crate) struct Working {
     /// When the tasks will have run long enough since they last failed, if they have failed.
     pub steady: Option<Mark>,
     #[serde(rename = "supply")]
-pub working_count: Option<WorkingCount>,
+    pub working_count: Option<WorkingCount>,
     pub rollback: Option<DeploymentReverted>,
     /// Somebody has submitted the version that the rollback restored, so it is the wanted one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -244,7 +244,7 @@ pub(crate) enum IdleReason {
     Gone,
 }
 
-/// The standing that a job or a node has had since an entry.
+/// The status that a job or a node has had since an entry.
 pub(crate) struct StatusChange {
     pub at: Mark,
     pub object: Subject,
@@ -254,7 +254,7 @@ pub(crate) struct StatusChange {
     pub correction: Vec<StateSince>,
 }
 
-/// Notes the standing of jobs and nodes whenever it changes.
+/// Notes the status of jobs and nodes whenever it changes.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct StatusLog {
     /// The one object to follow; `None` for all.
@@ -282,7 +282,7 @@ impl HealthStatus {
         matches!(self, HealthStatus::Idle(idle) if matches!(idle.reason, Stopped | Purged | ScaledToZero | HasZero))
     }
 
-    /// Says whether a job has health checks. Only the standing of one whose tasks all run can show that.
+    /// Says whether a job has health checks. Only the status of one whose tasks all run can show that.
     pub fn has_checks(&self) -> Option<bool> {
         let HealthStatus::Working(working) = self else { return None };
         (working.checks != WorkingChecks::Unrecorded).then_some(working.checks != WorkingChecks::None)
@@ -307,7 +307,7 @@ impl HealthStatus {
         }
     }
 
-    /// Adds what an earlier standing of the same object knew, and what garbage collection or a snapshot has lost since.
+    /// Adds what an earlier status of the same object knew, and what garbage collection or a snapshot has lost since.
     /// `is_unbroken` is false if entries between the two are missing.
     pub fn after(self, earlier: &HealthStatus, is_unbroken: bool) -> HealthStatus {
         let older = |own: Mark, earlier: Mark| if own.or_earlier && earlier.index <= own.index { earlier } else { own };
@@ -324,34 +324,31 @@ impl HealthStatus {
             (HealthStatus::Idle(own), HealthStatus::Ended(end)) => {
                 HealthStatus::Idle(Box::new(Idle { end: end.clone(), ..*own }))
             }
-            (HealthStatus::Ended(None), HealthStatus::Ended(Some(_)) | HealthStatus::NeverPlaced) => {
-                earlier.clone()
-            }
+            (HealthStatus::Ended(None), HealthStatus::Ended(Some(_)) | HealthStatus::NeverPlaced) => earlier.clone(),
             (HealthStatus::Working(own), HealthStatus::Working(known)) => {
                 HealthStatus::Working(Box::new(Working { since: older(own.since, known.since), ..*own }))
             }
-            (HealthStatus::Parent(own), HealthStatus::Parent(known)) => {
-                HealthStatus::Parent(Box::new(ParentStatus {
-                    since: older(own.since, known.since),
-                    has_succeeded: own.has_succeeded || (own.since.or_earlier && known.has_succeeded),
-                    last_success: if own.schedule.is_none() && own.live_runs > 0 {
-                        None
-                    } else {
-                        own.last_success.or(known.last_success)
-                    },
-                    ..*own
-                }))
-            }
+            (HealthStatus::Parent(own), HealthStatus::Parent(known)) => HealthStatus::Parent(Box::new(ParentStatus {
+                since: older(own.since, known.since),
+                has_succeeded: own.has_succeeded || (own.since.or_earlier && known.has_succeeded),
+                last_success: if own.schedule.is_none() && own.live_runs > 0 {
+                    None
+                } else {
+                    own.last_success.or(known.last_success)
+                },
+                ..*own
+            })),
             (HealthStatus::Running { .. }, HealthStatus::Running { .. }) => earlier.clone(),
-            (
-                HealthStatus::ReadyNode { since, is_backdated: true },
-                HealthStatus::ReadyNode { since: known, .. },
-            ) if since == *known => earlier.clone(),
+            (HealthStatus::ReadyNode { since, is_backdated: true }, HealthStatus::ReadyNode { since: known, .. })
+                if since == *known =>
+            {
+                earlier.clone()
+            }
             (own, _) => own,
         }
     }
 
-    /// Whether [`HealthStatus::after`] can learn anything from an earlier standing.
+    /// Whether [`HealthStatus::after`] can learn anything from an earlier status.
     pub fn may_continue(&self) -> bool {
         match self {
             HealthStatus::Working(own) => own.since.or_earlier,
@@ -381,7 +378,7 @@ impl StatusLog {
         StatusLog { only: Some(only), ..StatusLog::default() }
     }
 
-    /// At a snapshot, this also repeats a standing that has not changed, because a ledger may lack the time before it.
+    /// At a snapshot, this also repeats a status that has not changed, because a ledger may lack the time before it.
     pub fn note(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let is_snapshot = matches!(cluster.change_source, ChangeSource::Snapshot | ChangeSource::Restore);
         let (object, status, timeline) = match target {

@@ -1,4 +1,4 @@
-//! Finds the telling part of a long error.
+//! Finds the informative part of a long error.
 //!
 //! Nomad, its drivers and its neighbours are written in Go, where each caller puts its own clause and a colon before an
 //! error. The last clause therefore says what went wrong, and the first clause with a name says what was being done.
@@ -8,7 +8,8 @@ use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
-/// An error of at most this many characters is quoted whole. An excerpt is longer only if its two telling clauses are.
+/// An error of at most this many characters is quoted whole. An excerpt is longer only if its two informative clauses
+/// are.
 const LONGEST: usize = 120;
 
 /// Patterns for what says nothing about the fault, each with its replacement: the rest of a long ID, and the words that

@@ -1,9 +1,9 @@
 //! The types in which the checks and all later stages describe a symptom.
 
+pub mod cause_query;
 pub mod commands;
 pub mod effect;
 pub mod excerpt;
-pub mod cause_query;
 pub mod name_list;
 pub mod places;
 pub mod shared_error;

@@ -20,7 +20,7 @@ pub(crate) enum Audience {
     Program,
     /// A page that has room for whole errors gives them with local times.
     Page,
-    /// A person gets the telling part of a long error, and local times. Those of `today` need no date.
+    /// A person gets the informative part of a long error, and local times. Those of `today` need no date.
     Person { today: Option<Timestamp>, cites_entries: bool },
 }
 

@@ -102,7 +102,7 @@ pub struct IncidentView<'p> {
     pub period: ViewPeriod,
     /// The start of the incident, if `period` is that of a problem which began later.
     pub earlier_start: Option<Mark>,
-    /// Set if `period` is that of a problem which ended before the trouble of its object did.
+    /// Set if `period` is that of a problem which ended before its object had recovered.
     later_end: Option<LaterEnd>,
     /// It is empty if the cause only repeats the headline, or if several objects have no known cause.
     pub attributions: Vec<CauseAttribution<'p>>,

@@ -1,4 +1,4 @@
-//! How the answer is said: the report, the view of an incident, and the verdict on one job.
+//! How the answer is said: the report, the view of an incident, and the status summary of one job.
 
 pub mod attribution;
 mod brevity;

@@ -70,11 +70,11 @@ struct RepeatKey<'p> {
     is_error: bool,
     length_class: i64,
     error: Option<String>,
-    cause: Option<CauseKey<'p>>,
+    cause: Option<RepeatedCause<'p>>,
 }
 
 #[derive(PartialEq, Eq, Hash)]
-struct CauseKey<'p> {
+struct RepeatedCause<'p> {
     is_proven: bool,
     sender: Option<&'p str>,
     act: Option<(&'p ChangedObject, Discriminant<ActChange>)>,
@@ -82,7 +82,7 @@ struct CauseKey<'p> {
 
 impl<'p> RepeatKey<'p> {
     fn of(problem: &'p Problem) -> Self {
-        let cause = problem.cause.as_ref().map(|cause| CauseKey {
+        let cause = problem.cause.as_ref().map(|cause| RepeatedCause {
             is_proven: cause.is_proven(),
             sender: cause.accessor.as_deref().or(cause.by.as_deref()),
             act: cause.act.as_deref().map(|act| (&act.object, discriminant(&act.change))),

@@ -14,10 +14,10 @@
 
 mod authority;
 mod causes;
+mod complete;
 mod guilty_entries;
 mod merge;
 mod periods;
-mod complete;
 mod rows;
 mod store;
 #[cfg(test)]
@@ -29,8 +29,8 @@ use std::collections::BTreeMap;
 use rusqlite::{Connection, Result};
 
 pub(super) use self::authority::{Authority, Side, SideRange};
-pub(super) use self::merge::JobRows;
 pub(super) use self::complete::complete;
+pub(super) use self::merge::JobRows;
 pub(super) use self::rows::{FaultRow, FindingRow, stored_fault_time};
 use self::store::TableChanges;
 pub(super) use self::store::complete_fault;

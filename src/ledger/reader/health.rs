@@ -38,7 +38,7 @@ struct HealthRow {
 }
 
 impl LedgerFile {
-    /// `None` if the subject had no standing by that entry.
+    /// `None` if the subject had no status by that entry.
     pub(crate) fn status(&self, subject: &Subject, at: Index) -> Result<Option<HealthStatus>, Error> {
         let Some(object) = HealthObject::of(subject) else { return Ok(None) };
         let unrecorded = self.read(|conn| Ok(Unrecorded::Health.through(conn)?))?;
@@ -83,7 +83,7 @@ pub(super) fn recorded(conn: &Connection, object: &HealthObject<'_>, at: i64) ->
     Ok(Some(status))
 }
 
-/// Returns the first entry after `after`, and up to `through`, at which the object's standing may have changed.
+/// Returns the first entry after `after`, and up to `through`, at which the object's status may have changed.
 pub(super) fn next_change(
     conn: &Connection,
     object: &HealthObject<'_>,

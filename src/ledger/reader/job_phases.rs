@@ -1,4 +1,4 @@
-//! The course of every job through a range of a ledger, as plain data for a review.
+//! The phases of every job through a range of a ledger, as plain data for a review.
 //!
 //! A week can have millions of rows, so they are handed out one at a time.
 
@@ -56,7 +56,11 @@ pub(crate) enum PhaseEvent {
 
 impl LedgerFile {
     /// Hands out every change up to the end of the period, in order. Those before the period show how it began.
-    pub(crate) fn job_phases(&self, period: &RecordedPeriod, take: &mut dyn FnMut(PhaseEvent)) -> Result<(), LedgerError> {
+    pub(crate) fn job_phases(
+        &self,
+        period: &RecordedPeriod,
+        take: &mut dyn FnMut(PhaseEvent),
+    ) -> Result<(), LedgerError> {
         let columns = "idx, time, namespace, object, condition, working, wanted, facts, state, correction";
         let mut previous_end = None;
         for range in &period.ranges {
@@ -165,9 +169,9 @@ fn phase(row: &Row<'_>, at: Mark) -> Sqlite<JobPhase> {
         (_, Some(Capacity { wanted: 0, .. }), _) => JobPhase::WithoutNodes,
         (.., Some(state)) => JobPhase::Wanted(state),
         // A row of schema 12 or older reads as one group, which is the worst one if its facts have that.
-        (_, Some(sum), None) if sum.is_short() => {
-            JobPhase::Wanted(working_count_of(json_at(row, 7)?).map_or(sum, |worst| worst.capacity()).state().max(sum.state()))
-        }
+        (_, Some(sum), None) if sum.is_short() => JobPhase::Wanted(
+            working_count_of(json_at(row, 7)?).map_or(sum, |worst| worst.capacity()).state().max(sum.state()),
+        ),
         (_, Some(sum), None) => JobPhase::Wanted(sum.state()),
     })
 }

@@ -1,24 +1,24 @@
 //! Answers from a ledger alone, for what the log has lost.
 
 pub(super) mod counts;
-pub(super) mod job_phases;
 mod entries;
 mod errors;
 mod events;
 pub(super) mod gaps;
 pub(super) mod health;
+pub(super) mod job_phases;
 mod names;
 mod older_health;
 mod operations;
 pub(super) mod period;
 pub(super) mod problems;
 mod specs;
-mod validity;
 mod stops;
 mod summaries;
 mod times;
 mod unexamined;
 mod unreadable;
+mod validity;
 mod whole;
 
 use std::path::Path;

@@ -41,7 +41,7 @@ fn mark(act: &Act) -> Mark {
     Mark { index: act.at.index, time: act.at.time.map(|at| at.time), or_earlier: false }
 }
 
-/// Returns the job's standing if it runs nothing, and otherwise the act that last started it. The acts show that every
+/// Returns the job's status if it runs nothing, and otherwise the act that last started it. The acts show that every
 /// count is 0 only if they include the registration.
 fn idle_status_or_start<'a>(job: &JobKey, acts: &'a [Act]) -> (Option<HealthStatus>, Option<&'a Act>) {
     let mut idle = None::<HealthStatus>;

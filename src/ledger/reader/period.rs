@@ -17,7 +17,7 @@ pub(crate) struct RecordedPeriod {
     /// The first and the last entry of the range. If an end was given as a time, its mark has that time.
     pub first: Mark,
     pub last: Mark,
-    /// Every stretch that begins by the end of the period, in order. Their ends can lie outside the period.
+    /// Every range that begins by the end of the period, in order. Their ends can lie outside the period.
     pub ranges: Vec<RecordedRange>,
     /// The last entry for which an older schema recorded no health, unless that is before the period.
     pub unrecorded_through: Option<Index>,

@@ -27,7 +27,8 @@ pub(super) fn merge_scope<'h>(
     let first_better = first_known_better(run, batch.complete_from, resumes)?;
     let last_state = if resumes.is_some() { NEVER } else { ranges.end };
     let unreplayed = unreplayed::ranges(run.conn(), first, resumes.unwrap_or(ranges.end))?;
-    let states = share_states(last_state, &unreplayed, first_better.unwrap_or(NEVER)..=ranges.end, ranges.gaps.ranges());
+    let states =
+        share_states(last_state, &unreplayed, first_better.unwrap_or(NEVER)..=ranges.end, ranges.gaps.ranges());
 
     let withdrawn = |side| move |indexes| SideRange { side, indexes };
     let of_run = ranges.stale.ranges().iter().chain(&ranges.undone).cloned().map(withdrawn(Side::Run));

@@ -1,4 +1,5 @@
-//! Decides whether the log is of the ledger's cluster. The proof can come at any entry, so the verdict waits for the commit.
+//! Decides whether the log is of the ledger's cluster. The proof can come at any entry, so the decision waits for the
+//! commit.
 
 use std::sync::Arc;
 
@@ -62,7 +63,8 @@ impl ClusterProof {
     }
 
     /// Refuses a log whose entry has other bytes, unless its state has an ID that the ledger knows. Different clusters can
-    /// have the same first entries, but not the same ID. If either ID is missing so far, the verdict waits for the commit.
+    /// have the same first entries, but not the same ID. If either ID is missing so far, the decision waits for the
+    /// commit.
     pub fn check_variant(&mut self, run: &Run<'_>, state: &State, entry: Index) -> Written {
         let Some(id) = state.cluster_id() else { return Ok(()) };
         if knows_id(run.conn(), id)? {

@@ -41,7 +41,7 @@ impl From<&CountMove> for MovedChild {
 pub(super) struct CountRows(pub BTreeMap<JobKey, Vec<CountRow>>);
 
 impl CountRows {
-    /// The counts of each stretch end with it.
+    /// The counts of each range end with it.
     pub fn reconstructed(ranges: &[&CountedRange]) -> Self {
         let mut rows = CountRows::default();
         for (position, range) in ranges.iter().enumerate() {

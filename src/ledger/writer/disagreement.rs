@@ -67,7 +67,7 @@ impl Disagreement {
         self.first.as_ref().map_or(Ok(()), |entry| disputed::add(run.conn(), entry.index))
     }
 
-    /// Gives the warnings after a commit. The first commit of a run also recalls the disagreements of earlier runs.
+    /// Gives the warnings after a commit. The first commit of a run also repeats the disagreements of earlier runs.
     pub fn report(&mut self, run: &Run<'_>, is_first_commit: bool, mut notes: impl Notes) -> Sqlite<()> {
         if let Some(entry) = self.first.take() {
             notes.warn(entry.warning());

@@ -21,7 +21,7 @@ pub(super) struct ActWriter<'r> {
 
 impl ActWriter<'_> {
     pub fn merge(&self, mut acts: Vec<Act>) -> Sqlite<()> {
-        // Readers work out the standing, which a later copy can change.
+        // Readers work out the validity of an act, which a later copy can change.
         for act in &mut acts {
             act.validity = ActValidity::Current;
         }

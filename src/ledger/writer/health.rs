@@ -1,4 +1,4 @@
-//! Saves the standing of each job and node whenever it changes.
+//! Saves the status of each job and node whenever it changes.
 
 use rusqlite::{Connection, Result as Sqlite, params};
 use serde::Serialize;

@@ -34,11 +34,11 @@ mod rules;
 mod run;
 mod sources;
 mod specs;
-mod unreplayed;
 mod states;
 mod stretches;
 mod tokens;
 mod undone;
+mod unreplayed;
 mod wrong_counts;
 
 use std::path::PathBuf;

@@ -12,8 +12,8 @@ use super::count_rows::{CountRow, CountRows, MovedChild};
 use super::entries::shares_entry;
 use super::rules::RulesFit;
 use super::run::Run;
-use super::unreplayed;
 use super::states::insert_count;
+use super::unreplayed;
 use crate::fsm::id::Word;
 use crate::fsm::outcome::CountMove;
 use crate::fsm::row::Children;
@@ -51,7 +51,7 @@ fn is_continued_by(conn: &Connection, last: Index, replay: &Replay) -> Sqlite<bo
     conn.has("SELECT 1 FROM entry WHERE idx = ? AND term = ?", [int(last.0), int(first.term.0)])
 }
 
-/// Adds what the stretches show of the entries up to `last` that have no state. Returns the first index that has
+/// Adds what the ranges show of the entries up to `last` that have no state. Returns the first index that has
 /// gained rows.
 pub(super) fn write(conn: &Connection, counted_ranges: &[&CountedRange], last: Index) -> Sqlite<Option<Index>> {
     let Some((first, end)) = counted_ranges.first().zip(counted_ranges.last()) else { return Ok(None) };

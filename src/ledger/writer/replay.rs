@@ -289,7 +289,7 @@ impl LedgerWriter<'_> {
         }
         for rows in waiting.chunk_by_mut(|a, b| a.index.next() == b.index) {
             let Some(&EntryRow { index: last, term, .. }) = rows.last() else { continue };
-            // Only entries that lead to a snapshot share the standing of the log's end.
+            // Only entries that lead to a snapshot are as uncertain as the log's end.
             let last_term = if last == base { term.max(self.run.copy.last_term) } else { term };
             for row in rows {
                 let found = row.compare(&mut self.run, &mut self.cluster, last_term)?;

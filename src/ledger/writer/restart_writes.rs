@@ -1,4 +1,4 @@
-//! Keeps the labels that `nomad-restart` puts on the writes of its record. They give the course of a restart that no
+//! Keeps the labels that `nomad-restart` puts on the writes of its record. They give the history of a restart that no
 //! single copy of the log has whole.
 
 use rusqlite::{Connection, Result as Sqlite};
@@ -46,7 +46,7 @@ pub(super) fn last_write(conn: &Connection) -> Sqlite<Option<Index>> {
     conn.find_index("SELECT max(idx) FROM restart_write", [])
 }
 
-/// Gives a restart the course that all its stored writes show. Returns the last of them, or `None` without labels.
+/// Gives a restart the history that all its stored writes show. Returns the last of them, or `None` without labels.
 /// If the restart's replay has missed a write, it may also have missed a batch.
 pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Option<Index>> {
     let conn = run.conn();

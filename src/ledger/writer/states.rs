@@ -48,7 +48,7 @@ pub(super) struct StateWriter {
     pub is_correcting: bool,
     /// The first index that has got rows since the last commit.
     first_uncommitted: Option<Index>,
-    /// The end of the last reconstructed stretch that has been saved.
+    /// The end of the last reconstructed range that has been saved.
     counted_through: Index,
     displaced: Option<DisplacedCounts>,
 }

@@ -10,7 +10,7 @@
 //!
 //! - `stretches/stretch.rs` compares one stretch with the range of the run.
 //! - `stretches/job.rs` works out the stretches that are due. `history/parts.rs` joins the facts of two parts, and
-//!   `restart_writes.rs` adds the course of a restart from the writes of `nomad-restart`.
+//!   `restart_writes.rs` adds the history of a restart from the writes of `nomad-restart`.
 //! - `stretches/lowest.rs` finds an outage in a restart that no replay has seen whole.
 //! - `stretches/rows.rs` reads and writes the rows, and keeps replaced facts as revisions.
 

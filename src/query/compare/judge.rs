@@ -17,7 +17,7 @@ use crate::types::{Index, Term};
 
 pub fn judge(mut tally: ComparisonTally<'_>) -> Comparison {
     let parts = clusters(&tally);
-    // Servers of two clusters hold telling entries at the same index: all of them differ.
+    // Servers of two clusters hold distinctive entries at the same index: all of them differ.
     let mut across = tally.pairs.iter().filter(|pair| parts.get(pair.servers.0) != parts.get(pair.servers.1));
     let foreign = across.any(|pair| pair.distinctive > 0 || pair.separation.is_some());
     let separated = tally.pairs.iter().filter_map(|pair| Some((pair.servers, pair.separation.as_ref()?)));
@@ -100,7 +100,7 @@ impl Configuration {
 }
 
 /// By server, the lowest number of those known to be of the same cluster: their configurations name one
-/// server, or they share telling entries.
+/// server, or they share distinctive entries.
 fn clusters(tally: &ComparisonTally<'_>) -> Vec<usize> {
     let ids = |n: usize| -> BTreeSet<&str> {
         let configuration = tally.servers.get(n).and_then(|server| server.configuration.as_ref());

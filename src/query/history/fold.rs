@@ -10,8 +10,8 @@ use jiff::SignedDuration;
 
 use super::patterns::{ActInstance, ActPatterns};
 use super::routines::{FoldedRoutines, fold_routines};
-use crate::cluster::acts::tasks::RestartReason;
 use crate::cluster::acts::issue::TaskIssue;
+use crate::cluster::acts::tasks::RestartReason;
 use crate::cluster::acts::{
     Act, ActSummary, Action, AllocAction, Effect, JobAction, JobPart, Scope, ShortfallOutcome, Target, TargetKind,
 };

@@ -12,13 +12,13 @@ mod event_id;
 #[doc(hidden)]
 pub mod focus;
 mod fold;
-mod patterns;
 mod live;
 mod operations;
 mod order;
 #[doc(hidden)]
 pub mod panic;
 mod parts;
+mod patterns;
 mod rendered;
 pub(crate) mod revisions;
 mod routines;

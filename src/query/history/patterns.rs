@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::{
     Act, ActSummary, Action, AllocAction, DeploymentAction, EvalAction, JobAction, JobPart, JobTarget, NodeTarget,
-    RunEnding, ShortfallCause, ShortfallOutcome, ShortfallSummary, TaskRestart, ReportedIssue, parent_by_name,
+    ReportedIssue, RunEnding, ShortfallCause, ShortfallOutcome, ShortfallSummary, TaskRestart, parent_by_name,
 };
 use crate::cluster::words::{InstanceKind, length_class};
 use crate::fsm::id::Id;

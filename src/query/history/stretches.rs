@@ -374,7 +374,12 @@ impl ActHistory<'_> {
     }
 }
 
-fn summary(job: &JobKey, shortfall: &ShortfallLine, outcome: ShortfallOutcome, cause: Option<ShortfallCause>) -> Action {
+fn summary(
+    job: &JobKey,
+    shortfall: &ShortfallLine,
+    outcome: ShortfallOutcome,
+    cause: Option<ShortfallCause>,
+) -> Action {
     let ShortfallLine { fewest, has_varied, is_partial, times, .. } = shortfall.clone();
     let least = RunningCount { running: fewest.running, wanted: fewest.wanted };
     let summary = ShortfallSummary {

@@ -51,7 +51,7 @@ struct Lifetime {
 }
 
 impl Lifetime {
-    /// A tenure that lasts ends after every entry.
+    /// A lifetime that is not over counts as ending after every entry.
     fn end(&self) -> Index {
         self.until.unwrap_or(Index(u64::MAX))
     }
@@ -71,7 +71,7 @@ pub(crate) struct JobCounts {
     /// By group, in order of the log.
     samples: Vec<(Arc<str>, CountSample)>,
     lifetimes: HashMap<Id, Lifetime>,
-    /// The allocations that have a tenure, by [`Lifetime::end`].
+    /// The allocations that have a lifetime, by [`Lifetime::end`].
     ends: BTreeMap<Index, BTreeSet<Id>>,
 }
 

@@ -1,4 +1,4 @@
-//! The course of a run of `nomad-restart`: the writes of its record, and who started, paused, resumed or cancelled it.
+//! The history of a run of `nomad-restart`: the writes of its record, and who started, paused, resumed or cancelled it.
 
 use std::collections::{HashMap, HashSet};
 

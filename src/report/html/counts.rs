@@ -175,7 +175,7 @@ fn parent(log: &LogView, number: usize, chart: &Chart, faults: &[&WordedFault<'_
     }
 }
 
-/// The stretch around the beginning of a fault and its leader election; `None` where that shows nothing more.
+/// The range around the beginning of a fault and its leader election; `None` where that shows nothing more.
 fn close_up(log: &LogView, chart: &Chart, fault: &Fault) -> IndexSpan {
     /// An election further away is no part of the picture.
     const NEAR: u64 = 200;

@@ -20,7 +20,7 @@ use jiff::Timestamp;
 use crate::cluster::acts::Subject;
 use crate::cluster::acts::object::ObjectKind;
 use crate::doctor::{ProblemObject, ProblemSeverity};
-use crate::ledger::{PhaseEvent, LedgerError, LedgerFile, LedgerSpan, RecordedPeriod};
+use crate::ledger::{LedgerError, LedgerFile, LedgerSpan, PhaseEvent, RecordedPeriod};
 use crate::query::filter::{EntryType, Facts, Filter, JobFact};
 use crate::types::{Index, JobKey, Term};
 use coverage::CoveredClock;

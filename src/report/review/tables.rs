@@ -15,7 +15,7 @@ use crate::types::JobKey;
 pub(crate) const TITLE: &str = "Review of the period";
 const UNKNOWN: &str = "unknown";
 const NONE: &str = "none";
-/// A table with more jobs than this folds those that had no trouble.
+/// A table with more jobs than this folds those that had no problems.
 const FEW_JOBS: usize = 30;
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
 
@@ -43,7 +43,7 @@ pub(crate) struct ReviewTable<const N: usize> {
     pub notes: String,
 }
 
-/// The jobs of a large cluster that had no trouble.
+/// The jobs of a large cluster that had no problems.
 pub(crate) struct FoldedJobs<const N: usize> {
     pub title: String,
     /// One row that stands for all these jobs.

@@ -1,14 +1,14 @@
 //! The starts, the new symptoms and the ends of problems on a timeline.
 //!
-//! A problem is known by its most telling symptom, which can come long after its start. So each moment is described by
-//! the stage that began then.
+//! A problem is known by its most informative symptom, which can come long after its start. So each moment is described
+//! by the stage that began then.
 
 use super::{FEW_PROBLEMS, PostMortemRow, RowKind};
 use crate::cluster::words::counted;
 use crate::doctor::{Mark, Problem, ProblemStage, check_words};
 use crate::report::outline::{IncidentRank, NumberedIncident};
 
-/// A moment in the course of one problem.
+/// A moment in the history of one problem.
 pub(in crate::report) struct ProblemTurn {
     pub at: Mark,
     pub kind: RowKind,

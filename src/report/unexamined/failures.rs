@@ -116,9 +116,7 @@ fn of_job(action: &JobAction) -> Option<FailureWords> {
 fn of_alloc(action: &AllocAction) -> Option<FailureWords> {
     match action {
         AllocAction::TaskIssue(issue) => Some(of_task(&issue.task, issue.what.clone())),
-        AllocAction::TaskRestart(TaskRestart { task, issue: Some(issue), .. }) => {
-            Some(of_task(task, issue.clone()))
-        }
+        AllocAction::TaskRestart(TaskRestart { task, issue: Some(issue), .. }) => Some(of_task(task, issue.clone())),
         AllocAction::Unhealthy(report) => {
             Some(FailureWords::new(format!("task {} was reported as unhealthy", report.task), report.message.clone()))
         }
@@ -130,9 +128,9 @@ fn of_alloc(action: &AllocAction) -> Option<FailureWords> {
 
 fn of_task(task: &str, mut issue: TaskIssue) -> FailureWords {
     let details = match &mut issue {
-        TaskIssue::Killed { message } | TaskIssue::NotStarted { message, .. } | TaskIssue::WaitsForTemplate { message } => {
-            message.take()
-        }
+        TaskIssue::Killed { message }
+        | TaskIssue::NotStarted { message, .. }
+        | TaskIssue::WaitsForTemplate { message } => message.take(),
         TaskIssue::Exit { .. } | TaskIssue::OutOfMemory | TaskIssue::NotRestored => None,
     };
     let is_wait = matches!(issue, TaskIssue::WaitsForTemplate { .. });

@@ -50,7 +50,7 @@ struct UnexaminedRange {
     /// The first entry, with the time of the state before it if the period has that state.
     first: Mark,
     last: Mark,
-    /// The period begins with this stretch.
+    /// The period begins with this range.
     is_leading: bool,
     /// The state after the last entry is known.
     ends_with_state: bool,

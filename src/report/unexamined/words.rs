@@ -9,7 +9,7 @@ use crate::cluster::words::first_of;
 use crate::report::outline::ReportClock;
 use crate::report::stops::participle_of;
 
-/// The summary gives the times of at most this many stretches.
+/// The summary gives the times of at most this many ranges.
 const RANGES: usize = 5;
 
 /// The sentences of a summary, in the order in which they are printed.

@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::ledger::Ledger;
 use crate::ledger::record::{AuditOptions, FindingDelivery, check_recordable};
 use crate::query::filter::Filter;
-use crate::replay::{Replay, Lookback, ReplayPlan, StartOptions};
+use crate::replay::{Lookback, Replay, ReplayPlan, StartOptions};
 
 #[derive(Clone, Copy)]
 pub struct AuditRequest<'r> {

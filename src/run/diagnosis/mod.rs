@@ -10,7 +10,7 @@ use crate::cluster::acts::Subject;
 use crate::cluster::acts::revealed_values::SecretValues;
 use crate::cluster::words::counted;
 use crate::doctor::{
-    Doctor, DoctorQuestion, DoctorReport, IdPrefix, LiveChecks, ProblemObject, StopLog, StatusSummary, page_id,
+    Doctor, DoctorQuestion, DoctorReport, IdPrefix, LiveChecks, ProblemObject, StatusSummary, StopLog, page_id,
 };
 use crate::error::Error;
 use crate::fsm::id::Id;
@@ -35,7 +35,7 @@ pub enum DiagnosisSource<'s> {
 }
 
 pub struct DiagnosisQuestion<'q> {
-    /// Chooses the problems, and can name the one object that gets a verdict.
+    /// Chooses the problems, and can name the one object that gets a status summary.
     pub filter: &'q Filter,
     /// The path of the log or ledger, for suggested commands.
     pub path: &'q Path,
@@ -53,7 +53,7 @@ pub struct DiagnosisQuestion<'q> {
 }
 
 pub struct ClusterDiagnosis {
-    /// The problems that pass the filter, with the verdict.
+    /// The problems that pass the filter, with the status summary.
     pub report: DoctorReport,
     /// How many open problems the filter left out. It is 0 if a running cluster was asked about one object.
     pub unlisted: usize,
@@ -71,7 +71,7 @@ pub struct ClusterDiagnosis {
 #[derive(Debug, PartialEq, Eq)]
 pub enum UnmatchedId {
     Unknown,
-    /// A page with the ID is named after this job or node, and the report has the verdict on that.
+    /// A page with the ID is named after this job or node, and the report has the status summary of that.
     PageOf(Subject),
 }
 
@@ -125,7 +125,7 @@ pub fn diagnose(
                 driver.warn(doubt.clone());
             }
             // The caller warns of these entries, as it does of the gaps.
-            doubts.extend(span.unreplayed.reasons());
+            doubts.extend(span.unreadable.reasons());
             let mut report =
                 DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, question.path);
             for job in report.jobs_with_repeats() {
@@ -144,7 +144,7 @@ pub fn diagnose(
             let answer = question.answer(report, summary, paged, ProblemSource::Ledger(ledger))?;
             let observe = || Observation::of_ledger(answer.report.clone(), ledger);
             let metrics = question.wants_metrics.then(observe).transpose()?;
-            let metrics = metrics.map(|observation| observation.with_unreadable(&span.unreplayed));
+            let metrics = metrics.map(|observation| observation.with_unreadable(&span.unreadable));
             Ok(ClusterDiagnosis { since: span.entries.map(|_| first), doubts, metrics, ..answer })
         }
     }
@@ -170,7 +170,7 @@ fn jobs_and_nodes(replay: &Replay, bodies: &LogBodies<'_>) -> Result<Vec<Subject
 }
 
 impl<'q> DiagnosisQuestion<'q> {
-    /// Asks for the problems alone, without a verdict or metrics.
+    /// Asks for the problems alone, without a status summary or metrics.
     pub fn about_problems(filter: &'q Filter, path: &'q Path) -> Self {
         DiagnosisQuestion {
             filter,
@@ -190,7 +190,7 @@ impl<'q> DiagnosisQuestion<'q> {
         DiagnosisQuestion { wants_stops: true, ..Self::about_problems(filter, path) }
     }
 
-    /// The object that the name or the filter asks about, if it is to get a verdict.
+    /// The object that the name or the filter asks about, if it is to get a status summary.
     fn subject(&self, find_job: impl FnOnce(&str, Option<&str>) -> Result<JobKey, Error>) -> Option<Subject> {
         let filter = Some(self.filter).filter(|_| self.wants_summary)?;
         filter.subject().cloned().or_else(|| find_job(filter.one_job()?, filter.one_namespace()).ok().map(Subject::Job))
@@ -210,7 +210,7 @@ impl<'q> DiagnosisQuestion<'q> {
         Ok(found.pop().map(|(_, object)| object))
     }
 
-    /// If the evidence lacks the incident of a page, the answer is the verdict on the `paged` object.
+    /// If the evidence lacks the incident of a page, the answer is the status summary of the `paged` object.
     fn answer(
         &self,
         mut report: DoctorReport,

@@ -31,7 +31,7 @@ use super::range::{LogMoment, Range};
 use super::rules::RulesName;
 use super::snapshots::SnapshotCache;
 use super::start::Later;
-use super::{Checkpoints, Replay, Lookback, ReplayPlan, ReplaySource, StartOptions, Subscriber, steps, unreplayed};
+use super::{Checkpoints, Lookback, Replay, ReplayPlan, ReplaySource, StartOptions, Subscriber, steps, unreplayed};
 use crate::error::Error;
 use crate::evidence::mirror::Departure;
 use crate::evidence::{Evidence, EvidenceError, NoLog, Scanned};

@@ -18,7 +18,7 @@ use crate::replay::notes::Notes;
 use crate::replay::{backups, committed};
 use crate::types::Index;
 
-/// The number of consecutive reads that must run into trouble before a warning is given. A running server's files are
+/// The number of consecutive reads that must fail before a warning is given. A running server's files are
 /// often inconsistent for a moment.
 const PATIENCE: u64 = 3;
 
@@ -38,9 +38,9 @@ pub(super) struct LogTail {
     unproven: Vec<RangeInclusive<Index>>,
     /// Until then an error more likely means a wrong path than a server that is away.
     has_begun: bool,
-    /// How many reads in a row have had trouble.
+    /// How many reads in a row have failed.
     pub failures_in_a_row: u64,
-    /// All reads whose trouble had lasted long enough for a warning.
+    /// All reads whose failure had lasted long enough for a warning.
     pub failed_reads: u64,
 }
 

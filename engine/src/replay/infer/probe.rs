@@ -148,14 +148,16 @@ impl Probe {
     fn rule_out(&mut self, index: Index, testimonies: &[Testimony]) {
         if testimonies.contains(&Testimony::Confirms) {
             let mut testimony = testimonies.iter();
-            let is_refuted = |_: &mut Branch| !matches!(testimony.next(), Some(Testimony::Confirms | Testimony::Silent));
+            let is_refuted =
+                |_: &mut Branch| !matches!(testimony.next(), Some(Testimony::Confirms | Testimony::Silent));
             for refuted in self.branches.extract_if(.., is_refuted) {
                 self.exclusions.push(Exclusion { at: index, versions: refuted.fsm.versions() });
             }
             if self.branches.len() < testimonies.len() && self.conflict.is_none() {
                 self.narrowed_at = Some(index);
             }
-        } else if self.narrowed_at.is_some() && testimonies.iter().all(|testimony| *testimony == Testimony::Contradicts) {
+        } else if self.narrowed_at.is_some() && testimonies.iter().all(|testimony| *testimony == Testimony::Contradicts)
+        {
             self.conflict.get_or_insert(index);
         }
     }

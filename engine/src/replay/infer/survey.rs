@@ -171,7 +171,7 @@ impl<'t> LogSurvey<'t> {
     }
 }
 
-/// Reads up to the first job, which follows the nodes and has the most telling keys.
+/// Reads up to the first job, which follows the nodes and has the most informative keys.
 pub(super) fn signs_of(snapshot: &Snapshot) -> Result<WriterSigns, EvidenceError> {
     let mut signs = WriterSigns::default();
     snapshot.records(&mut |record| {

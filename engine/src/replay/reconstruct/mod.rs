@@ -17,9 +17,9 @@ mod family;
 mod gaps;
 mod job;
 mod periods;
+mod range;
 mod scan;
 mod solve;
-mod range;
 mod trail;
 
 use std::collections::BTreeMap;
@@ -52,7 +52,7 @@ pub struct AnchoredJob {
     pub children: Option<Children>,
 }
 
-/// Entries without a state, and what is known around them.
+/// Entries that have no state to be applied to, and what is known around them.
 #[derive(Clone)]
 pub struct UnreplayedEntries<'e> {
     pub log: &'e dyn Log,
@@ -184,7 +184,7 @@ impl Replay {
     }
 
     /// The version is inferred from the entries that have a state. Nomad 1.0.4 changed how a new child is counted and
-    /// nothing else that a stretch shows, so its counts stay unknown if the other rule would explain them better.
+    /// nothing else that a range shows, so its counts stay unknown if the other rule would explain them better.
     fn fits_other_rule_better(&self, entries: &UnreplayedEntries<'_>, range: &CountedRange) -> bool {
         if range.opening_error() == 0 {
             return false;

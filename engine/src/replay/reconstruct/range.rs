@@ -14,7 +14,7 @@ use crate::types::{Index, JobKey};
 
 #[derive(Debug, Default)]
 pub struct Reconstruction {
-    /// The stretches are in order of index. A whole log has none.
+    /// The ranges are in order of index. A whole log has none.
     pub ranges: Vec<CountedRange>,
     /// The first of the entries without a state that no snapshot follows within the replay's range.
     pub(super) without_later_state: Option<Index>,
@@ -27,13 +27,13 @@ impl From<Vec<CountedRange>> for Reconstruction {
 }
 
 impl Reconstruction {
-    /// Returns the stretches that end after the state at `earlier`, and no later than the state at `later`.
+    /// Returns the ranges that end after the state at `earlier`, and no later than the state at `later`.
     pub fn between(&self, earlier: Index, later: Index) -> &[CountedRange] {
         let count_up_to = |index| self.ranges.partition_point(|range| range.end.index <= index);
         self.ranges.get(count_up_to(earlier)..count_up_to(later)).unwrap_or_default()
     }
 
-    /// Returns the stretches that end after the state at `earlier`.
+    /// Returns the ranges that end after the state at `earlier`.
     pub fn after(&self, earlier: Index) -> &[CountedRange] {
         self.between(earlier, Index(u64::MAX))
     }
@@ -43,7 +43,7 @@ impl Reconstruction {
         Hole::of(damage).zip(self.without_later_state).is_some_and(|(hole, first)| hole.last >= first)
     }
 
-    /// Returns the stretch that has this entry.
+    /// Returns the range that has this entry.
     pub fn range_with(&self, index: Index) -> Option<&CountedRange> {
         self.after(index.prev()).first().filter(|range| range.start.index < index)
     }
@@ -74,7 +74,7 @@ pub struct CountedRange {
     pub entries: BTreeMap<Index, CountedEntry>,
     /// The first entry of each new leader.
     pub elections: Vec<EntryRef>,
-    /// The entries that reconciled the summaries of all jobs, including those that no entry of the stretch names.
+    /// The entries that reconciled the summaries of all jobs, including those that no entry of the range names.
     pub reconciles: Vec<EntryRef>,
     /// The entries that wrote ACL tokens. They identify the senders that the snapshot no longer has.
     pub token_requests: Vec<Index>,

@@ -384,7 +384,8 @@ mod tests {
         CountEvent::ChildMoved(ChildMove { child, before, after, stored: actual, actual, error, miscount: None })
     }
 
-    /// Purges a parent with a running child, registers it again, and returns the verdicts on that and the later events.
+    /// Purges a parent with a running child, registers it again, and returns the changes that this and the later events
+    /// make.
     fn after_purge(later: &[CountEvent]) -> Vec<CounterChange> {
         let purge = [
             CountEvent::ParentCreated,

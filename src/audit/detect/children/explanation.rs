@@ -31,7 +31,7 @@ pub(super) enum CountSource<'s> {
     },
     ReconstructedEntry {
         next_state: Option<&'s State>,
-        /// The state after the last entry of the stretch.
+        /// The state after the last entry of the range.
         end: &'s EntryRef,
     },
 }

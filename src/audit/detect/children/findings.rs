@@ -1,4 +1,4 @@
-//! Turns the verdicts of a parent's account into findings.
+//! Turns the changes in a parent's account into findings.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Finds the counters of parents that are below zero, or that differ from the children that exist.
 //!
 //! A snapshot, a replayed entry and a reconstructed entry all become the same [`CountEvent`]s. This file passes them to
-//! the [`account`] of each parent, which decides what is wrong. [`findings`] records its verdicts, and [`explanation`]
+//! the [`account`] of each parent, which decides what is wrong. [`findings`] records its changes, and [`explanation`]
 //! puts their causes into words, with the [`clues`] of a snapshot where no event shows a cause.
 
 pub(crate) mod account;
@@ -68,12 +68,7 @@ impl ChildrenDetector {
     }
 
     /// `next_state` is that of the next snapshot, if there is one.
-    pub fn reconstructed(
-        &mut self,
-        range: &CountedRange,
-        next_state: Option<&State>,
-        findings: &mut FindingList<'_>,
-    ) {
+    pub fn reconstructed(&mut self, range: &CountedRange, next_state: Option<&State>, findings: &mut FindingList<'_>) {
         self.start_range(range, next_state, findings);
         let source = CountSource::ReconstructedEntry { next_state, end: &range.end };
         let mut elections = range.elections.iter().peekable();

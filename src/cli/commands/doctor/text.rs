@@ -66,7 +66,7 @@ impl<'t> ProblemText<'t> {
         self.folds_repeats = true;
     }
 
-    /// Prints the verdict on the named object, and the facts that no problem will show.
+    /// Prints the status summary of the named object, and the facts that no problem will show.
     pub fn summary(&mut self) {
         let report = self.report;
         let start = self.text.len();

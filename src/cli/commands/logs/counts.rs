@@ -58,7 +58,7 @@ pub(super) struct ParentCounts<'f> {
     /// The index of the entry or the snapshot that first showed a negative count of each parent.
     negative_since: BTreeMap<JobKey, Index>,
     pub reconstruction: Arc<Reconstruction>,
-    /// The end of the last stretch that was searched for negative counts.
+    /// The end of the last range that was searched for negative counts.
     last_searched: Index,
     /// The reconstructed entry that first took a count of each parent below zero.
     reconstructed_firsts: BTreeMap<JobKey, Index>,

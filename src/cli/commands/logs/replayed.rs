@@ -9,7 +9,7 @@ use raftscope::query::filter::attribution::roster::JobRoster;
 use raftscope::replay::range::Range;
 use raftscope::replay::reconstruct::Reconstruction;
 use raftscope::replay::{
-    Purpose, Rebased, Replay, Lookback, ReplaySource, Replayed, StartOptions, Subscriber, TrialOutcome,
+    Lookback, Purpose, Rebased, Replay, ReplaySource, Replayed, StartOptions, Subscriber, TrialOutcome,
 };
 use raftscope::types::Index;
 

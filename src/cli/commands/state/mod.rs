@@ -17,7 +17,7 @@ use raftscope::fsm::state::State;
 use raftscope::fsm::table::{Printed, TableName};
 use raftscope::query::questions::diff::TableRows;
 use raftscope::render::Format;
-use raftscope::replay::{Purpose, Replay, Lookback, ReplayPlan, StartOptions};
+use raftscope::replay::{Lookback, Purpose, Replay, ReplayPlan, StartOptions};
 use raftscope::rows::TablePrinter;
 use raftscope::support::jq::{Program, Reach};
 

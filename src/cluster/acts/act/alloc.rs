@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{RunEnding, StatusRollback, StopCause};
-use crate::cluster::acts::tasks::RestartReason;
 use crate::cluster::acts::issue::{FailedTask, TaskEventFacts, TaskIssue};
+use crate::cluster::acts::tasks::RestartReason;
 use crate::fsm::id::{Id, Word};
 
 /// A client's decision to start a task again.
@@ -78,7 +78,7 @@ pub(crate) enum AllocAction {
         is_healthy: bool,
     },
     #[serde(rename = "task_trouble")]
-TaskIssue(ReportedIssue),
+    TaskIssue(ReportedIssue),
     /// It exceeded `max_run_duration`.
     TimedOut,
     /// An allocation of a batch job without a parent ended. `nanos` is how long it ran.

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{Changes, NodeTarget, Rollback, StatusRollback, ReportedIssue};
+use super::{Changes, NodeTarget, ReportedIssue, Rollback, StatusRollback};
 use crate::cluster::acts::job_changes::JobChange;
 use crate::cluster::acts::placement::UnplacedGroup;
 use crate::fsm::id::{Id, Word};

@@ -187,10 +187,7 @@ impl Act {
                 | J::LostAllocs { .. }
                 | J::BackOnNode { .. },
             )
-            | Action::Alloc(
-                _,
-                A::ReportedIssue(_) | A::TimedOut | A::Ended { .. } | A::TaskRestart(_) | A::Unhealthy(_),
-            )
+            | Action::Alloc(_, A::TaskIssue(_) | A::TimedOut | A::Ended { .. } | A::TaskRestart(_) | A::Unhealthy(_))
             | Action::Deployment(_, D::Ended { .. } | D::AutoPromoted)
             | Action::Node(_, N::Restored(_))
             | Action::Object(_, O::Restored(_)) => Scope::Job,

@@ -7,13 +7,13 @@ use super::outcomes::{EndedWork, run_of};
 use super::task_steps::{ReportedTask, TimedAction};
 use super::{ActReader, deployments, object_acts};
 use crate::cluster::acts::Subject;
+use crate::cluster::acts::issue::TaskEventFacts;
 use crate::cluster::acts::node_events::{NodeTurn, NodeTurnKind, turn};
 use crate::cluster::acts::object::{ClusterObject, ObjectId, ObjectKind};
 use crate::cluster::acts::placement;
 use crate::cluster::acts::senders::Sender;
 use crate::cluster::acts::storage;
 use crate::cluster::acts::tasks::TaskReader;
-use crate::cluster::acts::issue::TaskEventFacts;
 use crate::cluster::acts::versions::{JobHistory, UncachedRows};
 use crate::cluster::acts::{
     Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobPart, JobTarget, NodeAction, NodeLoss,
@@ -160,7 +160,7 @@ impl ActReader<'_> {
     }
 
     /// Adds how the allocations of a job and of its descendants ended or were lost. Without a log, it also adds the
-    /// restarts and verdicts of the job's own allocations.
+    /// restarts and health reports of the job's own allocations.
     fn older_outcomes(&mut self, key: &JobKey, state: &State) {
         let children = || state.children(key);
         let runs = children().chain(children().flat_map(|child| state.children(&child.key)));

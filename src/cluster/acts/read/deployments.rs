@@ -1,7 +1,7 @@
 //! The acts of requests about deployments, and how deployments begin and end.
 
 use super::ActReader;
-use super::inferred::{Prior, InferredJob};
+use super::inferred::{InferredJob, Prior};
 use super::requests::Request;
 use crate::cluster::acts::senders::Sender;
 use crate::cluster::acts::{Action, DeploymentAction, JobPart};

@@ -1,5 +1,5 @@
-//! Stands in for the state where entries have none. It knows what earlier requests wrote, and what the next snapshot
-//! holds. Everything else is unknown.
+//! Infers a part of the state for unreplayed entries, which have no state to be applied to. [`InferredState`] knows
+//! what earlier requests wrote, and what the next snapshot holds. Everything else is unknown.
 
 use std::collections::HashMap;
 use std::ops::Range;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::ActReader;
-use super::inferred::{Prior, InferredJob, VersionPair};
+use super::inferred::{InferredJob, Prior, VersionPair};
 use super::requests::Request;
 use crate::cluster::acts::hidden_values::HiddenValue;
 use crate::cluster::acts::job_changes::{self, JobChange};

@@ -6,9 +6,9 @@ use jiff::Timestamp;
 
 use super::requests::Request;
 use super::{ActReader, task_steps};
+use crate::cluster::acts::issue::{BadExit, FailedTask, TaskEventFacts};
 use crate::cluster::acts::message::message;
 use crate::cluster::acts::senders::Sender;
-use crate::cluster::acts::issue::{BadExit, FailedTask, TaskEventFacts};
 use crate::cluster::acts::{Action, AllocAction, EvalAction, JobPart};
 use crate::cluster::acts::{Scope, placement};
 use crate::cluster::model::statuses::{ClientStatus, EvalStatus, HasAllocStatus, HasStatus};

@@ -4,12 +4,12 @@ use super::ActReader;
 use super::context::StopOrder;
 use super::requests::Request;
 use super::task_steps::{self, ReportedTask};
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::job_secrets::JobSecrets;
 use crate::cluster::acts::senders::Sender;
 use crate::cluster::acts::tasks::{Interruption, TaskNews, TaskReader, TaskStep};
-use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::{
-    Act, Action, AllocAction, JobAction, JobPart, JobTarget, RunEnding, StopCause, ReportedIssue,
+    Act, Action, AllocAction, JobAction, JobPart, JobTarget, ReportedIssue, RunEnding, StopCause,
 };
 use crate::cluster::acts::{ObjectRef, Scope, TargetKind, parent_by_name};
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
@@ -98,8 +98,8 @@ impl ActReader<'_> {
             if task.events.iter().all(|event| event.kind != "Not Restarting") {
                 continue;
             }
-            let troubles: Vec<_> = TaskReader::default().read(task).into_iter().filter(is_issue).collect();
-            if let [.., previous, last] = &troubles[..]
+            let issues: Vec<_> = TaskReader::default().read(task).into_iter().filter(is_issue).collect();
+            if let [.., previous, last] = &issues[..]
                 && self.is_in_log(previous.time)
                 && repeats(last, previous)
                 && let Some(issue) = self.issue(name, &last.step, job)
@@ -234,9 +234,7 @@ impl ActReader<'_> {
             })
             .collect();
         if work.has_failed {
-            return RunEnding::Failed(
-                ends.iter().find_map(|(name, step)| self.issue(name, step.as_ref()?, work.job)),
-            );
+            return RunEnding::Failed(ends.iter().find_map(|(name, step)| self.issue(name, step.as_ref()?, work.job)));
         }
         let finished = ends.iter().filter(|(_, step)| *step == Some(TaskStep::Finished)).count();
         let was_killed = ends.iter().any(|(_, step)| matches!(step, Some(TaskStep::Interrupted(_))));
@@ -265,7 +263,7 @@ fn is_issue(news: &TaskNews) -> bool {
     matches!(news.step, TaskStep::Failed(_) | TaskStep::Waiting(_))
 }
 
-/// Returns true if a task has the same trouble again within an hour.
+/// Returns true if a task has the same issue again within an hour.
 fn repeats(news: &TaskNews, previous: &TaskNews) -> bool {
     const HOUR: i64 = 3_600_000_000_000;
     let is_same = match (&news.step, &previous.step) {

@@ -6,12 +6,12 @@ use std::collections::HashMap;
 
 use super::ActReader;
 use super::context::AllocContext;
+use crate::cluster::acts::issue::{TaskIssue, quoted};
 use crate::cluster::acts::job_secrets::JobSecrets;
 use crate::cluster::acts::object::{ClusterObject, ObjectKind};
 use crate::cluster::acts::tasks::{
     Interruption, RESTART_SIGNAL, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep,
 };
-use crate::cluster::acts::issue::{TaskIssue, quoted};
 use crate::cluster::acts::{Act, AllocAction, Effect, ObjectAction, Scope, TaskMessage, TaskRestart, VariableWrite};
 use crate::cluster::model::JobModel;
 use crate::entry::body::task_events::{self, TaskState};
@@ -68,7 +68,7 @@ pub(super) struct TimedAction {
     pub action: AllocAction,
 }
 
-/// False if the events of a task can give no act, neither here nor as trouble.
+/// False if the events of a task can give no act, neither here nor as a task issue.
 pub(super) fn is_eventful(task: &TaskState<'_>, scope: Scope) -> bool {
     let gives_act = |news: &TaskNews| match news.step {
         TaskStep::Failed(_) | TaskStep::Waiting(_) | TaskStep::Unhealthy(_) => true,
@@ -92,7 +92,7 @@ pub(super) fn requested_restarts(data: &[u8], offset: u64) -> Vec<i64> {
 }
 
 impl ActReader<'_> {
-    /// The restarts, kills and verdicts among the events of a task. `is_new` chooses events by their time.
+    /// The restarts, kills and health reports among the events of a task. `is_new` chooses events by their time.
     pub(super) fn task_steps(&self, task: ReportedTask<'_>, is_new: impl Fn(i64) -> bool) -> Vec<TimedAction> {
         let news = TaskReader::default().read(task.state);
         let mut actions = Vec::new();

@@ -1,4 +1,4 @@
-//! The worst of a stretch of a timeline, for the job and for each of its groups.
+//! The worst counts in a part of a timeline, for the job and for each of its groups.
 //!
 //! Whoever gives a count together with a time takes both from one [`OutageMeasure`] of a [`JobMeasure`].
 
@@ -88,7 +88,7 @@ impl JobMeasure {
         }
     }
 
-    /// Adds a later stretch to one that has ended.
+    /// Adds a later part to one that has ended.
     pub fn and_then(mut self, later: Self) -> Self {
         self.job = self.job.and_then(later.job);
         for (name, later) in later.groups {
@@ -110,10 +110,14 @@ impl JobMeasure {
 }
 
 impl OutageDepth {
-    /// Adds a later stretch to one that has ended.
+    /// Adds a later part to one that has ended.
     pub fn and_then(self, later: &Self) -> Self {
         let measure = self.measure.into_iter().chain(later.measure.clone()).reduce(JobMeasure::and_then);
-        OutageDepth { measure, fewest: WorkingCount::worse(self.fewest, later.fewest.clone()), ..OutageDepth::default() }
+        OutageDepth {
+            measure,
+            fewest: WorkingCount::worse(self.fewest, later.fewest.clone()),
+            ..OutageDepth::default()
+        }
     }
 
     pub(super) fn mark_partial(&mut self) {

@@ -128,7 +128,8 @@ impl Outage {
         } else {
             let earlier_loss = self.end_shortfall(step.at, news);
             let loss = step.loss.clone().or(earlier_loss);
-            self.shortfall = Some(Shortfall { from: step.at, until: None, fewest: working_count, has_varied: false, loss });
+            self.shortfall =
+                Some(Shortfall { from: step.at, until: None, fewest: working_count, has_varied: false, loss });
         }
         news.extend(self.shortfall.clone());
     }

@@ -1,4 +1,4 @@
-//! How bad a stretch of a timeline was: its lowest count, and its time in each state. Ledgers store these types.
+//! How bad a part of a timeline was: its lowest count, and its time in each state. Ledgers store these types.
 
 use std::cmp::Ordering;
 

@@ -11,12 +11,12 @@
 //! have shown is kept, so that memory stays bounded.
 
 mod counts;
-mod history;
 mod depth;
+mod history;
 mod measure;
-mod working_count;
 #[cfg(test)]
 mod tests;
+mod working_count;
 
 use std::sync::Arc;
 
@@ -27,9 +27,9 @@ use super::Mark;
 use super::losses::{Loss, LossKind};
 use crate::types::Index;
 pub use counts::{AllocAvailability, Capacity, GroupAllocs, ServiceState};
-use history::{OutageHistory, GroupHistory};
-pub use history::{GroupOutage, Outage, Recovery, Shortfall};
 pub use depth::{JobMeasure, OutageDepth};
+use history::{GroupHistory, OutageHistory};
+pub use history::{GroupOutage, Outage, Recovery, Shortfall};
 pub use measure::{OutageMeasure, StateSince, StateTimes};
 pub use working_count::WorkingCount;
 
@@ -106,7 +106,7 @@ pub struct Timeline {
     forgotten_until: Option<Index>,
     /// What all steps show.
     #[serde(rename = "course")]
-history: OutageHistory,
+    history: OutageHistory,
     position: TimelinePosition,
     /// The start of the earliest correction that the entry `position.revised` has made.
     corrected_from: Option<Mark>,
@@ -296,7 +296,8 @@ impl Timeline {
         }
         let first = steps.first_mut()?;
         first.loss = correction.loss.clone().or(first.loss.take());
-        first.has_run_on |= correction.was == AllocAvailability::NotWorking && correction.is == AllocAvailability::Unknown;
+        first.has_run_on |=
+            correction.was == AllocAvailability::NotWorking && correction.is == AllocAvailability::Unknown;
         Some(first.at)
     }
 

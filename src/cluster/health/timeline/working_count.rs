@@ -6,6 +6,7 @@ use super::counts::{Capacity, GroupAllocs, ServiceState};
 use crate::cluster::acts::is_zero;
 use crate::cluster::words::{Tense, counted};
 
+/// How many allocations of a job or a group work, and how many are wanted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorkingCount {
     /// The allocations that work. Ledgers store the number under this name.

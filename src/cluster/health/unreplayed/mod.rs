@@ -1,4 +1,5 @@
-//! Keeps what the requests without a state show of jobs that the next snapshot may no longer have.
+//! Keeps what unreplayed requests show of jobs that the next snapshot may no longer have. A request is unreplayed if
+//! there is no state to apply it to.
 //!
 //! The record follows every allocation through those requests, but only a state says which job an allocation belongs
 //! to. A purge or garbage collection removes that link before the snapshot. So this module takes the links from the

@@ -42,7 +42,7 @@ pub struct TagDigest([u8; 3]);
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct JobOffer {
     #[serde(rename = "facility")]
-pub dependency: JobDependency,
+    pub dependency: JobDependency,
     /// The name as the job spells it. It keeps the variables that only a client can fill in.
     pub name: String,
     pub group: String,
@@ -96,7 +96,8 @@ impl JobOffer {
 
     /// Ignores the datacenter, which depends on the nodes.
     pub fn may_meet(&self, need: &DependencyNeed) -> bool {
-        self.dependency == need.dependency && need.tag.is_none_or(|tag| self.has_unknown_tags || self.tags.contains(&tag))
+        self.dependency == need.dependency
+            && need.tag.is_none_or(|tag| self.has_unknown_tags || self.tags.contains(&tag))
     }
 
     pub fn is_nomad_service(&self) -> bool {

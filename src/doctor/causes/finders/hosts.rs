@@ -2,7 +2,7 @@
 
 use foldhash::HashSet;
 
-use super::tasks::{TaskSymptom, IssueKind};
+use super::tasks::{IssueKind, TaskSymptom};
 use crate::cluster::acts::node_changes::{NodeChange, NodeField, NodeValue, is_version};
 use crate::cluster::health::counts::AllocPhase;
 use crate::cluster::health::nodes::NodeTurnKind;

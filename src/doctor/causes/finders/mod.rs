@@ -47,7 +47,9 @@ fn of_job<'e>(job: &'e CheckedJob<'e>, cause_query: JobCauseQuery<'e>, since: Ma
         JobCauseQuery::TaskFailure(failing) => tasks::of_failure(job, failing, &RootSearch::default()),
         JobCauseQuery::FailedRuns(runs) => tasks::of_runs(job, runs),
         JobCauseQuery::Delay(alloc) => tasks::of_delay(job, alloc, since, &RootSearch::default()),
-        JobCauseQuery::TemplateRestarts { alloc, task, last } => variables::of_restarts(job, alloc, task, [since, last]),
+        JobCauseQuery::TemplateRestarts { alloc, task, last } => {
+            variables::of_restarts(job, alloc, task, [since, last])
+        }
         JobCauseQuery::Placement => placement::of_job(job),
         JobCauseQuery::NoNode { group } => placement::of_absence(job, group, since),
         JobCauseQuery::MissingAlloc { group, node: None } => placement::of_loss(job, group),

@@ -185,7 +185,7 @@ fn last_fitting_node<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, by: Index)
     }
     let count = departures.len();
     let (node, act) = departures.into_iter().max_by_key(|(node, act)| (act.index, node.id))?;
-    // A snapshot does not show the nodes that have changed or were purged since, unless the trouble began at once.
+    // A snapshot does not show the nodes that have changed or were purged since, unless the problem began at once.
     let since = job.tracked.unplaced.as_ref().map_or(job.cluster.now, |unplaced| unplaced.since);
     let has_displaced = displaced(job, &needs.name).iter().any(|alloc| alloc.row.node_id == *node.id);
     let is_last =

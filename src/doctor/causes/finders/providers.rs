@@ -1,6 +1,6 @@
 //! Follows a symptom to a job that provides a service or a plugin, and proposes what happened to that job.
 //!
-//! The provider's trouble is explained like any other, so the search goes on through its own providers to the root.
+//! The provider's problem is explained like any other, so the search goes on through its own providers to the root.
 
 use std::cell::RefCell;
 
@@ -105,7 +105,7 @@ impl RootSearch {
     }
 }
 
-/// If no act explains the trouble of a provider, that trouble itself is the root.
+/// If no act explains the problem of a provider, that problem itself is the root.
 fn or_failure(candidates: Vec<Candidate>, provider: &CheckedJob<'_>, since: Mark) -> Vec<Candidate> {
     if candidates.iter().any(Candidate::is_suspect) {
         return candidates;

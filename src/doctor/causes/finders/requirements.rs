@@ -52,7 +52,7 @@ pub fn of_group<'e>(
         if evidence == CauseEvidence::OtherSubject && began_at_once && is_seen && !group.lacks_room() {
             candidate.add(CauseEvidence::StartedAgain);
         }
-        // A snapshot does not show whether nodes have changed between the version and the trouble.
+        // A snapshot does not show whether nodes have changed between the version and the problem.
         if evidence == CauseEvidence::NamedInError && !began_at_once && !is_seen {
             candidate.add(CauseEvidence::UnseenActs);
         }

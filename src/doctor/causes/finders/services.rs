@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 
 use super::providers::{ProviderRollout, RootSearch, recent_update, unnoticed_death};
-use super::tasks::{TaskSymptom, IssueKind};
+use super::tasks::{IssueKind, TaskSymptom};
 use crate::cluster::acts::job_name;
 use crate::cluster::health::Mark;
 use crate::cluster::health::graph::{Provider, ProviderOutage};
 use crate::cluster::health::tasks::TaskRun;
 use crate::cluster::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SURVIVAL_WITHOUT_SERVICE};
-use crate::cluster::model::dependencies::{JobDependency, DependencyNeed, services_needed};
+use crate::cluster::model::dependencies::{DependencyNeed, JobDependency, services_needed};
 use crate::cluster::model::statuses::HasJobType;
 use crate::cluster::model::templates::{InputKind, TemplateModel};
 use crate::cluster::model::{JobModel, TaskModel};

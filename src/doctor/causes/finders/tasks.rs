@@ -1,12 +1,12 @@
-//! What changed for a task between its last good run and its trouble: its job, its node, or a variable or a service
+//! What changed for a task between its last good run and its issue: its job, its node, or a variable or a service
 //! that it reads.
 
 use std::rc::Rc;
 
 use super::providers::RootSearch;
 use super::{hosts, placement, services, storage, updates, variables};
-use crate::cluster::acts::tasks::TaskFailure;
 use crate::cluster::acts::issue::TaskIssue;
+use crate::cluster::acts::tasks::TaskFailure;
 use crate::cluster::health::Mark;
 use crate::cluster::health::parent_runs::FailedRuns;
 use crate::cluster::health::runs::RunOutcome;
@@ -24,7 +24,7 @@ use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::types::Index;
 
-/// The trouble of one task, as far as it decides which acts bear on it.
+/// An issue with one task, as far as it decides which acts bear on it.
 pub struct TaskSymptom<'s> {
     pub group: &'s str,
     pub task: &'s str,
@@ -171,7 +171,7 @@ fn own_event(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, inputs: &[Candidat
     Some(Candidate::new(event, CauseEvidence::FailedSoonAfter))
 }
 
-/// Adds the drain or the version for which the allocation was started, if the trouble began with that start.
+/// Adds the drain or the version for which the allocation was started, if the issue began with that start.
 fn add_trigger<'e>(
     job: &CheckedJob<'e>,
     mut alloc: CheckedAlloc<'e>,

@@ -1,9 +1,9 @@
-//! Proposes the updates of a job for the trouble of one of its tasks.
+//! Proposes the updates of a job as causes of an issue with one of its tasks.
 //!
 //! The search goes back through the versions that changed something which bears on the symptom, and ends at the first
 //! in which the task may have worked.
 
-use super::tasks::{TaskSymptom, IssueKind};
+use super::tasks::{IssueKind, TaskSymptom};
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{RECENT_CHANGE, SOON_AFTER_DEPLOY, STEADY_RUN};
 use crate::cluster::health::track_record::TrackRecord;
@@ -190,7 +190,7 @@ fn track_record<'e>(
     if is_all_seen && symptom.since.is_within(RECENT_CHANGE, at) { record } else { TrackRecord::Unknown }
 }
 
-/// Returns what one allocation shows about the version. `failing` is the version that has the trouble.
+/// Returns what one allocation shows about the version. `failing` is the version that has the issue.
 fn record_of(
     job: &CheckedJob<'_>,
     alloc: CheckedAlloc<'_>,
@@ -201,9 +201,7 @@ fn record_of(
     let at = version.at();
     let has_worked = match alloc.task(symptom.task) {
         _ if alloc.version() < version.number() => false,
-        _ if symptom.kind == IssueKind::Unhealthy => {
-            alloc.tracked.healthy.is_some_and(|healthy| healthy.is_after(at))
-        }
+        _ if symptom.kind == IssueKind::Unhealthy => alloc.tracked.healthy.is_some_and(|healthy| healthy.is_after(at)),
         // A later version added the task.
         None => alloc.tracked.has_run,
         Some(task) if alloc.version() < failing && alloc.tracked.healthy.is_some() && !task.has_failed_here => true,

@@ -11,9 +11,9 @@ use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::errors::ClientError;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::settings::DecidingSetting;
+use crate::doctor::types::cause_query::{CauseQuery, JobCauseQuery};
 use crate::doctor::types::commands::{NextCommand, NomadCommand};
 use crate::doctor::types::effect::SymptomEffect;
-use crate::doctor::types::cause_query::{CauseQuery, JobCauseQuery};
 use crate::doctor::types::places::Place;
 use crate::doctor::types::shared_error::SharedError;
 use crate::doctor::types::terms::{NeededObject, ProblemObject};
@@ -112,7 +112,12 @@ impl<'e> Diagnosis<'e> {
 
     /// Says what the search for a cause has to explain.
     pub fn about(self, job: &'e CheckedJob<'e>, cause_query: impl Into<Option<JobCauseQuery<'e>>>) -> Self {
-        Diagnosis { cause_query: cause_query.into().map_or(CauseQuery::Nothing, |cause_query| CauseQuery::Job(job, cause_query)), ..self }
+        Diagnosis {
+            cause_query: cause_query
+                .into()
+                .map_or(CauseQuery::Nothing, |cause_query| CauseQuery::Job(job, cause_query)),
+            ..self
+        }
     }
 
     pub fn next(mut self, command: NextCommand) -> Self {

@@ -22,7 +22,7 @@ pub(crate) struct CheckFinding {
     pub reason: Option<String>,
     /// Grows as the problem gets worse. One that has ended keeps the words of its worst moment.
     #[serde(rename = "extent")]
-pub magnitude: usize,
+    pub magnitude: usize,
     /// How many allocations run is worth saying even if all do.
     pub wants_counts: bool,
     pub evidence: ProblemEvidence,

@@ -49,10 +49,14 @@ impl AllocWait {
         let needs = job.needs();
         let tasks = &alloc.tracked.tasks;
         let lifecycle_phase = |task: &str| needs.group(&alloc.row.task_group)?.lifecycle_phase(task);
-        let pending =
-            || tasks.iter().filter(|task| task.pending.is_some() && lifecycle_phase(&task.name) != Some(LifecyclePhase::Poststop));
-        let prestart =
-            tasks.iter().find(|task| task.running_since.is_some() && lifecycle_phase(&task.name) == Some(LifecyclePhase::Prestart));
+        let pending = || {
+            tasks
+                .iter()
+                .filter(|task| task.pending.is_some() && lifecycle_phase(&task.name) != Some(LifecyclePhase::Poststop))
+        };
+        let prestart = tasks
+            .iter()
+            .find(|task| task.running_since.is_some() && lifecycle_phase(&task.name) == Some(LifecyclePhase::Prestart));
         for own in pending() {
             let task = own.name.to_string();
             match &own.pending {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::Episode;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{SHORTEST_OUTAGE, TIME_TO_START};
-use crate::cluster::health::timeline::{JobMeasure, OutageDepth, ServiceState, WorkingCount, TimelinePosition};
+use crate::cluster::health::timeline::{JobMeasure, OutageDepth, ServiceState, TimelinePosition, WorkingCount};
 use crate::doctor::checks::{CheckRole, Symptom};
 use crate::doctor::cluster::view::ClusterView;
 use crate::types::{Index, JobKey};

@@ -22,13 +22,19 @@ impl Episode {
     }
 
     /// Gives a new description its explanation, from what is known of the same symptom or from a new search.
-    pub fn explain<'e>(&self, description: &mut Description, cause_query: CauseQuery<'e>, cluster: &'e ClusterView<'e>) {
+    pub fn explain<'e>(
+        &self,
+        description: &mut Description,
+        cause_query: CauseQuery<'e>,
+        cluster: &'e ClusterView<'e>,
+    ) {
         let check = description.check();
         let is_wait = check.info().role == CheckRole::LastResort;
         let Some(stage) = self.stage_like(description) else {
             // The wait for a retry or for the repair is a stage too, but what it waits for is not to blame.
             if !is_wait || description.finding.reason.is_some() || self.is_only_interrupted() {
-                description.explanation = Arc::new(CauseExplanation::find(cause_query, description.finding.since, cluster));
+                description.explanation =
+                    Arc::new(CauseExplanation::find(cause_query, description.finding.since, cluster));
             }
             return;
         };

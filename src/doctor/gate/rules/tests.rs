@@ -578,7 +578,10 @@ fn only_a_retry_passes_after_its_failed_deployment_is_collected() {
         collect(job);
         job.allocs.push(alloc(0, Running));
     });
-    assert_eq!(half_deployed, (30, Failed(GateFailure::Deployment { version: 1, progress: DeploymentProgress::Failed })));
+    assert_eq!(
+        half_deployed,
+        (30, Failed(GateFailure::Deployment { version: 1, progress: DeploymentProgress::Failed }))
+    );
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! Which tasks of an allocation run, and which have ended or wait.
 
 use super::{PlainFact, PlainFactKind, alloc_words, timed};
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::job_secrets::JobSecrets;
 use crate::cluster::acts::tasks::{ClientMessage, TaskFailure};
-use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::Mark;
 use crate::cluster::model::memory::TaskMemory;
 use crate::cluster::model::statuses::{HasJobType, HasStatus, TaskStatus};
-use crate::cluster::model::{JobModel, TaskModel, LifecyclePhase};
+use crate::cluster::model::{JobModel, LifecyclePhase, TaskModel};
 use crate::cluster::words::counted;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::types::excerpt::excerpt;
@@ -92,7 +92,9 @@ impl TaskFact {
     fn of(task: TaskModel<'_>, state: &TaskState<'_>, secrets: &JobSecrets, should_run_on: bool) -> Self {
         let progress = TaskProgress::of(state, secrets);
         let is_usual = match progress {
-            TaskProgress::Running => task.is_sidecar() || (should_run_on && task.lifecycle_phase() == LifecyclePhase::Main),
+            TaskProgress::Running => {
+                task.is_sidecar() || (should_run_on && task.lifecycle_phase() == LifecyclePhase::Main)
+            }
             TaskProgress::Pending { .. } => task.lifecycle_phase() == LifecyclePhase::Poststop,
             TaskProgress::Succeeded => !should_run_on,
             TaskProgress::Stopped { .. } => task.is_sidecar(),

@@ -1,4 +1,4 @@
-//! The state of a job in one word, from its standing and its open problems.
+//! The state of a job in one word, from its status and its open problems.
 
 use serde::Serialize;
 

@@ -30,16 +30,17 @@ pub(crate) struct StatusSummary {
     /// Set for a volume.
     holders: Option<Vec<VolumeHolder>>,
     facts: Vec<PlainFact>,
-    /// The next time in the job's schedule. The standing has the first launch that was not made, which can be long past.
+    /// The next time in the job's schedule. The status has the first launch that was not made, which can be long past.
     scheduled: Option<Timestamp>,
 }
 
 impl StatusSummary {
-    /// `status` is `None` if the object has never been in the state. `None` if the subject has no verdict of its own.
+    /// `status` is `None` if the object has never been in the state. `None` if the subject has no status summary of its
+    /// own.
     pub(crate) fn new(subject: Subject, status: Option<HealthStatus>) -> Option<Self> {
-        let is_known =
-            status.is_some() || matches!(subject, Subject::Job(_) | Subject::Node(..) | Subject::Token(..));
-        let summary = StatusSummary { subject, status, allocs: None, holders: None, facts: Vec::new(), scheduled: None };
+        let is_known = status.is_some() || matches!(subject, Subject::Job(_) | Subject::Node(..) | Subject::Token(..));
+        let summary =
+            StatusSummary { subject, status, allocs: None, holders: None, facts: Vec::new(), scheduled: None };
         (is_known || !summary.is_examined()).then_some(summary)
     }
 
@@ -68,8 +69,8 @@ impl StatusSummary {
         !matches!(&self.subject, Subject::Object(object) if !super::report::is_examined(object.kind))
     }
 
-    /// Adds the verdict to a report that has the problems of this object alone. `has_all_problems` is false if a filter
-    /// may have hidden some of them.
+    /// Adds the status summary to a report that has the problems of this object alone. `has_all_problems` is false if a
+    /// filter may have hidden some of them.
     pub(crate) fn add_to(&self, report: &mut DoctorReport, has_all_problems: bool) {
         let is_idle = self.status.as_ref().is_some_and(HealthStatus::is_idle);
         report.is_examined = self.is_examined();

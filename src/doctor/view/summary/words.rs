@@ -1,4 +1,4 @@
-//! The sentence of a verdict.
+//! The sentence of a status summary.
 
 use jiff::Timestamp;
 
@@ -97,7 +97,8 @@ pub(super) fn holding(hold: &StatusHold, job: &str, clock: ViewClock) -> String 
 }
 
 fn with_working_count(words: &str, working_count: Option<&WorkingCount>) -> String {
-    working_count.map_or_else(|| words.to_owned(), |working_count| format!("{words}: {}", working_count.words(Tense::Present)))
+    working_count
+        .map_or_else(|| words.to_owned(), |working_count| format!("{words}: {}", working_count.words(Tense::Present)))
 }
 
 /// Returns the words that follow the name of a run which a restore has brought back.
@@ -153,9 +154,10 @@ impl HealthStatus {
             HealthStatus::Degraded { since, working_count: None } => {
                 format!("has not completed: it was interrupted at {}, and has not run again", moment(*since, clock))
             }
-            HealthStatus::Degraded { since, working_count } => {
-                with_working_count(&format!("has lacked working allocations since {}", moment(*since, clock)), working_count.as_ref())
-            }
+            HealthStatus::Degraded { since, working_count } => with_working_count(
+                &format!("has lacked working allocations since {}", moment(*since, clock)),
+                working_count.as_ref(),
+            ),
             HealthStatus::Running { since, revived } => {
                 format!("has been running since {}, and has not finished", moment(*since, clock))
                     + &earlier_end(*revived, clock)
@@ -225,7 +227,7 @@ impl Working {
 }
 
 impl WorkingChecks {
-    /// Returns the clause that ends a verdict, with its separator.
+    /// Returns the clause that ends a status summary, with its separator.
     fn remark(&self) -> String {
         let place = match self {
             WorkingChecks::None | WorkingChecks::Unrecorded => return String::new(),
@@ -262,7 +264,7 @@ impl ParentStatus {
         Some(clause)
     }
 
-    /// Returns a sentence about the next launch, for an answer that has no verdict.
+    /// Returns a sentence about the next launch, for an answer that has no status summary.
     pub(super) fn outlook(&self, scheduled: Option<Timestamp>, clock: ViewClock) -> Option<String> {
         if let Some(reason) = self.no_launch {
             return Some(format!("The job {}.", reason.words()));

@@ -16,7 +16,7 @@ const GAP: &str = "SELECT min(idx) FROM snapshot WHERE idx > ?1 AND role IN ('ba
 const STOP_REASONS: &str =
     "'stopped', 'purged', 'scaled_to_zero', 'group_scaled_to_zero', 'registered_with_zero', 'has_zero'";
 
-/// An idle job is untroubled only if the ledger knows why it is idle.
+/// An idle job counts as free of problems only if the ledger knows why it is idle.
 static NO_PROBLEM_AFTER_GAP: LazyLock<String> = LazyLock::new(|| {
     format!(
         "SELECT min(idx) FROM snapshot JOIN health USING (idx)

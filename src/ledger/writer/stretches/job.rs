@@ -122,7 +122,7 @@ fn cut_off(run: &Run<'_>, stretch: &mut KnownStretch, last_seen: Index) -> Sqlit
     lowest::add_recorded(run.conn(), stretch, last)
 }
 
-/// Gives a restart the course that the writes of `nomad-restart` show, also those from other copies.
+/// Gives a restart the history that the writes of `nomad-restart` show, also those from other copies.
 fn apply_stored_writes(run: &Run<'_>, stretch: &mut KnownStretch) -> Sqlite<()> {
     if run.ranges.ledger_last.is_none() {
         return Ok(());

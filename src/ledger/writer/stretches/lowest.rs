@@ -28,8 +28,9 @@ pub(super) fn add_recorded(conn: &Connection, stretch: &mut KnownStretch, last: 
     let first = stretch.first();
     let Some(restart) = stretch.summary.restart_mut().filter(|restart| restart.least.is_none()) else { return Ok(()) };
     let values = params![stored(first), stored(last), &*job.namespace, &*job.id];
-    let rows =
-        conn.rows(WORKING_COUNTS, values, |row| Ok((index(row.get(0)?), json_in::<Option<WorkingCount>>(row, "supply")?)))?;
+    let rows = conn.rows(WORKING_COUNTS, values, |row| {
+        Ok((index(row.get(0)?), json_in::<Option<WorkingCount>>(row, "supply")?))
+    })?;
     for (entry, working_count) in rows {
         // A restart counts the allocations that run, whether or not they are known to work.
         if let Some(WorkingCount { running, wanted, group, unknown: 0, counts_working: false, .. }) = working_count

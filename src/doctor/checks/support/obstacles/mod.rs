@@ -62,7 +62,7 @@ struct GroupObstacles {
 struct AbsentNode {
     name: String,
     #[serde(rename = "standing")]
-status_word: String,
+    status_word: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -204,7 +204,9 @@ fn version_at(job: &CheckedJob<'_>, evaluated: Mark) -> Origin {
 
 fn absent_nodes(fits: &[NodeFit<'_>]) -> NameList<AbsentNode> {
     let absent = fits.iter().filter(|fit| !fit.node.takes_work && fit.is_certainly_right_kind());
-    NameList::of(absent.map(|fit| AbsentNode { name: fit.node.name.clone(), status_word: fit.node.status_word.clone() }))
+    NameList::of(
+        absent.map(|fit| AbsentNode { name: fit.node.name.clone(), status_word: fit.node.status_word.clone() }),
+    )
 }
 
 fn broken_storage(job: &CheckedJob<'_>, group: &str) -> Option<NeededObject> {
