@@ -218,7 +218,7 @@ fn a_crash_before_the_deploy_lengthens_the_watch_but_cannot_fail_it() {
     assert_eq!(run_within(60, |job, _| crash(job, -17, 217)), (30, PASSED));
     let of_older_version = run(|job, _| {
         crash(job, 0, 20);
-        for crashes in &mut job.allocs[0].tasks[0].crashes {
+        if let Some(crashes) = &mut job.allocs[0].tasks[0].crashes {
             crashes.version = 0;
         }
     });
