@@ -129,7 +129,7 @@ const STAGES: &[&str] = &[
     "endings",
     "episodes",
     "incidents",
-    "standing",
+    "status",
     "view",
     "gate",
 ];
