@@ -13,6 +13,8 @@
 #[cfg(feature = "http")]
 mod address;
 #[cfg(feature = "http")]
+mod body_limits;
+#[cfg(feature = "http")]
 pub mod certificates;
 #[cfg(feature = "http")]
 pub mod connect;
@@ -29,5 +31,3 @@ mod proxy;
 pub mod read_only;
 #[cfg(feature = "http")]
 mod server_name;
-#[cfg(feature = "http")]
-mod watched;

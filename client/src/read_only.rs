@@ -7,8 +7,8 @@ use flate2::read::MultiGzDecoder;
 use jiff::Timestamp;
 use ureq::http::HeaderMap;
 
+use crate::body_limits::{self, BoundedBody};
 use crate::http::{Client, Error, date_of};
-use crate::watched::{self, BoundedBody};
 
 /// An address at which no connection is made in this time is taken to be wrong.
 const TIME_TO_CONNECT: Duration = Duration::from_secs(5);
@@ -96,7 +96,7 @@ impl ReadOnlyClient {
         let (head, body) = response.into_parts();
         let mut body: Box<dyn Read + Send> = Box::new(body.into_reader());
         if let Some(pause) = limits.pause {
-            body = Box::new(watched::with_longest_pause(body, pause)?);
+            body = Box::new(body_limits::with_longest_pause(body, pause)?);
         }
         if head.headers.get("Content-Encoding").is_some_and(|encoding| encoding == "gzip") {
             body = Box::new(MultiGzDecoder::new(body));

@@ -10,8 +10,8 @@ use crate::health::up_word;
 use crate::http::Error;
 use crate::lookup::{self, StoredRecord};
 use crate::record::{self, DEAD, HEARTBEAT, REACTION, Record, Status};
+use crate::reporter::Say;
 use crate::run::{End, TICK};
-use crate::say::Say;
 use crate::settings::Options;
 use crate::start;
 

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use crate::consul::{AllocHealth, CheckOrigin, ConsulStatus, ExpectedCheck, OnUpdate, SeenCheck};
 use crate::model::{Check, Group, Provider};
-use crate::say::excerpt;
+use crate::reporter::excerpt;
 use crate::secrets;
 
 /// How long a Consul agent may take to pass a result on to its servers.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::record::Status;
-use crate::say::excerpt;
+use crate::reporter::excerpt;
 
 /// Each write of the record puts all its events into the raft log again.
 const LOG_BYTES: usize = 32 << 10;

@@ -27,8 +27,8 @@ use crate::event::EventKind;
 use crate::http::Error;
 use crate::model::JobName;
 use crate::record::Status;
+use crate::reporter::Say;
 use crate::run::End;
-use crate::say::Say;
 use crate::settings::{Amount, Options};
 
 mod api;
@@ -53,9 +53,9 @@ mod plan;
 mod reading;
 mod record;
 mod registration;
+mod reporter;
 mod risk;
 mod run;
-mod say;
 mod secrets;
 mod settings;
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use crate::api::Api;
 use crate::http::Error;
 use crate::model::ListedJob;
-use crate::say::{MOST_NAMED, Say, quoted, short_list};
+use crate::reporter::{MOST_NAMED, Say, quoted, short_list};
 
 pub fn explain(api: &Api, say: &Say) -> String {
     let job = &say.job;

@@ -21,8 +21,8 @@ use crate::observe::Observer;
 use crate::overlap::Bystanders;
 use crate::reading::Reading;
 use crate::record::Status;
+use crate::reporter::{Say, prompt};
 use crate::risk::Risk;
-use crate::say::{Say, prompt};
 use crate::settings::BatchWait;
 
 mod batch;

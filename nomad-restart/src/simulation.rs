@@ -16,8 +16,8 @@ mod deployments;
 mod judge;
 mod operator;
 mod recordings;
+mod scenario;
 mod scheduler;
-mod story;
 
 use operator::Exit;
 
@@ -32,7 +32,7 @@ fn check(seeds: impl IntoIterator<Item = u64>) -> BTreeMap<Exit, usize> {
     let mut exits = BTreeMap::new();
     let mut broken = Vec::new();
     for seed in seeds {
-        let outcome = operator::play(story::Story::draw(seed));
+        let outcome = operator::play(scenario::Story::draw(seed));
         for exit in outcome.exits {
             *exits.entry(exit).or_default() += 1;
         }

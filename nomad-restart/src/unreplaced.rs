@@ -9,7 +9,7 @@ use crate::event::EventKind;
 use crate::http::Error;
 use crate::model::{Alloc, Deployment, Evaluation, Group, Job};
 use crate::reading::JobNow;
-use crate::say::{Say, quoted, short_list};
+use crate::reporter::{Say, quoted, short_list};
 use crate::settings::Scope;
 use crate::source::Source;
 

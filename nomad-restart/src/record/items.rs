@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{Record, STATUSES};
 use crate::checks::CheckKeys;
 use crate::event::EventLog;
-use crate::say::excerpt;
+use crate::reporter::excerpt;
 use crate::settings::{OnError, Scope, Settings};
 use crate::slot::{Slot, SlotNote, SlotPosition};
 

@@ -13,8 +13,8 @@ use crate::model::{Alloc, short};
 use crate::overlap::{self, Bystanders};
 use crate::reading::{JobNow, Reading};
 use crate::record::HEARTBEAT;
+use crate::reporter::is_yes;
 use crate::risk::RiskKind;
-use crate::say::is_yes;
 use crate::settings::OnError;
 use crate::source::Source;
 

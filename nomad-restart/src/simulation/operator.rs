@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::answers::{JOB, SimulatedApi, alloc_id};
 use super::cluster::{BEGINNING, Cluster, Event, Seconds};
 use super::judge::{Judge, Violation};
-use super::story::Story;
+use super::scenario::Story;
 use crate::decide::{Decider, Disturbance, Progress, Settlement, Step};
 use crate::observe::Observer;
 use crate::record::{Record, Status, VARIABLE_BYTES};

@@ -14,9 +14,9 @@ use crate::health::{Observation, up_word};
 use crate::http::Error;
 use crate::model::{Group, Job, Provider};
 use crate::reading::Reading;
+use crate::reporter::Say;
 use crate::risk::{Risk, RiskKind};
 use crate::run::TICK;
-use crate::say::Say;
 use crate::settings::{Period, Scope, Settings};
 use crate::source::Source;
 
