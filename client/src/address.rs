@@ -1,7 +1,8 @@
-//! Reads the address of a server or a proxy. No error quotes it, because it can have a password.
+//! Parses the address of a server or a proxy. No error quotes the address, because it can contain a password.
 
 use ureq::http::Uri;
 
+/// These names follow `/ui/` in the paths of Nomad's web UI.
 const NOMAD_PAGES: &[&str] = &[
     "access-control",
     "administration",
@@ -19,7 +20,7 @@ const NOMAD_PAGES: &[&str] = &[
     "topology",
     "variables",
 ];
-/// These follow the name of a datacenter.
+/// These names follow `/ui/DATACENTER/` in the paths of Consul's web UI.
 const CONSUL_PAGES: &[&str] = &[
     "acls",
     "intentions",
@@ -33,12 +34,12 @@ const CONSUL_PAGES: &[&str] = &[
     "services",
 ];
 
-/// Returns `None` unless the text has a host, and a valid port or none. The default scheme is `http`.
+/// Returns `None` if the text has no host, or has an invalid port. The default scheme is `http`.
 pub(crate) fn parse(text: &str) -> Option<Uri> {
     let scheme = if text.contains("://") { "" } else { "http://" };
     let uri: Uri = format!("{scheme}{text}").parse().ok()?;
     let host = uri.host().filter(|host| !host.is_empty())?;
-    // The library would use the default port in place of an invalid one.
+    // ureq would use the default port in place of an invalid one.
     let host_and_port = uri.authority()?.as_str().rsplit('@').next()?;
     let has_no_port = host_and_port.trim_end_matches(':') == host;
     (has_no_port || uri.port_u16().is_some()).then_some(uri)

@@ -1,26 +1,27 @@
-//! Readers that give up on a body which stalls, trickles or does not end.
+//! These readers return an error if the body of a response is too large, arrives too slowly or pauses for too long.
 
 use std::io::{self, Cursor, ErrorKind, Read};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Once a body has kept its reader waiting for this long, it must have delivered [`SLOWEST`] bytes per second.
-const PATIENCE: Duration = Duration::from_secs(5);
-const SLOWEST: u64 = 20_000;
+/// The speed of a body is checked only once its reader has waited for this long in all.
+const GRACE_PERIOD: Duration = Duration::from_secs(5);
+const MIN_BYTES_PER_SECOND: u64 = 20_000;
 
-const CHUNK: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
+/// A body with a limit for its size and a minimum for its speed.
 pub struct BoundedBody<R> {
     body: R,
-    most: u64,
-    read: u64,
+    max_bytes: u64,
+    bytes_read: u64,
     waited: Duration,
 }
 
 impl<R> BoundedBody<R> {
-    pub fn new(body: R, most: u64) -> Self {
-        BoundedBody { body, most, read: 0, waited: Duration::ZERO }
+    pub fn new(body: R, max_bytes: u64) -> Self {
+        BoundedBody { body, max_bytes, bytes_read: 0, waited: Duration::ZERO }
     }
 }
 
@@ -29,32 +30,34 @@ impl<R: Read> Read for BoundedBody<R> {
         let start = Instant::now();
         let count = self.body.read(buffer)?;
         self.waited += start.elapsed();
-        self.read += count as u64;
-        if self.read > self.most {
+        self.bytes_read += count as u64;
+        if self.bytes_read > self.max_bytes {
             return Err(ErrorKind::FileTooLarge.into());
         }
-        if count > 0 && self.waited > PATIENCE && self.read < self.waited.as_secs() * SLOWEST {
+        if count > 0 && self.waited > GRACE_PERIOD && self.bytes_read < self.waited.as_secs() * MIN_BYTES_PER_SECOND {
             return Err(ErrorKind::TimedOut.into());
         }
         Ok(count)
     }
 }
 
+/// Receives the chunks of a body from the thread that reads it.
 struct ChunkReader {
     chunks: Receiver<io::Result<Vec<u8>>>,
     chunk: Cursor<Vec<u8>>,
     longest_pause: Duration,
 }
 
-/// Reads the body on a thread of its own, because ureq limits only the time of a whole body.
+/// Returns a reader that fails if the body pauses for too long. The body is read on a separate thread, because ureq
+/// limits only the time of a whole body.
 pub fn with_longest_pause(mut body: impl Read + Send + 'static, longest_pause: Duration) -> io::Result<impl Read> {
     let (sender, chunks) = mpsc::sync_channel(16);
     thread::Builder::new().spawn(move || {
-        let mut buffer = vec![0; CHUNK];
+        let mut buffer = vec![0; CHUNK_BYTES];
         loop {
             let chunk = body.read(&mut buffer).map(|count| buffer[..count].to_vec());
-            let is_last = chunk.as_ref().map_or(true, Vec::is_empty);
-            if sender.send(chunk).is_err() || is_last {
+            let has_data = chunk.as_ref().is_ok_and(|bytes| !bytes.is_empty());
+            if sender.send(chunk).is_err() || !has_data {
                 break;
             }
         }
@@ -81,7 +84,7 @@ mod tests {
 
     #[test]
     fn a_body_arrives_whole_unless_it_is_too_long_or_stalls() {
-        let content = vec![7; 3 * CHUNK + 1];
+        let content = vec![7; 3 * CHUNK_BYTES + 1];
         let mut read = Vec::new();
         let watched = with_longest_pause(Cursor::new(content.clone()), Duration::from_secs(60)).unwrap();
         BoundedBody::new(watched, content.len() as u64).read_to_end(&mut read).unwrap();

@@ -1,6 +1,8 @@
-//! Says why the TLS library has refused a certificate, and what to do. It is stricter than that of the `nomad` command.
+//! Explains why the TLS library has refused a certificate, and what to do about it. The library is stricter than the
+//! one in the `nomad` command.
 
-/// The library hides most reasons in an opaque error, so they are recognized by words of its message.
+/// Each pair has a part of the library's message and the advice for it. The library hides most reasons in an opaque
+/// error, so only the message shows them. In the advice, `{}` is replaced with `NOMAD` or `CONSUL`.
 const ADVICE: [(&str, &str); 9] = [
     (
         "CaUsedAsEndEntity",
@@ -36,7 +38,8 @@ const ADVICE: [(&str, &str); 9] = [
     ("certificate expired", "the server's certificate has expired; renew it, or check this machine's clock"),
 ];
 
-/// Returns the reason and the remedy for an error of the library. `prefix` begins the names of the variables.
+/// Returns the reason and the remedy for an error of the TLS library. `prefix` is the first word in the names of the
+/// environment variables, which is `NOMAD` or `CONSUL`.
 pub fn advice_on(error: &str, prefix: &str) -> Option<String> {
     ADVICE.iter().find(|(words, _)| error.contains(words)).map(|(_, advice)| advice.replace("{}", prefix))
 }

@@ -1,4 +1,4 @@
-//! Connections to Nomad and Consul: addresses, TLS and unix sockets.
+//! Sets up connections to Nomad and Consul, over TCP, TLS or a unix socket, and reads environment variables for them.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -13,8 +13,8 @@ use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, RootCerts, TlsConf
 
 use crate::{address, proxy, server_name};
 
-/// The address of a local agent by default.
-pub const LOCAL: &str = "http://127.0.0.1:4646";
+/// The default address of a local Nomad agent.
+pub const DEFAULT_ADDRESS: &str = "http://127.0.0.1:4646";
 
 /// A program sends at most this many requests at once, and keeps as many connections open. Nomad allows 100 from one
 /// address.
@@ -42,13 +42,15 @@ pub struct Tls {
     pub tls_skip_verify: bool,
 }
 
+/// An HTTP agent and the address to which it sends requests.
 #[derive(Clone)]
 pub struct Connection {
     pub agent: ureq::Agent,
+    /// The part of each URL that precedes `/v1/`.
     pub base: String,
-    /// The address without a password.
+    /// The address for messages, which has no password.
     pub shown: String,
-    /// The address as errors give it: with the variable of its proxy, which can be at fault too.
+    /// The address for errors of the connection. It also names the variable of any proxy, which can be at fault too.
     pub route: String,
 }
 
@@ -59,7 +61,7 @@ pub fn override_variables(values: BTreeMap<&'static str, String>) {
     OVERRIDES.get_or_init(|| values);
 }
 
-/// An environment variable that is set and not empty.
+/// Returns the value of an environment variable, unless it is unset or empty.
 pub fn variable(name: &str) -> Option<String> {
     if let Some(value) = OVERRIDES.get().and_then(|values| values.get(name)) {
         return Some(value.clone());
@@ -68,18 +70,18 @@ pub fn variable(name: &str) -> Option<String> {
     env::var_os(name).filter(|value| !value.is_empty()).map(|value| value.to_string_lossy().into_owned())
 }
 
-/// An empty value is like none.
-pub fn given(option: &Option<String>) -> Option<&str> {
+/// Returns the value of an option, unless it is missing or empty.
+pub fn non_empty(option: &Option<String>) -> Option<&str> {
     option.as_deref().filter(|value| !value.is_empty())
 }
 
-/// A boolean environment variable.
-pub fn switch(name: &str) -> Option<bool> {
-    boolean(&variable(name)?)
+/// Returns the value of an environment variable, or `None` if it is unset or is not a boolean.
+pub fn boolean_variable(name: &str) -> Option<bool> {
+    parse_boolean(&variable(name)?)
 }
 
-/// As Go programs spell it.
-pub fn boolean(text: &str) -> Option<bool> {
+/// Accepts the spellings of a boolean that Go programs accept, in any case.
+pub fn parse_boolean(text: &str) -> Option<bool> {
     match &*text.to_lowercase() {
         "1" | "t" | "true" => Some(true),
         "0" | "f" | "false" => Some(false),
@@ -87,8 +89,9 @@ pub fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// `source` names the setting of the address in an error.
-pub fn connect(address: &str, source: &str, options: &Tls) -> Result<Connection, String> {
+/// Prepares the connection to an address, but does not open it. `setting` is the option or variable that gave the
+/// address, and an error names it.
+pub fn connect(address: &str, setting: &str, options: &Tls) -> Result<Connection, String> {
     // Redirects are not followed: they would take the token elsewhere.
     let config = ureq::Agent::config_builder().http_status_as_error(false).max_redirects(0);
     let config = config.max_idle_connections(MOST_CONNECTIONS).max_idle_connections_per_host(MOST_CONNECTIONS);
@@ -96,9 +99,9 @@ pub fn connect(address: &str, source: &str, options: &Tls) -> Result<Connection,
         let agent = socket::agent(config.proxy(None).build(), path)?;
         return Ok(Connection { agent, base: "http://localhost".into(), shown: address.into(), route: address.into() });
     }
-    let invalid = || format!("invalid address in {source}; try {LOCAL}");
-    // An empty variable is like none.
-    let uri = address::parse(if address.is_empty() { LOCAL } else { address }).ok_or_else(invalid)?;
+    let invalid = || format!("invalid address in {setting}; try {DEFAULT_ADDRESS}");
+    // An empty variable counts as unset.
+    let uri = address::parse(if address.is_empty() { DEFAULT_ADDRESS } else { address }).ok_or_else(invalid)?;
     let (Some(scheme @ ("http" | "https")), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
         return Err(invalid());
     };
@@ -113,9 +116,9 @@ pub fn connect(address: &str, source: &str, options: &Tls) -> Result<Connection,
     let has_secure_proxy = chosen.as_ref().is_some_and(|chosen| chosen.proxy.protocol() == ProxyProtocol::Https);
     let mut config = config.proxy(chosen.map(|chosen| chosen.proxy));
     if scheme == "https" || has_secure_proxy {
-        config = config.tls_config(tls(options)?);
+        config = config.tls_config(tls_config(options)?);
     }
-    let agent = match given(&options.tls_server_name) {
+    let agent = match non_empty(&options.tls_server_name) {
         Some(name) if scheme == "https" => server_name::agent(config.build(), uri, name)?,
         _ => config.build().new_agent(),
     };
@@ -124,19 +127,19 @@ pub fn connect(address: &str, source: &str, options: &Tls) -> Result<Connection,
 
 /// `ring` is called deprecated because it lacks post-quantum algorithms. The alternative is a large C library.
 #[allow(deprecated)]
-fn cryptography() -> Arc<rustls::crypto::CryptoProvider> {
+fn crypto_provider() -> Arc<rustls::crypto::CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-fn tls(options: &Tls) -> Result<TlsConfig, String> {
+fn tls_config(options: &Tls) -> Result<TlsConfig, String> {
     let mut roots = Vec::new();
-    if let Some(file) = given(&options.ca_cert) {
-        roots.extend(certificates(file.as_ref())?);
-    } else if let Some(folder) = given(&options.ca_path) {
+    if let Some(file) = non_empty(&options.ca_cert) {
+        roots.extend(read_certificates(file.as_ref())?);
+    } else if let Some(folder) = non_empty(&options.ca_path) {
         for entry in fs::read_dir(folder).map_err(|e| format!("{folder}: {e}"))? {
             let path = entry.map_err(|e| format!("{folder}: {e}"))?.path();
             if path.is_file() {
-                roots.extend(certificates(&path)?);
+                roots.extend(read_certificates(&path)?);
             }
         }
     }
@@ -144,16 +147,19 @@ fn tls(options: &Tls) -> Result<TlsConfig, String> {
         let system = rustls_native_certs::load_native_certs().certs;
         roots.extend(system.iter().map(|der| Certificate::from_der(der).to_owned()));
     }
-    let client = match (given(&options.client_cert), given(&options.client_key)) {
+    let client = match (non_empty(&options.client_cert), non_empty(&options.client_key)) {
         (Some(cert), Some(key)) => Some(client_certificate(cert, key)?),
         (None, None) => None,
         _ => return Err("set both the client certificate and its key, or neither".into()),
     };
     let config = TlsConfig::builder().root_certs(RootCerts::Specific(Arc::new(roots))).client_cert(client);
-    Ok(config.disable_verification(options.tls_skip_verify).unversioned_rustls_crypto_provider(cryptography()).build())
+    Ok(config
+        .disable_verification(options.tls_skip_verify)
+        .unversioned_rustls_crypto_provider(crypto_provider())
+        .build())
 }
 
-fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, String> {
+fn read_certificates(path: &Path) -> Result<Vec<Certificate<'static>>, String> {
     let pem = fs::read(path).map_err(|e| format!("{}: {e}", path.display()))?;
     let mut certificates = Vec::new();
     for item in parse_pem(&pem) {
@@ -165,22 +171,26 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, String> {
 }
 
 fn client_certificate(cert: &str, key: &str) -> Result<ClientCert, String> {
-    let chain = certificates(cert.as_ref())?;
+    let chain = read_certificates(cert.as_ref())?;
     let pem = fs::read(key).map_err(|e| format!("{key}: {e}"))?;
-    let private = PrivateKey::from_pem(&pem).map_err(|e| format!("{key}: {e}"))?;
-    // ureq would panic if the two did not match, or if the key were not of the kind that its PEM label says.
-    let ders = chain.iter().map(|certificate| certificate.der().to_vec().into()).collect();
-    let checked = PrivateKeyDer::from_pem_slice(&pem).map_err(|e| e.to_string()).and_then(|private| {
-        let config = rustls::ClientConfig::builder_with_provider(cryptography());
-        let config = config.with_safe_default_protocol_versions().map_err(|e| e.to_string())?;
-        let config = config.with_root_certificates(rustls::RootCertStore::empty());
-        config.with_client_auth_cert(ders, private).map_err(|e| e.to_string())
-    });
-    checked.map_err(|error| match crate::certificates::advice_on(&error, "NOMAD") {
+    let private_key = PrivateKey::from_pem(&pem).map_err(|e| format!("{key}: {e}"))?;
+    check_key(&chain, &pem).map_err(|error| match crate::certificates::advice_on(&error, "NOMAD") {
         Some(advice) => format!("cannot use {cert} and {key}: {advice}"),
         None => format!("{cert} and {key} do not work together: {error}"),
     })?;
-    Ok(ClientCert::new_with_certs(&chain, private))
+    Ok(ClientCert::new_with_certs(&chain, private_key))
+}
+
+/// Fails if the key does not match the certificate, or is not of the kind that its PEM label says. ureq would panic in
+/// both cases.
+fn check_key(chain: &[Certificate<'static>], key_pem: &[u8]) -> Result<(), String> {
+    let ders = chain.iter().map(|certificate| certificate.der().to_vec().into()).collect();
+    let key = PrivateKeyDer::from_pem_slice(key_pem).map_err(|e| e.to_string())?;
+    let config = rustls::ClientConfig::builder_with_provider(crypto_provider());
+    let config = config.with_safe_default_protocol_versions().map_err(|e| e.to_string())?;
+    let config = config.with_root_certificates(rustls::RootCertStore::empty());
+    config.with_client_auth_cert(ders, key).map_err(|e| e.to_string())?;
+    Ok(())
 }
 
 #[cfg(not(unix))]
@@ -204,14 +214,14 @@ mod socket {
     use ureq::{Agent, Error};
 
     pub fn agent(config: Config, path: &str) -> Result<Agent, String> {
-        Ok(Agent::with_parts(config, Socket(path.into()), Nowhere))
+        Ok(Agent::with_parts(config, Socket(path.into()), PlaceholderResolver))
     }
 
-    /// A unix socket has no network address, but ureq wants one.
+    /// Returns a placeholder, because ureq needs a network address and a unix socket has none.
     #[derive(Debug)]
-    struct Nowhere;
+    struct PlaceholderResolver;
 
-    impl Resolver for Nowhere {
+    impl Resolver for PlaceholderResolver {
         fn resolve(&self, _: &Uri, _: &Config, _: NextTimeout) -> Result<ResolvedSocketAddrs, Error> {
             let mut addresses = self.empty();
             addresses.push(SocketAddr::from(([127, 0, 0, 1], 0)));
@@ -238,7 +248,7 @@ mod socket {
         buffers: LazyBuffers,
     }
 
-    fn in_time<T>(result: io::Result<T>, timeout: NextTimeout) -> Result<T, Error> {
+    fn convert_timeout<T>(result: io::Result<T>, timeout: NextTimeout) -> Result<T, Error> {
         result.map_err(|e| match e.kind() {
             io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut => Error::Timeout(timeout.reason),
             _ => Error::Io(e),
@@ -252,12 +262,12 @@ mod socket {
 
         fn transmit_output(&mut self, amount: usize, timeout: NextTimeout) -> Result<(), Error> {
             self.stream.set_write_timeout(timeout.not_zero().map(|time| *time))?;
-            in_time(self.stream.write_all(&self.buffers.output()[..amount]), timeout)
+            convert_timeout(self.stream.write_all(&self.buffers.output()[..amount]), timeout)
         }
 
         fn await_input(&mut self, timeout: NextTimeout) -> Result<bool, Error> {
             self.stream.set_read_timeout(timeout.not_zero().map(|time| *time))?;
-            let amount = in_time(self.stream.read(self.buffers.input_append_buf()), timeout)?;
+            let amount = convert_timeout(self.stream.read(self.buffers.input_append_buf()), timeout)?;
             self.buffers.input_appended(amount);
             Ok(amount > 0)
         }

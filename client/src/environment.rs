@@ -2,12 +2,12 @@
 
 use std::fs;
 
-use crate::connect::{Tls, switch, variable};
+use crate::connect::{Tls, boolean_variable, variable};
 use crate::http::{Client, Error};
 
 impl Client {
     pub(crate) fn of_nomad() -> Result<Client, Error> {
-        let tls = Tls::from_variables("NOMAD", switch("NOMAD_SKIP_VERIFY") == Some(true));
+        let tls = Tls::from_variables("NOMAD", boolean_variable("NOMAD_SKIP_VERIFY") == Some(true));
         let address = variable("NOMAD_ADDR").unwrap_or_default();
         let client = Client::new(&address, "NOMAD_ADDR or --address", &tls, variable("NOMAD_HTTP_AUTH"))?;
         client.with_token("X-Nomad-Token", variable("NOMAD_TOKEN"), "NOMAD_TOKEN")
@@ -15,11 +15,11 @@ impl Client {
 
     pub fn of_consul() -> Result<Client, Error> {
         let mut address = variable("CONSUL_HTTP_ADDR").ok_or_else(|| Error::Other("set CONSUL_HTTP_ADDR".into()))?;
-        if switch("CONSUL_HTTP_SSL") == Some(true) && !address.starts_with("unix://") {
+        if boolean_variable("CONSUL_HTTP_SSL") == Some(true) && !address.starts_with("unix://") {
             let host = address.split_once("://").map_or(&*address, |(_, host)| host);
             address = format!("https://{host}");
         }
-        let tls = Tls::from_variables("CONSUL", switch("CONSUL_HTTP_SSL_VERIFY") == Some(false));
+        let tls = Tls::from_variables("CONSUL", boolean_variable("CONSUL_HTTP_SSL_VERIFY") == Some(false));
         let client = Client::new(&address, "CONSUL_HTTP_ADDR", &tls, variable("CONSUL_HTTP_AUTH"))?;
         if let Some(file) = variable("CONSUL_HTTP_TOKEN_FILE") {
             let token = fs::read_to_string(&file).map_err(|e| Error::Other(format!("{file}: {e}")))?;
@@ -35,7 +35,7 @@ impl Client {
 pub fn consul_warnings() -> Vec<String> {
     let mut warnings = Vec::new();
     for name in ["CONSUL_HTTP_SSL", "CONSUL_HTTP_SSL_VERIFY"] {
-        if variable(name).is_some() && switch(name).is_none() {
+        if variable(name).is_some() && boolean_variable(name).is_none() {
             warnings.push(format!("{name} is ignored, because it is not a boolean; set it to true or false"));
         }
     }
@@ -46,6 +46,7 @@ pub fn consul_warnings() -> Vec<String> {
 }
 
 impl Tls {
+    /// Reads the variables whose names begin with `program`, which is `NOMAD` or `CONSUL`.
     fn from_variables(program: &str, tls_skip_verify: bool) -> Self {
         let setting = |name: &str| variable(&format!("{program}_{name}"));
         Tls {

@@ -1,4 +1,4 @@
-//! Requests to Nomad or Consul, and their errors in words.
+//! Sends requests of any method to Nomad or Consul, and describes their errors.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use ureq::http::{HeaderMap, HeaderValue, Request};
 use crate::connect::{self, Connection, Tls};
 use crate::consul::ConsulTransport;
 
-/// Reads are answered at once; a server that takes longer is as good as gone.
+/// The limit for an ordinary request. A server answers reads at once, so one that takes longer counts as unreachable.
 pub const TIMEOUT: Duration = Duration::from_secs(15);
-const MAX_BODY: u64 = 256 << 20;
-/// A shorter token is a placeholder, and could match an ordinary word.
+const MAX_BODY_BYTES: u64 = 256 << 20;
+/// A shorter token is not hidden in errors, because it is a placeholder and could match an ordinary word.
 const SHORTEST_SECRET: usize = 8;
 
 #[derive(Debug, thiserror::Error)]
@@ -32,12 +32,12 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the same request may work a little later: a lost connection, an election, an overloaded server.
-    pub fn may_pass(&self) -> bool {
+    /// Returns true if the request may work a little later, as after a lost connection, an election or an overload.
+    pub fn is_transient(&self) -> bool {
         match self {
             Error::Refused { status, .. } => *status == 429 || *status >= 500,
             Error::NoAnswer { .. } | Error::TokenNotLoaded => true,
-            Error::Consul(cause) => cause.may_pass(),
+            Error::Consul(cause) => cause.is_transient(),
             Error::Other(_) => false,
         }
     }
@@ -57,6 +57,7 @@ pub struct Client {
     pub(crate) headers: Vec<(&'static str, String)>,
 }
 
+/// The body and the time of a successful response.
 pub struct Answer {
     text: String,
     /// The `Date` header.
@@ -64,20 +65,25 @@ pub struct Answer {
 }
 
 impl Client {
-    /// `source` names the setting of the address in an error. `login` is `user:password` for basic authentication.
-    pub fn new(address: &str, source: &str, tls: &Tls, login: Option<String>) -> Result<Client, Error> {
-        let connection = connect::connect(address, source, tls).map_err(Error::Other)?;
-        let login = login.map(|login| if login.contains(':') { login } else { login + ":" });
-        let header = login.map(|login| ("Authorization", format!("Basic {}", BASE64_STANDARD.encode(login))));
-        Ok(Client { connection, headers: header.into_iter().collect() })
+    /// `setting` is the option or variable that gave the address, and an error names it. `login` is `user:password` for
+    /// basic authentication.
+    pub fn new(address: &str, setting: &str, tls: &Tls, login: Option<String>) -> Result<Client, Error> {
+        let connection = connect::connect(address, setting, tls).map_err(Error::Other)?;
+        let mut headers = Vec::new();
+        if let Some(login) = login {
+            let login = if login.contains(':') { login } else { login + ":" };
+            headers.push(("Authorization", format!("Basic {}", BASE64_STANDARD.encode(login))));
+        }
+        Ok(Client { connection, headers })
     }
 
-    /// `source` names the token in an error.
-    pub fn with_token(mut self, header: &'static str, token: Option<String>, source: &str) -> Result<Client, Error> {
-        if token.as_ref().is_some_and(|token| HeaderValue::from_str(token).is_err()) {
-            return Err(Error::Other(format!("{source} has characters that no token has, such as a line break")));
+    /// Adds the token to every request. `setting` says where the token came from, and an error names it.
+    pub fn with_token(mut self, header: &'static str, token: Option<String>, setting: &str) -> Result<Client, Error> {
+        let Some(token) = token else { return Ok(self) };
+        if HeaderValue::from_str(&token).is_err() {
+            return Err(Error::Other(format!("{setting} has characters that no token has, such as a line break")));
         }
-        self.headers.extend(token.map(|token| (header, token)));
+        self.headers.push((header, token));
         Ok(self)
     }
 
@@ -87,6 +93,7 @@ impl Client {
         values.filter(|secret| !secret.is_empty())
     }
 
+    /// Sends a request to `/v1/PATH`. A status other than success is an error.
     pub fn send(&self, method: &str, path: &str, body: Option<Value>, timeout: Duration) -> Result<Answer, Error> {
         let Connection { agent, base, shown, route } = &self.connection;
         let mut request = Request::builder().method(method).uri(format!("{base}/v1/{path}"));
@@ -99,7 +106,7 @@ impl Client {
         let no_answer = |e: ureq::Error| Error::NoAnswer { address: route.clone(), text: e.to_string() };
         let mut response = agent.run(request).map_err(no_answer)?;
         let status = response.status();
-        let text = response.body_mut().with_config().limit(MAX_BODY).lossy_utf8(true).read_to_string();
+        let text = response.body_mut().with_config().limit(MAX_BODY_BYTES).lossy_utf8(true).read_to_string();
         let text = text.map_err(no_answer)?;
         if !status.is_success() {
             let text = text.trim();
@@ -112,6 +119,7 @@ impl Client {
         Ok(Answer { text, time: date_of(response.headers()) })
     }
 
+    /// Parses an answer as JSON. `path` is only for the error.
     pub fn read<T: DeserializeOwned>(&self, path: &str, answer: &Answer) -> Result<T, Error> {
         let address = &self.connection.shown;
         serde_json::from_str(&answer.text)
@@ -138,12 +146,13 @@ pub(crate) fn date_of(headers: &HeaderMap) -> Option<Timestamp> {
 
 /// Appends a query parameter, if it has a value.
 pub fn with_query(path: &str, key: &str, value: Option<&str>) -> String {
-    let and = if path.contains('?') { '&' } else { '?' };
-    value.map_or_else(|| path.to_owned(), |value| format!("{path}{and}{key}={}", escape(value)))
+    let Some(value) = value else { return path.to_owned() };
+    let separator = if path.contains('?') { '&' } else { '?' };
+    format!("{path}{separator}{key}={}", escape(value))
 }
 
 /// Percent-encodes one part of a path or query. Job names may have slashes and spaces.
 pub fn escape(text: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte);
-    text.bytes().map(|b| if plain(b) { char::from(b).to_string() } else { format!("%{b:02X}") }).collect()
+    let is_unreserved = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte);
+    text.bytes().map(|b| if is_unreserved(b) { char::from(b).to_string() } else { format!("%{b:02X}") }).collect()
 }

@@ -1,9 +1,9 @@
-//! What raftscope and nomad-restart share: the HTTP client for Nomad and Consul, and the search for secrets in a text.
-//! It is not meant for other programs, and any release may change it.
+//! This crate has what raftscope and nomad-restart share: the HTTP client for Nomad and Consul, and the search for
+//! secrets in a text. It is not meant for other programs, and any release may change it.
 //!
 //! `connect` and `proxy` open connections as the `nomad` command does, and `environment` reads the variables of that
 //! command and of `consul`. `http` sends any request. raftscope uses only `read_only`, which sends nothing but GET.
-//! `consul` reads the health of allocations through either of them. All of these need the feature `http`.
+//! `consul` reads the health of allocations through either client. All of these modules need the feature `http`.
 //!
 //! `hiding` finds secrets, and opens no connection.
 

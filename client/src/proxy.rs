@@ -10,10 +10,11 @@ use crate::connect::variable;
 
 pub struct ChosenProxy {
     pub proxy: Proxy,
-    /// The name of the environment variable that has its address.
+    /// The name of the environment variable that has the proxy's address.
     pub variable: &'static str,
 }
 
+/// Returns the proxy for a server's address, or `None` if the connection is direct.
 pub fn for_address(uri: &Uri) -> Result<Option<ChosenProxy>, String> {
     let is_secure = uri.scheme_str() == Some("https");
     let port = uri.port_u16().unwrap_or(if is_secure { 443 } else { 80 });
@@ -47,15 +48,18 @@ fn parse(address: &str) -> Option<Proxy> {
     Proxy::new(&format!("{scheme}://{}", uri.authority()?)).ok()
 }
 
+/// Returns true if a host is reached without a proxy. `exceptions` is the value of `NO_PROXY`.
 fn is_direct(host: &str, port: u16, exceptions: &str) -> bool {
     let host = host.trim_matches(['[', ']']).to_lowercase();
     let ip = host.parse::<IpAddr>().ok();
     let is_excepted = |entry: &str| {
         let entry = entry.strip_suffix(&format!(":{port}")).unwrap_or(entry).trim_matches(['[', ']']);
-        match (entry.parse::<IpNet>(), ip) {
-            _ if entry == "*" || entry == host => true,
-            (network, Some(ip)) => network.is_ok_and(|network| network.contains(&ip)),
-            (_, None) => host.ends_with(&format!(".{}", entry.trim_start_matches(['*', '.']))),
+        if entry == "*" || entry == host {
+            return true;
+        }
+        match ip {
+            Some(ip) => entry.parse::<IpNet>().is_ok_and(|network| network.contains(&ip)),
+            None => host.ends_with(&format!(".{}", entry.trim_start_matches(['*', '.']))),
         }
     };
     host == "localhost"

@@ -1,4 +1,4 @@
-//! A client that can send only GET. It asks for gzip, and bounds the time and the size of each answer.
+//! This client can send only GET requests. It asks for gzip, and limits the time and the size of each answer.
 
 use std::io::{self, Read};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use ureq::http::HeaderMap;
 use crate::body_limits::{self, BoundedBody};
 use crate::http::{Client, Error, date_of};
 
-/// An address at which no connection is made in this time is taken to be wrong.
+/// If no connection is made within this time, the address is taken to be wrong.
 const TIME_TO_CONNECT: Duration = Duration::from_secs(5);
 
 pub struct ReadOnlyClient(Client);
@@ -83,7 +83,7 @@ impl ReadOnlyClient {
         self.0.secrets().fold(text.to_owned(), |text, secret| text.replace(secret, "[Token]"))
     }
 
-    /// `path` follows `/v1/`.
+    /// Sends a GET request to `/v1/PATH`.
     pub fn get(&self, path: &str, limits: ReplyLimits) -> io::Result<Reply> {
         let Client { connection, headers } = &self.0;
         let mut request = connection.agent.get(format!("{}/v1/{path}", connection.base));

@@ -10,7 +10,8 @@ use ureq::unversioned::transport::{
 };
 use ureq::{Agent, Error};
 
-/// Only the TLS handshake uses `name`. A proxy and the `Host` header get the real address.
+/// Returns an agent that expects `name` in the certificate of `server`. Only the TLS handshake uses that name, whereas
+/// a proxy and the `Host` header get the real address.
 pub(crate) fn agent(config: Config, server: Uri, name: &str) -> Result<Agent, String> {
     let host = if name.parse::<Ipv6Addr>().is_ok() { format!("[{name}]") } else { name.to_owned() };
     let named = crate::address::parse(&format!("https://{host}"))
@@ -20,9 +21,11 @@ pub(crate) fn agent(config: Config, server: Uri, name: &str) -> Result<Agent, St
     Ok(Agent::with_parts(config, plain.chain(TcpConnector::default()).chain(tls), DefaultResolver::default()))
 }
 
+/// A TLS connector that replaces the server's address with another for the handshake.
 #[derive(Debug)]
 struct NamedTls {
     server: Uri,
+    /// An address whose host is the name to expect in the certificate.
     named: Uri,
     tls: RustlsConnector,
 }

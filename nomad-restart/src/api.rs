@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::connect::{self, Tls, given, variable};
+use crate::connect::{self, Tls, non_empty, variable};
 use crate::consul::{self, ConsulTransport};
 use crate::expiry::TokenExpiry;
 use crate::http::{Answer, Client, Error, TIMEOUT, escape, with_query};
@@ -32,7 +32,7 @@ const OWN_TOKEN: &str = "acl/token/self";
 #[derive(clap::Args)]
 pub struct Cluster {
     /// Nomad's address; also unix:///path
-    #[arg(long, env = "NOMAD_ADDR", hide_env_values = true, value_name = "URL", default_value = connect::LOCAL)]
+    #[arg(long, env = "NOMAD_ADDR", hide_env_values = true, value_name = "URL", default_value = connect::DEFAULT_ADDRESS)]
     address: String,
     /// The job's namespace, or * to search all
     #[arg(long, env = "NOMAD_NAMESPACE", value_name = "NAME", default_value = "default")]
@@ -49,11 +49,11 @@ pub struct Cluster {
 
 impl Cluster {
     pub fn region(&self) -> Option<&str> {
-        given(&self.region)
+        non_empty(&self.region)
     }
 
     pub fn token_source(&self) -> &'static str {
-        if given(&self.token).is_some() { "--token" } else { "NOMAD_TOKEN" }
+        if non_empty(&self.token).is_some() { "--token" } else { "NOMAD_TOKEN" }
     }
 }
 
@@ -117,8 +117,8 @@ fn names_expiry(error: &Error) -> bool {
 impl Api {
     pub fn new(cluster: &Cluster) -> Result<Api, Error> {
         let mut tls = cluster.tls.clone();
-        tls.tls_skip_verify |= connect::switch("NOMAD_SKIP_VERIFY") == Some(true);
-        let token = given(&cluster.token).map(str::to_owned).or_else(|| variable("NOMAD_TOKEN"));
+        tls.tls_skip_verify |= connect::boolean_variable("NOMAD_SKIP_VERIFY") == Some(true);
+        let token = non_empty(&cluster.token).map(str::to_owned).or_else(|| variable("NOMAD_TOKEN"));
         let connect = || {
             let client = Client::new(&cluster.address, "NOMAD_ADDR or --address", &tls, variable("NOMAD_HTTP_AUTH"))?;
             client.with_token("X-Nomad-Token", token.clone(), cluster.token_source())
@@ -164,7 +164,7 @@ impl Api {
         }
         let mut trouble = self.last_trouble.lock().unwrap_or_else(PoisonError::into_inner);
         match &answer {
-            Err(e) if e.may_pass() => *trouble = Some(Instant::now()),
+            Err(e) if e.is_transient() => *trouble = Some(Instant::now()),
             Err(e) if e.is_denied() && trouble.is_some_and(|time| time.elapsed() < TOKEN_GRACE) => {
                 return Err(Error::TokenNotLoaded);
             }
@@ -272,7 +272,7 @@ impl Api {
         // No variable has the index 1, so the write also fails if a later Nomad allows its size.
         let bytes = match self.request("PUT", &format!("var/{path}?cas=1"), Some(body), TIMEOUT) {
             Err(e) if Client::says(&e, "limited to 16KiB") => OLD_VARIABLE_BYTES,
-            Err(e) if e.may_pass() && !Client::says(&e, "limited to") => return Err(e),
+            Err(e) if e.is_transient() && !Client::says(&e, "limited to") => return Err(e),
             _ => VARIABLE_BYTES,
         };
         Ok(*self.variable_bytes.get_or_init(|| bytes))

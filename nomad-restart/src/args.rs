@@ -6,7 +6,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{CommandFactory, Parser};
 
 use crate::api::Cluster;
-use crate::connect::boolean;
+use crate::connect::parse_boolean;
 use crate::settings::Options;
 
 const AFTER_HELP: &str = r#"Options also work as Nomad spells them: -batch-size=2, -yes=true.
@@ -94,7 +94,7 @@ pub fn from_go_syntax(mut args: impl Iterator<Item = OsString>) -> Vec<OsString>
         let (name, value) = option.split_once('=').unwrap_or_default();
         let switch = OsString::from(format!("--{name}"));
         let is_action = ["attach", "pause", "resume", "cancel"].contains(&name);
-        match boolean(value).filter(|_| is_switch(name)) {
+        match parse_boolean(value).filter(|_| is_switch(name)) {
             // `0`, `1` and `f` can begin an ID.
             truth if is_action && (truth.is_none() || value.len() == 1) => rewritten.extend([switch, value.into()]),
             Some(true) => rewritten.push(switch),

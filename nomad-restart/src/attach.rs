@@ -95,7 +95,7 @@ fn next_version(api: &Api, say: &Say, known: &StoredRecord) -> Result<Option<Sto
     let mut trouble: Option<Instant> = None;
     loop {
         let stored = match StoredRecord::read(api, &record::path(&known.record.job), Some(known.index)) {
-            Err(e) if e.may_pass() && trouble.is_none_or(|since| since.elapsed() < DEAD) => {
+            Err(e) if e.is_transient() && trouble.is_none_or(|since| since.elapsed() < DEAD) => {
                 if trouble.is_none() {
                     say.aside(EventKind::Trouble, &[], &format!("{e}; trying again"));
                 }

@@ -69,7 +69,7 @@ impl<'a> Lease<'a> {
                 Ok(Hold::Kept | Hold::Ordered(_)) => {}
                 // This was written already and the answer lost, or another driver goes on.
                 Ok(_) => return Ok(()),
-                Err(e) if e.may_pass() && since.elapsed() < FAREWELL => thread::sleep(TICK),
+                Err(e) if e.is_transient() && since.elapsed() < FAREWELL => thread::sleep(TICK),
                 Err(e) => return Err(e),
             }
         }

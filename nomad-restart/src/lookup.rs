@@ -118,7 +118,7 @@ pub fn restart(api: &Api, name: &str) -> Result<StoredRecord, Error> {
     for variable in api.variables(FOLDER)? {
         match StoredRecord::read(&api.in_namespace(&variable.namespace), &variable.path, None) {
             Ok(stored) => found.extend(stored.filter(|stored| is_exact(stored) || begins(&stored.record))),
-            Err(e) if e.may_pass() => return Err(e),
+            Err(e) if e.is_transient() => return Err(e),
             // It is not a record, or not one for this token.
             Err(_) => {}
         }

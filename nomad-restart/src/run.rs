@@ -150,7 +150,7 @@ impl<'a> Driver<'a> {
                     }
                 }
                 Err(Halt::Error(e))
-                    if e.may_pass() && trouble.is_none_or(|(since, _)| since.elapsed() < self.deadline()) =>
+                    if e.is_transient() && trouble.is_none_or(|(since, _)| since.elapsed() < self.deadline()) =>
                 {
                     if trouble.is_none() {
                         self.say.fact(EventKind::Trouble, &[], &format!("{e}; trying again"));
@@ -304,7 +304,7 @@ impl<'a> Driver<'a> {
                 return Ok(answer);
             }
             match self.sync() {
-                Err(Halt::Error(e)) if e.may_pass() => {}
+                Err(Halt::Error(e)) if e.is_transient() => {}
                 synced => synced?,
             }
             self.sleep(Duration::ZERO)?;

@@ -17,10 +17,11 @@ pub struct ConsulBlock {
 impl ConsulBlock {
     /// Returns the namespace of a service. The block of its task overrides that of its group.
     pub fn namespace<'j>(of_task: Option<&'j Self>, of_group: Option<&'j Self>) -> Option<&'j str> {
-        of_task.into_iter().chain(of_group).map(|block| &*block.namespace).find(|name| !name.is_empty())
+        [of_task, of_group].into_iter().flatten().map(|block| &*block.namespace).find(|name| !name.is_empty())
     }
 }
 
+/// A `service` block of a group or a task.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ServiceSpec {
@@ -43,6 +44,7 @@ struct Sidecar {
     lacks_tcp_check: bool,
 }
 
+/// A `check` block of a service. Its times are in nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct CheckSpec {
@@ -57,7 +59,7 @@ pub struct CheckSpec {
     failures_before_critical: u32,
 }
 
-/// Which results of a check a deployment accepts.
+/// The `on_update` setting of a check, which says what results a deployment accepts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnUpdate {
@@ -93,7 +95,7 @@ impl CheckSpec {
         Duration::from_nanos(self.interval)
     }
 
-    /// Returns how long it can take to notice that a service is down.
+    /// Returns how long the check can take to notice that its service is down.
     pub fn lag(&self) -> Duration {
         Duration::from_nanos(self.interval.saturating_add(self.timeout))
             .saturating_mul(self.failures_before_critical.max(1))
@@ -108,49 +110,52 @@ pub struct AllocPort {
     value: u16,
 }
 
-/// A service with its place in a job.
+/// A service, together with the group and the task that declare it.
 #[derive(Clone, Copy, Debug)]
 pub struct PlacedService<'j> {
     pub group: &'j str,
-    /// It is `None` for a service of the group.
+    /// The task is `None` for a service of the group.
     pub task: Option<&'j str>,
     /// The namespace in Consul, if the job names one.
     pub namespace: Option<&'j str>,
-    /// It is false if the task runs only at the start or the end of an allocation.
+    /// This is false if the task runs only at the start or the end of an allocation.
     pub is_lasting: bool,
     /// The ports of the allocation, if they are known. They only help to tell checks with the same name apart.
     pub ports: &'j [AllocPort],
     pub spec: &'j ServiceSpec,
 }
 
-/// A check that Nomad registers. Its names can have variables, whose values only the allocation's client knows.
+/// A check that Nomad registers in Consul. Its name and that of its service can contain variables such as `${JOB}`,
+/// whose values only the allocation's client knows.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ExpectedCheck<'j> {
     pub name: &'j str,
     pub service: String,
     /// The part of the service's ID that follows the ID of the allocation.
     pub(super) end_of_id: String,
+    /// The port that the check connects to, if it is known.
     pub(super) port: Option<u16>,
     pub task: Option<&'j str>,
     pub is_lasting: bool,
-    /// It is `None` for a check of a Connect sidecar.
+    /// The spec is `None` for a check that Nomad adds to a Connect sidecar.
     pub spec: Option<&'j CheckSpec>,
 }
 
 impl<'j> ExpectedCheck<'j> {
-    /// Identical checks of one service count once, because Nomad registers them under one ID.
+    /// Returns the checks of these services and their sidecars. Identical checks of one service count once, because
+    /// Nomad registers them under one ID.
     pub(super) fn all_of(services: &[PlacedService<'j>]) -> Vec<Self> {
-        let mut all = Vec::new();
+        let mut checks = Vec::new();
         for service in services {
-            let declared = service.spec.checks().iter().map(|spec| service.check(&spec.name, Some(spec)));
-            let of_sidecar = service.spec.sidecar_checks().iter().map(|name| service.check(name, None));
+            let declared = service.spec.checks().iter().map(|spec| service.expected_check(&spec.name, Some(spec)));
+            let of_sidecar = service.spec.sidecar_checks().iter().map(|name| service.expected_check(name, None));
             for check in declared.chain(of_sidecar) {
-                if !all.contains(&check) {
-                    all.push(check);
+                if !checks.contains(&check) {
+                    checks.push(check);
                 }
             }
         }
-        all
+        checks
     }
 
     pub fn on_update(&self) -> OnUpdate {
@@ -166,10 +171,14 @@ impl<'j> PlacedService<'j> {
 
     fn port_of(&self, check: &CheckSpec) -> Option<u16> {
         let label = if check.port_label.is_empty() { &self.spec.port_label } else { &check.port_label };
-        self.ports.iter().find(|port| port.label == *label).map(|port| port.value).or(label.parse().ok())
+        match self.ports.iter().find(|port| port.label == *label) {
+            Some(port) => Some(port.value),
+            // A job can give a number in place of a label.
+            None => label.parse().ok(),
+        }
     }
 
-    fn check(&self, name: &'j str, spec: Option<&'j CheckSpec>) -> ExpectedCheck<'j> {
+    fn expected_check(&self, name: &'j str, spec: Option<&'j CheckSpec>) -> ExpectedCheck<'j> {
         let owner = self.task.map_or_else(|| format!("group-{}", self.group), str::to_owned);
         let suffix = if spec.is_some() { "" } else { SIDECAR_SUFFIX };
         ExpectedCheck {

@@ -1,27 +1,29 @@
-//! Finds the declaration of each result.
+//! Pairs each result from Consul with the check in the job that has produced it.
 //!
-//! Names do not identify a check: they can have variables, and all unnamed checks of a service share one. So each result
-//! is compared with each expected check, and the two sides are paired one to one. The closest results choose first. A
-//! result whose checks are all taken moves another result aside, so that as few checks as possible stay without one.
+//! Names do not identify a check: they can have variables, and all unnamed checks of a service share one. So each
+//! result is compared with each expected check, and the two sides are paired one to one. This is a bipartite matching
+//! with augmenting paths. The results with the closest fit choose first. If all checks that fit a result are taken,
+//! another result moves to a different check, so that as few checks as possible stay without a result.
 
 use std::cmp::Reverse;
 
 use super::declared::ExpectedCheck;
 use super::results::{ConsulCheck, ServiceId};
 
-/// How well a result fits an expected check whose names it has. Earlier fields weigh more.
+/// How well a result fits an expected check whose name and service name it matches. Earlier fields weigh more.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Closeness {
     has_service_id: bool,
     has_type: bool,
     has_port: bool,
-    /// The length of the check's path, if the output quotes it.
+    /// The length of the check's path if the result's output quotes that path, and otherwise 0.
     quoted_path: usize,
-    /// The length of the names without their variables.
+    /// The total length of the check's name and its service's name, without their variables.
     literal_text: usize,
 }
 
 impl Closeness {
+    /// Returns `None` if the result cannot belong to the check.
     fn of(result: &ConsulCheck, expected: &ExpectedCheck<'_>) -> Option<Self> {
         // A name with a variable can also fit a check that is not from the job, such as that of maintenance.
         let needs_id_of_nomad = expected.spec.is_some() && expected.name != result.name;
@@ -44,12 +46,12 @@ impl Closeness {
     }
 }
 
-/// The output of an HTTP check names its URL before the response or the error.
+/// Returns the URL of an HTTP check, which its output names before the response or the error.
 fn quoted_url(output: &str) -> Option<&str> {
     Some(output.split_whitespace().find(|word| word.contains("://"))?.trim_end_matches([':', '"']))
 }
 
-/// The first address in the output of an HTTP or TCP check is the one that was tried.
+/// Returns the port that an HTTP or TCP check has tried, which is in the first address in its output.
 fn quoted_port(output: &str) -> Option<u16> {
     output.split([' ', '/']).find_map(|word| word.trim_end_matches([':', '"']).rsplit_once(':')?.1.parse().ok())
 }
@@ -70,15 +72,19 @@ fn literal_parts(mut template: &str) -> Vec<&str> {
 /// Returns true if some values of the template's variables give this name.
 fn fits(template: &str, name: &str) -> bool {
     let [first, middle @ .., last] = &literal_parts(template)[..] else { return template == name };
-    let Some(inner) = name.strip_prefix(first).and_then(|rest| rest.strip_suffix(last)) else { return false };
-    middle.iter().try_fold(inner, |rest, part| Some(rest.split_once(part)?.1)).is_some()
+    let Some(mut rest) = name.strip_prefix(first).and_then(|rest| rest.strip_suffix(last)) else { return false };
+    for part in middle {
+        let Some((_, after)) = rest.split_once(part) else { return false };
+        rest = after;
+    }
+    true
 }
 
-/// Results and expected checks are given by their positions.
+/// A matching of results with expected checks. Both are identified by their positions in the arguments of `new`.
 pub(super) struct Pairing {
-    /// It has a row for each result, and a column for each check.
+    /// This table has a row for each result, and a column for each check.
     closeness: Vec<Vec<Option<Closeness>>>,
-    /// The result of each check.
+    /// For each check, this has the result that is paired with it.
     partners: Vec<Option<usize>>,
 }
 
@@ -89,7 +95,7 @@ impl Pairing {
         let mut order: Vec<_> = (0..results.len()).collect();
         order.sort_by_key(|result| Reverse(pairing.closeness[*result].iter().flatten().max()));
         for result in order {
-            pairing.place(result, &mut vec![false; expected.len()]);
+            pairing.assign(result, &mut vec![false; expected.len()]);
         }
         pairing
     }
@@ -105,14 +111,22 @@ impl Pairing {
         checks
     }
 
-    fn place(&mut self, result: usize, tried: &mut [bool]) -> bool {
+    /// Gives a result a check, and moves other results if necessary. Returns false if that is impossible. `tried` marks
+    /// the checks that this search has visited.
+    fn assign(&mut self, result: usize, tried: &mut [bool]) -> bool {
         let mut checks = self.candidates(result);
+        // Free checks come first.
         checks.sort_by_key(|check| self.has_result(*check));
         for check in checks {
-            if std::mem::replace(&mut tried[check], true) {
+            if tried[check] {
                 continue;
             }
-            if self.partners[check].is_none_or(|other| self.place(other, tried)) {
+            tried[check] = true;
+            let is_available = match self.partners[check] {
+                Some(other_result) => self.assign(other_result, tried),
+                None => true,
+            };
+            if is_available {
                 self.partners[check] = Some(result);
                 return true;
             }
@@ -128,9 +142,10 @@ impl Pairing {
     pub fn checks_of(&self, result: usize) -> Vec<usize> {
         let mut checks = self.candidates(result);
         let paired = self.partners.iter().position(|partner| *partner == Some(result));
-        let Some(own) = paired.or(checks.first().copied()) else { return checks };
+        let Some(chosen) = paired.or(checks.first().copied()) else { return checks };
+        // Another check is just as good if a swap would change nothing for this result or for that check's result.
         checks.retain(|check| {
-            let is_indifferent = |result: usize| self.closeness[result][*check] == self.closeness[result][own];
+            let is_indifferent = |result: usize| self.closeness[result][*check] == self.closeness[result][chosen];
             is_indifferent(result) && self.partners[*check].is_none_or(is_indifferent)
         });
         checks

@@ -1,5 +1,8 @@
-//! Decides what Consul is asked. One request gives the checks of all wanted allocations and those of the nodes. Further
-//! requests look for what that answer lacks, and if they fail, it stays unseen.
+//! Decides which requests are sent to Consul.
+//!
+//! The first request returns the checks of all wanted allocations, and the checks of nodes that do not pass. Further
+//! requests search other namespaces, datacenters and nodes for the checks that this answer lacks. If such a request
+//! fails, those checks are reported as unseen.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
@@ -13,26 +16,27 @@ use super::results::{ConsulCheck, SERVICE_PREFIX, ServiceId};
 use crate::connect::variable;
 use crate::http::{escape, with_query};
 
-/// A request names up to this many allocations, and otherwise asks for the checks of all.
-const MOST_NAMED_ALLOCS: usize = 200;
+/// The filter of a request lists at most this many allocations. With more, it asks for the checks of all allocations.
+const MAX_ALLOCS_IN_FILTER: usize = 200;
 
-/// After this time, no further datacenter or node is asked for.
+/// This long after the first answer, the search of further datacenters and nodes ends.
 const TIME_TO_SEARCH: Duration = Duration::from_secs(8);
 
 /// The services of at most this many nodes are read, because each takes a request.
-const MOST_SEARCHED_NODES: usize = 50;
+const MAX_SEARCHED_NODES: usize = 50;
 
 pub fn is_configured() -> bool {
     variable("CONSUL_HTTP_ADDR").is_some()
 }
 
-/// Sends GET requests to Consul, with a program's own limits and errors. A path follows `/v1/`.
+/// Sends GET requests to Consul. Each program implements this with its own limits and errors. A path is the part of the
+/// URL after `/v1/`.
 pub trait ConsulTransport {
     type Error;
 
     fn object<T: DeserializeOwned>(&self, path: &str) -> Result<T, Self::Error>;
 
-    /// Returns true if Consul has refused a request with these words.
+    /// Returns true if the error is a refusal by Consul whose text contains these words.
     fn says(error: &Self::Error, words: &str) -> bool;
 
     fn list<T: DeserializeOwned>(&self, path: &str) -> Result<Vec<T>, Self::Error> {
@@ -48,17 +52,18 @@ pub struct ReadOptions {
     pub searches_datacenters: bool,
 }
 
-/// A part of Consul's catalog. `None` stands for the default of the agent or the token.
+/// A part of Consul's catalog. `None` means the default of the agent or the token.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Scope {
     datacenter: Option<String>,
     namespace: Option<String>,
 }
 
+/// The checks that Consul has returned for one scope.
 #[derive(Default)]
 struct ScopeResults {
     by_alloc: HashMap<String, Vec<ConsulCheck>>,
-    /// The checks of nodes that do not pass.
+    /// For each node, this has the node's own checks that do not pass.
     by_node: BTreeMap<String, Vec<ConsulCheck>>,
 }
 
@@ -75,11 +80,13 @@ impl ScopeResults {
         results
     }
 
-    /// The checks of the node come first, because the others stay as they were if its agent is dead.
-    fn of(&self, alloc: &str) -> Vec<ConsulCheck> {
-        let own = self.by_alloc.get(alloc).map_or(&[][..], Vec::as_slice);
-        let nodes: BTreeSet<_> = own.iter().map(|check| &check.node).collect();
-        nodes.into_iter().filter_map(|node| self.by_node.get(node)).flatten().chain(own).cloned().collect()
+    /// Returns the checks of an allocation's services and of their nodes. The checks of the nodes come first, because
+    /// the checks of a service keep their last result if its agent is dead.
+    fn of_alloc(&self, alloc: &str) -> Vec<ConsulCheck> {
+        let Some(service_checks) = self.by_alloc.get(alloc) else { return Vec::new() };
+        let nodes: BTreeSet<_> = service_checks.iter().map(|check| &check.node).collect();
+        let node_checks = nodes.into_iter().filter_map(|node| self.by_node.get(node)).flatten();
+        node_checks.chain(service_checks).cloned().collect()
     }
 }
 
@@ -89,32 +96,34 @@ struct NodeServices {
     services: HashMap<String, IgnoredAny>,
 }
 
-struct NodeTrouble {
-    /// The checks that do not pass on the node of each allocation.
+/// The allocations on the Consul nodes that have a check which does not pass.
+struct UnhealthyNodes {
+    /// For each of these allocations, this has the checks of its node that do not pass.
     by_alloc: HashMap<String, Vec<ConsulCheck>>,
-    /// The services of every node in trouble were read.
-    is_whole: bool,
+    /// The services of every unhealthy node were read.
+    is_complete: bool,
 }
 
-/// What Consul says at one moment. It keeps every answer, so a later moment needs a new reader.
+/// Reads Consul's view at one moment. The reader keeps every answer, so a later moment needs a new reader.
 pub struct ConsulReader<T: ConsulTransport> {
     transport: T,
     options: ReadOptions,
     filter: String,
+    /// The scope of the first request: the agent's datacenter, and the namespace in `CONSUL_NAMESPACE`.
     home: Scope,
     results: HashMap<Scope, ScopeResults>,
     datacenters: Option<Vec<String>>,
-    node_trouble: Option<NodeTrouble>,
+    unhealthy_nodes: Option<UnhealthyNodes>,
     failure: Option<T::Error>,
     start: Instant,
 }
 
 impl<T: ConsulTransport> ConsulReader<T> {
-    /// `allocs` has the IDs of all allocations that the reader will be asked about.
+    /// Sends the first request. `allocs` has the IDs of all allocations that the reader will be asked about.
     pub fn read(transport: T, allocs: &[&str], options: ReadOptions) -> Result<Self, T::Error> {
-        let named = if allocs.len() <= MOST_NAMED_ALLOCS { allocs } else { &[] };
+        let named = if allocs.len() <= MAX_ALLOCS_IN_FILTER { allocs } else { &[] };
         let prefixes = named.iter().map(|id| id.chars().take_while(char::is_ascii_hexdigit).collect::<String>());
-        let prefixes = prefixes.into_iter().collect::<Vec<_>>().join("|");
+        let prefixes = prefixes.collect::<Vec<_>>().join("|");
         let of_nodes = r#"ServiceID == "" and Status != "passing""#;
         let mut reader = ConsulReader {
             transport,
@@ -126,7 +135,7 @@ impl<T: ConsulTransport> ConsulReader<T> {
             },
             results: HashMap::new(),
             datacenters: None,
-            node_trouble: None,
+            unhealthy_nodes: None,
             failure: None,
             start: Instant::now(),
         };
@@ -135,13 +144,13 @@ impl<T: ConsulTransport> ConsulReader<T> {
         Ok(reader)
     }
 
-    /// `services` are those that the allocation's group and its tasks have in Consul.
+    /// Returns the health of an allocation. `services` has the Consul services of its group and its tasks.
     pub fn health_of<'j>(&mut self, alloc: &str, services: &[PlacedService<'j>]) -> AllocHealth<'j> {
         let mut results = self.in_datacenter(None, alloc, services);
         if results.is_empty() {
             results = if services.iter().any(PlacedService::expects_results) {
                 self.in_other_datacenter(alloc, services)
-            } else if let Some(checks) = self.of_node_with(alloc) {
+            } else if let Some(checks) = self.node_checks_of(alloc) {
                 checks
             } else {
                 return AllocHealth { has_unseen_node: true, ..AllocHealth::of(services, &[]) };
@@ -150,7 +159,8 @@ impl<T: ConsulTransport> ConsulReader<T> {
         AllocHealth::of(services, &results)
     }
 
-    /// Returns why a namespace that a job names could not be read. Its checks are unseen, but may well be registered.
+    /// Returns the error if a namespace that a job names could not be read. The checks in that namespace are reported
+    /// as unseen, but may well be registered.
     pub fn take_failure(&mut self) -> Option<T::Error> {
         self.failure.take()
     }
@@ -170,7 +180,8 @@ impl<T: ConsulTransport> ConsulReader<T> {
         self.start.elapsed() < TIME_TO_SEARCH
     }
 
-    /// Only Consul Enterprise has namespaces, so the services can be in the usual one whatever the job says.
+    /// Returns an allocation's checks in one datacenter, where `None` means that of the agent. Only Consul Enterprise
+    /// has namespaces, so this searches the home namespace as well as those that the job names.
     fn in_datacenter(
         &mut self,
         datacenter: Option<&str>,
@@ -178,23 +189,36 @@ impl<T: ConsulTransport> ConsulReader<T> {
         services: &[PlacedService<'_>],
     ) -> Vec<ConsulCheck> {
         let named = services.iter().filter_map(|service| service.namespace).map(unless_default);
-        let mut found: Vec<ConsulCheck> = Vec::new();
-        for namespace in named.chain([self.home.namespace.clone()]).collect::<BTreeSet<_>>() {
+        let namespaces: BTreeSet<_> = named.chain([self.home.namespace.clone()]).collect();
+        let mut checks: Vec<ConsulCheck> = Vec::new();
+        for namespace in namespaces {
             let scope = Scope { datacenter: datacenter.map(str::to_owned), namespace };
-            if !self.results.contains_key(&scope) && (datacenter.is_none() || self.has_time()) {
-                let results = self.fetch(&scope).unwrap_or_else(|error| {
-                    if datacenter.is_none() && !T::says(&error, "Enterprise feature") {
-                        self.failure = Some(error);
-                    }
-                    ScopeResults::default()
-                });
-                self.results.insert(scope.clone(), results);
-            }
-            let mut more = self.results.get(&scope).map(|results| results.of(alloc)).unwrap_or_default();
-            more.retain(|check| !found.iter().any(|known| known.id == check.id && known.node == check.node));
-            found.extend(more);
+            self.load(&scope);
+            let Some(results) = self.results.get(&scope) else { continue };
+            let mut new_checks = results.of_alloc(alloc);
+            new_checks
+                .retain(|check| !checks.iter().any(|earlier| earlier.id == check.id && earlier.node == check.node));
+            checks.extend(new_checks);
         }
-        found
+        checks
+    }
+
+    /// Fetches the results of a scope once. Another datacenter is skipped if the time for the search is over.
+    fn load(&mut self, scope: &Scope) {
+        let is_local = scope.datacenter.is_none();
+        if self.results.contains_key(scope) || (!is_local && !self.has_time()) {
+            return;
+        }
+        let results = match self.fetch(scope) {
+            Ok(results) => results,
+            Err(error) => {
+                if is_local && !T::says(&error, "Enterprise feature") {
+                    self.failure = Some(error);
+                }
+                ScopeResults::default()
+            }
+        };
+        self.results.insert(scope.clone(), results);
     }
 
     fn in_other_datacenter(&mut self, alloc: &str, services: &[PlacedService<'_>]) -> Vec<ConsulCheck> {
@@ -206,44 +230,52 @@ impl<T: ConsulTransport> ConsulReader<T> {
         if datacenters.len() < 2 {
             return Vec::new();
         }
-        let mut answers = datacenters.iter().map(|name| self.in_datacenter(Some(name), alloc, services));
-        answers.find(|results| !results.is_empty()).unwrap_or_default()
+        for name in &datacenters {
+            let results = self.in_datacenter(Some(name), alloc, services);
+            if !results.is_empty() {
+                return results;
+            }
+        }
+        Vec::new()
     }
 
-    /// A service without checks has no result that names its node, so the nodes in trouble are asked for their services.
-    /// It returns `None` if that leaves open whether the allocation's node is in trouble.
-    fn of_node_with(&mut self, alloc: &str) -> Option<Vec<ConsulCheck>> {
-        let trouble = self.node_trouble.take().unwrap_or_else(|| self.read_node_trouble());
-        let trouble = self.node_trouble.insert(trouble);
-        match trouble.by_alloc.get(alloc) {
+    /// Returns the checks that do not pass on an allocation's node, or `None` if they are unknown. A service without
+    /// checks has no result that names its node, so this reads the services of the unhealthy nodes.
+    fn node_checks_of(&mut self, alloc: &str) -> Option<Vec<ConsulCheck>> {
+        let unhealthy = self.unhealthy_nodes.take().unwrap_or_else(|| self.read_unhealthy_nodes());
+        let unhealthy = self.unhealthy_nodes.insert(unhealthy);
+        match unhealthy.by_alloc.get(alloc) {
             // The services of a dead agent may be registered again under another node, and no result would show that.
             Some(checks) if checks.iter().any(ConsulCheck::shows_dead_agent) => None,
             Some(checks) => Some(checks.clone()),
-            None => trouble.is_whole.then(Vec::new),
+            None if unhealthy.is_complete => Some(Vec::new()),
+            None => None,
         }
     }
 
-    fn read_node_trouble(&self) -> NodeTrouble {
+    fn read_unhealthy_nodes(&self) -> UnhealthyNodes {
         let mut nodes: Vec<_> = self.results.get(&self.home).into_iter().flat_map(|results| &results.by_node).collect();
+        // Nodes with a dead agent come last.
         nodes.sort_by_key(|(_, checks)| checks.iter().any(ConsulCheck::shows_dead_agent));
         let mut by_alloc = HashMap::new();
-        let mut read = 0;
-        for &(node, checks) in nodes.iter().take(MOST_SEARCHED_NODES) {
+        let mut nodes_read = 0;
+        for &(node, checks) in nodes.iter().take(MAX_SEARCHED_NODES) {
             if !self.has_time() {
                 break;
             }
             let path = self.path_in(&self.home, &format!("catalog/node/{}", escape(node)));
             let Ok(NodeServices { services }) = self.transport.object(&path) else { continue };
-            read += 1;
+            nodes_read += 1;
             for id in services.keys().filter_map(|id| ServiceId::parse(id)) {
                 by_alloc.entry(id.alloc.to_owned()).or_insert_with(|| checks.clone());
             }
         }
-        NodeTrouble { by_alloc, is_whole: read == nodes.len() }
+        UnhealthyNodes { by_alloc, is_complete: nodes_read == nodes.len() }
     }
 }
 
-/// A Consul without namespaces refuses the parameter, even with the value `default`.
+/// Returns `None` for the namespace `default`, because a Consul without namespaces refuses the parameter with any
+/// value.
 fn unless_default(namespace: &str) -> Option<String> {
     (namespace != "default").then(|| namespace.to_owned())
 }

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-/// The ID of a service that Nomad has registered has this prefix, and then the ID of its allocation.
+/// The ID of a service that Nomad has registered begins with this prefix, which the ID of its allocation follows.
 pub(super) const SERVICE_PREFIX: &str = "_nomad-task-";
 
 const ALLOC_ID_LENGTH: usize = 36;
@@ -37,14 +37,14 @@ pub struct ConsulCheck {
     pub id: String,
     pub name: String,
     pub node: String,
-    /// It is empty for a check of the node.
+    /// The ID is empty for a check of the node.
     #[serde(rename = "ServiceID")]
     pub service_id: String,
     pub service_name: String,
     pub status: ConsulStatus,
     #[serde(rename = "Type", default)]
     pub(super) kind: String,
-    /// It can hold secrets.
+    /// The output can contain secrets.
     #[serde(default)]
     pub output: String,
     /// For maintenance, this is the reason that the operator gave.
@@ -73,6 +73,7 @@ impl ConsulCheck {
 /// The parts of the ID of a service that Nomad has registered.
 pub(super) struct ServiceId<'i> {
     pub alloc: &'i str,
+    /// The rest of the service's ID, after the ID of the allocation.
     pub end: &'i str,
 }
 

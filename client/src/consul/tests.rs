@@ -1,3 +1,5 @@
+//! Tests the reader of Consul with made-up answers about one allocation.
+
 use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json};
 
@@ -31,7 +33,7 @@ fn with(mut result: Value, field: &str, value: &str) -> Value {
     result
 }
 
-/// Answers each path with a function. Null or a text stands for an error.
+/// A transport that answers each path with a function. An answer that is null or a string causes an error.
 struct Answers<F>(F);
 
 impl<F: Fn(&str) -> Value> ConsulTransport for Answers<F> {
@@ -64,7 +66,7 @@ fn origins(health: &AllocHealth<'_>) -> Vec<CheckOrigin> {
 }
 
 #[test]
-fn one_result_vouches_for_only_one_check() {
+fn one_result_counts_for_only_one_check() {
     let specs = ["${JOB}", "${JOB}-metrics"].map(|name| service(name, json!([{"Name": "up"}])));
     let results = ["a-metrics", "a-metrics-metrics"].map(|name| result(name, "up", "passing"));
     assert!(health(&specs, &results).unseen.is_empty());
@@ -72,13 +74,13 @@ fn one_result_vouches_for_only_one_check() {
 }
 
 #[test]
-fn a_result_gives_way_to_one_that_fits_nothing_else() {
+fn a_result_leaves_its_check_to_a_result_that_fits_no_other() {
     let specs = [service("web", json!([{"Name": "db-${A}"}, {"Name": "${A}-1"}]))];
     assert!(health(&specs, &["db-1", "db-2"].map(|name| result("web", name, "passing"))).unseen.is_empty());
 }
 
 #[test]
-fn identical_checks_share_a_result_and_a_brief_task_needs_none() {
+fn identical_checks_share_a_result_and_an_ephemeral_task_needs_none() {
     let specs = [service("web", json!([{"Name": "up"}, {"Name": "up"}]))];
     assert!(health(&specs, &[result("web", "up", "passing")]).unseen.is_empty());
     assert!(read(&[PlacedService { is_lasting: false, ..placed(&specs[0]) }], |_| json!([])).unseen.is_empty());
@@ -88,11 +90,9 @@ fn identical_checks_share_a_result_and_a_brief_task_needs_none() {
 fn checks_with_one_name_are_told_apart_by_their_paths_or_stay_undecided() {
     let checks = json!([{"Name": "up", "Path": "/ok"}, {"Name": "up", "Path": "/leader/ok", "OnUpdate": "ignore"}]);
     let specs = [service("web", checks)];
-    let judged = |other: &str, output: &str| {
-        required(&health(
-            &specs,
-            &[result("web", "up", other), with(result("web", "up", "critical"), "Output", output)],
-        ))
+    let judged = |first_status: &str, output: &str| {
+        let results = [result("web", "up", first_status), with(result("web", "up", "critical"), "Output", output)];
+        required(&health(&specs, &results))
     };
     assert_eq!(judged("passing", "HTTP GET http://a/leader/ok: 500"), [Some(true), Some(false)]);
     assert_eq!(judged("passing", "Get \"http://a/ok\": EOF"), [Some(false), Some(true)]);
@@ -113,7 +113,7 @@ fn checks_with_one_name_are_told_apart_by_their_ports() {
 }
 
 #[test]
-fn the_id_of_a_service_tells_its_task() {
+fn the_id_of_a_service_identifies_its_task() {
     let specs = ["ignore", "require_healthy"].map(|mode| service("web", json!([{"Name": "up", "OnUpdate": mode}])));
     let services = [PlacedService { task: Some("side"), ..placed(&specs[0]) }, placed(&specs[1])];
     let health = read(&services, |_| json!([result("web", "up", "critical")]));
@@ -157,14 +157,15 @@ fn a_sidecar_has_checks_of_its_own_and_does_not_repeat_those_of_its_service() {
 }
 
 #[test]
-fn a_service_is_found_in_its_namespace_and_past_a_datacenter_that_fails() {
+fn a_service_is_found_in_its_namespace_even_if_another_datacenter_fails() {
     let spec = service("web", json!([{"Name": "up"}]));
     let health = read(&[PlacedService { namespace: Some("shop"), ..placed(&spec) }], |path| match path {
         "catalog/datacenters" => json!(["home", "broken", "far"]),
         _ if path.contains("dc=broken") => Value::Null,
         _ if path.ends_with("dc=far&ns=shop") => json!([result("web", "up", "passing")]),
         // A node with the same name in another datacenter is another node.
-        _ => json!((!path.contains("dc=far")).then(|| critical_node("oak", "disk")).into_iter().collect::<Vec<_>>()),
+        _ if path.contains("dc=far") => json!([]),
+        _ => json!([critical_node("oak", "disk")]),
     });
     assert_eq!((origins(&health), health.unseen.len()), (vec![CheckOrigin::Job], 0));
 }

@@ -2,11 +2,15 @@
 
 /// Removes the sequences that set a colour or move the cursor. One in the middle of a secret would disguise it.
 pub fn without_colours(text: &str) -> String {
-    // A line in JSON has them escaped, and escaped twice if it quotes other JSON.
-    let openings = ["\x1b[", r"\\u001b[", r"\u001b["];
-    openings.iter().fold(text.replace("\x1b(B", ""), |text, opening| without_sequences(&text, opening))
+    // A line in JSON has the sequences escaped, and escaped twice if it quotes other JSON.
+    let mut plain = text.replace("\x1b(B", "");
+    for opening in ["\x1b[", r"\\u001b[", r"\u001b["] {
+        plain = without_sequences(&plain, opening);
+    }
+    plain
 }
 
+/// Removes each sequence that consists of `opening`, its parameters and one letter.
 fn without_sequences(text: &str, opening: &str) -> String {
     let mut parts = text.split(opening);
     let mut plain = parts.next().unwrap_or_default().to_owned();

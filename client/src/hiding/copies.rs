@@ -1,4 +1,8 @@
 //! Finds known secrets in a text, even if a program has escaped, wrapped or cut them.
+//!
+//! Both the secrets and the text are unescaped first, and each byte of the text remembers where it came from. The
+//! secrets are kept in a sorted map. At each position of the text, the neighbours of the remaining text in that map are
+//! the secrets that can begin there. A hash set of their first bytes lets the search skip most positions.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -11,17 +15,19 @@ use super::{SHORTEST_COPY, SecretSpan};
 /// Even a value that is certain to be a secret is not searched for if it has fewer bytes.
 const SHORTEST_WORD: usize = 4;
 /// A longer secret is stored in pieces of this size, which bounds the time for each position in a text.
-const PIECE: usize = 256;
+const PIECE_BYTES: usize = 256;
 
 #[derive(Default)]
 pub struct KnownSecrets {
     /// The keys are unescaped.
     secrets: BTreeMap<Vec<u8>, KnownSecret>,
-    heads: HashSet<[u8; SHORTEST_WORD]>,
+    /// The first bytes of each key in `secrets`.
+    prefixes: HashSet<[u8; SHORTEST_WORD]>,
 }
 
 #[derive(Clone, Copy)]
 struct KnownSecret {
+    /// The name of the marker that replaces the secret.
     marker: &'static str,
     /// A short secret counts only as a whole word.
     is_short: bool,
@@ -41,7 +47,8 @@ impl KnownSecrets {
         self.insert(value, KnownSecret { marker, is_short: value.len() < SHORTEST_COPY, readable_end: 0 });
     }
 
-    /// Adds the start of a value, such as the host before a port. A short start counts only with the rest after it.
+    /// Adds the start of a value as a secret, such as the host before a port. A short start is hidden only where the
+    /// rest of the value follows it.
     pub fn add_start_of(&mut self, marker: &'static str, value: &str, start: &str) {
         if start.len() >= SHORTEST_COPY {
             self.add(marker, start);
@@ -53,24 +60,25 @@ impl KnownSecrets {
     fn insert(&mut self, value: &str, secret: KnownSecret) {
         for spelling in [value.to_owned(), value.replace('%', "%25"), value.replace('\t', "\\t")] {
             let bytes = Unescaped::of(&spelling).bytes;
-            // The pieces overlap, so that they get one marker.
-            let pieces = bytes.windows(PIECE).step_by(PIECE / 2).chain(bytes.rchunks(PIECE).take(1));
+            // The pieces overlap, so that their matches in a text merge into one marker.
+            let pieces = bytes.windows(PIECE_BYTES).step_by(PIECE_BYTES / 2).chain(bytes.rchunks(PIECE_BYTES).take(1));
             for piece in pieces {
-                if let Some(head) = piece.first_chunk() {
-                    self.heads.insert(*head);
-                    let known = self.secrets.entry(piece.to_vec()).or_insert(secret);
-                    known.readable_end = known.readable_end.min(secret.readable_end);
+                if let Some(prefix) = piece.first_chunk() {
+                    self.prefixes.insert(*prefix);
+                    let stored = self.secrets.entry(piece.to_vec()).or_insert(secret);
+                    stored.readable_end = stored.readable_end.min(secret.readable_end);
                 }
             }
         }
     }
 
+    /// Returns the parts of a text that are a known secret, or the start of one that was cut off.
     pub fn copies_in(&self, text: &str) -> Vec<SecretSpan> {
         let Unescaped { bytes, sources } = Unescaped::of(text);
-        let mut found = Vec::new();
+        let mut spans = Vec::new();
         for (at, source) in sources.iter().enumerate() {
-            let rest = bytes.get(at..bytes.len().min(at + PIECE)).unwrap_or_default();
-            if !rest.first_chunk().is_some_and(|head| self.heads.contains(head)) {
+            let rest = bytes.get(at..bytes.len().min(at + PIECE_BYTES)).unwrap_or_default();
+            if !rest.first_chunk().is_some_and(|prefix| self.prefixes.contains(prefix)) {
                 continue;
             }
             for (value, secret) in self.candidates(rest) {
@@ -85,29 +93,34 @@ impl KnownSecrets {
                 } else {
                     is_cut(text.get(range.clone()).unwrap_or_default(), after)
                 };
-                let hidden = length.min(value.len().saturating_sub(secret.readable_end)).max(1);
-                if is_copy && let Some(last_hidden) = sources.get(at + hidden - 1) {
-                    found.push(SecretSpan { range: range.start..last_hidden.end, name: secret.marker });
+                let hidden_length = length.min(value.len().saturating_sub(secret.readable_end)).max(1);
+                if is_copy && let Some(last_hidden) = sources.get(at + hidden_length - 1) {
+                    spans.push(SecretSpan { range: range.start..last_hidden.end, name: secret.marker });
                 }
             }
         }
-        found
+        spans
     }
 
-    /// Returns the secrets that share the longest start with a text, and the longest secret with which it begins.
+    /// Returns the secrets that share the longest start with a text, and the longest secret with which the text begins.
     fn candidates(&self, text: &[u8]) -> Vec<(&Vec<u8>, &KnownSecret)> {
-        let mut found: Vec<_> =
-            self.secrets.range::<[u8], _>((Bound::Excluded(text), Bound::Unbounded)).next().into_iter().collect();
+        let mut candidates = Vec::new();
+        if let Some(next) = self.secrets.range::<[u8], _>((Bound::Excluded(text), Bound::Unbounded)).next() {
+            candidates.push(next);
+        }
+        // Each round takes the last secret that sorts at or before `start`, and cuts `start` to what the two share.
         let mut start = text;
-        while let Some(entry) = self.secrets.range::<[u8], _>((Bound::Unbounded, Bound::Included(start))).next_back() {
-            found.push(entry);
-            start = start.split_at(common_length(entry.0, start)).0;
-            if start.len() == entry.0.len() || start.len() < SHORTEST_WORD {
+        while let Some((value, secret)) =
+            self.secrets.range::<[u8], _>((Bound::Unbounded, Bound::Included(start))).next_back()
+        {
+            candidates.push((value, secret));
+            start = &start[..common_length(value, start)];
+            if start.len() == value.len() || start.len() < SHORTEST_WORD {
                 break;
             }
         }
-        found.retain(|(value, _)| value.get(..SHORTEST_WORD) == text.get(..SHORTEST_WORD));
-        found
+        candidates.retain(|(value, _)| value.get(..SHORTEST_WORD) == text.get(..SHORTEST_WORD));
+        candidates
     }
 }
 
@@ -115,7 +128,8 @@ fn common_length(a: &[u8], b: &[u8]) -> usize {
     a.iter().zip(b).take_while(|(a, b)| a == b).count()
 }
 
-/// Returns true if the start of a secret is followed by a sign that the rest was cut off.
+/// Returns true if a secret seems to be cut off after `start`: the text or the line ends there, or an ellipsis follows.
+/// A plain path or an IP address never counts as a cut secret.
 fn is_cut(start: &str, after: &str) -> bool {
     let ends_line = start.len() >= SHORTEST_COPY && (after.starts_with('\n') || start.contains('\n'));
     let has_sign = after.is_empty() || after.starts_with("..") || after.starts_with('…') || ends_line;
@@ -126,7 +140,7 @@ fn is_cut(start: &str, after: &str) -> bool {
 /// A text in a form that is the same however it was escaped. It has no backslashes, single quotes or line feeds.
 struct Unescaped {
     bytes: Vec<u8>,
-    /// For each byte, where its character or escape is in the original.
+    /// For each byte, this has the range of its character or escape in the original text.
     sources: Vec<std::ops::Range<usize>>,
 }
 
@@ -152,13 +166,15 @@ fn first_character<'b>(text: &str, buffer: &'b mut [u8; 4]) -> (&'b [u8], usize)
     const ENTITIES: [(&str, char); 5] =
         [("&amp;", '&'), ("&lt;", '<'), ("&gt;", '>'), ("&quot;", '"'), ("&#39;", '\'')];
     let first = text.chars().next().unwrap_or_default();
-    let number = |start: usize, end: usize| u32::from_str_radix(text.get(start..end)?, 16).ok();
+    let parse_hex = |start: usize, end: usize| u32::from_str_radix(text.get(start..end)?, 16).ok();
     let escaped = match text.as_bytes() {
-        [b'\\', b'u', ..] => number(2, 6).and_then(char::from_u32).map(|letter| (letter, 6)),
-        [b'&', ..] => ENTITIES.iter().find(|(name, _)| text.starts_with(name)).map(|(name, own)| (*own, name.len())),
+        [b'\\', b'u', ..] => parse_hex(2, 6).and_then(char::from_u32).map(|letter| (letter, 6)),
+        [b'&', ..] => {
+            ENTITIES.iter().find(|(name, _)| text.starts_with(name)).map(|(name, letter)| (*letter, name.len()))
+        }
         [b'%', ..] | [b'\\', b'x', ..] => {
             let length = if first == '%' { 3 } else { 4 };
-            if let Some(byte) = number(length - 2, length) {
+            if let Some(byte) = parse_hex(length - 2, length) {
                 *buffer = byte.to_le_bytes();
                 return (buffer.split_at(1).0, length);
             }

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use super::keys::ends_with_word;
 use super::signs::is_among;
-use super::syntax::{around, is_in_key, until};
+use super::syntax::{around, is_in_key, range_in, until};
 use super::urls::{is_name_of_build, is_uuid, login, quoted_urls, random_words, repeats_of_login};
 
 /// Issuers begin their tokens in these ways. `eyJ` begins JSON in base64, and so every JWT.
@@ -20,44 +20,51 @@ const SHORTEST_RANDOM_WORD: usize = 16;
 pub const SHORTEST_TOKEN: usize = 16;
 
 /// The repeats of at most this many logins are searched for in one line, which bounds the time for a hostile one.
-const MOST_LOGINS: usize = 4;
+const MAX_LOGINS: usize = 4;
 
-fn units(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| c.is_whitespace() || c == '"').map(|unit| unit.trim_matches(['\'', '`', '\\']))
+/// Splits a text at white space and double quotes, and trims other quotes and backslashes from each field.
+fn fields(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| c.is_whitespace() || c == '"').map(|field| field.trim_matches(['\'', '`', '\\']))
 }
 
-/// Returns the logins in addresses, their passwords, and the parts of those that an error repeats.
+/// Returns the logins in addresses, their passwords, and the parts of a login that an error repeats. A login is the
+/// `user:password` before an `@`.
 pub(super) fn logins(text: &str) -> Vec<&str> {
-    let mut found = Vec::new();
+    let mut secrets = Vec::new();
     for line in text.lines().filter(|line| line.contains('@')) {
-        for (position, login) in units(line).chain(quoted_urls(line)).filter_map(login_in).enumerate() {
-            found.push(login);
-            found.extend(login.split_once(':').map(|(_, password)| password));
-            if position < MOST_LOGINS {
-                found.extend(repeats_of_login(login, line));
+        for (position, login) in fields(line).chain(quoted_urls(line)).filter_map(login_in).enumerate() {
+            secrets.push(login);
+            if let Some((_, password)) = login.split_once(':') {
+                secrets.push(password);
+            }
+            if position < MAX_LOGINS {
+                secrets.extend(repeats_of_login(login, line));
             }
         }
     }
-    found.extend(units(text).filter_map(cut_login));
-    found
+    secrets.extend(fields(text).filter_map(password_of_cut_url));
+    secrets
 }
 
-fn login_in(unit: &str) -> Option<&str> {
-    match unit.split_once("://").or_else(|| unit.split_once(r":\/\/")) {
+fn login_in(field: &str) -> Option<&str> {
+    match field.split_once("://").or_else(|| field.split_once(r":\/\/")) {
         Some((_, address)) if address.starts_with('/') => None,
         Some((_, address)) => login(address),
-        None => login(unit).filter(|login| {
+        None => {
+            let login = login(field)?;
             // Some databases write `user/password@host:port`, whereas a package has a version after its `@`.
-            let host = until(around(unit, login).1, |c| c == '/');
+            let (_, after_login) = around(field, login);
+            let host = until(after_login, |c| c == '/');
             let has_port = host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-            login.contains(':') || (has_port && login.trim_matches('/').contains('/'))
-        }),
+            let has_password = login.contains(':') || (has_port && login.trim_matches('/').contains('/'));
+            has_password.then_some(login)
+        }
     }
 }
 
 /// Returns the password of a URL that was cut before its `@`.
-fn cut_login(unit: &str) -> Option<&str> {
-    let (_, address) = unit.split_once("://")?;
+fn password_of_cut_url(field: &str) -> Option<&str> {
+    let (_, address) = field.split_once("://")?;
     let (user, password) = address.split_once(':')?;
     let port = until(password, |c| "/?,;:)]}>'\\".contains(c)).trim_end_matches('.');
     let is_port = port.is_empty() || port.parse::<u16>().is_ok();
@@ -66,23 +73,23 @@ fn cut_login(unit: &str) -> Option<&str> {
 
 /// Returns private keys, tokens, and the random segments of URLs.
 pub fn random_values(text: &str) -> Vec<&str> {
-    let mut found = private_keys(text);
-    for unit in units(text).filter(|unit| unit.len() >= SHORTEST_RANDOM_WORD) {
-        if let Some((_, path)) = unit.split_once("://").and_then(|(_, address)| address.split_once('/')) {
-            found.extend(random_words(path));
+    let mut secrets = private_keys(text);
+    for field in fields(text).filter(|field| field.len() >= SHORTEST_RANDOM_WORD) {
+        if let Some((_, path)) = field.split_once("://").and_then(|(_, address)| address.split_once('/')) {
+            secrets.extend(random_words(path));
         }
-        found.extend(unit.split(|c: char| !c.is_ascii_alphanumeric() && c != '+' && c != '/').filter(is_base64));
-        for name in unit.split(|c| !is_in_key(c)).filter(|name| name.len() >= SHORTEST_RANDOM_WORD) {
+        secrets.extend(field.split(|c: char| !c.is_ascii_alphanumeric() && c != '+' && c != '/').filter(is_base64));
+        for name in field.split(|c| !is_in_key(c)).filter(|name| name.len() >= SHORTEST_RANDOM_WORD) {
             if name.len() >= 20 && TOKEN_PREFIXES.split(' ').any(|prefix| name.starts_with(prefix)) {
-                found.push(name.trim_end_matches('.'));
+                secrets.push(name.trim_end_matches('.'));
             }
-            found.extend(name.split('.').filter(|word| is_random_in(text, word)));
+            secrets.extend(name.split('.').filter(|word| is_random_in(text, word)));
         }
     }
-    found
+    secrets
 }
 
-/// Whether a word looks like a token: long, and of capitals, small letters and digits.
+/// Returns true if a word is long, has capitals, small letters and digits, and is not the name of a build.
 pub fn is_token(word: &[u8]) -> bool {
     let has = |kind: fn(&u8) -> bool| word.iter().any(kind);
     word.len() >= SHORTEST_TOKEN
@@ -92,6 +99,8 @@ pub fn is_token(word: &[u8]) -> bool {
         && !std::str::from_utf8(word).is_ok_and(is_name_of_build)
 }
 
+/// Returns true if `word`, which is a slice of `text`, looks random and its context does not show it to be code or an
+/// ID.
 fn is_random_in(text: &str, word: &str) -> bool {
     if word.len() < SHORTEST_RANDOM_WORD || is_uuid(word) || (word.starts_with("0x") && word.len() <= 18) {
         return false;
@@ -127,13 +136,16 @@ fn is_base64(run: &&str) -> bool {
 
 /// Returns the bodies of keys in PEM format. The text can lack the start of the first, and the end of the last.
 fn private_keys(text: &str) -> Vec<&str> {
-    let mut found = Vec::new();
+    let mut secrets = Vec::new();
+    // The next body begins at `start`. A key whose first line is missing begins with the text.
     let mut start = Some(0);
     let mut is_open = false;
     for label in text.split("-----").filter(|part| part.len() < 40 && part.contains("PRIVATE KEY")) {
         let (before, after) = around(text, label);
         if label.starts_with("END") {
-            found.extend(start.take().and_then(|start| before.get(start..)));
+            if let Some(body) = start.take().and_then(|start| before.get(start..)) {
+                secrets.push(body);
+            }
             is_open = false;
         } else if label.starts_with("BEGIN") && !is_open {
             start = Some(text.len() - after.len());
@@ -141,11 +153,18 @@ fn private_keys(text: &str) -> Vec<&str> {
         }
     }
     if is_open && let Some(body) = start.and_then(|start| text.get(start..)) {
-        let is_of_key = |line: &&str| !line.trim().contains(' ') || line.split(' ').any(|word| word.len() >= 40);
-        let last = body.lines().take(1).chain(body.lines().skip(1).take_while(is_of_key)).last().unwrap_or(body);
-        found.push(body.split_at(body.len() - around(body, last).1.len()).0);
+        secrets.push(unterminated_key(body));
     }
-    found.into_iter().map(|body| body.trim_matches('-').trim()).collect()
+    secrets.into_iter().map(|body| body.trim_matches('-').trim()).collect()
+}
+
+/// Returns the lines at the start of `body` that can belong to a key whose last line is missing.
+fn unterminated_key(body: &str) -> &str {
+    let is_of_key = |line: &&str| !line.trim().contains(' ') || line.split(' ').any(|word| word.len() >= 40);
+    let mut lines = body.lines();
+    let first_line = lines.next().unwrap_or(body);
+    let last_line = lines.take_while(is_of_key).last().unwrap_or(first_line);
+    &body[..range_in(body, last_line).end]
 }
 
 /// Returns true for an IP address, with or without a port.

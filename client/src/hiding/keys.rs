@@ -1,8 +1,9 @@
-//! What a key or a flag suggests about its value.
+//! Judges what a key or a flag in a text suggests about its value.
 
 use super::name_hints::{suggests_credential, words as words_of_name};
 use super::signs::is_among;
 
+/// What a key says about its value. The variants are ordered, and callers compare them with `<` and `>`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyMeaning {
     Other,
@@ -40,7 +41,8 @@ impl KeyMeaning {
     }
 }
 
-/// Returns true if the last word of a key, such as `host` in `dbHost`, is in the list.
+/// Returns true if the last word of a key, such as `host` in `dbHost`, is in `list`, whose words are separated by
+/// spaces.
 pub fn ends_with_word(key: &str, list: &str) -> bool {
     words_of_name(key.as_bytes()).split_ascii_whitespace().next_back().is_some_and(|last| is_among(last, list))
 }
@@ -56,6 +58,7 @@ pub fn may_take_password(flag: &str) -> bool {
     matches!(flag, "-a" | "-p" | "-P" | "-w")
 }
 
+/// Returns true if a key is written like an environment variable.
 pub(super) fn is_upper_case(key: &str) -> bool {
     key.starts_with(|c: char| c.is_ascii_uppercase() || c == '_')
         && key.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_')

@@ -1,11 +1,12 @@
 //! Finds the secrets in what a program has printed, so that the rest can stay readable.
 //!
-//! Three searches read the same text, and whatever one of them finds is a secret. `labelled.rs` goes by the key before a
-//! value, and `forms.rs` by the value's form. `copies.rs` finds known values: those that the caller takes from a job,
+//! Three searches read the same text, and whatever one of them finds is a secret. `labelled.rs` goes by the key before
+//! a value, and `forms.rs` by the value's form. `copies.rs` finds known values: those that the caller takes from a job,
 //! and the credentials that were found elsewhere in the output.
 //!
-//! `keys.rs` and `name_hints.rs` judge names, and `urls.rs` finds the secrets in a URL. `signs.rs` knows the words of
-//! failures, and `syntax.rs` finds keys and values.
+//! `keys.rs` and `name_hints.rs` judge names, and `urls.rs` finds the secrets in a URL. `signs.rs` knows the words with
+//! which programs report failures, and `syntax.rs` finds keys and values. The caller replaces each secret with a
+//! marker.
 
 mod colours;
 mod copies;
@@ -35,7 +36,7 @@ pub const READABLE_LINES: &str = include_str!("readable_lines.txt");
 /// The name of the markers for credentials.
 pub const CREDENTIAL: &str = "Credential";
 
-/// Shorter secrets are looked for nowhere else: they could be any word.
+/// Copies of a shorter secret are not searched for, because it could be any word.
 pub const SHORTEST_COPY: usize = 8;
 
 /// A part of a text that is hidden, and the name of its marker.
@@ -55,7 +56,7 @@ impl SecretSearch {
         SecretSearch { known }
     }
 
-    /// Returns the parts of a text whose label or form suggests a secret.
+    /// Returns the parts of a text whose label or form suggests a secret, and remembers the credentials among them.
     pub fn read<'t>(&mut self, text: &'t str) -> Vec<&'t str> {
         let credentials = credentials_in(text);
         // The end of a value without quotes is uncertain, so its first word can be the whole credential.
@@ -68,11 +69,11 @@ impl SecretSearch {
         [credentials, labelled::possible_secrets(text), forms::random_values(text)].concat()
     }
 
-    /// Returns what to hide in a text: the copies of known secrets, and the slices of the text in `found`.
-    pub fn spans(&self, text: &str, found: Vec<&str>) -> Vec<SecretSpan> {
+    /// Returns what to hide in a text: the copies of known secrets, and `secrets`, which must be slices of the text.
+    pub fn spans(&self, text: &str, secrets: Vec<&str>) -> Vec<SecretSpan> {
         let mut spans = self.known.copies_in(text);
-        let found = found.into_iter().filter(|value| !value.is_empty());
-        spans.extend(found.map(|value| SecretSpan { range: range_in(text, value), name: CREDENTIAL }));
+        let secrets = secrets.into_iter().filter(|value| !value.is_empty());
+        spans.extend(secrets.map(|value| SecretSpan { range: range_in(text, value), name: CREDENTIAL }));
         spans
     }
 }

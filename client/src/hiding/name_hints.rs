@@ -1,19 +1,20 @@
-//! What the name of an unknown field, an attribute or a key in a text suggests about its value.
+//! Judges what the name of an unknown field, an attribute or a key in a text suggests about its value.
 //!
 //! `SigningKey`, `RegistryPassword` and `ExtraEnv` suggest a secret, and all text below such a field is hidden.
-//! `TokenTTL` and `SecretName` only describe one, and are searched.
+//! `TokenTTL` and `SecretName` only describe a secret, so their text is searched like any other.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
 use foldhash::fast::FixedState;
 
+/// What one word of a name suggests.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Hint {
     Credential,
-    /// A kind of field in which known messages carry secrets.
+    /// The word names a kind of field that often contains secrets, such as `env` or `header`.
     Carrier,
-    /// At the end of a name, the word says something about a secret and is not the secret: `TokenTTL`.
+    /// At the end of a name, the word describes a secret and is not the secret itself, as in `TokenTTL`.
     Property,
     /// A property that names something.
     Name,
@@ -41,7 +42,7 @@ static HINTS: LazyLock<HashMap<&str, Hint, FixedState>> = LazyLock::new(|| {
 const CREDENTIAL_PARTS: &[&str] =
     &["accesskey", "apikey", "credential", "passphrase", "passwd", "password", "privatekey", "secret", "token"];
 
-/// Whether a value with this name is probably a credential.
+/// Returns true if a value with this name is probably a credential.
 pub fn suggests_credential(name: &[u8]) -> bool {
     suggests(name, &[Hint::Credential])
 }
@@ -50,8 +51,8 @@ pub fn suggests_credential(name: &[u8]) -> bool {
 const PUBLIC_VALUES: &str = "addr address cidr class datacenter dc dir domain endpoint host hostname image ip network \
                              pool port region registry repo repository server service subnet tag zone";
 
-/// Whether a job's variable with this name is probably a credential. This is stricter than [`suggests_credential`],
-/// because the value of a variable such as `private_dc` would be hidden in every job.
+/// Returns true if a job's variable with this name is probably a credential. This is stricter than
+/// [`suggests_credential`], because the value of a variable such as `private_dc` would be hidden in every job.
 pub fn suggests_credential_variable(name: &str) -> bool {
     let words = words(name.as_bytes());
     let last = words.split_ascii_whitespace().next_back().unwrap_or_default();
@@ -59,8 +60,8 @@ pub fn suggests_credential_variable(name: &str) -> bool {
     !is_public && suggests_credential(name.as_bytes())
 }
 
-/// Whether a number after this key, which can have several segments, is probably a credential. Words such as `auth` count
-/// only in the last segment, because they often name a service, as in `routers.auth.priority`.
+/// Returns true if a number after this key is probably a credential. The key can have several segments. Words such as
+/// `auth` count only in the last segment, because they often name a service, as in `routers.auth.priority`.
 pub fn suggests_numeric_credential(key: &str) -> bool {
     let mut segments = key.rsplit(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
     let last = segments.find(|segment| segment.contains(|c: char| c.is_ascii_alphabetic())).unwrap_or_default();
@@ -69,16 +70,17 @@ pub fn suggests_numeric_credential(key: &str) -> bool {
     suggests_credential_variable(last) || words(key.as_bytes()).split(' ').any(is_password)
 }
 
-/// Whether a field with this name is probably a credential, or can hold one as an environment does.
+/// Returns true if a field with this name is probably a credential, or can contain one as an environment does.
 pub fn suggests_secret(name: &[u8]) -> bool {
     suggests(name, &[Hint::Credential, Hint::Carrier])
 }
 
-/// Whether a field with this name probably holds names or IDs.
+/// Returns true if a field with this name probably holds names or IDs.
 pub fn suggests_name(name: &[u8]) -> bool {
     matches!(words(name).split_ascii_whitespace().next_back().and_then(hint), Some(Hint::Name | Hint::Id))
 }
 
+/// Returns true if any word of a name has one of the `hints`, and its last word does not show that it is harmless.
 fn suggests(name: &[u8], hints: &[Hint]) -> bool {
     let words = words(name);
     let mut earlier = words.split_ascii_whitespace().rev().peekable();
@@ -92,21 +94,26 @@ fn suggests(name: &[u8], hints: &[Hint]) -> bool {
 
 fn hint(word: &str) -> Option<Hint> {
     let singular = word.strip_suffix('s');
-    let has_part = || {
-        let word = singular.unwrap_or(word);
-        CREDENTIAL_PARTS.iter().any(|part| word.starts_with(part) || word.ends_with(part))
-    };
-    HINTS.get(word).or_else(|| HINTS.get(singular?)).copied().or_else(|| has_part().then_some(Hint::Credential))
+    if let Some(hint) = HINTS.get(word).or_else(|| HINTS.get(singular?)) {
+        return Some(*hint);
+    }
+    let word = singular.unwrap_or(word);
+    let has_credential_part = CREDENTIAL_PARTS.iter().any(|part| word.starts_with(part) || word.ends_with(part));
+    has_credential_part.then_some(Hint::Credential)
 }
 
-/// In lower case, with spaces between them: `OIDCClientIDs` and `oidc.client_ids` both have three.
+/// Returns the words of a name in lower case, with spaces between them. Both `OIDCClientIDs` and `oidc.client_ids` give
+/// `oidc client ids`.
 pub fn words(name: &[u8]) -> String {
     let mut words = String::with_capacity(name.len() + 8);
     let is_lower = |at: usize| name.get(at).is_some_and(u8::is_ascii_lowercase);
     for (at, letter) in name.iter().enumerate() {
         if at > 0 && letter.is_ascii_uppercase() {
             let is_plural = name.get(at + 1) == Some(&b's') && !is_lower(at + 2);
-            words.extend((is_lower(at - 1) || (is_lower(at + 1) && !is_plural)).then_some(' '));
+            let begins_word = is_lower(at - 1) || (is_lower(at + 1) && !is_plural);
+            if begins_word {
+                words.push(' ');
+            }
         }
         words.push(if letter.is_ascii_alphabetic() { char::from(letter.to_ascii_lowercase()) } else { ' ' });
     }

@@ -1,4 +1,6 @@
-//! The words by which programs say that something went wrong. None of them belongs to a single program.
+//! Recognises the phrases with which programs say that something went wrong. None of them is specific to one program.
+//!
+//! A sign is the kind of such a phrase. For example, `not found` is a sign of a fault, and `exiting` of a shutdown.
 
 use std::sync::LazyLock;
 
@@ -22,7 +24,7 @@ pub enum WordSign {
     Filler,
 }
 
-/// An underscore joins the words of a phrase.
+/// The phrases of each sign. Spaces separate the phrases, and an underscore joins the words of one phrase.
 const PHRASES: &[(WordSign, &str)] = &[
     (
         WordSign::Fault,
@@ -62,14 +64,14 @@ const PHRASES: &[(WordSign, &str)] = &[
 
 type PhraseIndex = HashMap<&'static str, Vec<(Vec<&'static str>, WordSign)>>;
 
-/// For each word, the phrases that begin with it, with the longest first.
+/// For each word, this has the phrases that begin with it, with the longest first.
 static INDEX: LazyLock<PhraseIndex> = LazyLock::new(|| {
     let mut index = PhraseIndex::default();
     for (sign, phrases) in PHRASES {
         for words in phrases.split(' ').map(|phrase| phrase.split('_').collect::<Vec<_>>()) {
-            let alike = index.entry(words.first().copied().unwrap_or_default()).or_default();
-            alike.push((words, *sign));
-            alike.sort_by_key(|(words, _)| std::cmp::Reverse(words.len()));
+            let same_start = index.entry(words.first().copied().unwrap_or_default()).or_default();
+            same_start.push((words, *sign));
+            same_start.sort_by_key(|(words, _)| std::cmp::Reverse(words.len()));
         }
     }
     index
@@ -78,8 +80,8 @@ static INDEX: LazyLock<PhraseIndex> = LazyLock::new(|| {
 /// The signs in one text.
 #[derive(Clone, Copy, Default)]
 pub struct TextSigns {
-    /// It has one bit for each sign.
-    found: u8,
+    /// This set has one bit for each `WordSign`.
+    bits: u8,
     /// The number of words that belong to no known phrase.
     pub other_words: usize,
 }
@@ -96,7 +98,7 @@ impl TextSigns {
         while let Some((first, others)) = rest.split_first() {
             match INDEX.get(first).into_iter().flatten().find(|(phrase, _)| rest.starts_with(phrase)) {
                 Some((phrase, sign)) => {
-                    signs.found |= 1 << *sign as u8;
+                    signs.bits |= 1 << *sign as u8;
                     rest = rest.split_at(phrase.len()).1;
                 }
                 None => {
@@ -110,21 +112,23 @@ impl TextSigns {
     }
 
     pub fn has(self, sign: WordSign) -> bool {
-        self.found & (1 << sign as u8) != 0
+        self.bits & (1 << sign as u8) != 0
     }
 
+    /// Returns true if the text says that something is wrong.
     pub fn reports_trouble(self) -> bool {
         self.has(WordSign::Fault) || self.has(WordSign::Failure)
     }
 }
 
+/// Returns true if the text says what is wrong, and not only that something is wrong.
 pub fn names_fault(text: &str) -> bool {
     TextSigns::of(text).has(WordSign::Fault)
 }
 
-/// Returns true if a word is in a list of words with spaces between them, in any case.
+/// Returns true if `word` is in `list`, whose words are separated by spaces. Case is ignored.
 pub fn is_among(word: &str, list: &str) -> bool {
-    list.split(' ').any(|known| known.eq_ignore_ascii_case(word))
+    list.split(' ').any(|listed| listed.eq_ignore_ascii_case(word))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

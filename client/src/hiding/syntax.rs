@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-/// What stands between a word and the text that may be its value.
+/// The characters between a word and the text that may be its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeySeparator {
     /// `key=value`, `key = value` or `key => value`.
@@ -19,12 +19,14 @@ pub enum KeySeparator {
     Tag,
 }
 
+/// A word that may be a key, with the text around it.
 #[derive(Clone, Copy)]
 pub struct KeyedText<'t> {
+    /// All text before the key.
     pub before: &'t str,
     pub key: &'t str,
     pub separator: KeySeparator,
-    /// It begins with the value, and lasts to the end of the text.
+    /// The text from the start of the value to the end of the whole text.
     pub rest: &'t str,
 }
 
@@ -34,18 +36,19 @@ pub fn is_in_key(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.')
 }
 
-/// Returns where a slice of `text` is in it.
+/// Returns the position of `part` in `text`. It compares addresses, so `part` must be a slice of `text`.
 pub fn range_in(text: &str, part: &str) -> Range<usize> {
     let start = (part.as_ptr() as usize).saturating_sub(text.as_ptr() as usize).min(text.len());
     start..text.len().min(start + part.len())
 }
 
-/// Returns the text before and after a slice of it.
+/// Returns the text before and after `part`, which must be a slice of `text`.
 pub fn around<'t>(text: &'t str, part: &str) -> (&'t str, &'t str) {
     let Range { start, end } = range_in(text, part);
     (text.get(..start).unwrap_or_default(), text.get(end..).unwrap_or_default())
 }
 
+/// Returns the text before the first character that `ends` accepts, or the whole text.
 pub fn until(text: &str, ends: impl FnMut(char) -> bool) -> &str {
     text.split_at(text.find(ends).unwrap_or(text.len())).0
 }
@@ -57,9 +60,9 @@ pub fn keyed_texts(text: &str) -> impl Iterator<Item = KeyedText<'_>> {
         let is_after_escape = around(text, word).0.ends_with('\\');
         let key = if is_after_escape { word.strip_prefix(['n', 'r', 't']).unwrap_or(word) } else { word };
         let (before, after) = around(text, key);
-        let closed = after.trim_start_matches(['\\', '"', '\'', ']']);
-        let sign = closed.trim_start_matches([' ', '\t']);
-        let (separator, length) = match sign.as_bytes() {
+        let after_quotes = after.trim_start_matches(['\\', '"', '\'', ']']);
+        let after_spaces = after_quotes.trim_start_matches([' ', '\t']);
+        let (separator, length) = match after_spaces.as_bytes() {
             [b':', b':', ..] | [b':', b'/', b'/', ..] => return None,
             [b'=' | b'-', b'>', ..] | [b':', b'=', ..] => (KeySeparator::Equals, 2),
             [b'=', ..] => (KeySeparator::Equals, 1),
@@ -69,10 +72,10 @@ pub fn keyed_texts(text: &str) -> impl Iterator<Item = KeyedText<'_>> {
                 (KeySeparator::Comma, 1)
             }
             [b'>', ..] if before.ends_with(['<', ':']) => (KeySeparator::Tag, 1),
-            _ if sign.len() < closed.len() => (KeySeparator::Space, 0),
+            _ if after_spaces.len() < after_quotes.len() => (KeySeparator::Space, 0),
             _ => return None,
         };
-        Some(KeyedText { before, key, separator, rest: sign.get(length..)?.trim_start_matches([' ', '\t']) })
+        Some(KeyedText { before, key, separator, rest: after_spaces.get(length..)?.trim_start_matches([' ', '\t']) })
     })
 }
 
@@ -100,21 +103,23 @@ pub fn quotation(text: &str) -> Option<EnclosedText<'_>> {
     Some(EnclosedText { inside, after })
 }
 
-/// Takes a text that begins with a quote apart: what is between the quotes, and what follows them.
+/// Splits a text that begins with a quote into what is between the quotes and what follows them. Unlike [`quotation`],
+/// this continues past the end of a line, and it allows one level of escapes, in double quotes only.
 pub fn quoted(text: &str) -> (&str, &str) {
     let mut letters = text.chars();
     let quote = letters.next();
     let inner = letters.as_str();
     let mut is_escaped = false;
-    let closes = |c: char| {
-        let closes = Some(c) == quote && !is_escaped;
-        is_escaped = c == '\\' && !is_escaped && quote == Some('"');
-        closes
-    };
-    inner.split_once(closes).unwrap_or((inner, ""))
+    for (at, letter) in inner.char_indices() {
+        if Some(letter) == quote && !is_escaped {
+            return (&inner[..at], &inner[at + letter.len_utf8()..]);
+        }
+        is_escaped = letter == '\\' && !is_escaped && quote == Some('"');
+    }
+    (inner, "")
 }
 
-/// Reads the brackets with which a text begins. They continue only in lines that are indented.
+/// Reads the brackets with which a text begins. Open brackets end with their line, unless the next line is indented.
 pub fn brackets(text: &str) -> Option<EnclosedText<'_>> {
     let body = text.strip_prefix(['{', '[', '('])?;
     let mut depth = 0_usize;
@@ -130,7 +135,12 @@ pub fn brackets(text: &str) -> Option<EnclosedText<'_>> {
             Some('}' | ']' | ')') if depth == 0 => return Some(EnclosedText { inside, after }),
             Some('}' | ']' | ')') => depth -= 1,
             Some('{' | '[' | '(') => depth += 1,
-            Some('"' | '\'' | '\\') => after = quotation(rest).map_or(after.trim_start_matches('\\'), |own| own.after),
+            Some('"' | '\'' | '\\') => {
+                after = match quotation(rest) {
+                    Some(quoted) => quoted.after,
+                    None => after.trim_start_matches('\\'),
+                };
+            }
             Some(_) => {}
         }
         rest = after;

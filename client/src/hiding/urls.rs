@@ -1,10 +1,11 @@
-//! Finds the secrets in the login and the path of a URL, and the parts of a login that an error repeats.
+//! Finds the secrets in the login and the path of a URL, and the parts of a login that an error repeats. A login is the
+//! `user:password` before an `@`.
 
 use super::forms::is_token;
 use super::name_hints;
 use super::syntax::quoted;
 
-/// A shorter word of a login could be any word of a message.
+/// A shorter word of a login is not searched for, because it could be any word of a message.
 const SHORTEST_REPEATED_WORD: usize = 4;
 
 /// A login has at most this many words that are searched for, which bounds the time for a hostile text.
@@ -13,14 +14,14 @@ const MAX_LOGIN_WORDS: usize = 16;
 /// In a path, a UUID after one of these words is an ID of Nomad's.
 const BEFORE_NOMAD_IDS: &str = "alloc allocation allocations allocs deployment evaluation node";
 
-/// A name with one of these parts is that of a build.
+/// A name that has one of these parts is taken for the name of a build.
 const PLATFORMS: &str = "aarch64 amd64 arm64 darwin linux windows x64 x86";
 
 /// A shorter run of letters and digits is never taken for random.
 const SHORTEST_RANDOM_RUN: usize = 12;
 
-/// Returns the login at the start of a URL without its scheme, or of an image. A password can contain any character,
-/// although a URL with such a password is invalid.
+/// Returns the login at the start of `address`, which is a URL without its scheme or the name of an image. The password
+/// can contain any character, even one that makes the URL invalid.
 pub fn login(address: &str) -> Option<&str> {
     // Most words have no `@`, and looking for one character is much faster than looking for a text.
     address.find('@')?;
@@ -49,7 +50,9 @@ pub fn quoted_urls(mut text: &str) -> Vec<&str> {
     let mut urls = Vec::new();
     while let Some(at) = text.find('"') {
         let (quotation, rest) = quoted(text.split_at(at).1);
-        urls.extend(is_url(quotation).then_some(quotation));
+        if is_url(quotation) {
+            urls.push(quotation);
+        }
         text = rest;
     }
     urls
@@ -61,7 +64,8 @@ fn is_url(text: &str) -> bool {
 
 /// Returns the parts of `text` that repeat a part of `login`, as in `invalid port ":pass" after host`.
 pub fn repeats_of_login<'t>(login: &str, text: &'t str) -> Vec<&'t str> {
-    // A parser takes the user for a host only if the login has a delimiter. Otherwise its name can be a plain word.
+    // A parser takes the user for a host only if the login has a delimiter. Otherwise only the password is searched
+    // for, because the user's name can be a plain word.
     let secret = match login.split_once(':') {
         Some((_, password)) if !login.contains(['/', '?', '#']) => password,
         _ => login,
@@ -90,8 +94,9 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 /// Returns the words in the segments of a path that look random.
 pub fn random_words(path: &str) -> Vec<&str> {
     let segments = path.split(['?', '#']).next().unwrap_or_default().split('/');
+    // These are the two segments before the current one.
     let mut earlier = ["", ""];
-    let mut found = Vec::new();
+    let mut random = Vec::new();
     for segment in segments {
         let is_public = is_id_or_digest(earlier, segment) || (earlier[1] == "manifests" && path.contains("v2/"));
         earlier = [earlier[1], segment];
@@ -103,15 +108,15 @@ pub fn random_words(path: &str) -> Vec<&str> {
         for word in segment.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c)) {
             // The name of a file often has a product, a version and a platform, which together look like a token.
             if is_uuid(word) || word.split(['-', '_']).any(is_random) || (!is_file && is_token(word.as_bytes())) {
-                found.push(word);
+                random.push(word);
             }
         }
     }
-    found
+    random
 }
 
-/// Returns true if a segment has both the form and the place of a digest, or of an ID of Nomad or Docker. `earlier` are
-/// the two segments before it.
+/// Returns true if a segment has both the form and the position of a digest, or of an ID of Nomad or Docker. `earlier`
+/// has the two segments before it.
 fn is_id_or_digest(earlier: [&str; 2], segment: &str) -> bool {
     match earlier {
         [_, "blobs" | "containers" | "sha256"] | ["sha256", _] => segment.len() == 64 && is_hex(segment),
@@ -136,7 +141,9 @@ pub fn is_hash_in_image_tag(before: &str, word: &str, after: &str) -> bool {
     if !is_hex(word) || after.starts_with('@') {
         return false;
     }
-    let before = (before.len().saturating_sub(CONTEXT)..before.len()).find_map(|at| before.get(at..)).unwrap_or("");
+    let first_byte = before.len().saturating_sub(CONTEXT);
+    // That byte can be inside a character, so the context begins at the next boundary.
+    let before = (first_byte..before.len()).find_map(|at| before.get(at..)).unwrap_or("");
     let is_in_name = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     let before_tag = before.trim_end_matches(is_in_name);
     let Some(image) = before_tag.strip_suffix(':').or(before_tag.strip_suffix("/manifests/")) else { return false };
@@ -181,7 +188,8 @@ pub fn is_uuid(word: &str) -> bool {
     word.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && word.bytes().all(|b| b == b'-' || b.is_ascii_hexdigit())
 }
 
-/// Judges a run of letters and digits. The shorter it is, the more often it must switch between them to count.
+/// Returns true if a run of letters and digits looks random. A short run must switch between letters and digits more
+/// often than a long one.
 fn is_random(run: &str) -> bool {
     let bytes = run.as_bytes();
     let switches = |kind: fn(&u8) -> bool| bytes.chunk_by(|a, b| kind(a) == kind(b)).count().saturating_sub(1);

@@ -40,7 +40,7 @@ impl Driver<'_> {
         }
         if self.decider.record.status == Status::Running {
             // Unlike a paused record, a failed one does not block the next start.
-            self.close(if error.may_pass() { Status::Paused } else { Status::Failed }, &error.to_string());
+            self.close(if error.is_transient() { Status::Paused } else { Status::Failed }, &error.to_string());
         }
         self.say.note_for_followers(&format!("error: {error}"));
         self.release();

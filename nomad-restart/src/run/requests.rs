@@ -59,7 +59,7 @@ impl Requests {
             match thread.join() {
                 Ok(Ok(())) => {}
                 // Nomad also answers 404 while it cannot reach the client.
-                Ok(Err(e)) if e.may_pass() || e.is_missing() => {
+                Ok(Err(e)) if e.is_transient() || e.is_missing() => {
                     decider.lost_answer(&alloc, e.to_string(), Instant::now());
                 }
                 Ok(Err(e)) => {
