@@ -33,14 +33,21 @@ const USER_DATA: [&str; 3] = ["Config", "Env", "Meta"];
 
 /// Everything that one version of a job says about one group, apart from its count.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Definition(Arc<[Value; 2]>);
+pub struct Definition {
+    /// The job without its groups. All groups of one version share it.
+    job: Arc<Value>,
+    group: Arc<Value>,
+}
 
 impl Definition {
     /// Returns the definition of each group of a job in JSON.
     pub fn of_groups(mut job: Value) -> Vec<Definition> {
         let Some(Value::Array(groups)) = job.get_mut("TaskGroups").map(Value::take) else { return Vec::new() };
-        let job = without(job, &BOOKKEEPING);
-        groups.into_iter().map(|group| Definition(Arc::new([job.clone(), without(group, &COUNT)]))).collect()
+        let job = Arc::new(without(job, &BOOKKEEPING));
+        groups
+            .into_iter()
+            .map(|group| Definition { job: Arc::clone(&job), group: Arc::new(without(group, &COUNT)) })
+            .collect()
     }
 }
 
