@@ -1,4 +1,4 @@
-//! Nomad's HTTP API, and the connection to Consul.
+//! Sends the requests of a restart to Nomad's HTTP API and to Consul.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::connect::{self, Tls, non_empty, variable};
+use crate::connect::{self, DEFAULT_ADDRESS, Tls, non_empty, variable};
 use crate::consul::{self, ConsulTransport};
 use crate::expiry::TokenExpiry;
 use crate::http::{Answer, Client, Error, TIMEOUT, escape, with_query};
@@ -19,20 +19,20 @@ use crate::model::{
 use crate::record::{self, OLD_VARIABLE_BYTES, Record, VARIABLE_BYTES};
 use crate::source::{Moment, Source};
 
-/// A restart answers when the old process has ended, which can take its whole `kill_timeout`.
-const LONG_TIMEOUT: Duration = Duration::from_secs(3600);
+/// Nomad answers a request to restart only when the old process has ended, which can take its whole `kill_timeout`.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(3600);
 /// A request to a frozen client hangs, and must not hold up the heartbeat.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(4);
 /// A server that has just started refuses every token until it has replayed its log.
 const TOKEN_GRACE: Duration = Duration::from_secs(30);
 /// A filter for more nodes could be too long for a proxy.
-const MOST_NODES_IN_FILTER: usize = 40;
+const MAX_NODES_IN_FILTER: usize = 40;
 const OWN_TOKEN: &str = "acl/token/self";
 
 #[derive(clap::Args)]
 pub struct Cluster {
     /// Nomad's address; also unix:///path
-    #[arg(long, env = "NOMAD_ADDR", hide_env_values = true, value_name = "URL", default_value = connect::DEFAULT_ADDRESS)]
+    #[arg(long, env = "NOMAD_ADDR", hide_env_values = true, value_name = "URL", default_value = DEFAULT_ADDRESS)]
     address: String,
     /// The job's namespace, or * to search all
     #[arg(long, env = "NOMAD_NAMESPACE", value_name = "NAME", default_value = "default")]
@@ -57,7 +57,7 @@ impl Cluster {
     }
 }
 
-/// What belongs to every request.
+/// The clients for Nomad and Consul, with the token, the namespace and the region of every request.
 #[derive(Clone)]
 pub struct Api {
     client: Client,
@@ -66,9 +66,11 @@ pub struct Api {
     batch_client: Client,
     pub namespace: String,
     region: Option<String>,
-    last_trouble: Arc<Mutex<Option<Instant>>>,
+    /// When a request last had a transient error, which can mean that a server has restarted.
+    last_transient_error: Arc<Mutex<Option<Instant>>>,
     token_source: &'static str,
     token_expires: OnceLock<Timestamp>,
+    /// The server's limit for the size of a variable, once it is known.
     variable_bytes: OnceLock<usize>,
     /// This client is set up on first use, so that Consul's settings do not matter to jobs without its checks.
     consul: OnceLock<Client>,
@@ -78,13 +80,15 @@ pub struct Api {
 pub struct Variable {
     pub items: BTreeMap<String, String>,
     pub index: u64,
-    /// How long ago somebody wrote it, by the server's clock or ours, whichever says less.
+    /// The time since the last write, by the server's clock or by this machine's, whichever gives less.
     pub age: Duration,
-    /// When somebody wrote it, by the server's clock.
+    /// The time of the last write, by the server's clock.
     pub written: Timestamp,
 }
 
-pub enum Write {
+/// The outcome of a check-and-set on a variable.
+pub enum WriteOutcome {
+    /// The write has succeeded, and the variable now has this index.
     Done(u64),
     /// Somebody else wrote first.
     Conflict,
@@ -92,7 +96,7 @@ pub enum Write {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Written {
+struct WriteAnswer {
     modify_index: u64,
 }
 
@@ -110,7 +114,7 @@ struct OwnToken {
     expiration_time: Option<Timestamp>,
 }
 
-fn names_expiry(error: &Error) -> bool {
+fn mentions_expiry(error: &Error) -> bool {
     matches!(error, Error::Refused { text, .. } if text.contains("ACL token expired"))
 }
 
@@ -128,7 +132,7 @@ impl Api {
             batch_client: connect()?,
             namespace: if cluster.namespace.is_empty() { "default" } else { &cluster.namespace }.into(),
             region: cluster.region().map(str::to_owned),
-            last_trouble: Arc::default(),
+            last_transient_error: Arc::default(),
             token_source: cluster.token_source(),
             token_expires: OnceLock::new(),
             variable_bytes: OnceLock::new(),
@@ -145,8 +149,8 @@ impl Api {
         Api { client: self.batch_client.clone(), ..self.clone() }
     }
 
-    /// Only lists work across namespaces.
-    pub fn is_everywhere(&self) -> bool {
+    /// Returns true if the namespace is `*`, in which only requests for lists work.
+    pub fn is_in_all_namespaces(&self) -> bool {
         self.namespace == "*"
     }
 
@@ -159,13 +163,16 @@ impl Api {
     fn send(&self, method: &str, path: &str, body: Option<Value>, timeout: Duration) -> Result<Answer, Error> {
         let answer = self.request(method, path, body, timeout);
         if answer.as_ref().is_err_and(|e| self.is_due_to_expiry(e)) {
-            let when = self.token_expires.get().map_or("has expired".into(), |time| format!("expired at {time:.0}"));
+            let when = match self.token_expires.get() {
+                Some(time) => format!("expired at {time:.0}"),
+                None => "has expired".into(),
+            };
             return Err(Error::Other(format!("the token in {} {when}; use a new token", self.token_source)));
         }
-        let mut trouble = self.last_trouble.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last_error = self.last_transient_error.lock().unwrap_or_else(PoisonError::into_inner);
         match &answer {
-            Err(e) if e.is_transient() => *trouble = Some(Instant::now()),
-            Err(e) if e.is_denied() && trouble.is_some_and(|time| time.elapsed() < TOKEN_GRACE) => {
+            Err(e) if e.is_transient() => *last_error = Some(Instant::now()),
+            Err(e) if e.is_denied() && last_error.is_some_and(|time| time.elapsed() < TOKEN_GRACE) => {
                 return Err(Error::TokenNotLoaded);
             }
             _ => {}
@@ -173,14 +180,16 @@ impl Api {
         answer
     }
 
-    /// Most endpoints only deny an expired token. Once Nomad has collected it, none can say that it has expired.
+    /// Returns true if a request has failed because the token has expired. Most endpoints only deny such a token, so
+    /// this asks for the token itself. Once Nomad has collected the token, only its remembered expiry time shows the
+    /// cause.
     fn is_due_to_expiry(&self, error: &Error) -> bool {
         if !error.is_denied() {
-            return names_expiry(error);
+            return mentions_expiry(error);
         }
-        let Err(own) = self.request("GET", OWN_TOKEN, None, TIMEOUT) else { return false };
-        names_expiry(error)
-            || names_expiry(&own)
+        let Err(token_error) = self.request("GET", OWN_TOKEN, None, TIMEOUT) else { return false };
+        mentions_expiry(error)
+            || mentions_expiry(&token_error)
             || self.token_expires.get().is_some_and(|time| *time <= Timestamp::now())
     }
 
@@ -197,16 +206,19 @@ impl Api {
         self.client.read(path, &self.send("GET", path, None, TIMEOUT)?)
     }
 
-    /// `None` if it does not exist.
+    /// Reads an object, or returns `None` if it does not exist.
     fn find<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, Error> {
-        self.get(path).or_else(|e| if e.is_missing() { Ok(None) } else { Err(e) })
+        match self.get(path) {
+            Err(e) if e.is_missing() => Ok(None),
+            answer => answer,
+        }
     }
 
     pub fn jobs(&self, prefix: &str) -> Result<Vec<ListedJob>, Error> {
         self.find(&with_query("jobs", "prefix", Some(prefix))).map(Option::unwrap_or_default)
     }
 
-    /// Restarts the running tasks, or all, in place. Answers when the old processes have ended.
+    /// Restarts the running tasks in place, or all tasks. It returns when the old processes have ended.
     pub fn restart(&self, alloc: &str, all_tasks: bool) -> Result<(), Error> {
         self.restart_with(alloc, json!({ "AllTasks": all_tasks }))
     }
@@ -216,7 +228,7 @@ impl Api {
     }
 
     fn restart_with(&self, alloc: &str, body: Value) -> Result<(), Error> {
-        self.send("PUT", &format!("client/allocation/{}/restart", escape(alloc)), Some(body), LONG_TIMEOUT).map(drop)
+        self.send("PUT", &format!("client/allocation/{}/restart", escape(alloc)), Some(body), RESTART_TIMEOUT).map(drop)
     }
 
     /// Stops an allocation, so that the scheduler replaces it.
@@ -233,7 +245,8 @@ impl Api {
         self.find(&with_query("vars", "prefix", Some(prefix))).map(Option::unwrap_or_default)
     }
 
-    /// A variable, or `None` if it does not exist. With `newer_than`, waits a few seconds for a newer version.
+    /// Reads a variable, or returns `None` if it does not exist. With `newer_than`, Nomad waits a few seconds for a
+    /// version after that index.
     pub fn variable(&self, path: &str, newer_than: Option<u64>) -> Result<Option<Variable>, Error> {
         let wait = newer_than.map(|index| format!("?index={index}&wait=5s")).unwrap_or_default();
         let path = format!("var/{path}{wait}");
@@ -244,11 +257,13 @@ impl Api {
         let time = answer.time.unwrap_or_else(Timestamp::now);
         let answer: VariableAnswer = self.client.read(&path, &answer)?;
         let written = Timestamp::from_nanosecond(answer.modify_time.into()).unwrap_or(time);
-        let age = Duration::try_from(time.duration_since(written)).unwrap_or_default().min(self.time().since(written));
+        let age_on_server = Duration::try_from(time.duration_since(written)).unwrap_or_default();
+        let age = age_on_server.min(self.time().since(written));
         Ok(Some(Variable { items: answer.items, index: answer.modify_index, age, written }))
     }
 
-    /// Nomad 1.3 answers 404 for every variable, without a text. A proxy can also drop the text, so the list decides.
+    /// Fails if the server has no variables at all. Nomad 1.3 answers 404 for every variable, without a text. A proxy
+    /// can also drop the text, so a request for the list of variables decides.
     fn require_variables(&self, missing: &Error) -> Result<(), Error> {
         if Client::says(missing, "variable not found") {
             return Ok(());
@@ -261,8 +276,8 @@ impl Api {
         }
     }
 
-    /// Returns how many bytes this server allows in a variable. The least policy cannot read the server's version, so
-    /// this sends a write that every version refuses, and reads the limit from the refusal.
+    /// Returns how many bytes this server allows in a variable. The minimal ACL policy cannot read the server's
+    /// version, so this sends a write that every version refuses, and reads the limit from the refusal.
     pub fn variable_bytes(&self, job: &str) -> Result<usize, Error> {
         if let Some(bytes) = self.variable_bytes.get() {
             return Ok(*bytes);
@@ -278,8 +293,8 @@ impl Api {
         Ok(*self.variable_bytes.get_or_init(|| bytes))
     }
 
-    /// Writes a record if its last version is still `index`; 0 stands for a variable that does not exist.
-    pub fn put_record(&self, index: u64, record: &Record) -> Result<Write, Error> {
+    /// Writes a record if its variable still has the modify index `index`. The index 0 means that there is no variable.
+    pub fn put_record(&self, index: u64, record: &Record) -> Result<WriteOutcome, Error> {
         let path = record::path(&record.job);
         let mut items = record.items(VARIABLE_BYTES);
         if record::size(&items) > OLD_VARIABLE_BYTES {
@@ -288,8 +303,10 @@ impl Api {
         let body = json!({ "Path": path, "Items": items });
         let target = with_query(&format!("var/{path}?cas={index}"), "idempotency_token", Some(&record.label(index)));
         match self.send("PUT", &target, Some(body), TIMEOUT) {
-            Ok(answer) => self.client.read::<Written>("var", &answer).map(|written| Write::Done(written.modify_index)),
-            Err(Error::Refused { status: 409, .. }) => Ok(Write::Conflict),
+            Ok(answer) => {
+                self.client.read::<WriteAnswer>("var", &answer).map(|written| WriteOutcome::Done(written.modify_index))
+            }
+            Err(Error::Refused { status: 409, .. }) => Ok(WriteOutcome::Conflict),
             Err(e) => Err(e),
         }
     }
@@ -326,7 +343,7 @@ impl Source for Api {
 
     /// The filter keeps the answer short in a large cluster.
     fn ineligible_nodes_and(&self, ids: &BTreeSet<&str>) -> Result<Vec<Node>, Error> {
-        if ids.len() > MOST_NODES_IN_FILTER {
+        if ids.len() > MAX_NODES_IN_FILTER {
             return self.get("nodes");
         }
         let mut filter = r#"SchedulingEligibility == "ineligible""#.to_owned();
@@ -337,7 +354,7 @@ impl Source for Api {
         self.get(&with_query("nodes", "filter", Some(&filter)))
     }
 
-    /// A proxy can answer 404 too, so only Nomad's own words count.
+    /// A proxy can answer 404 too, so a node counts as removed only if the answer has Nomad's text.
     fn is_node_removed(&self, node: &str) -> Result<bool, Error> {
         match self.get::<Node>(&format!("node/{}", escape(node))) {
             Err(Error::Refused { status: 404, text }) => Ok(text.contains("node not found")),

@@ -1,4 +1,4 @@
-//! The command line, which also takes options as `nomad` spells them.
+//! Defines the command line, which also accepts options as `nomad` spells them.
 
 use std::ffi::OsString;
 
@@ -72,7 +72,8 @@ pub struct Args {
     pub cluster: Cluster,
 }
 
-/// Rewrites Go's syntax for clap: `-batch-size=2` to `--batch-size=2`, `-yes=true` to `--yes`, `-attach=ID` to `--attach ID`.
+/// Rewrites Go's syntax for clap: `-batch-size=2` becomes `--batch-size=2`, `-yes=true` becomes `--yes`, and
+/// `-attach=ID` becomes `--attach ID`. `-yes=false` removes any earlier `--yes`.
 pub fn from_go_syntax(mut args: impl Iterator<Item = OsString>) -> Vec<OsString> {
     let command = Args::command();
     let is_switch = |name: &str| {
@@ -87,6 +88,7 @@ pub fn from_go_syntax(mut args: impl Iterator<Item = OsString>) -> Vec<OsString>
             rewritten.extend(args);
             break;
         }
+        // An option of one letter, such as `-y`, stays as it is.
         let Some(option) = text.strip_prefix("--").or(text.strip_prefix('-')).filter(|option| option.len() > 1) else {
             rewritten.push(arg);
             continue;
@@ -94,9 +96,13 @@ pub fn from_go_syntax(mut args: impl Iterator<Item = OsString>) -> Vec<OsString>
         let (name, value) = option.split_once('=').unwrap_or_default();
         let switch = OsString::from(format!("--{name}"));
         let is_action = ["attach", "pause", "resume", "cancel"].contains(&name);
-        match parse_boolean(value).filter(|_| is_switch(name)) {
-            // `0`, `1` and `f` can begin an ID.
-            truth if is_action && (truth.is_none() || value.len() == 1) => rewritten.extend([switch, value.into()]),
+        let switch_value = if is_switch(name) { parse_boolean(value) } else { None };
+        // `0`, `1` and `f` are booleans, but they can also begin an ID.
+        if is_action && (switch_value.is_none() || value.len() == 1) {
+            rewritten.extend([switch, value.into()]);
+            continue;
+        }
+        match switch_value {
             Some(true) => rewritten.push(switch),
             Some(false) => rewritten.retain(|earlier| *earlier != switch),
             None => rewritten.push(format!("--{option}").into()),

@@ -4,17 +4,23 @@
 //! the record + one reading of the job, with its time → the next step
 //! ```
 //!
-//! Nothing here sends a request, reads a clock, sleeps or prints. `run` does all that around the decision, and
-//! `simulation` drives the same decision through thousands of restarts to check this law:
+//! Nothing here sends a request, reads a clock, sleeps or prints. `run` does all that around the decision.
+//!
+//! A *slot* is one of a group's count, or a node of a system job. To restart or stop its allocation *disturbs* the
+//! slot, and the restart then *owes* it. The slot is *settled* when a proven allocation holds it, or when the job no
+//! longer wants it. An allocation is *proven* once it has stayed healthy for `--min-healthy-time`, and it is *due*
+//! while it still needs its restart.
+//!
+//! `simulation` drives the decision through thousands of restarts to check this law:
 //!
 //! - An allocation that may serve is disturbed only if `--min-running` others were proven in the last reading.
-//! - Health is measured between results: `--min-healthy-time` ends only with a pass that speaks for its end.
+//! - Health is measured between results: `--min-healthy-time` ends only with a pass that came at or after its end.
 //! - A restart does not complete while it owes a slot.
-//! - A run answers for what it has restarted, until it ends. If such an allocation crashes or fails its checks, the run
-//!   disturbs no other, and fails unless the user tells it to go on.
+//! - A run is responsible for the allocations that it has restarted, until it ends. If one of them crashes or fails its
+//!   checks, the run disturbs no other, and fails unless the user tells it to go on.
 //! - A run restarts no allocation twice, and completes only if none is due.
-//! - Every request that can disturb an allocation is a step of this decision, and so is an evaluation. None of them moves
-//!   an allocation that may serve to another version of the job.
+//! - Every request that can disturb an allocation is a step of this decision, and so is an evaluation. None of them
+//!   moves an allocation that may serve to another version of the job.
 //!
 //! `watch` judges one owed slot, and `settled` follows the slot afterwards. `harm` defines the failures for both.
 //! `between` decides what happens when no batch is under way.
@@ -24,7 +30,7 @@ use std::time::{Duration, Instant};
 
 use crate::drain::DrainWatch;
 use crate::model::{Alloc, Group};
-use crate::plan::GroupNow;
+use crate::plan::Budget;
 use crate::reading::Reading;
 use crate::record::{Record, Status};
 use crate::slot::{JOB_STOPPED, Slot};
@@ -44,8 +50,8 @@ use stall::Stall;
 use watch::Watch;
 pub use watch::{Progress, Settlement};
 
-/// How often to send a request that has no effect.
-const ATTEMPTS: usize = 3;
+/// A request that has no effect is sent at most this many times.
+const MAX_ATTEMPTS: usize = 3;
 
 pub struct Decision {
     pub reports: Vec<SlotReport>,
@@ -65,16 +71,18 @@ pub struct SlotReport {
 pub enum Step {
     /// Read the job again after this time, or at the next tick if that is later.
     ReadAgain(Duration),
-    /// No batch can begin, for this reason.
+    /// No batch can begin yet, for this reason.
     Wait(String),
     /// Ask whether the next batch may begin.
     Confirm,
-    /// Write the record, which has noted their slots. Then send their requests, and call [`Decider::sent`].
+    /// Write the record, which now has the slots of these allocations. Then send their requests, and call
+    /// [`Decider::sent`] for each.
     Disturb(Vec<Alloc>, Disturbance),
     /// Request an evaluation of the job, and then call [`Decider::evaluated`].
     Evaluate,
     /// Report the failure. Then stop the restart, or call [`Decider::skip`].
     SlotFailed(SlotFailure),
+    /// The restart fails, for this reason.
     Fail(String),
     /// The restart has come to its end, and fails because it skipped the allocations with these IDs.
     FailForSkipped(Vec<String>),
@@ -87,8 +95,8 @@ pub enum Step {
 pub enum Disturbance {
     Restart,
     Stop,
-    /// Only a later evaluation replaces the allocation of a system job. It follows at once, so that a pause leaves no
-    /// node empty.
+    /// Only a later evaluation replaces the allocation of a system job. That evaluation is requested at once, so that a
+    /// pause leaves no node empty.
     StopAndEvaluate,
 }
 
@@ -104,11 +112,11 @@ pub struct SlotFailure {
 /// A slot that is still owed outside the batch.
 pub struct UnsettledSlot {
     pub text: String,
-    /// Its allocation has failed, and Nomad will not replace it.
-    is_hopeless: bool,
+    /// The slot's allocation has failed, and Nomad will not replace it.
+    has_failed_for_good: bool,
 }
 
-/// The record, and what one driver remembers of its earlier readings.
+/// The record of a restart, and what its driver remembers of earlier readings.
 pub struct Decider {
     pub record: Record,
     pub drains: DrainWatch,
@@ -119,10 +127,11 @@ pub struct Decider {
     settled: SettledSlots,
     /// The IDs of the allocations that failed after their batch, and that the user chose to go on without.
     passed_over: Vec<String>,
-    /// How often the request for an allocation had no effect.
+    /// For each allocation, this counts the requests that had no effect.
     attempts: BTreeMap<String, usize>,
     /// Nomad has accepted an evaluation from this driver.
     has_evaluated: bool,
+    /// The wait between batches that is under way, if there is one.
     stall: Option<Stall>,
 }
 
@@ -156,28 +165,33 @@ impl Decider {
         self.withdraw_unsent();
         let unsettled = self.review(reading);
         let mut reports = Vec::new();
-        let step = if let Some(failure) = self.settled.take_failure(reading, &mut self.record) {
+        let mut step = if let Some(failure) = self.settled.take_failure(reading, &mut self.record) {
             Step::SlotFailed(failure)
         } else if self.record.restarting.is_empty() {
             self.between_batches(reading, &unsettled)
         } else {
             self.watch_batch(reading, &mut reports)
         };
-        // The last reports of the batch are still of interest.
-        Decision { reports, step: if reading.now.job.stop { Step::Fail(JOB_STOPPED.into()) } else { step } }
+        // This comes last, because the reports of the batch are still of interest if the job was stopped.
+        if reading.state.job.stop {
+            step = Step::Fail(JOB_STOPPED.into());
+        }
+        Decision { reports, step }
     }
 
-    /// Learns from a reading, and settles slots that are owed outside the batch. Describes those that remain.
+    /// Updates the record from a reading, and settles the slots that are owed outside the batch. Returns the slots of
+    /// that kind that stay owed.
     pub fn review(&mut self, reading: &Reading) -> Vec<UnsettledSlot> {
         self.record.nodes.update(reading);
-        self.record.expect_readiness(reading.observations.values());
-        self.drains.remember(&reading.now);
+        self.record.update_readiness(reading.observations.values());
+        self.drains.remember(&reading.state);
         self.settled.review(reading, &mut self.record);
         let mut unsettled = Vec::new();
         for slot in self.record.owed.clone() {
-            let watch = self.owed.entry(slot.alloc.clone()).or_insert(Watch::without_request(reading.now.time.instant));
+            let watch =
+                self.owed.entry(slot.alloc.clone()).or_insert(Watch::without_request(reading.state.time.instant));
             let progress = watch.judge(&slot, reading, &self.record);
-            let is_hopeless = matches!(progress, Progress::Failed { .. });
+            let has_failed_for_good = matches!(progress, Progress::Failed { .. });
             match progress {
                 Progress::Settled(settlement) => {
                     self.owed.remove(&slot.alloc);
@@ -188,7 +202,7 @@ impl Decider {
                     }
                 }
                 Progress::Waiting(why) | Progress::Untouched(why) | Progress::Failed { why, .. } => {
-                    unsettled.push(UnsettledSlot { text: format!("{slot} is still owed: {why}"), is_hopeless });
+                    unsettled.push(UnsettledSlot { text: format!("{slot} is still owed: {why}"), has_failed_for_good });
                 }
             }
         }
@@ -196,22 +210,23 @@ impl Decider {
     }
 
     /// Returns a group's budget, in which an owed slot counts as wanted and as down.
-    pub fn budget<'a>(&'a self, group: &'a Group, reading: &'a Reading) -> GroupNow<'a> {
+    pub fn budget<'a>(&'a self, group: &'a Group, reading: &'a Reading) -> Budget<'a> {
         let unproven: BTreeSet<_> = self.batch.values().chain(self.owed.values()).flat_map(Watch::unproven).collect();
-        GroupNow::new(group, reading, &self.record, &unproven)
+        Budget::new(group, reading, &self.record, &unproven)
     }
 
+    /// Judges each slot of the batch, and adds a report on it. The first slot that has failed ends this early.
     fn watch_batch(&mut self, reading: &Reading, reports: &mut Vec<SlotReport>) -> Step {
         let mut needs_evaluation = false;
         for slot in self.record.restarting.clone() {
             let Some(watch) = self.batch.get_mut(&slot.alloc) else { continue };
             let mut progress = watch.judge_until_deadline(&slot, reading, &self.record);
             if matches!(progress, Progress::Waiting(_)) {
-                needs_evaluation |= watch.takes_evaluation(&slot, &reading.now, &self.record);
+                needs_evaluation |= watch.take_due_evaluation(&slot, &reading.state, &self.record);
             }
-            let took = watch.duration(&reading.now);
+            let took = watch.duration(&reading.state);
             if let Progress::Untouched(why) = &progress
-                && self.count_attempt(&slot) >= ATTEMPTS
+                && self.count_attempt(&slot) >= MAX_ATTEMPTS
             {
                 progress = Progress::Failed { culprit: slot.alloc.clone(), why: format!("did not restart: {why}") };
             }
@@ -230,12 +245,13 @@ impl Decider {
             reports.push(SlotReport { alloc: slot.alloc, progress, took, restarted: self.record.restarted.len() });
         }
         match &reading.rollout {
-            Rollout::Settled if needs_evaluation => Step::Evaluate,
+            Rollout::Stable if needs_evaluation => Step::Evaluate,
             Rollout::Abandoned(versions) if needs_evaluation => Step::Fail(versions.problem()),
             _ => Step::ReadAgain(Duration::ZERO),
         }
     }
 
+    /// Counts a request that had no effect, and returns the number of such requests for the slot.
     fn count_attempt(&mut self, slot: &Slot) -> usize {
         let attempts = self.attempts.entry(slot.alloc.clone()).or_default();
         *attempts += 1;
@@ -255,7 +271,7 @@ impl Decider {
             Settlement::Displaced => {}
             Settlement::Unwanted(_) => return,
         }
-        record.batch_ended = Some(reading.now.time.wall);
+        record.batch_ended = Some(reading.state.time.wall);
     }
 
     fn leave_batch(&mut self, alloc: &str) {
@@ -264,15 +280,18 @@ impl Decider {
         self.record.note.clear();
     }
 
-    /// A batch is safe only for the reading that chose it. If its requests were not sent then, it has to be chosen again.
+    /// Removes the slots whose requests were not sent from the batch. A batch is safe only for the reading that chose
+    /// it, so those slots have to be chosen again.
     pub fn withdraw_unsent(&mut self) {
         self.record.restarting.retain(|slot| self.batch.contains_key(&slot.alloc));
     }
 
+    /// Notes that the request for an allocation is being sent.
     pub fn sent(&mut self, alloc: &str, time: Instant) {
         self.batch.insert(alloc.to_owned(), Watch::sent(time));
     }
 
+    /// Notes that Nomad has accepted an evaluation.
     pub fn evaluated(&mut self) {
         self.has_evaluated = true;
     }
@@ -289,7 +308,7 @@ impl Decider {
         self.leave_batch(alloc);
     }
 
-    /// Goes on without a slot that has failed. It stays owed.
+    /// Goes on without a slot that has failed. The slot stays owed.
     pub fn skip(&mut self, alloc: &str, time: Moment) {
         if let Some(slot) = self.record.restarting.iter().find(|slot| slot.alloc == alloc).cloned() {
             self.record.skipped.push(slot.clone());
@@ -303,10 +322,10 @@ impl Decider {
     }
 
     /// Notes that the job could not be read for a time, which counts neither for nor against a slot.
-    pub fn discount(&mut self, gap: Duration) {
+    pub fn ignore_gap(&mut self, gap: Duration) {
         for watch in self.batch.values_mut().chain(self.owed.values_mut()) {
-            watch.discount(gap);
+            watch.ignore_gap(gap);
         }
-        self.settled.discount();
+        self.settled.ignore_gap();
     }
 }

@@ -25,6 +25,7 @@ impl<'a> RestartDelay<'a> {
     }
 }
 
+/// Returns when a task that waits out its delay will start again.
 fn next_attempt(task: &TaskState) -> Option<Timestamp> {
     let last = task.events.iter().flatten().rfind(|event| ["Restarting", "Started"].contains(&&*event.kind))?;
     let end = Timestamp::from_nanosecond(last.time.saturating_add(last.start_delay).into()).ok()?;

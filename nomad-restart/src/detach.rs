@@ -1,8 +1,9 @@
 //! Implements `--detach` with two processes.
 //!
-//! The command that the user has started is the launcher. It starts this program again, and that process checks, asks
-//! and drives as it would without `--detach`. Once it holds the record, it lets go of the terminal and sends the
-//! restart's ID to the launcher, which prints it and exits. If it ends before that, the launcher takes its exit code.
+//! The command that the user has started is the launcher. It starts this program again as the driver, which checks,
+//! asks and restarts as it would without `--detach`. Once the driver has written the record, it leaves the terminal and
+//! sends the restart's ID to the launcher, which prints the ID and exits. If the driver ends before that, the launcher
+//! exits with the driver's code.
 
 use std::env;
 use std::ffi::OsString;
@@ -20,7 +21,7 @@ pub fn launcher_arguments() -> Option<Vec<OsString>> {
     Some(arguments.into_iter().map(OsString::from).collect())
 }
 
-/// Starts the driver, and waits until it has detached or ended. `job` only labels it in a list of processes.
+/// Starts the driver, and waits until it has detached or ended. `job` only labels the driver in a list of processes.
 pub fn launch(job: &str) -> io::Result<ExitCode> {
     if !cfg!(unix) {
         return Err(io::ErrorKind::Unsupported.into());
@@ -52,7 +53,8 @@ mod platform {
 
     /// The driver's connection to the launcher that waits for it.
     pub struct Launcher {
-        /// The inherited file descriptors above 2. A script can wait for the end of a pipe among them.
+        /// The inherited file descriptors above 2. They have to be closed, because a script can wait for the end of a
+        /// pipe among them.
         descriptors: Vec<RawFd>,
     }
 
@@ -62,7 +64,7 @@ mod platform {
             let entries = fs::read_dir("/dev/fd").into_iter().flatten().flatten();
             let mut descriptors: Vec<RawFd> =
                 entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
-            // The list includes the descriptor that has read it, which is closed by now.
+            // The list includes the descriptor of `/dev/fd` itself, which is closed by now.
             descriptors.retain(|number| *number > 2 && Path::new(&format!("/dev/fd/{number}")).exists());
             Launcher { descriptors }
         }

@@ -1,4 +1,5 @@
-//! The events of a restart. A driver prints them and keeps them in the record, from which `--attach` prints them again.
+//! Defines the events of a restart. The driver prints them and keeps them in the record, from which `--attach` prints
+//! them again.
 
 use std::cmp::Reverse;
 
@@ -9,15 +10,16 @@ use serde_json::json;
 use crate::record::Status;
 use crate::reporter::excerpt;
 
-/// Each write of the record puts all its events into the raft log again.
+/// The events take at most this much, because each write of the record puts all of them into the raft log again.
 const LOG_BYTES: usize = 32 << 10;
 const TEXT_BYTES: usize = 2000;
-/// This many of the newest events outlast the older ones, because a follower may not have read them yet.
-const FRESH: u64 = 20;
-/// This many of the newest events about failures outlast even those. Without a limit, they could fill the log for good.
-const REASONS: usize = 20;
+/// This many of the newest events are kept in preference to older ones, because `--attach` may not have read them yet.
+const NEWEST_KEPT: u64 = 20;
+/// This many of the newest events that explain a failure are kept in preference to any other. Without a limit, such
+/// events could fill the log for good.
+const FAILURE_REASONS_KEPT: usize = 20;
 /// The record omits a longer list of allocations, which would displace the other events.
-const MOST_LISTED: usize = 100;
+const MAX_LISTED_ALLOCS: usize = 100;
 
 /// The value of `event` in JSON.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -46,6 +48,7 @@ pub enum EventKind {
     Stopped,
     TakenOver,
     TaskEvent,
+    /// A request to Nomad or Consul has failed.
     Trouble,
     Unreplaced,
     Waiting,
@@ -56,6 +59,7 @@ pub enum EventKind {
 }
 
 impl EventKind {
+    /// Returns the kind for an allocation that is up. Only checks can show that it is healthy.
     pub fn up(is_checked: bool) -> EventKind {
         if is_checked { EventKind::Healthy } else { EventKind::Running }
     }
@@ -105,7 +109,7 @@ impl Event {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NumberedEvent {
-    /// The events of a restart count from 1, across its drivers. A gap shows that some were dropped.
+    /// The events of a restart are numbered from 1, across its drivers. A gap shows that some were dropped.
     pub number: u64,
     #[serde(flatten)]
     pub event: Event,
@@ -122,7 +126,7 @@ impl NumberedEvent {
 pub struct EventLog(Vec<NumberedEvent>);
 
 impl EventLog {
-    /// A damaged line counts as dropped, because a restart can go on without it.
+    /// Parses one event from each line. A damaged line counts as dropped, because a restart can go on without it.
     pub fn read(text: &str) -> EventLog {
         EventLog(text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
     }
@@ -156,7 +160,7 @@ impl EventLog {
         }
         for mut event in events {
             event.text = excerpt(&event.text, TEXT_BYTES);
-            if event.allocs.len() > MOST_LISTED {
+            if event.allocs.len() > MAX_LISTED_ALLOCS {
                 event.allocs.clear();
             }
             self.0.push(NumberedEvent { number: self.last_number().saturating_add(1), event });
@@ -164,22 +168,26 @@ impl EventLog {
         self.0 = self.within(LOG_BYTES).into_iter().cloned().collect();
     }
 
-    /// Drops old routine events first, then the other old events, then fresh events, and the reasons for failures last.
-    /// The newest event outlasts them all, because the next number follows from it.
+    /// Returns the events that fit into `bytes`, oldest first. It drops old routine events first, and then other events
+    /// from the oldest on. It drops the reasons for failures last, and the newest event after those, because the next
+    /// number follows from it.
     fn within(&self, mut bytes: usize) -> Vec<&NumberedEvent> {
-        let last_old = self.last_number().saturating_sub(FRESH);
-        let reasons = self.0.iter().rev().filter(|stored| stored.event.kind.explains_failure()).take(REASONS);
+        let last_old = self.last_number().saturating_sub(NEWEST_KEPT);
+        let reasons =
+            self.0.iter().rev().filter(|stored| stored.event.kind.explains_failure()).take(FAILURE_REASONS_KEPT);
         let essential: Vec<_> = reasons.chain(self.0.last()).map(|stored| stored.number).collect();
-        let mut kept: Vec<_> = self.0.iter().collect();
-        kept.sort_by_key(|stored| {
+        let mut by_priority: Vec<_> = self.0.iter().collect();
+        by_priority.sort_by_key(|stored| {
             let is_old_routine = stored.number <= last_old && stored.event.kind.is_routine();
             (!essential.contains(&stored.number), is_old_routine, Reverse(stored.number))
         });
-        kept.retain(|stored| {
-            let Some(left) = bytes.checked_sub(stored.line().len()) else { return false };
-            bytes = left;
-            true
-        });
+        let mut kept = Vec::new();
+        for stored in by_priority {
+            if let Some(left) = bytes.checked_sub(stored.line().len()) {
+                bytes = left;
+                kept.push(stored);
+            }
+        }
         kept.sort_by_key(|stored| stored.number);
         kept
     }

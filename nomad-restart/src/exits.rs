@@ -8,7 +8,7 @@ use crate::model::{TaskEvent, TaskState};
 
 const SIGNAL: &str = "Restart Signaled";
 /// After an event of these kinds, the client itself ends the process.
-const REQUESTS: [&str; 2] = [SIGNAL, "Killing"];
+const EXIT_REQUESTS: [&str; 2] = [SIGNAL, "Killing"];
 /// The reason of a signal begins with this word if `check_restart` has sent it.
 const CHECK_RESTART: &str = "healthcheck:";
 
@@ -17,8 +17,10 @@ impl TaskEvent {
         Timestamp::from_nanosecond(self.time.into()).ok()
     }
 
+    /// Every event counts as later than `None`.
     fn is_after(&self, time: Option<Timestamp>) -> bool {
-        time.is_none() || self.timestamp().zip(time).is_some_and(|(event, time)| event > time)
+        let Some(time) = time else { return true };
+        self.timestamp().is_some_and(|event_time| event_time > time)
     }
 }
 
@@ -28,7 +30,7 @@ impl TaskState {
         self.events.iter().flatten().filter(move |event| event.kind == SIGNAL && event.is_after(time))
     }
 
-    /// Returns true if its present process has been told to restart.
+    /// Returns true if the task's present process has been told to restart.
     pub fn is_signalled(&self) -> bool {
         self.signals_after(self.started_at).next().is_some()
     }
@@ -38,16 +40,16 @@ impl TaskState {
         self.signals_after(time).any(|signal| signal.restart_reason.starts_with(CHECK_RESTART))
     }
 
-    /// Returns true if a process has exited after `time` although nobody requested that. The exit of a task that has done
-    /// its work does not count, because no restart follows it.
+    /// Returns true if a process has exited after `time` although nobody requested that. The exit of a task that has
+    /// done its work does not count, because no restart follows it.
     pub fn has_crash_after(&self, time: Option<Timestamp>) -> bool {
         let events = self.events.as_deref().unwrap_or_default();
-        // The request for the first event may be among those that Nomad has dropped.
+        // If the first event is an exit, its request may be among the events that Nomad has dropped.
         let mut is_requested = events.first().is_some_and(|first| first.kind == "Terminated");
         let mut has_exited = false;
         for event in events {
             match &*event.kind {
-                kind if REQUESTS.contains(&kind) => {
+                kind if EXIT_REQUESTS.contains(&kind) => {
                     is_requested = true;
                     has_exited = false;
                 }

@@ -1,4 +1,4 @@
-//! Compares the life of an ACL token with the time that a restart needs.
+//! Compares the lifetime of an ACL token with the time that a restart needs.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::source::Moment;
 
 pub struct TokenExpiry {
     pub time: Timestamp,
-    /// The time until then, by the server's clock.
+    /// The time until the token expires, by the server's clock.
     pub remaining: Duration,
 }
 
@@ -29,7 +29,7 @@ impl TokenExpiry {
     }
 }
 
-/// What a group's remaining batches take if their tasks start at once.
+/// The time that a group's remaining batches take if their tasks start at once.
 pub struct GroupTime {
     /// The first batch does not begin until the driver has watched the job for this long.
     pub watch: Duration,
@@ -37,18 +37,21 @@ pub struct GroupTime {
     pub per_batch: Duration,
 }
 
-/// Returns the least time that the batch under way and then these groups take.
-pub fn least_time(groups: &[GroupTime], record: &Record, now: Moment) -> Duration {
+/// Returns the shortest time in which the batch under way and then these groups can be restarted.
+pub fn shortest_time(groups: &[GroupTime], record: &Record, now: Moment) -> Duration {
     let wait = match record.settings.batch_wait {
         BatchWait::Fixed(Period(wait)) => wait,
         BatchWait::Ask => Duration::ZERO,
     };
-    let (mut time, mut next_wait) = match record.batch_ended {
+    let mut time = Duration::ZERO;
+    let mut next_wait = Duration::ZERO;
+    if !record.restarting.is_empty() {
         // A new driver has to see for itself that the batch under way stays up.
-        _ if !record.restarting.is_empty() => (record.settings.min_healthy_time.0, wait),
-        Some(ended) => (Duration::ZERO, wait.saturating_sub(now.since(ended))),
-        None => (Duration::ZERO, Duration::ZERO),
-    };
+        time = record.settings.min_healthy_time.0;
+        next_wait = wait;
+    } else if let Some(ended) = record.batch_ended {
+        next_wait = wait.saturating_sub(now.since(ended));
+    }
     for group in groups {
         for _ in 0..group.batches {
             time = time.saturating_add(next_wait).max(group.watch).saturating_add(group.per_batch);

@@ -1,29 +1,33 @@
-//! Does an allocation serve, and did it restart? Pure functions over what Nomad and Consul answered.
+//! Judges whether an allocation serves, and whether it has restarted, from the answers of Nomad and Consul.
 //!
-//! All times compared here come from the clock of the allocation's own node.
+//! An allocation is *up* if its tasks run and its checks pass. It is *proven* once it has stayed up for
+//! `--min-healthy-time`. Several functions take `excused`, which has the readiness checks that are allowed to fail.
+//!
+//! All functions are pure, and all times that they compare come from the clock of the allocation's node.
 
 use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::checks::{CONSUL_SYNC, CheckKeys, CheckResult, Verdict};
+use crate::checks::{CONSUL_SYNC, CheckKeys, CheckResult, CheckStatus};
 use crate::model::{Alloc, Group, Migrate, Provider, TaskState};
 use crate::registration::Registration;
 use crate::settings::{Period, Scope};
 
-/// One failed check can be a hiccup, or out of date. It has to fail for its next run and this much longer.
+/// One failure of a check can be chance, or out of date. An allocation counts as down only if its checks keep failing
+/// until their next run, and for this much longer.
 const CONFIRMATION: Duration = Duration::from_secs(5);
 
-/// Each variant but the first has the reason.
+/// Whether an allocation serves. Each variant but the first has the reason.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Health {
-    /// It serves, as far as the group has checks.
+    /// The allocation serves, as far as its checks can show.
     Up,
-    /// Something is wrong with it, but it may serve.
+    /// Something is wrong with the allocation, but it may serve.
     Degraded(String),
     /// Results are missing or out of date.
     Unknown(String),
-    /// Proven not to serve.
+    /// The allocation certainly does not serve.
     Down(String),
 }
 
@@ -36,7 +40,7 @@ impl Health {
     }
 }
 
-/// The word for an allocation that is up. Only checks can show health.
+/// Returns the word for an allocation that is up. Only checks can show that it is healthy.
 pub fn up_word(is_checked: bool) -> &'static str {
     if is_checked { "healthy" } else { "running" }
 }
@@ -45,9 +49,9 @@ pub fn up_word(is_checked: bool) -> &'static str {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Contact {
     Steady,
-    /// Its client was asked and did not answer, so the view may be old.
+    /// The allocation's client was asked and did not answer, so the view may be old.
     Silent,
-    /// Its client has just returned from a disconnect, and Nomad has yet to stop it or its replacement.
+    /// The client has just returned from a disconnect, and Nomad has yet to stop the allocation or its replacement.
     JustRestored,
 }
 
@@ -64,23 +68,23 @@ pub struct HealthySince {
 #[derive(Clone, Debug)]
 pub struct Observation {
     pub alloc: Alloc,
-    /// As in the allocation's own version of the job.
+    /// The group as the allocation's own version of the job defines it.
     pub group: Group,
     pub checks: Vec<CheckResult>,
-    /// The readiness checks seen to pass since its tasks started.
+    /// The readiness checks that have been seen to pass since the tasks started.
     pub passed: CheckKeys,
-    /// It has checks in Consul, and no Consul is configured.
+    /// The allocation has checks in Consul, and no Consul is configured.
     pub has_unseen_checks: bool,
     pub contact: Contact,
     pub registration: Registration,
-    /// How long its tasks have run.
+    /// How long the tasks have run.
     pub age: Duration,
-    /// How long all of its checks have been seen to fail.
+    /// How long all checks have been seen to fail.
     pub failing_for: Duration,
 }
 
 impl Observation {
-    /// `excused` are readiness checks that may fail. `DeploymentStatus` is of no use: a restart does not change it.
+    /// Returns the present health. It ignores `DeploymentStatus`, because a restart does not change that.
     pub fn health(&self, excused: &CheckKeys) -> Health {
         if let Some(health) = self.interruption() {
             return health;
@@ -89,20 +93,20 @@ impl Observation {
         if self.registration == Registration::Missing {
             health = Health::Degraded("its services are not registered".into());
         }
-        for check in self.gates(excused) {
-            match &check.verdict {
-                Verdict::Passing => {}
-                Verdict::Unknown(why) => return Health::Unknown(why.clone()),
-                Verdict::Failing(why) if self.fails_everywhere() => return Health::Down(why.clone()),
-                Verdict::Failing(why) | Verdict::Warning(why) => health = Health::Degraded(why.clone()),
+        for check in self.required_checks(excused) {
+            match &check.status {
+                CheckStatus::Passing => {}
+                CheckStatus::Unknown(why) => return Health::Unknown(why.clone()),
+                CheckStatus::Failing(why) if self.fails_everywhere() => return Health::Down(why.clone()),
+                CheckStatus::Failing(why) | CheckStatus::Warning(why) => health = Health::Degraded(why.clone()),
             }
         }
         health
     }
 
-    /// Returns its health if its tasks do not run steadily, so that the results of its checks do not matter.
+    /// Returns the health if the tasks do not run steadily, so that the results of the checks do not matter.
     pub fn interruption(&self) -> Option<Health> {
-        let Observation { alloc, group, .. } = self;
+        let alloc = &self.alloc;
         if alloc.is_unreachable() {
             return Some(Health::Unknown(format!("node {} does not answer", alloc.node_name)));
         }
@@ -112,47 +116,62 @@ impl Observation {
         if alloc.is_leaving() {
             return Some(Health::Unknown("it is leaving its node".into()));
         }
-        // In a batch job, one task can have done its work while others go on.
-        let idle = group.lasting_tasks().find_map(|name| match alloc.task(name) {
-            Some(task) if task.is_running() || task.is_done() => None,
-            Some(task) => Some(format!("task {name} is {}", task.state)),
-            None => Some(format!("task {name} has not started")),
-        });
-        let idle = idle.or_else(|| self.running_main_tasks().next().is_none().then(|| "no main task runs".into()));
-        if let Some(why) = idle {
+        if let Some(why) = self.why_not_running() {
             let may_serve = self.contact == Contact::Silent || alloc.tasks().any(|(_, task)| task.is_running());
             return Some(if may_serve { Health::Degraded(why) } else { Health::Down(why) });
         }
         if let Some((name, _)) = alloc.tasks().find(|(_, task)| task.is_running() && task.is_signalled()) {
             return Some(Health::Unknown(format!("task {name} is restarting")));
         }
-        (self.registration == Registration::Withdrawn)
-            .then(|| Health::Unknown("its services are deregistered, so a restart may be under way".into()))
+        if self.registration == Registration::Withdrawn {
+            return Some(Health::Unknown("its services are deregistered, so a restart may be under way".into()));
+        }
+        None
     }
 
-    /// The one rule for a proven allocation: it is up, and every check has passed at or after the end of `least`.
-    /// A result outlives the health that it reports, so the clock alone proves nothing.
-    pub fn proven(&self, excused: &CheckKeys, since: HealthySince, least: Period) -> Health {
+    /// Returns the reason if a task that should be running is not.
+    fn why_not_running(&self) -> Option<String> {
+        for name in self.group.lasting_tasks() {
+            match self.alloc.task(name) {
+                // In a batch job, one task can have done its work while others go on.
+                Some(task) if task.is_running() || task.is_done() => {}
+                Some(task) => return Some(format!("task {name} is {}", task.state)),
+                None => return Some(format!("task {name} has not started")),
+            }
+        }
+        if self.running_main_tasks().next().is_none() {
+            return Some("no main task runs".into());
+        }
+        None
+    }
+
+    /// Returns `Health::Up` if the allocation is proven: it is up, and every check has passed at or after the end of
+    /// `min_healthy_time`. A result can be older than a failure, so the clock alone proves nothing.
+    pub fn proven(&self, excused: &CheckKeys, since: HealthySince, min_healthy_time: Period) -> Health {
         let health = self.health(excused);
         if health != Health::Up {
             return health;
         }
-        if self.age.saturating_sub(since.age) < least.0 {
-            return Health::Degraded(format!("it has to stay up for {least}"));
+        if self.age.saturating_sub(since.age) < min_healthy_time.0 {
+            return Health::Degraded(format!("it has to stay up for {min_healthy_time}"));
         }
-        if self.gates(excused).any(|check| check.time.earliest.saturating_sub(since.passed) < least.0) {
-            return Health::Degraded(format!("its checks have yet to confirm that it stayed up for {least}"));
+        let mut checks = self.required_checks(excused);
+        if checks.any(|check| check.time.earliest.saturating_sub(since.passed) < min_healthy_time.0) {
+            return Health::Degraded(format!(
+                "its checks have yet to confirm that it stayed up for {min_healthy_time}"
+            ));
         }
         Health::Up
     }
 
-    /// Begins `--min-healthy-time` with this observation.
+    /// Returns the moment of this observation, from which `--min-healthy-time` can count.
     pub fn healthy_since(&self, excused: &CheckKeys) -> HealthySince {
-        let passed = self.gates(excused).map(|check| check.time.latest).max().unwrap_or_default();
+        let passed = self.required_checks(excused).map(|check| check.time.latest).max().unwrap_or_default();
         HealthySince { age: self.age, passed }
     }
 
-    /// Returns how long the checks of one provider can take to confirm a moment, or zero if they cannot be seen.
+    /// Returns how long the checks of one provider can take to confirm the health at a given moment, or zero if they
+    /// cannot be seen.
     pub fn confirmation_time(&self, provider: Provider) -> Duration {
         match provider {
             Provider::Nomad => self.group.checks(provider).map(|spec| spec.check.interval()).max().unwrap_or_default(),
@@ -166,23 +185,24 @@ impl Observation {
         if self.checks.is_empty() { Duration::ZERO } else { self.group.check_lag().saturating_add(CONSUL_SYNC) }
     }
 
-    /// Returns the rules of the client's verdict on a replacement, if that verdict counts. It counts only in place of
-    /// checks that nobody else can see. Nomad gives only the groups of services such rules.
+    /// Returns the `migrate` block by which a client judges a replacement healthy or unhealthy, if the restart relies
+    /// on that verdict. It does so only in place of checks that it cannot see. Only the groups of services have this
+    /// block.
     pub fn verdict_rules(&self) -> Option<&Migrate> {
         if self.has_unseen_checks { self.group.migrate.as_ref() } else { None }
     }
 
-    /// For how long a requested restart would leave no trace.
+    /// Returns for how long a requested restart would stay invisible.
     pub fn hidden_delay(&self) -> Duration {
         if self.registration == Registration::Invisible { self.group.shutdown_delay() } else { Duration::ZERO }
     }
 
-    /// Whether checks stand behind [`Health::Up`].
+    /// Returns true if checks confirm a [`Health::Up`]. Otherwise that only means that the tasks run.
     pub fn is_checked(&self, excused: &CheckKeys) -> bool {
-        !self.has_unseen_checks && self.gates(excused).next().is_some()
+        !self.has_unseen_checks && self.required_checks(excused).next().is_some()
     }
 
-    /// The keys of its readiness checks that have not been seen to pass.
+    /// Returns the keys of the readiness checks that have not been seen to pass.
     pub fn unready(&self) -> impl Iterator<Item = &String> {
         self.checks
             .iter()
@@ -190,9 +210,10 @@ impl Observation {
             .map(|check| &check.key)
     }
 
-    fn gates(&self, excused: &CheckKeys) -> impl Iterator<Item = &CheckResult> {
+    /// Returns all checks except the excused readiness checks that fail.
+    fn required_checks(&self, excused: &CheckKeys) -> impl Iterator<Item = &CheckResult> {
         self.checks.iter().filter(|check| {
-            let fails = matches!(check.verdict, Verdict::Failing(_) | Verdict::Warning(_));
+            let fails = matches!(check.status, CheckStatus::Failing(_) | CheckStatus::Warning(_));
             !(fails && check.is_readiness && excused.contains(&check.key))
         })
     }
@@ -201,26 +222,32 @@ impl Observation {
         self.group.main_tasks().filter(|name| self.alloc.task(name).is_some_and(TaskState::is_running))
     }
 
-    /// Whether every check keeps failing, and the checks leave out no task or service that could still answer.
+    /// Returns true if every check keeps failing, and the checks leave out no task or service that could still answer.
     fn fails_everywhere(&self) -> bool {
-        let is_alone = self.group.lasting_tasks().count() == 1;
+        let has_single_task = self.group.lasting_tasks().count() == 1;
         let is_covered = |name: &str| {
-            self.checks
-                .iter()
-                .any(|check| !check.is_readiness && check.task.as_ref().map_or(is_alone, |task| task == name))
+            self.checks.iter().filter(|check| !check.is_readiness).any(|check| match &check.task {
+                Some(task) => task == name,
+                // The check of a group's service can belong to any task.
+                None => has_single_task,
+            })
         };
         !self.has_unseen_checks
             && self.failing_for >= self.group.check_lag().saturating_add(CONFIRMATION)
             && !self.group.has_unchecked_service()
-            && self.checks.iter().all(|check| matches!(check.verdict, Verdict::Failing(_)))
+            && self.checks.iter().all(|check| matches!(check.status, CheckStatus::Failing(_)))
             && self.running_main_tasks().all(is_covered)
     }
 
-    /// The tasks to restart that still run the process they had at `before`.
-    pub fn old_tasks(&self, scope: &Scope, before: Option<Timestamp>) -> impl Iterator<Item = (&str, &TaskState)> {
+    /// Returns the tasks to restart that still run their old processes. `old_start` is the latest start of any task
+    /// before the request, or `None` if no task had started.
+    pub fn old_tasks(&self, scope: &Scope, old_start: Option<Timestamp>) -> impl Iterator<Item = (&str, &TaskState)> {
         self.alloc.tasks().filter(move |(name, task)| {
-            let is_meant = if scope.tasks.is_empty() { !self.group.is_brief(name) } else { scope.names_task(name) };
-            is_meant && task.is_running() && task.started_at <= before
+            let is_in_scope =
+                if scope.tasks.is_empty() { !self.group.is_ephemeral(name) } else { scope.names_task(name) };
+            let has_started_again =
+                task.started_at.is_some_and(|start| old_start.is_none_or(|old_start| start > old_start));
+            is_in_scope && task.is_running() && !has_started_again
         })
     }
 }
@@ -234,7 +261,7 @@ mod tests {
 
     const STARTED: i64 = 1_800_000_000;
 
-    /// With one check whose result came `after` seconds after the start.
+    /// Returns an observation with one check, whose result came `after` seconds after the start.
     fn observation(mode: &str, status: &str, after: i64) -> Observation {
         let started = Timestamp::from_second(STARTED).ok();
         let tasks = json!({ "srv": { "State": "running", "StartedAt": started }, "prepare": { "State": "dead" } });
@@ -269,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_pass_at_the_end_of_the_time_proves_it() {
+    fn only_a_pass_at_the_end_of_min_healthy_time_proves_health() {
         let none = CheckKeys::new();
         let at = |age, result| Observation {
             age: Duration::from_secs(age),
@@ -282,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn one_failure_does_not_prove_it_down() {
+    fn one_failure_does_not_show_that_an_allocation_is_down() {
         let seen = Observation { failing_for: Duration::ZERO, ..observation("healthiness", "failure", 1) };
         assert_eq!(seen.health(&CheckKeys::new()), Health::Degraded("alive is failure".into()));
     }

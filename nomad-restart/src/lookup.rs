@@ -8,14 +8,14 @@ use jiff::Timestamp;
 use crate::api::Api;
 use crate::http::Error;
 use crate::model::JobName;
-use crate::record::{self, DEAD, FOLDER, REACTION, Record};
+use crate::record::{self, DRIVER_TIMEOUT, FOLDER, REACTION_TIME, Record};
 use crate::run::TICK;
 use crate::source::Source;
 
-/// How long a single command tries through an election.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// A command tries for this long to read the record, so that it outlasts a leader election.
+const RETRY_TIME: Duration = Duration::from_secs(30);
 
-/// A record as it is in the cluster.
+/// The record of a restart, with the metadata of its Nomad variable.
 pub struct StoredRecord {
     pub record: Record,
     pub namespace: String,
@@ -25,7 +25,7 @@ pub struct StoredRecord {
 }
 
 impl StoredRecord {
-    /// With `newer_than`, waits a few seconds for a newer version.
+    /// Reads a record. With `newer_than`, Nomad waits a few seconds for a version after that index.
     pub fn read(api: &Api, path: &str, newer_than: Option<u64>) -> Result<Option<StoredRecord>, Error> {
         let Some(variable) = api.variable(path, newer_than)? else { return Ok(None) };
         let record = Record::read(&variable.items)
@@ -39,24 +39,24 @@ impl StoredRecord {
         }))
     }
 
-    /// Only a hint, since it compares clocks.
+    /// Returns true if the record has a driver and was written recently. This compares clocks, so it is only a hint.
     pub fn looks_driven(&self) -> bool {
-        !self.record.driver.is_empty() && self.age < DEAD
+        !self.record.driver.is_empty() && self.age < DRIVER_TIMEOUT
     }
 
     /// Returns when the driver's token expired, unless that is still to come or the driver was already dead by then.
     pub fn fatal_expiry(&self) -> Option<Timestamp> {
-        let dead_since = self.written.checked_add(DEAD).ok()?;
+        let dead_since = self.written.checked_add(DRIVER_TIMEOUT).ok()?;
         self.record.token_expires.filter(|time| *time <= dead_since.min(Timestamp::now()))
     }
 }
 
-/// The record of a job's last restart.
+/// Returns the record of a job's last restart.
 pub fn record_of(api: &Api, job: &str) -> Result<Option<StoredRecord>, Error> {
     let since = Instant::now();
     loop {
         match StoredRecord::read(api, &record::path(job), None) {
-            Err(Error::Refused { status: 500.., .. } | Error::TokenNotLoaded) if since.elapsed() < PATIENCE => {
+            Err(Error::Refused { status: 500.., .. } | Error::TokenNotLoaded) if since.elapsed() < RETRY_TIME => {
                 thread::sleep(TICK);
             }
             stored => return stored,
@@ -64,84 +64,95 @@ pub fn record_of(api: &Api, job: &str) -> Result<Option<StoredRecord>, Error> {
     }
 }
 
-/// Like [`record_of`], but waits for a cancelled driver's last write, which would conflict with the next run's first.
+/// Returns the record of a job's last restart. If that restart has just been cancelled, this waits for its driver's
+/// last write, which would conflict with the first write of the next run.
 pub fn closed_record_of(api: &Api, job: &str) -> Result<Option<StoredRecord>, Error> {
     let since = Instant::now();
     loop {
         let stored = record_of(api, job)?;
         let is_closing = stored.as_ref().is_some_and(|stored| stored.record.is_over() && stored.looks_driven());
-        if !is_closing || since.elapsed() >= REACTION {
+        if !is_closing || since.elapsed() >= REACTION_TIME {
             return Ok(stored);
         }
         thread::sleep(TICK);
     }
 }
 
-/// The job with this ID, or the only one whose ID begins with it.
+/// Returns the job with this ID, or the only job whose ID begins with it.
 pub fn job(api: &Api, name: &str) -> Result<JobName, Error> {
-    if !api.is_everywhere() && api.job(name)?.is_some() {
+    if !api.is_in_all_namespaces() && api.job(name)?.is_some() {
         return Ok(JobName { id: name.into(), namespace: api.namespace.clone() });
     }
-    let none = format!("no job {name:?} in {} namespace", if api.is_everywhere() { "any" } else { "this" });
+    let not_found = format!("no job {name:?} in {} namespace", if api.is_in_all_namespaces() { "any" } else { "this" });
     let jobs = match api.jobs(name) {
-        Err(e) if e.is_denied() && !api.is_everywhere() => {
-            return Err(Error::Other(format!("{none}; a prefix needs the capability list-jobs")));
+        Err(e) if e.is_denied() && !api.is_in_all_namespaces() => {
+            return Err(Error::Other(format!("{not_found}; a prefix needs the capability list-jobs")));
         }
         jobs => jobs?.into_iter().map(|job| job.name).collect::<Vec<_>>(),
     };
-    only(name, jobs, |job| job.id == name, |job| format!("{} in namespace {}", job.id, job.namespace))?
-        .ok_or(Error::Other(none))
+    let job = only_match(name, jobs, |job| job.id == name, |job| format!("{} in namespace {}", job.id, job.namespace))?;
+    job.ok_or(Error::Other(not_found))
 }
 
-/// The restart of the job with this ID, or the only one whose own ID or job begins with it.
+/// Returns the restart of the job with this ID, or the only restart whose own ID or job's ID begins with it.
 pub fn restart(api: &Api, name: &str) -> Result<StoredRecord, Error> {
-    let none = || Error::Other(format!("no restart of {name} is on record"));
     let mut denial = None;
-    if !api.is_everywhere() {
+    if !api.is_in_all_namespaces() {
         match record_of(api, name) {
             Ok(Some(stored)) => return Ok(stored),
+            Ok(None) => {}
             // A policy may allow only the records of certain jobs.
             Err(e) if e.is_denied() => denial = Some(e),
-            other => drop(other?),
+            Err(e) => return Err(e),
         }
     }
-    // A job's whole name never stands for the restart of another job.
-    let is_job = if api.is_everywhere() {
-        api.jobs(name).map(|jobs| jobs.iter().any(|job| job.name.id == name))
-    } else {
-        api.job(name).map(|job| job.is_some())
-    };
-    let is_job = is_job.or_else(|e| if e.is_denied() { Ok(false) } else { Err(e) })?;
+    // The whole ID of a job is never taken as a prefix, which could select the restart of another job.
+    let may_be_prefix = !is_known_job(api, name)?;
     let is_exact = |stored: &StoredRecord| stored.record.job == name || stored.record.id == name;
-    let begins = |record: &Record| !is_job && (record.id.starts_with(name) || record.job.starts_with(name));
-    let mut found = Vec::new();
+    let has_prefix = |record: &Record| may_be_prefix && (record.id.starts_with(name) || record.job.starts_with(name));
+    let mut matches = Vec::new();
     for variable in api.variables(FOLDER)? {
         match StoredRecord::read(&api.in_namespace(&variable.namespace), &variable.path, None) {
-            Ok(stored) => found.extend(stored.filter(|stored| is_exact(stored) || begins(&stored.record))),
+            Ok(Some(stored)) if is_exact(&stored) || has_prefix(&stored.record) => matches.push(stored),
+            Ok(_) => {}
             Err(e) if e.is_transient() => return Err(e),
-            // It is not a record, or not one for this token.
+            // The variable is not a record, or this token may not read it.
             Err(_) => {}
         }
     }
     let describe = |StoredRecord { record, namespace, .. }: &StoredRecord| {
         format!("restart {} of {} in namespace {namespace}", record.id, record.job)
     };
-    only(name, found, is_exact, describe)?.ok_or_else(|| denial.unwrap_or_else(none))
+    let stored = only_match(name, matches, is_exact, describe)?;
+    stored.ok_or_else(|| denial.unwrap_or_else(|| Error::Other(format!("no restart of {name} is on record"))))
 }
 
-/// An exact match wins over prefixes.
-fn only<T>(
+/// Returns true if a job has exactly this ID, and the token may see it.
+fn is_known_job(api: &Api, name: &str) -> Result<bool, Error> {
+    let exists = if api.is_in_all_namespaces() {
+        api.jobs(name).map(|jobs| jobs.iter().any(|job| job.name.id == name))
+    } else {
+        api.job(name).map(|job| job.is_some())
+    };
+    match exists {
+        Err(e) if e.is_denied() => Ok(false),
+        exists => exists,
+    }
+}
+
+/// Returns the only match, and fails if there are several. An exact match wins over prefixes.
+fn only_match<T>(
     name: &str,
-    mut found: Vec<T>,
+    mut matches: Vec<T>,
     is_exact: impl Fn(&T) -> bool,
     describe: impl Fn(&T) -> String,
 ) -> Result<Option<T>, Error> {
-    if found.iter().any(&is_exact) {
-        found.retain(is_exact);
+    if matches.iter().any(&is_exact) {
+        matches.retain(is_exact);
     }
-    if found.len() > 1 {
-        let all: Vec<_> = found.iter().map(describe).collect();
+    if matches.len() > 1 {
+        let all: Vec<_> = matches.iter().map(describe).collect();
         return Err(Error::Other(format!("{name:?} is ambiguous: {}", all.join(", "))));
     }
-    Ok(found.pop())
+    Ok(matches.pop())
 }

@@ -4,11 +4,11 @@
 //! checks a new restart and prints its plan. `attach` follows, pauses, resumes or cancels an existing restart.
 //!
 //! The process that performs a restart is called the driver (`run`). At each tick, `observe` takes a `reading` of the
-//! job, and `decide` returns the next step. That decision is pure: it finds who holds each `slot`, judges allocations
-//! with `health`, and picks each batch with `plan`.
+//! job, and `decide` returns the next step. That decision is pure: it finds the allocation in each `slot`, judges
+//! allocations with `health`, and picks each batch with `plan`. `decide` explains the terms that these modules share.
 //!
 //! The driver keeps its progress in a Nomad variable (`record`, `lease`), so that another machine can take over. `api`
-//! and `consul` send the requests, and `say` prints the progress as events (`event`), which the record keeps for
+//! and `consul` send the requests, and `reporter` prints the progress as events (`event`), which the record keeps for
 //! `--attach`. With `--detach`, the driver is a second process (`detach`).
 
 // No input may cause a panic. `clippy.toml` exempts the tests.
@@ -27,7 +27,7 @@ use crate::event::EventKind;
 use crate::http::Error;
 use crate::model::JobName;
 use crate::record::Status;
-use crate::reporter::Say;
+use crate::reporter::Reporter;
 use crate::run::End;
 use crate::settings::{Amount, Options};
 
@@ -107,29 +107,34 @@ fn run(args: &Args, launcher: Option<Launcher>) -> Result<End, Error> {
     }
     let api = Api::new(&args.cluster)?;
     let has_action = args.attach || args.resume || args.pause || args.cancel;
-    let stored = has_action.then(|| lookup::restart(&api, &args.job)).transpose()?;
+    let stored = if has_action { Some(lookup::restart(&api, &args.job)?) } else { None };
     let job = match &stored {
         Some(stored) => JobName { id: stored.record.job.clone(), namespace: stored.namespace.clone() },
         None => lookup::job(&api, &args.job)?,
     };
     let api = api.in_namespace(&job.namespace);
-    let say = Say::new(args, job, launcher);
+    let reporter = Reporter::new(args, job, launcher);
     if args.force_color && !args.no_color {
-        say.aside(EventKind::Warning, &[], "--force-color has no effect: the output has no colour");
+        reporter.report_locally(EventKind::Warning, &[], "--force-color has no effect: the output has no colour");
     }
-    let Some(stored) = stored else { return start::start(&api, &say, &args.options) };
-    say.restart_is(&stored.record.id);
+    let Some(stored) = stored else { return start::start(&api, &reporter, &args.options) };
+    reporter.set_restart_id(&stored.record.id);
     if args.attach || args.resume {
         let id = stored.record.id.clone();
-        let end = attach::attach(&api, &say, stored, &args.options, args.resume)?;
+        let end = attach::attach(&api, &reporter, stored, &args.options, args.resume)?;
         if end == End::Complete {
-            say.release_launcher(&id, "the restart is already complete")?;
+            reporter.release_launcher(&id, "the restart is already complete")?;
         }
         return Ok(end);
     }
     if args.options != Options::default() {
-        say.aside(EventKind::Warning, &[], "--pause and --cancel act on the whole restart and ignore its options");
+        reporter.report_locally(
+            EventKind::Warning,
+            &[],
+            "--pause and --cancel act on the whole restart and ignore its options",
+        );
     }
     let status = if args.pause { Status::Paused } else { Status::Cancelled };
-    attach::order(&api, &say, stored, status).map(|()| End::Complete)
+    attach::pause_or_cancel(&api, &reporter, stored, status)?;
+    Ok(End::Complete)
 }

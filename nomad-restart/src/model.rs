@@ -1,4 +1,4 @@
-//! The parts of Nomad's answers that a restart needs.
+//! Defines the parts of Nomad's answers that a restart needs, and what they mean.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,11 +16,11 @@ use crate::versions::Definition;
 
 /// Declares structs that are read from Nomad's JSON, in which every field can be missing.
 macro_rules! answers {
-    ($($(#[$about:meta])* $seen:vis struct $name:ident { $($fields:tt)* })*) => {$(
-        $(#[$about])*
+    ($($(#[$attribute:meta])* $visibility:vis struct $name:ident { $($fields:tt)* })*) => {$(
+        $(#[$attribute])*
         #[derive(Clone, Debug, Default, Deserialize)]
         #[serde(rename_all = "PascalCase", default)]
-        $seen struct $name { $($fields)* }
+        $visibility struct $name { $($fields)* }
     )*};
 }
 
@@ -66,6 +66,7 @@ answers! {
         interval: i64,
         unlimited: bool,
     }
+    /// The answer for one allocation, of which only its version of the job is read.
     pub struct AllocJob {
         pub job: Option<Job>,
     }
@@ -127,6 +128,7 @@ answers! {
         /// How long the task waits after an event of the kind `Restarting`, in nanoseconds.
         pub start_delay: i64,
     }
+    /// The last result of a check that Nomad runs itself.
     pub struct Check {
         pub check: String,
         pub service: String,
@@ -209,7 +211,8 @@ pub struct Job {
     pub task_groups: Vec<Group>,
 }
 
-/// Reads the fields as they are derived, and then gives each group its definition.
+/// `remote = "Self"` turns the derived code into the inherent function `Job::deserialize`. This calls it, and then
+/// gives each group its definition.
 impl<'de> Deserialize<'de> for Job {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Job, D::Error> {
         let json = Value::deserialize(deserializer)?;
@@ -227,9 +230,9 @@ pub enum Provider {
     Consul,
 }
 
-/// A check in a job, with its place.
+/// A check in a job, with the task that declares its service.
 pub struct ServiceCheck<'g> {
-    /// `None` for a service of the group.
+    /// The task is `None` for a service of the group.
     pub task: Option<&'g str>,
     pub check: &'g CheckSpec,
 }
@@ -251,28 +254,29 @@ impl TaskState {
 }
 
 impl Alloc {
-    /// The first eight characters of the ID, as Nomad prints it.
+    /// Returns the first eight characters of the ID, as Nomad prints it.
     pub fn short(&self) -> &str {
         short(&self.id)
     }
 
-    /// Returns true if it runs or is about to, as far as the servers know.
+    /// Returns true if the allocation runs or is about to, as far as the servers know.
     pub fn is_live(&self) -> bool {
         let is_over = ["complete", "failed", "lost"].contains(&&*self.client_status);
         self.desired_status == "run" && !is_over
     }
 
-    /// Returns the ID of its replacement. An allocation that outlives a disconnect keeps that ID, and runs on.
+    /// Returns the ID of the allocation's replacement. An allocation that outlives a disconnect keeps that ID, and runs
+    /// on.
     pub fn next(&self) -> Option<&str> {
         self.next_allocation.as_deref().filter(|id| !id.is_empty())
     }
 
-    /// Whether somebody stopped it, or its node is drained.
+    /// Returns true if somebody has stopped the allocation, or a drain is moving it.
     pub fn is_leaving(&self) -> bool {
         self.desired_status != "run" || self.is_migrating()
     }
 
-    /// Returns true if it is live, and nobody has told it to leave.
+    /// Returns true if the allocation is live, and nobody has told it to leave.
     pub fn stays(&self) -> bool {
         self.is_live() && !self.is_leaving()
     }
@@ -281,7 +285,7 @@ impl Alloc {
         ["lost", "unknown"].contains(&&*self.client_status)
     }
 
-    /// Returns true if its tasks have ended by themselves, without a failure.
+    /// Returns true if the allocation's tasks have ended by themselves, without a failure.
     pub fn has_finished(&self) -> bool {
         self.client_status == "complete" && !self.is_leaving()
     }
@@ -290,11 +294,11 @@ impl Alloc {
         self.desired_status == "evict"
     }
 
-    /// Completes a sentence about an allocation that is preempted.
+    /// Returns the words that follow the ID of a preempted allocation in a message.
     pub fn preemption(&self) -> String {
         match short(&self.preempted_by_allocation) {
             "" => "was preempted".into(),
-            other => format!("was preempted by allocation {other}"),
+            preemptor => format!("was preempted by allocation {preemptor}"),
         }
     }
 
@@ -323,37 +327,38 @@ impl Alloc {
         self.deployment_status.as_ref().is_some_and(|status| status.canary)
     }
 
-    /// Whether its client found it healthy when it was new.
+    /// Returns whether the client found the allocation healthy when it was new, or `None` if it has not decided.
     pub fn client_verdict(&self) -> Option<bool> {
         self.deployment_status.as_ref()?.healthy
     }
 
-    /// When the newest task started.
+    /// Returns the latest start of any task.
     pub fn started(&self) -> Option<Timestamp> {
         self.tasks().filter_map(|(_, task)| task.started_at).max()
     }
 
-    /// The last events of its tasks, oldest first, without credentials.
+    /// Returns the last events of the tasks with their times, oldest first and without credentials.
     pub fn last_events(&self, group: &Group, limit: usize) -> Vec<(Timestamp, String)> {
-        let events = self.tasks().flat_map(|(name, task)| task.events.iter().flatten().map(move |event| (name, event)));
-        let mut events: Vec<_> = events
-            .filter_map(|(name, event)| {
+        let mut events = Vec::new();
+        for (name, task) in self.tasks() {
+            for event in task.events.iter().flatten() {
+                let Some(time) = event.timestamp() else { continue };
                 let text = if event.display_message.is_empty() { &event.kind } else { &event.display_message };
-                Some((event.timestamp()?, format!("{name}: {}", secrets::hide(text, group))))
-            })
-            .collect();
+                events.push((time, format!("{name}: {}", secrets::hide(text, group))));
+            }
+        }
         events.sort();
         events.split_off(events.len().saturating_sub(limit))
     }
 }
 
 impl Deployment {
-    /// Returns true if it deploys this version of the job.
+    /// Returns true if the deployment is for this version of the job.
     pub fn is_of(&self, job: &Job) -> bool {
         self.job_version == job.version && self.job_create_index == job.create_index
     }
 
-    /// Whether it may still stop or start allocations.
+    /// Returns true if the deployment may still stop or start allocations.
     pub fn is_active(&self) -> bool {
         !["successful", "failed", "cancelled"].contains(&&*self.status)
     }
@@ -364,7 +369,7 @@ impl Node {
         self.scheduling_eligibility == "ineligible"
     }
 
-    /// Returns true if a drain was completed since then, and the node has not become eligible again.
+    /// Returns true if a drain was completed at or after `time`, and the node has not become eligible again.
     pub fn was_drained_since(&self, time: Timestamp) -> bool {
         let Some(drain) = &self.last_drain else { return false };
         self.is_ineligible() && drain.status == "complete" && drain.updated_at.as_second() >= time.as_second()
@@ -376,13 +381,14 @@ impl Evaluation {
         self.status == "blocked"
     }
 
-    /// Returns true if it is pending for the whole job. A delayed evaluation is only for the allocations that name it.
+    /// Returns true if the evaluation is pending for the whole job. A delayed evaluation is only for the allocations
+    /// that name it.
     pub fn is_imminent(&self, allocs: &[Alloc]) -> bool {
         self.status == "pending" && allocs.iter().all(|alloc| alloc.followup_eval != self.id)
     }
 
-    /// Why a group's allocation cannot be placed.
-    pub fn shortage(&self, group: &str) -> Option<String> {
+    /// Returns the reason if this evaluation could not place an allocation of the group.
+    pub fn placement_failure(&self, group: &str) -> Option<String> {
         let placement = self.failed_groups.as_ref()?.get(group)?;
         let reasons = [&placement.dimension_exhausted, &placement.constraint_filtered];
         let reasons: Vec<_> = reasons.into_iter().flatten().flat_map(BTreeMap::keys).map(String::as_str).collect();
@@ -427,9 +433,9 @@ impl Migrate {
 
 impl fmt::Display for Migrate {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        let least = Period(self.min_healthy_time());
+        let healthy_time = Period(self.min_healthy_time());
         let deadline = Period(Duration::from_nanos(self.healthy_deadline));
-        write!(f, "the migrate block, with a min_healthy_time of {least} and a healthy_deadline of {deadline}")
+        write!(f, "the migrate block, with a min_healthy_time of {healthy_time} and a healthy_deadline of {deadline}")
     }
 }
 
@@ -446,9 +452,9 @@ impl Group {
         policy.unlimited || recent.count() < policy.attempts
     }
 
-    /// The services that last as long as the allocation, each with its task.
+    /// Returns the services that last as long as the allocation, each with its task if it has one.
     fn services(&self) -> impl Iterator<Item = (Option<&str>, &ServiceSpec)> {
-        let tasks = self.tasks.iter().filter(|task| !self.is_brief(&task.name));
+        let tasks = self.tasks.iter().filter(|task| !self.is_ephemeral(&task.name));
         let of_tasks =
             tasks.flat_map(|task| task.services.iter().flatten().map(|service| (Some(&*task.name), service)));
         self.services.iter().flatten().map(|service| (None, service)).chain(of_tasks)
@@ -463,7 +469,7 @@ impl Group {
         self.checks(provider).next().is_some()
     }
 
-    /// The longest [`CheckSpec::lag`] of its checks.
+    /// Returns the longest [`CheckSpec::lag`] of the group's checks.
     pub fn check_lag(&self) -> Duration {
         self.services().flat_map(|(_, service)| service.checks().iter()).map(CheckSpec::lag).max().unwrap_or_default()
     }
@@ -472,8 +478,8 @@ impl Group {
         self.has_checks(Provider::Nomad) || self.has_checks(Provider::Consul)
     }
 
-    /// Whether the group itself, not one of its tasks, has a service in Nomad's catalog.
-    pub fn has_own_nomad_service(&self) -> bool {
+    /// Returns true if the group itself, and not just one of its tasks, has a service in Nomad's catalog.
+    pub fn has_nomad_group_service(&self) -> bool {
         self.services.iter().flatten().any(|service| Provider::of(service) == Provider::Nomad)
     }
 
@@ -483,13 +489,14 @@ impl Group {
 
     pub fn consul_services(&self) -> Vec<PlacedService<'_>> {
         let mut placed = Vec::new();
+        // `None` selects the services of the group itself.
         for task in [None].into_iter().chain(self.tasks.iter().map(Some)) {
             let services = task.map_or(&self.services, |task| &task.services).iter().flatten();
             placed.extend(services.filter(|spec| Provider::of(spec) == Provider::Consul).map(|spec| PlacedService {
                 group: &self.name,
                 task: task.map(|task| &*task.name),
                 namespace: ConsulBlock::namespace(task.and_then(|task| task.consul.as_ref()), self.consul.as_ref()),
-                is_lasting: task.is_none_or(|task| !self.is_brief(&task.name)),
+                is_lasting: task.is_none_or(|task| !self.is_ephemeral(&task.name)),
                 ports: &[],
                 spec,
             }));
@@ -497,7 +504,7 @@ impl Group {
         placed
     }
 
-    /// Returns the names and values in the `env` blocks of its tasks.
+    /// Returns the names and values in the `env` blocks of the group's tasks.
     pub fn environment(&self) -> impl Iterator<Item = (&String, &String)> {
         self.tasks.iter().flat_map(|task| task.env.iter().flatten())
     }
@@ -510,17 +517,17 @@ impl Group {
         self.tasks.iter().filter(|task| task.lifecycle.is_none()).map(|task| &*task.name)
     }
 
-    /// Main tasks and sidecars.
+    /// Returns the names of the main tasks and the sidecars.
     pub fn lasting_tasks(&self) -> impl Iterator<Item = &str> {
-        self.tasks.iter().map(|task| &*task.name).filter(|name| !self.is_brief(name))
+        self.tasks.iter().map(|task| &*task.name).filter(|name| !self.is_ephemeral(name))
     }
 
-    fn lifecycle(&self, task: &str) -> Option<&Lifecycle> {
-        self.tasks.iter().find(|known| known.name == task)?.lifecycle.as_ref()
+    fn lifecycle(&self, name: &str) -> Option<&Lifecycle> {
+        self.tasks.iter().find(|task| task.name == name)?.lifecycle.as_ref()
     }
 
-    /// Whether a task runs only at the start or the end of an allocation.
-    pub fn is_brief(&self, task: &str) -> bool {
+    /// Returns true if a task runs only at the start or the end of an allocation.
+    pub fn is_ephemeral(&self, task: &str) -> bool {
         self.lifecycle(task).is_some_and(|lifecycle| !lifecycle.sidecar)
     }
 
@@ -528,7 +535,7 @@ impl Group {
         self.lifecycle(task).is_some_and(|lifecycle| lifecycle.hook == "poststop")
     }
 
-    /// How long a client waits before it ends the tasks.
+    /// Returns how long a client waits before it ends the tasks.
     pub fn shutdown_delay(&self) -> Duration {
         Duration::from_nanos(self.shutdown_delay.unwrap_or(0))
     }
@@ -538,13 +545,14 @@ impl Group {
         self.tasks.iter().filter(|task| task.shutdown_delay > 0).map(|task| &*task.name)
     }
 
-    /// How long its tasks may take to end.
-    pub fn shutdown(&self) -> Duration {
-        let tasks = self.tasks.iter().map(|task| task.kill_timeout.saturating_add(task.shutdown_delay)).max();
-        self.shutdown_delay().saturating_add(Duration::from_nanos(tasks.unwrap_or(0)))
+    /// Returns how long the group's tasks may take to end, including all delays.
+    pub fn shutdown_time(&self) -> Duration {
+        let slowest_task = self.tasks.iter().map(|task| task.kill_timeout.saturating_add(task.shutdown_delay)).max();
+        self.shutdown_delay().saturating_add(Duration::from_nanos(slowest_task.unwrap_or(0)))
     }
 }
 
+/// Returns the first eight characters of an ID.
 pub fn short(id: &str) -> &str {
     id.get(..8).unwrap_or(id)
 }

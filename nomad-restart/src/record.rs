@@ -1,4 +1,8 @@
-//! The record of a restart: what it has done, what it owes and what is due. `items` stores it in a Nomad variable.
+//! Defines the record of a restart, which has its settings and its progress. `items` stores it in a Nomad variable.
+//!
+//! The driver is the process that performs the restart. A slot is one of a group's count, or a node of a system job.
+//! The restart *owes* a slot from the request that restarts or stops its allocation until the slot is *settled*,
+//! usually by a healthy allocation. An allocation is *due* while it still needs its restart.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::time::Duration;
@@ -10,7 +14,7 @@ use crate::checks::CheckKeys;
 use crate::event::EventLog;
 use crate::health::Observation;
 use crate::model::{Alloc, Group, Job};
-use crate::reading::JobNow;
+use crate::reading::JobState;
 use crate::settings::{BatchWait, Settings};
 use crate::slot::Slot;
 use crate::source::Moment;
@@ -20,15 +24,17 @@ mod items;
 
 pub use items::{OLD_VARIABLE_BYTES, VARIABLE_BYTES, size};
 
+/// The path of each record's variable begins with this prefix.
 pub const FOLDER: &str = "nomad-restart/";
 
-/// A driver writes at least this often.
+/// A driver writes the record at least this often.
 pub const HEARTBEAT: Duration = Duration::from_secs(15);
 /// How long a live driver may take to act on a pause, or to write a heartbeat that is due.
-pub const REACTION: Duration = Duration::from_secs(5);
-/// A driver that wrote nothing for so long is dead.
-pub const DEAD: Duration = Duration::from_secs(45);
+pub const REACTION_TIME: Duration = Duration::from_secs(5);
+/// A driver that has written nothing for this long counts as dead.
+pub const DRIVER_TIMEOUT: Duration = Duration::from_secs(45);
 
+/// Nomad allows this many bytes in the path of a variable.
 const PATH_BYTES: usize = 128;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -59,36 +65,38 @@ pub struct Record {
     pub id: String,
     pub job: String,
     pub status: Status,
-    /// Who restarts allocations now. Empty if nobody does.
+    /// The name of the process that restarts allocations now. It is empty if there is none.
     pub driver: String,
     pub settings: Settings,
     /// Allocations that were made after this index are new, and need no restart.
     pub last_index: u64,
+    /// The number of allocations that were due when the restart began.
     pub total: usize,
-    /// The slots of the present batch. They are written down before their requests are sent.
+    /// The slots of the present batch. They are stored before their requests are sent.
     pub restarting: Vec<Slot>,
+    /// The IDs of the allocations that have been restarted or replaced.
     pub restarted: Vec<String>,
-    /// Failed, and passed over with `--on-error=ask`.
+    /// The slots that have failed, and that the user has skipped with `--on-error=ask`.
     pub skipped: Vec<Slot>,
     /// The slots that are owed outside the batch, because they were skipped or an earlier run failed.
     pub owed: Vec<Slot>,
-    /// The slots that the run has settled, oldest first. It answers for their holders until it ends.
+    /// The slots that the run has settled, oldest first. It watches their allocations for failures until it ends.
     pub settled: Vec<Slot>,
-    /// These allocations were replaced while their clients were disconnected. If one returns, its start shows whether it
-    /// has restarted.
+    /// These allocations were replaced while their clients were disconnected. If one returns, its start shows whether
+    /// it has restarted.
     pub unconfirmed: Vec<Slot>,
     pub nodes: WantedNodes,
-    /// Checks proved the last of `restarted` healthy.
+    /// Checks have shown that the last allocation in `restarted` is healthy.
     pub checked: bool,
-    /// Consul's checks gate this restart.
+    /// This restart waits for Consul's checks.
     pub consul: bool,
-    /// Readiness checks that have passed nowhere so far; `None` until a driver has looked.
+    /// The readiness checks that have passed on no allocation so far. This is `None` before the first reading.
     pub never_ready: Option<CheckKeys>,
-    /// Set until the wait after that batch is over.
+    /// When the last batch ended. This is `None` once the wait after that batch is over.
     pub batch_ended: Option<Timestamp>,
     pub started: Timestamp,
     pub updated: Timestamp,
-    /// What it waits for, or why it ended.
+    /// The note says what the restart waits for, or why it has ended.
     pub note: String,
     /// When the token of the last driver expires. After that, the driver cannot even write why it has stopped.
     pub token_expires: Option<Timestamp>,
@@ -101,7 +109,7 @@ impl Record {
             id: random_id(),
             job: job.into(),
             status: Status::Running,
-            driver: driver(),
+            driver: driver_name(),
             settings,
             last_index,
             total: 0,
@@ -124,16 +132,19 @@ impl Record {
         }
     }
 
-    /// Begins a run. If the job's last run has failed, the new one owes whatever that one owed.
-    pub fn begin(now: &JobNow, settings: Settings, last: Option<&Record>) -> Record {
-        let mut record = Record::new(&now.job.id, settings, now.last_index(), now.time.wall);
-        record.total = record.groups(now).map(|group| record.still_ahead(now, &group.name).count()).sum();
-        if let Some(last) = last.filter(|last| last.status == Status::Failed && last.is_of(&now.job)) {
+    /// Begins a run. If the job's last run has failed, the new run inherits the slots that it owed.
+    pub fn begin(state: &JobState, settings: Settings, last: Option<&Record>) -> Record {
+        let mut record = Record::new(&state.job.id, settings, state.last_index(), state.time.wall);
+        record.total = record.groups(state).map(|group| record.remaining_allocs(state, &group.name).count()).sum();
+        if let Some(last) = last
+            && last.status == Status::Failed
+            && last.is_of(&state.job)
+        {
             for slot in last.owed.iter().chain(&last.restarting) {
                 record.owe(slot.clone());
             }
             record.nodes = last.nodes.clone();
-            record.locate_slots(now);
+            record.locate_slots(state);
         }
         record
     }
@@ -145,7 +156,7 @@ impl Record {
         }
         excuse(&mut self.skipped);
         self.status = Status::Running;
-        self.driver = driver();
+        self.driver = driver_name();
         self.note.clear();
         self.token_expires = None;
         self.restarting.append(&mut self.skipped);
@@ -153,9 +164,10 @@ impl Record {
         self.batch_ended = self.batch_ended.map(|ended| ended.min(time));
     }
 
-    pub fn locate_slots(&mut self, now: &JobNow) {
+    /// Fills in the positions that the record of an earlier release lacks.
+    pub fn locate_slots(&mut self, state: &JobState) {
         for slot in self.restarting.iter_mut().chain(&mut self.owed) {
-            slot.locate(now);
+            slot.locate(state);
         }
     }
 
@@ -167,13 +179,14 @@ impl Record {
         self.restarting.push(slot);
     }
 
-    /// Owes a slot outside the batch, in place of any earlier note of it.
+    /// Adds a slot to those that are owed outside the batch, in place of any earlier entry for it.
     pub fn owe(&mut self, slot: Slot) {
         self.owed.retain(|earlier| !earlier.is_same(&slot));
         self.owed.push(slot);
     }
 
-    /// A slot appears twice if the batch has disturbed one that was already owed.
+    /// Returns the slots of the batch, and the other owed slots. A slot appears twice if it was already owed when it
+    /// joined the batch.
     pub fn owed_slots(&self) -> impl Iterator<Item = &Slot> {
         self.restarting.iter().chain(&self.owed)
     }
@@ -184,7 +197,7 @@ impl Record {
     }
 
     /// Returns true during `--batch-wait`.
-    pub fn is_resting(&self, time: Moment) -> bool {
+    pub fn is_in_batch_wait(&self, time: Moment) -> bool {
         self.batch_ended.is_some_and(|ended| match self.settings.batch_wait {
             BatchWait::Fixed(wait) => time.since(ended) < wait.0,
             BatchWait::Ask => true,
@@ -192,19 +205,19 @@ impl Record {
     }
 
     /// Returns the groups to restart. After a failed deployment, allocations can have tasks that their group lacks.
-    pub fn groups<'n>(&self, now: &'n JobNow) -> impl Iterator<Item = &'n Group> {
+    pub fn groups<'n>(&self, state: &'n JobState) -> impl Iterator<Item = &'n Group> {
         let scope = &self.settings.scope;
-        let wanted = now.job.task_groups.iter().filter(|group| group.count > 0 && !now.job.stop);
-        wanted.filter(|group| scope.covers_group(group) || now.live(&group.name).any(|alloc| scope.covers(alloc)))
+        let wanted = state.job.task_groups.iter().filter(|group| group.count > 0 && !state.job.stop);
+        wanted.filter(|group| scope.covers_group(group) || state.live(&group.name).any(|alloc| scope.covers(alloc)))
     }
 
-    pub fn next_group<'n>(&self, now: &'n JobNow) -> Option<&'n Group> {
-        self.groups(now).find(|group| self.still_ahead(now, &group.name).next().is_some())
+    pub fn next_group<'n>(&self, state: &'n JobState) -> Option<&'n Group> {
+        self.groups(state).find(|group| self.remaining_allocs(state, &group.name).next().is_some())
     }
 
     /// Returns the allocations of a group that later batches have to restart.
-    pub fn still_ahead<'n>(&self, now: &'n JobNow, group: &str) -> impl Iterator<Item = &'n Alloc> {
-        now.live(group).filter(|alloc| self.is_due(alloc) && !self.is_in_batch(&alloc.id))
+    pub fn remaining_allocs<'n>(&self, state: &'n JobState, group: &str) -> impl Iterator<Item = &'n Alloc> {
+        state.live(group).filter(|alloc| self.is_due(alloc) && !self.is_in_batch(&alloc.id))
     }
 
     pub fn is_in_batch(&self, alloc: &str) -> bool {
@@ -219,11 +232,12 @@ impl Record {
         matches!(self.status, Status::Cancelled | Status::Complete)
     }
 
-    /// False if the job was purged and registered again.
+    /// Returns false if the job was purged and registered again after the restart began.
     pub fn is_of(&self, job: &Job) -> bool {
         job.create_index <= self.last_index
     }
 
+    /// Returns true if the allocation still needs its restart.
     pub fn is_due(&self, alloc: &Alloc) -> bool {
         alloc.stays()
             && alloc.create_index <= self.last_index
@@ -233,29 +247,29 @@ impl Record {
             && self.unconfirmed.iter().all(|slot| slot.alloc != alloc.id || slot.started == alloc.started())
     }
 
-    /// The readiness checks that may fail.
+    /// Returns the readiness checks that may fail, because they have passed on no allocation.
     pub fn excused(&self) -> &CheckKeys {
         static NONE: CheckKeys = CheckKeys::new();
         self.never_ready.as_ref().unwrap_or(&NONE)
     }
 
-    /// A readiness check that passes anywhere counts for the rest of the restart.
-    pub fn expect_readiness<'a>(&mut self, observations: impl Iterator<Item = &'a Observation> + Clone) {
+    /// Updates `never_ready`. A readiness check that passes on any allocation is required for the rest of the restart.
+    pub fn update_readiness<'a>(&mut self, observations: impl Iterator<Item = &'a Observation> + Clone) {
         let never_ready = self
             .never_ready
             .get_or_insert_with(|| observations.clone().flat_map(Observation::unready).cloned().collect());
-        for key in observations.flat_map(|seen| &seen.passed) {
+        for key in observations.flat_map(|observation| &observation.passed) {
             never_ready.remove(key);
         }
     }
 
-    /// The idempotency token of the write that replaces version `index`. Unlike the items, it reaches the raft log
-    /// unencrypted, where `raftscope restarts` reads it.
+    /// Returns the idempotency token for the write that replaces version `index`. Unlike the items, the token reaches
+    /// the raft log unencrypted, where `raftscope restarts` reads it.
     pub fn label(&self, index: u64) -> String {
         format!("nomad-restart:{}:{}:{index}:{}", self.id, self.status.name(), self.job)
     }
 
-    /// Whether this restart has restarted or stopped the allocation, or is about to.
+    /// Returns true if this restart has restarted or stopped the allocation, or is about to.
     pub fn has_touched(&self, alloc: &str) -> bool {
         self.restarted.iter().any(|id| id == alloc)
             || self.owed_slots().chain(&self.skipped).any(|slot| slot.alloc == alloc)
@@ -266,19 +280,22 @@ impl Record {
     }
 }
 
+/// Marks slots whose earlier failures no longer count.
 fn excuse(slots: &mut [Slot]) {
     for slot in slots {
         slot.note.is_excused = true;
     }
 }
 
-/// The variable of a job. Characters that its path may not have become `~` and two hex digits.
+/// Returns the path of a job's variable. A byte that a path may not contain becomes `~` and two hex digits. A path that
+/// is too long is cut, and ends in a hash of the job's ID.
 pub fn path(job: &str) -> String {
     // Nomad redirects a path with an empty segment.
     let keeps_slashes = !job.starts_with('/') && !job.contains("//");
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte) || (byte == b'/' && keeps_slashes);
-    let byte = |byte: u8| if plain(byte) { char::from(byte).to_string() } else { format!("~{byte:02x}") };
-    let mut path = format!("{FOLDER}{}", job.bytes().map(byte).collect::<String>());
+    let is_allowed =
+        |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte) || (byte == b'/' && keeps_slashes);
+    let encode = |byte: u8| if is_allowed(byte) { char::from(byte).to_string() } else { format!("~{byte:02x}") };
+    let mut path = format!("{FOLDER}{}", job.bytes().map(encode).collect::<String>());
     if path.len() > PATH_BYTES {
         let hash = Sha256::digest(job).iter().take(8).fold(0, |hash, byte| hash << 8 | u64::from(*byte));
         let end = format!("~~{hash:016x}");
@@ -288,13 +305,13 @@ pub fn path(job: &str) -> String {
     path
 }
 
-/// Eight random hex digits.
+/// Returns eight random hex digits.
 fn random_id() -> String {
     format!("{:08x}", RandomState::new().build_hasher().finish() as u32)
 }
 
-/// A name for this process that tells people whom to ask.
-pub fn driver() -> String {
+/// Returns a name for this process. It includes the user's name, so that people know whom to ask.
+fn driver_name() -> String {
     let user = ["USER", "USERNAME"].iter().find_map(|name| crate::connect::variable(name));
     format!("{}-{}", user.as_deref().unwrap_or("somebody"), random_id())
 }

@@ -1,4 +1,7 @@
-//! One line per fact: with its time for people, as JSON for machines.
+//! Prints the events of a restart, and asks the user questions.
+//!
+//! Each event is one line: text with a time, or JSON with `--json`. The reporter also collects the events for the
+//! record, from which `--attach` prints them on other machines.
 
 use std::borrow::Cow;
 use std::cell::{Cell, OnceCell, RefCell};
@@ -22,32 +25,32 @@ use crate::versions::Rollout;
 use crate::wanted;
 
 /// A list has at most this many names, so that the command after it fits into the note of the record.
-pub const MOST_NAMED: usize = 10;
+pub const MAX_LISTED_NAMES: usize = 10;
 
-pub struct Say {
+pub struct Reporter {
     json: bool,
-    /// Answer questions with yes.
+    /// With `--yes`, every question is answered with yes.
     pub yes: bool,
     pub verbose: bool,
-    /// With `--detach`, facts go to stderr, because stdout is for the restart's ID.
+    /// With `--detach`, events go to stderr, because stdout is for the restart's ID.
     pub detach: bool,
     /// The launcher of a detached restart, for as long as it waits.
     launcher: Cell<Option<Launcher>>,
     pub job: String,
     namespace: String,
     region: Option<String>,
-    /// The ID of the restart.
-    restart: OnceCell<String>,
+    restart_id: OnceCell<String>,
+    /// The date of the last line. A new date gets a line of its own.
     day: Cell<Option<Date>>,
     /// The events that the driver has not yet put into the record.
     unrecorded: RefCell<Vec<Event>>,
 }
 
-impl Say {
-    pub fn new(args: &Args, JobName { id: job, namespace }: JobName, launcher: Option<Launcher>) -> Say {
+impl Reporter {
+    pub fn new(args: &Args, JobName { id: job, namespace }: JobName, launcher: Option<Launcher>) -> Reporter {
         let Args { json, yes, verbose, detach, .. } = *args;
         let region = args.cluster.region().map(str::to_owned);
-        Say {
+        Reporter {
             json,
             yes,
             verbose,
@@ -56,34 +59,34 @@ impl Say {
             job,
             namespace,
             region,
-            restart: OnceCell::new(),
+            restart_id: OnceCell::new(),
             day: Cell::new(None),
             unrecorded: RefCell::default(),
         }
     }
 
-    pub fn restart_is(&self, id: &str) {
-        self.restart.get_or_init(|| id.to_owned());
+    pub fn set_restart_id(&self, id: &str) {
+        self.restart_id.get_or_init(|| id.to_owned());
     }
 
-    /// An allocation's ID as it is printed.
+    /// Returns an allocation's ID as it is printed.
     pub fn id<'i>(&self, id: &'i str) -> &'i str {
         if self.verbose { id } else { short(id) }
     }
 
-    /// Prints a fact about `allocs`, and keeps it for the record.
-    pub fn fact(&self, kind: EventKind, allocs: &[&str], text: &str) {
+    /// Prints an event about `allocs`, and keeps it for the record.
+    pub fn report(&self, kind: EventKind, allocs: &[&str], text: &str) {
         let event = Event::new(kind, allocs, text);
         self.print(&event);
         self.unrecorded.borrow_mut().push(event);
     }
 
-    /// Prints a fact without recording it, because it concerns only this command or is already in the record.
-    pub fn aside(&self, kind: EventKind, allocs: &[&str], text: &str) {
+    /// Prints an event without recording it, because it concerns only this command or is already in the record.
+    pub fn report_locally(&self, kind: EventKind, allocs: &[&str], text: &str) {
         self.print(&Event::new(kind, allocs, text));
     }
 
-    /// Keeps a note for the record about something that this terminal shows as an error or a question.
+    /// Adds a note to the record without printing it. This terminal shows the same thing as an error or a question.
     pub fn note_for_followers(&self, text: &str) {
         self.unrecorded.borrow_mut().push(Event::new(EventKind::Note, &[], text));
     }
@@ -96,24 +99,25 @@ impl Say {
         self.print_with_status(event, None);
     }
 
-    /// Only JSON has a place for `status`.
+    /// Prints an event. Only JSON shows the `status`.
     pub fn print_with_status(&self, event: &Event, status: Option<Status>) {
         let Event { time, kind, allocs, text } = event;
         if self.json {
-            let mut fact = json!({
-                "time": time, "event": kind, "job": self.job, "restart": self.restart.get(), "allocs": allocs,
+            let mut object = json!({
+                "time": time, "event": kind, "job": self.job, "restart": self.restart_id.get(), "allocs": allocs,
                 "text": text,
             });
             if let Some(status) = status {
-                fact["status"] = status.name().into();
+                object["status"] = status.name().into();
             }
-            return self.line(&fact.to_string());
+            return self.line(&object.to_string());
         }
         if *kind == EventKind::Advice {
             return self.line(text);
         }
         let time = time.to_zoned(TimeZone::UTC);
-        if self.day.replace(Some(time.date())) != Some(time.date()) {
+        if self.day.get() != Some(time.date()) {
+            self.day.set(Some(time.date()));
             self.line(&format!("{}, times are UTC", time.date()));
         }
         let ids: Vec<_> = allocs.iter().map(|alloc| self.id(alloc)).collect();
@@ -122,14 +126,14 @@ impl Say {
         self.line(&format!("{}  {ids}{text}", time.strftime("%H:%M:%S")));
     }
 
-    /// A line without a time, which machines do not get.
+    /// Prints a line without a time, unless the output is JSON.
     pub fn hint(&self, text: &str) {
         if !self.json {
             self.line(text);
         }
     }
 
-    /// A reader that has gone away must not stop a restart.
+    /// Ignores errors, because a closed pipe must not stop a restart.
     fn line(&self, text: &str) {
         let _ = if self.detach { writeln!(io::stderr(), "{text}") } else { writeln!(io::stdout(), "{text}") };
     }
@@ -137,16 +141,16 @@ impl Say {
     /// If a launcher waits, prints `message` and lets it return with the restart's ID. Later output is discarded.
     pub fn release_launcher(&self, id: &str, message: &str) -> Result<(), Error> {
         let Some(launcher) = self.launcher.take() else { return Ok(()) };
-        self.aside(EventKind::Detached, &[], message);
+        self.report_locally(EventKind::Detached, &[], message);
         self.hint(&format!("To follow it or see its result: nomad-restart --attach {}{id}", self.location_options()));
         launcher.release(id).map_err(|e| Error::Other(format!("cannot detach: {e}")))
     }
 
-    /// What no pause can stop.
+    /// Reports the allocations whose restarts have been requested, and which a pause therefore cannot stop.
     pub fn still_restarting(&self, slots: &[Slot]) {
         let allocs: Vec<_> = slots.iter().map(|slot| &*slot.alloc).collect();
         if !allocs.is_empty() {
-            self.fact(EventKind::Restarting, &allocs, "still restarting; Nomad finishes that by itself");
+            self.report(EventKind::Restarting, &allocs, "still restarting; Nomad finishes that by itself");
         }
     }
 
@@ -156,7 +160,7 @@ impl Say {
         if let Some(region) = &self.region {
             options += &format!("--region {} ", quoted(region));
         }
-        if self.namespace != "default" || variable("NOMAD_NAMESPACE").is_some_and(|other| other != "default") {
+        if self.namespace != "default" || variable("NOMAD_NAMESPACE").is_some_and(|namespace| namespace != "default") {
             options += &format!("--namespace {} ", quoted(&self.namespace));
         }
         options
@@ -165,7 +169,7 @@ impl Say {
     /// Names the ways to go on if `--replace` would change the version of an allocation.
     pub fn how_to_keep_versions(&self, reading: &Reading) {
         let Rollout::Abandoned(versions) = &reading.rollout else { return };
-        let advise = |text: &str| self.fact(EventKind::Advice, &[], text);
+        let advise = |text: &str| self.report(EventKind::Advice, &[], text);
         let job = format!("{}{}", self.location_options(), quoted(&self.job));
         for version in &versions.running {
             advise(&format!("To go back to version {version}: nomad job revert {job} {version}"));
@@ -173,14 +177,15 @@ impl Say {
         advise("To keep the version of each allocation, restart in place: begin a new restart without --replace.");
     }
 
-    /// Names the slots and the empty nodes that the next run inherits from a failed one, and the ways to settle them.
+    /// Lists the slots and the empty nodes that the next run inherits from a failed run, and says how to fill them or
+    /// give them up.
     pub fn how_to_settle(&self, record: &Record, reading: &Reading) {
-        let now = &reading.now;
-        let advise = |text: &str| self.fact(EventKind::Advice, &[], text);
+        let state = &reading.state;
+        let advise = |text: &str| self.report(EventKind::Advice, &[], text);
         let job = format!("{}{}", self.location_options(), quoted(&self.job));
         let mut nodes: BTreeSet<_> =
-            record.groups(now).flat_map(|group| wanted::vacant_nodes(&group.name, now, record)).collect();
-        if now.job.is_system() && !nodes.is_empty() {
+            record.groups(state).flat_map(|group| wanted::vacant_nodes(&group.name, state, record)).collect();
+        if state.job.is_system() && !nodes.is_empty() {
             advise(&format!("To place the job again after the repair: nomad job eval {job}"));
             if reading.nodes.is_none() {
                 advise("A token that can read nodes would show whether the job still wants its empty nodes.");
@@ -197,10 +202,15 @@ impl Say {
         }
     }
 
-    pub fn given_up(&self, record: &Record) {
+    /// Lists the slots that a cancellation has given up.
+    pub fn slots_given_up(&self, record: &Record) {
         let names: BTreeSet<_> = record.owed_slots().map(Slot::to_string).collect();
         if !names.is_empty() {
-            self.aside(EventKind::Note, &[], &format!("further restarts will not wait for {}", short_list(names)));
+            self.report_locally(
+                EventKind::Note,
+                &[],
+                &format!("further restarts will not wait for {}", short_list(names)),
+            );
         }
     }
 
@@ -213,7 +223,7 @@ impl Say {
         self.hint(&format!("To see it in a server's log: raftscope restarts --filter job={job} /opt/nomad/data"));
     }
 
-    /// Asks a person, if there is one.
+    /// Asks the user a question whose answer is yes or no. Without `--yes`, this fails if there is no terminal.
     pub fn ask(&self, question: &str) -> Result<bool, String> {
         if self.yes {
             return Ok(true);
@@ -228,7 +238,7 @@ impl Say {
 /// Joins the first names with commas, and counts the rest.
 pub fn short_list(names: impl IntoIterator<Item = String>) -> String {
     let mut names = names.into_iter();
-    let text = names.by_ref().take(MOST_NAMED).collect::<Vec<_>>().join(", ");
+    let text = names.by_ref().take(MAX_LISTED_NAMES).collect::<Vec<_>>().join(", ");
     match names.count() {
         0 => text,
         rest => format!("{text} and {rest} more"),
@@ -239,7 +249,7 @@ pub fn has_terminal() -> bool {
     io::stdin().is_terminal()
 }
 
-/// Reads an answer, in lower case. A closed terminal says no.
+/// Asks a question, and returns the answer in lower case. A closed terminal counts as the answer no.
 pub fn prompt(question: &str) -> String {
     let _ = write!(io::stderr(), "{question} ");
     let answer = io::stdin().lock().lines().next().and_then(Result::ok);
@@ -250,14 +260,17 @@ pub fn is_yes(answer: &str) -> bool {
     ["y", "yes"].contains(&answer)
 }
 
-/// One word for a shell.
+/// Quotes a word for a shell.
 pub fn quoted(word: &str) -> Cow<'_, str> {
     shlex::try_quote(word).unwrap_or_default()
 }
 
-/// About the first `bytes` of a text, on one line.
+/// Returns about the first `bytes` of a text, on one line. An ellipsis shows that the text was longer.
 pub fn excerpt(text: &str, bytes: usize) -> String {
     let kept = text.char_indices().take_while(|(at, _)| *at < bytes);
-    let kept = kept.map(|(_, c)| if c.is_control() { ' ' } else { c });
-    kept.chain((text.len() > bytes).then_some('…')).collect()
+    let mut excerpt: String = kept.map(|(_, c)| if c.is_control() { ' ' } else { c }).collect();
+    if text.len() > bytes {
+        excerpt.push('…');
+    }
+    excerpt
 }

@@ -1,4 +1,5 @@
-//! How a plan can take a whole group down. Nobody reads the plan under `--yes`, so the last lines repeat it.
+//! Describes the ways in which a plan can take a whole group down. Nobody reads the plan under `--yes`, so the last
+//! lines of the output repeat these risks.
 
 use crate::settings::Period;
 
@@ -8,10 +9,11 @@ pub struct Risk {
 }
 
 pub enum RiskKind {
-    /// The budget lets all allocations go at once.
+    /// The settings let all allocations go down at once.
     NoFloor,
+    /// The group has checks in Consul, and no Consul is configured.
     ConsulUnseen,
-    /// With `--min-healthy-time`.
+    /// No check shows that an allocation serves. It counts as up after this `--min-healthy-time`.
     NoCheck(Period),
 }
 

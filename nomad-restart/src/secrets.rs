@@ -16,14 +16,14 @@ use raftscope_client::hiding::{SecretSearch, is_prose, without_colours};
 use crate::model::Group;
 
 const MARKER: &str = "[hidden]";
-/// These words in a name suggest that its value is a credential.
+/// These words in a name suggest that its value is a credential. They are called labels here.
 const LABELS: [&str; 9] =
     ["passw", "passphrase", "passcode", "pwd", "secret", "token", "credential", "authorization", "cookie"];
 /// These labels also begin ordinary words, such as `passing` and `keycloak`.
 const SHORT_LABELS: [&str; 3] = ["pass", "key", "keys"];
 /// The value of these labels has several parts, and lasts to the end of its line.
 const HEADERS: [&str; 3] = ["authorization", "cookie", "cookies"];
-/// A shorter value of the environment could be part of an ordinary word.
+/// A shorter value from `env` is not searched for, because it could be part of an ordinary word.
 const SHORTEST_VALUE: usize = 6;
 const SHORTEST_ID: usize = 20;
 
@@ -33,30 +33,33 @@ pub fn hide(text: &str, group: &Group) -> String {
     let queries: Vec<&str> = text.split(|c: char| c.is_whitespace() || "\"'".contains(c)).filter_map(query).collect();
     let mut ranges = shared_search(&text, &queries);
     // Every search reads the same text, because hiding one credential can remove the label of another.
-    let mut found = queries;
-    found.extend(keyed_texts(&text).filter_map(labelled_value));
-    found.extend(text.split_whitespace().filter_map(password_with_quote));
-    found.extend(text.split(|c: char| !c.is_ascii_alphanumeric() && !"_+-".contains(c)).filter(|word| is_id(word)));
+    let mut secrets = queries;
+    secrets.extend(keyed_texts(&text).filter_map(labelled_value));
+    secrets.extend(text.split_whitespace().filter_map(password_with_quote));
+    secrets.extend(text.split(|c: char| !c.is_ascii_alphanumeric() && !"_+-".contains(c)).filter(|word| is_id(word)));
     for (name, value) in group.environment() {
         if contains_label(name) && value.len() >= SHORTEST_VALUE {
-            found.extend(text.matches(value.as_str()));
+            secrets.extend(text.matches(value.as_str()));
         }
     }
-    ranges.extend(found.into_iter().filter(|secret| !secret.is_empty()).map(|secret| range_in(&text, secret)));
+    ranges.extend(secrets.into_iter().filter(|secret| !secret.is_empty()).map(|secret| range_in(&text, secret)));
     hide_ranges(&text, ranges)
 }
 
-/// In `Get "URL": cause`, the search would take the cause for a part of the query's last value. So it reads a copy of the
-/// text in which a line ends after such a query.
+/// Returns the secrets that raftscope's search finds. In `Get "URL": cause`, that search would take the cause for a
+/// part of the query's last value. So it reads a copy of the text in which a line ends after such a query.
 fn shared_search(text: &str, queries: &[&str]) -> Vec<Range<usize>> {
     let mut copy = text.to_owned();
-    for query in queries.iter().filter(|query| around(text, query).1.starts_with("\": ")) {
-        let end = range_in(text, query).end;
-        copy.replace_range(end..=end, "\n");
+    for query in queries {
+        let (_, after_query) = around(text, query);
+        if after_query.starts_with("\": ") {
+            let end = range_in(text, query).end;
+            copy.replace_range(end..=end, "\n");
+        }
     }
     let mut search = SecretSearch::default();
-    let found = search.read(&copy);
-    search.spans(&copy, found).into_iter().map(|span| span.range).collect()
+    let secrets = search.read(&copy);
+    search.spans(&copy, secrets).into_iter().map(|span| span.range).collect()
 }
 
 /// Returns the value of a name that has a label anywhere, as `passhash` and `token_url` do.
@@ -76,13 +79,19 @@ fn labelled_value(keyed: KeyedText<'_>) -> Option<&str> {
     is_labelled.then(|| value_of(name, keyed.rest.trim_start()))
 }
 
-/// Returns the value at the start of a text. A quotation lasts to its closing quote, even in a later line.
+/// Returns the value at the start of `text`, whose key is `name`. A quotation lasts to its closing quote, even in a
+/// later line.
 fn value_of<'t>(name: &str, text: &'t str) -> &'t str {
     let name = name.to_ascii_lowercase();
     if let Some(quotation) = quotation(text) {
-        let is_plain = text.starts_with(['"', '\'']);
-        let is_open = around(text, quotation.inside).1 == quotation.after;
-        return if is_plain && is_open { quoted(text).0 } else { quotation.inside };
+        let is_unescaped = text.starts_with(['"', '\'']);
+        let (_, after_inside) = around(text, quotation.inside);
+        let is_unclosed = after_inside == quotation.after;
+        if is_unescaped && is_unclosed {
+            let (lines, _) = quoted(text);
+            return lines;
+        }
+        return quotation.inside;
     }
     if HEADERS.iter().any(|header| name.ends_with(header)) {
         return until(text, |c| c == '\n');
@@ -118,7 +127,8 @@ fn query(url: &str) -> Option<&str> {
     address.split_once('?').map(|(_, query)| query)
 }
 
-/// A generated ID has digits in more places than a name does. It can be a credential, as the UUID of an ACL token is.
+/// Returns true for a generated ID, which has digits in more places than a name does. Such an ID can be a credential,
+/// as the UUID of an ACL token is.
 fn is_id(word: &str) -> bool {
     let numbers = word.split(|c: char| !c.is_ascii_digit()).filter(|digits| !digits.is_empty());
     word.len() >= SHORTEST_ID && numbers.count() >= 3

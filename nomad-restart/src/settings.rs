@@ -1,4 +1,5 @@
-//! How careful a restart is. The record keeps these settings, so that any machine can go on with them.
+//! Defines the settings of a restart, and parses their values. The record keeps the settings, so that any machine can
+//! continue with them.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,8 +11,8 @@ use jiff::SignedDuration;
 
 use crate::model::{Alloc, Group, Job};
 
-/// Sums of times up to this cannot overflow.
-const LONGEST: Duration = Duration::from_secs(1 << 40);
+/// A longer period is cut to this one, so that sums of periods cannot overflow.
+const MAX_PERIOD: Duration = Duration::from_secs(1 << 40);
 
 // The settings that the command line gives.
 #[derive(Args, Clone, Debug, Default, PartialEq)]
@@ -39,8 +40,8 @@ pub struct Options {
 }
 
 impl Options {
-    /// `base` with these options applied. It keeps its scope.
-    pub fn over(&self, base: &Settings) -> Settings {
+    /// Returns `base` with these options applied. Of its scope, only `no_shutdown_delay` can change.
+    pub fn applied_to(&self, base: &Settings) -> Settings {
         let no_shutdown_delay = self.scope.no_shutdown_delay || base.scope.no_shutdown_delay;
         Settings {
             batch_size: self.batch_size.unwrap_or(base.batch_size),
@@ -54,7 +55,7 @@ impl Options {
     }
 }
 
-// What is restarted, and by which request.
+// The scope says which allocations and tasks are restarted, and by which kind of request.
 #[derive(Args, Clone, Debug, Default, PartialEq)]
 pub struct Scope {
     /// Restart only this group; can be repeated
@@ -93,17 +94,17 @@ impl Scope {
     }
 
     /// Returns true if the restart stops allocations that only an evaluation replaces.
-    pub fn evaluates(&self, job: &Job) -> bool {
+    pub fn requires_evaluation(&self, job: &Job) -> bool {
         self.replace && job.is_system()
     }
 
-    /// Nomad restarts in place only what is running.
+    /// Returns false if Nomad could not restart the allocation now. It restarts in place only what is running.
     pub fn can_restart(&self, alloc: &Alloc) -> bool {
         let mut named = alloc.tasks().filter(|(name, _)| self.names_task(name));
         self.replace || (alloc.client_status == "running" && named.all(|(_, task)| task.is_running()))
     }
 
-    /// An option of this scope that contradicts a restart under way.
+    /// Returns the first option of this scope that contradicts the scope of a restart under way.
     pub fn conflict(&self, begun: &Scope) -> Option<&'static str> {
         let differs = |new: &[String], old: &[String]| {
             !new.is_empty() && new.iter().collect::<BTreeSet<_>>() != old.iter().collect::<BTreeSet<_>>()
@@ -114,7 +115,7 @@ impl Scope {
             ("--all-tasks", self.all_tasks && !begun.all_tasks),
             ("--replace", self.replace && !begun.replace),
         ];
-        options.into_iter().find_map(|(option, conflicts)| conflicts.then_some(option))
+        options.into_iter().find(|(_, conflicts)| *conflicts).map(|(option, _)| option)
     }
 }
 
@@ -144,6 +145,7 @@ impl Default for Settings {
 }
 
 impl Settings {
+    /// Returns the size of a batch in a group of `count` allocations.
     pub fn batch(&self, count: usize) -> usize {
         match self.batch_size {
             Amount::Number(number) => number.max(1),
@@ -151,7 +153,7 @@ impl Settings {
         }
     }
 
-    /// How many of `count` allocations must stay healthy.
+    /// Returns how many of `count` allocations must stay healthy.
     pub fn floor(&self, count: usize) -> usize {
         match self.min_running {
             Some(Amount::Number(number)) => number,
@@ -218,11 +220,11 @@ impl FromStr for Amount {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Amount, String> {
-        let bad = || format!("{text:?} is neither a number nor a percentage; try 2 or 25%");
-        match text.strip_suffix('%') {
-            None => text.parse().ok().filter(|number| *number <= 1_000_000).map(Amount::Number).ok_or_else(bad),
-            Some(digits) => digits.parse().ok().filter(|percent| *percent <= 100).map(Amount::Percent).ok_or_else(bad),
-        }
+        let amount = match text.strip_suffix('%') {
+            None => text.parse().ok().filter(|number| *number <= 1_000_000).map(Amount::Number),
+            Some(digits) => digits.parse().ok().filter(|percent| *percent <= 100).map(Amount::Percent),
+        };
+        amount.ok_or_else(|| format!("{text:?} is neither a number nor a percentage; try 2 or 25%"))
     }
 }
 
@@ -245,7 +247,7 @@ impl FromStr for Period {
     fn from_str(text: &str) -> Result<Period, String> {
         let time = if text == "0" { Some(SignedDuration::ZERO) } else { text.parse().ok() };
         time.and_then(|time| time.try_into().ok())
-            .map(|time| Period(LONGEST.min(time)))
+            .map(|time| Period(MAX_PERIOD.min(time)))
             .ok_or_else(|| format!("{text:?} is not a length of time; try 30s or 5m"))
     }
 }

@@ -1,10 +1,12 @@
-//! Checks the law of the restart (see `decide`) in seeded stories on a simulated clock.
+//! Checks the law of the restart (see `decide`) in random scenarios on a simulated clock.
 //!
-//! A `story` draws a job, options and events from its seed. The `operator` runs the program's own observer, decision and
-//! record against a simulated `cluster`, whose `scheduler`, `deployments` and `checks` must agree with the `recordings` of
-//! real servers. The `judge` knows the true slot and process of every allocation, which the cluster's `answers` do not show.
+//! A `scenario` draws a job, options and events from its seed. The `operator` runs the program's own observer, decision
+//! and record against a simulated `cluster`. That cluster's `scheduler`, `deployments` and `checks` must agree with the
+//! `recordings` of real servers. The `judge` knows the true slot and process of every allocation, which the cluster's
+//! `answers` do not show.
 //!
-//! `RESTART_SEEDS=FROM..TO` chooses other seeds for the slow test. A failure prints its seed and everything that happened.
+//! `RESTART_SEEDS=FROM..TO` chooses other seeds for the slow test. A failure prints its seed and everything that
+//! happened.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -27,12 +29,13 @@ fn seeds(default: Range<u64>) -> Range<u64> {
     from.parse().unwrap()..to.parse().unwrap()
 }
 
-/// Returns how often the commands of these stories ended in each way.
+/// Plays the scenarios of these seeds, and fails if one breaks the law. Returns how often their commands ended in each
+/// way.
 fn check(seeds: impl IntoIterator<Item = u64>) -> BTreeMap<Exit, usize> {
     let mut exits = BTreeMap::new();
     let mut broken = Vec::new();
     for seed in seeds {
-        let outcome = operator::play(scenario::Story::draw(seed));
+        let outcome = operator::play(scenario::Scenario::draw(seed));
         for exit in outcome.exits {
             *exits.entry(exit).or_default() += 1;
         }
@@ -44,7 +47,7 @@ fn check(seeds: impl IntoIterator<Item = u64>) -> BTreeMap<Exit, usize> {
         }
     }
     println!("The commands ended as follows: {exits:?}");
-    assert!(broken.is_empty(), "{} stories break the law:\n{}", broken.len(), broken.join("\n"));
+    assert!(broken.is_empty(), "{} scenarios break the law:\n{}", broken.len(), broken.join("\n"));
     exits
 }
 
@@ -56,15 +59,15 @@ fn the_law_holds_in_a_sample() {
     }
 }
 
-/// These stories have coincidences that the sample lacks, such as a settled slot that is owed again after a resume, or the
-/// restart of a system job's failed canary. A change to the draws gives their seeds other stories.
+/// These scenarios have coincidences that the sample lacks, such as a settled slot that is owed again after a resume,
+/// or the restart of a system job's failed canary. Any change to the random draws gives these seeds other scenarios.
 #[test]
-fn the_law_holds_in_rare_stories() {
+fn the_law_holds_in_rare_scenarios() {
     check([644, 2103, 3694, 51_119, 60_877]);
 }
 
 #[test]
 #[ignore = "slow"]
-fn the_law_holds_in_many_stories() {
+fn the_law_holds_in_many_scenarios() {
     check(seeds(200..10_200));
 }

@@ -1,15 +1,16 @@
-//! A slot is what a job wants filled: one of a group's count, or a node of a system job.
+//! Defines a slot, and finds the allocation that holds it.
 //!
-//! The record notes a slot before the restart disturbs its allocation. The restart then owes the slot until a proven
-//! allocation holds it, or the job demonstrably no longer wants it. Nomad can collect an ended allocation at any moment,
-//! so the note has everything that is needed to find the slot without it.
+//! A slot is one of a group's count, or a node of a system job. The record notes a slot before the restart disturbs its
+//! allocation, which means to restart or stop it. The restart then owes the slot until an allocation has stayed healthy
+//! in it, or the job demonstrably no longer wants it. Nomad can collect an ended allocation at any moment, so the note
+//! has everything that is needed to find the slot without that allocation.
 //!
-//! This file finds who holds a slot:
+//! The holder of a slot is:
 //!
 //! 1. the disturbed allocation, if it stays;
 //! 2. otherwise a later allocation that Nomad has linked to it, or that has its name or its node;
 //! 3. otherwise, if the group has its whole count, an allocation that is new or whose name repeats. Nothing shows which
-//!    one, so they all have to be proven. Without such an allocation, the job no longer wants the slot.
+//!    one, so they all have to be healthy. Without such an allocation, the job no longer wants the slot.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -20,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use crate::checks::CheckKeys;
 use crate::health::Observation;
 use crate::model::{Alloc, Group, short};
-use crate::reading::JobNow;
+use crate::reading::JobState;
 
 pub const JOB_STOPPED: &str = "somebody stopped the job";
 
@@ -30,12 +31,13 @@ pub struct Slot {
     pub alloc: String,
     /// When that allocation's tasks had started. A later start shows that the restart has happened.
     pub started: Option<Timestamp>,
-    /// Readiness checks that passed elsewhere but not here, and are not waited for.
+    /// The readiness checks that passed on other allocations but not on this one. The restart does not wait for them.
     #[serde(default, skip_serializing_if = "CheckKeys::is_empty")]
     pub unready: CheckKeys,
     pub note: SlotNote,
 }
 
+/// What the record notes about a slot when it disturbs its allocation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SlotNote {
     pub position: SlotPosition,
@@ -45,7 +47,8 @@ pub struct SlotNote {
     /// The readiness checks that passed before the disturbance. They have to pass again, even in a later run.
     #[serde(default, skip_serializing_if = "CheckKeys::is_empty")]
     pub passed: CheckKeys,
-    /// The user has chosen to go on after a failure. The slot may have been repaired, so only its present health counts.
+    /// The user has chosen to go on after a failure. The slot may have been repaired, so only its present health
+    /// counts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_excused: bool,
 }
@@ -53,29 +56,21 @@ pub struct SlotNote {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SlotPosition {
-    /// One of a group's count. If another allocation shared its name, the name does not identify a replacement.
-    Count {
-        group: String,
-        name: String,
-        is_shared: bool,
-    },
-    Node {
-        group: String,
-        id: String,
-        name: String,
-    },
-    /// The record has only the allocation's ID, as before 0.10.0. The restart had `total` allocations in `groups`, which
-    /// is empty for the whole job.
-    Unknown {
-        groups: Vec<String>,
-        total: usize,
-    },
+    /// The slot is one of a group's count, and `name` is that of its allocation. If another allocation shared the name,
+    /// it does not identify a replacement.
+    Count { group: String, name: String, is_shared: bool },
+    /// The slot is the node with this ID and name.
+    Node { group: String, id: String, name: String },
+    /// The record has only the allocation's ID, as before 0.10.0. The restart had `total` allocations in `groups`,
+    /// which is empty for the whole job.
+    Unknown { groups: Vec<String>, total: usize },
 }
 
+/// Says which allocation holds a slot.
 pub enum Occupancy<'a> {
     HeldBy(&'a Alloc),
     HeldByOneOf(Vec<&'a Alloc>),
-    /// Nothing shows that an allocation holds it, although one of these may.
+    /// Nothing shows that an allocation holds the slot, although one of these may.
     Vacant(Vec<&'a Alloc>),
     /// The job no longer wants the slot, for this reason.
     Unwanted(&'static str),
@@ -94,17 +89,18 @@ impl<'a> Occupancy<'a> {
 
 impl SlotPosition {
     /// Returns the position that an allocation had among those that existed at `index`.
-    fn of_alloc(alloc: &Alloc, now: &JobNow, index: u64) -> SlotPosition {
+    fn of_alloc(alloc: &Alloc, state: &JobState, index: u64) -> SlotPosition {
         let group = alloc.task_group.clone();
-        if now.job.is_per_node() {
+        if state.job.is_per_node() {
             return SlotPosition::Node { group, id: alloc.node_id.clone(), name: alloc.node_name.clone() };
         }
-        let is_shared = now
+        let is_shared = state
             .live(&group)
             .any(|other| other.name == alloc.name && other.id != alloc.id && other.create_index <= index);
         SlotPosition::Count { group, name: alloc.name.clone(), is_shared }
     }
 
+    /// Returns true if the allocation is certainly at this position.
     fn has(&self, alloc: &Alloc) -> bool {
         match self {
             SlotPosition::Count { group, name, is_shared } => {
@@ -117,32 +113,33 @@ impl SlotPosition {
 }
 
 impl Slot {
-    pub fn new(seen: &Observation, now: &JobNow, excused: &CheckKeys) -> Slot {
-        let index = now.last_index();
+    pub fn new(observation: &Observation, state: &JobState, excused: &CheckKeys) -> Slot {
+        let index = state.last_index();
         Slot {
-            alloc: seen.alloc.id.clone(),
-            started: seen.alloc.started(),
-            unready: seen.unready().filter(|key| !excused.contains(*key)).cloned().collect(),
+            alloc: observation.alloc.id.clone(),
+            started: observation.alloc.started(),
+            unready: observation.unready().filter(|key| !excused.contains(*key)).cloned().collect(),
             note: SlotNote {
-                position: SlotPosition::of_alloc(&seen.alloc, now, index),
+                position: SlotPosition::of_alloc(&observation.alloc, state, index),
                 index,
-                time: now.time.wall,
-                passed: seen.passed.clone(),
+                time: state.time.wall,
+                passed: observation.passed.clone(),
                 is_excused: false,
             },
         }
     }
 
     /// Fills in an unknown position, if the allocation still exists.
-    pub fn locate(&mut self, now: &JobNow) {
-        if let (SlotPosition::Unknown { .. }, Some(alloc)) = (&self.note.position, now.alloc(&self.alloc)) {
-            self.note.position = SlotPosition::of_alloc(alloc, now, self.note.index);
+    pub fn locate(&mut self, state: &JobState) {
+        if let (SlotPosition::Unknown { .. }, Some(alloc)) = (&self.note.position, state.alloc(&self.alloc)) {
+            self.note.position = SlotPosition::of_alloc(alloc, state, self.note.index);
         }
     }
 
     /// Returns the readiness checks that may fail in this slot, given those that may fail in the whole job.
     pub fn excused(&self, in_job: &CheckKeys) -> CheckKeys {
-        &(in_job | &self.unready) - &self.note.passed
+        let allowed_to_fail = in_job | &self.unready;
+        &allowed_to_fail - &self.note.passed
     }
 
     pub fn is_same(&self, other: &Slot) -> bool {
@@ -151,6 +148,8 @@ impl Slot {
         self.alloc == other.alloc || (is_exact && self.note.position == other.note.position)
     }
 
+    /// Returns true if the slot belongs to the group with this name, or may belong to it because its position is
+    /// unknown.
     pub fn may_be_in(&self, name: &str) -> bool {
         match &self.note.position {
             SlotPosition::Count { group, .. } | SlotPosition::Node { group, .. } => group == name,
@@ -159,8 +158,8 @@ impl Slot {
     }
 
     /// Returns the slot's group, or all groups in which an unknown position can be.
-    pub fn groups<'a>(&self, now: &'a JobNow) -> impl Iterator<Item = &'a Group> {
-        now.job.task_groups.iter().filter(|group| self.may_be_in(&group.name))
+    pub fn groups<'a>(&self, state: &'a JobState) -> impl Iterator<Item = &'a Group> {
+        state.job.task_groups.iter().filter(|group| self.may_be_in(&group.name))
     }
 
     pub fn node(&self) -> Option<&str> {
@@ -170,54 +169,60 @@ impl Slot {
         }
     }
 
+    /// Returns true if the allocation was created after the slot was noted.
     pub fn is_older_than(&self, alloc: &Alloc) -> bool {
         self.note.index < alloc.create_index
     }
 
     /// Returns the disturbed allocation and its replacements, oldest first, as far as Nomad still has them.
-    pub fn history<'a>(&self, now: &'a JobNow) -> Vec<&'a Alloc> {
-        let mut history: Vec<_> = now.alloc(&self.alloc).into_iter().collect();
-        let linked: Vec<_> = history.iter().flat_map(|own| now.linked_to(own)).map(|alloc| &alloc.id).collect();
-        let later = now.allocs.iter().filter(|alloc| self.is_older_than(alloc) && !alloc.is_canary());
+    pub fn history<'a>(&self, state: &'a JobState) -> Vec<&'a Alloc> {
+        let mut history = Vec::new();
+        let mut linked = Vec::new();
+        if let Some(disturbed) = state.alloc(&self.alloc) {
+            history.push(disturbed);
+            linked.extend(state.linked_to(disturbed).map(|alloc| &alloc.id));
+        }
+        let later = state.allocs.iter().filter(|alloc| self.is_older_than(alloc) && !alloc.is_canary());
         history.extend(later.filter(|alloc| linked.contains(&&alloc.id) || self.note.position.has(alloc)));
         history.sort_by_key(|alloc| alloc.create_index);
         history
     }
 
-    pub fn is_vacant(&self, now: &JobNow) -> bool {
-        matches!(self.occupancy(now), Occupancy::Vacant(_))
+    pub fn is_vacant(&self, state: &JobState) -> bool {
+        matches!(self.occupancy(state), Occupancy::Vacant(_))
     }
 
-    pub fn occupancy<'a>(&self, now: &'a JobNow) -> Occupancy<'a> {
-        if now.job.stop {
+    pub fn occupancy<'a>(&self, state: &'a JobState) -> Occupancy<'a> {
+        if state.job.stop {
             return Occupancy::Unwanted(JOB_STOPPED);
         }
-        if self.groups(now).all(|group| group.count == 0) {
+        if self.groups(state).all(|group| group.count == 0) {
             return Occupancy::Unwanted("its group was removed or scaled to 0");
         }
-        let mut holders = self.history(now);
-        holders.retain(|alloc| holds_a_slot(alloc, now));
+        let mut holders = self.history(state);
+        holders.retain(|alloc| holds_a_slot(alloc, state));
         match holders[..] {
             [] if self.node().is_some() => Occupancy::Vacant(Vec::new()),
-            [] => self.occupancy_by_count(now),
+            [] => self.occupancy_by_count(state),
             [holder] => Occupancy::HeldBy(holder),
-            [own, ..] if own.id == self.alloc => Occupancy::HeldBy(own),
+            [oldest, ..] if oldest.id == self.alloc => Occupancy::HeldBy(oldest),
             _ => Occupancy::HeldByOneOf(holders),
         }
     }
 
-    fn occupancy_by_count<'a>(&self, now: &'a JobNow) -> Occupancy<'a> {
-        let allocs = now.allocs.iter().filter(|alloc| self.may_be_in(&alloc.task_group) && !alloc.is_canary());
-        let mut holders: Vec<_> = allocs.filter(|alloc| holds_a_slot(alloc, now)).collect();
+    /// Judges a slot for which no link, name or node shows a holder, by counting the allocations of its group.
+    fn occupancy_by_count<'a>(&self, state: &'a JobState) -> Occupancy<'a> {
+        let allocs = state.allocs.iter().filter(|alloc| self.may_be_in(&alloc.task_group) && !alloc.is_canary());
+        let mut holders: Vec<_> = allocs.filter(|alloc| holds_a_slot(alloc, state)).collect();
         // What an earlier version of a batch job has finished does not count for the present one.
-        holders.retain(|alloc| !alloc.has_finished() || alloc.job_version == now.job.version);
-        let candidates = self.candidates_among(&holders, now);
+        holders.retain(|alloc| !alloc.has_finished() || alloc.job_version == state.job.version);
+        let candidates = self.candidates_among(&holders, state);
         let is_full = match self.note.position {
-            SlotPosition::Unknown { total, .. } if now.job.is_per_node() => {
+            SlotPosition::Unknown { total, .. } if state.job.is_per_node() => {
                 holders.len() >= total && !candidates.is_empty()
             }
             _ => self
-                .groups(now)
+                .groups(state)
                 .all(|group| holders.iter().filter(|alloc| alloc.task_group == group.name).count() >= group.count),
         };
         if !is_full {
@@ -229,25 +234,26 @@ impl Slot {
         }
     }
 
-    /// An older allocation has a slot of its own, unless its name repeats. It can then be an original that has returned
-    /// from a disconnect, or the replacement of one.
-    fn candidates_among<'a>(&self, allocs: &[&'a Alloc], now: &JobNow) -> Vec<&'a Alloc> {
-        let mut uses = HashMap::<&str, usize>::new();
+    /// Returns the allocations that may hold this slot. An allocation from before the disturbance has another slot,
+    /// unless its name repeats. It can then be an original that has returned from a disconnect, or the replacement of
+    /// one.
+    fn candidates_among<'a>(&self, allocs: &[&'a Alloc], state: &JobState) -> Vec<&'a Alloc> {
+        let mut name_counts = HashMap::<&str, usize>::new();
         if let SlotPosition::Count { name, .. } = &self.note.position {
-            uses.insert(name, 1);
+            name_counts.insert(name, 1);
         }
         for alloc in allocs {
-            *uses.entry(&alloc.name).or_default() += 1;
+            *name_counts.entry(&alloc.name).or_default() += 1;
         }
-        let repeats = |name: &str| !now.job.is_per_node() && uses.get(name).is_some_and(|uses| *uses > 1);
+        let repeats = |name: &str| !state.job.is_per_node() && name_counts.get(name).is_some_and(|count| *count > 1);
         allocs.iter().copied().filter(|alloc| self.is_older_than(alloc) || repeats(&alloc.name)).collect()
     }
 }
 
-/// An allocation of a batch job keeps its slot after it has finished.
-fn holds_a_slot(alloc: &Alloc, now: &JobNow) -> bool {
-    let stays = alloc.stays() && !alloc.has_failed() && !now.is_displaced(alloc);
-    stays || (now.job.is_batch() && alloc.has_finished())
+/// Returns true if the allocation fills any slot. An allocation of a batch job keeps its slot after it has finished.
+fn holds_a_slot(alloc: &Alloc, state: &JobState) -> bool {
+    let stays = alloc.stays() && !alloc.has_failed() && !state.is_displaced(alloc);
+    stays || (state.job.is_batch() && alloc.has_finished())
 }
 
 impl fmt::Display for Slot {

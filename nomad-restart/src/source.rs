@@ -1,4 +1,4 @@
-//! The questions that a restart asks about a job. Nomad and Consul answer them, and so does the simulation in the tests.
+//! Defines what a restart reads about a job. `api` answers from Nomad and Consul, and the tests from a simulation.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -11,7 +11,7 @@ use crate::consul::ConsulTransport;
 use crate::http::{Client, Error};
 use crate::model::{Alloc, Check, Deployment, Evaluation, Job, Node, RegisteredService};
 
-/// One moment by both clocks of this machine.
+/// One moment on both the monotonic clock and the wall clock of this machine.
 #[derive(Clone, Copy)]
 pub struct Moment {
     pub instant: Instant,
@@ -19,7 +19,7 @@ pub struct Moment {
 }
 
 impl Moment {
-    /// Returns zero for a time in the future.
+    /// Returns the time since `earlier`, or zero if that is in the future.
     pub fn since(self, earlier: Timestamp) -> Duration {
         self.wall.duration_since(earlier).try_into().unwrap_or_default()
     }
@@ -50,7 +50,7 @@ pub trait Source {
 
     fn drain_ignores_system_jobs(&self, node: &str) -> Result<bool, Error>;
 
-    /// Returns what a job has in Nomad's own catalog.
+    /// Returns the services that a job has in Nomad's own catalog.
     fn services(&self, job: &str) -> Result<Vec<RegisteredService>, Error>;
 
     /// Returns the last results of the checks that Nomad itself makes. The client that runs the allocation answers.

@@ -8,8 +8,8 @@ use std::collections::HashSet;
 use crate::event::EventKind;
 use crate::http::Error;
 use crate::model::{Alloc, Deployment, Evaluation, Group, Job};
-use crate::reading::JobNow;
-use crate::reporter::{Say, quoted, short_list};
+use crate::reading::JobState;
+use crate::reporter::{Reporter, quoted, short_list};
 use crate::settings::Scope;
 use crate::source::Source;
 
@@ -20,6 +20,7 @@ pub struct Unreplaced {
     repair: Repair,
 }
 
+/// The way to get replacements for the failed allocations.
 enum Repair {
     Evaluate,
     ForceReschedule,
@@ -27,22 +28,23 @@ enum Repair {
     NewVersion,
 }
 
-/// Returns the failed allocations that the job misses, and that have no replacement yet.
-pub fn candidates<'a>(now: &'a JobNow, scope: &Scope) -> Vec<&'a Alloc> {
-    let job = &now.job;
+/// Returns the failed allocations that have no replacement yet, in the groups that may need one.
+pub fn candidates<'a>(state: &'a JobState, scope: &Scope) -> Vec<&'a Alloc> {
+    let job = &state.job;
     if job.stop || job.is_batch() {
         return Vec::new();
     }
     let lacks_allocs =
-        |group: &&Group| group.count > 0 && (job.is_system() || now.live(&group.name).count() < group.count);
+        |group: &&Group| group.count > 0 && (job.is_system() || state.live(&group.name).count() < group.count);
     let short_groups: Vec<_> = job.task_groups.iter().filter(lacks_allocs).collect();
-    now.allocs
+    state
+        .allocs
         .iter()
         .filter(|alloc| {
             alloc.awaits_replacement()
                 && scope.covers(alloc)
                 && short_groups.iter().any(|group| group.name == alloc.task_group)
-                && now.successor(alloc).is_none()
+                && state.successor(alloc).is_none()
         })
         .collect()
 }
@@ -50,7 +52,7 @@ pub fn candidates<'a>(now: &'a JobNow, scope: &Scope) -> Vec<&'a Alloc> {
 /// Returns one entry for each group in which some of the [`candidates`] have failed for good.
 pub fn find(
     source: &dyn Source,
-    now: &JobNow,
+    state: &JobState,
     mut failed: Vec<&Alloc>,
     deployment: Option<&Deployment>,
     evaluations: &[Evaluation],
@@ -58,19 +60,23 @@ pub fn find(
     if failed.is_empty() {
         return Ok(Vec::new());
     }
-    let job = &now.job;
+    let job = &state.job;
     let deployment = deployment.filter(|deployment| deployment.is_of(job));
     let held_back = held_back(source, job, deployment)?;
-    // An evaluation that has just ended may have replaced one, so the allocations are read again.
-    let later = JobNow { job: job.clone(), allocs: source.allocs(&job.id)?, ..*now };
+    // An evaluation that has just ended may have replaced a failed allocation, so the allocations are read again.
+    let later = JobState { job: job.clone(), allocs: source.allocs(&job.id)?, ..*state };
     failed.retain(|alloc| {
         let Some(alloc) = later.alloc(&alloc.id) else { return false };
         alloc.awaits_replacement()
             && later.successor(alloc).is_none()
             && (held_back.contains(&alloc.id) || !may_be_replaced(alloc, &later, evaluations, deployment))
     });
-    let groups = job.task_groups.iter().map(|group| {
+    let mut unreplaced = Vec::new();
+    for group in &job.task_groups {
         let allocs: Vec<_> = failed.iter().copied().filter(|alloc| alloc.task_group == group.name).cloned().collect();
+        if allocs.is_empty() {
+            continue;
+        }
         let repair = if job.is_system() {
             Repair::Evaluate
         } else if group.forbids_rescheduling() || allocs.iter().any(|alloc| held_back.contains(&alloc.id)) {
@@ -78,9 +84,9 @@ pub fn find(
         } else {
             Repair::ForceReschedule
         };
-        Unreplaced { group: group.name.clone(), allocs, repair }
-    });
-    Ok(groups.filter(|group| !group.allocs.is_empty()).collect())
+        unreplaced.push(Unreplaced { group: group.name.clone(), allocs, repair });
+    }
+    Ok(unreplaced)
 }
 
 /// Returns how many allocations of a group have failed for good.
@@ -88,10 +94,15 @@ pub fn count_in(unreplaced: &[Unreplaced], group: &Group) -> usize {
     unreplaced.iter().find(|failed| failed.group == group.name).map_or(0, |failed| failed.allocs.len())
 }
 
-fn may_be_replaced(alloc: &Alloc, now: &JobNow, evaluations: &[Evaluation], deployment: Option<&Deployment>) -> bool {
-    let has_attempts = now.job.group(&alloc.task_group).is_some_and(|group| group.may_reschedule(alloc));
+fn may_be_replaced(
+    alloc: &Alloc,
+    state: &JobState,
+    evaluations: &[Evaluation],
+    deployment: Option<&Deployment>,
+) -> bool {
+    let has_attempts = state.job.group(&alloc.task_group).is_some_and(|group| group.may_reschedule(alloc));
     (has_attempts && deployment.is_some_and(Deployment::is_active))
-        || evaluations.iter().any(|evaluation| may_replace(evaluation, alloc, now))
+        || evaluations.iter().any(|evaluation| can_lead_to_replacement(evaluation, alloc, state))
 }
 
 /// Returns the IDs of a failed deployment's own allocations, which no evaluation replaces. On Nomad 1.11.3, the
@@ -105,31 +116,36 @@ fn held_back(source: &dyn Source, job: &Job, deployment: Option<&Deployment>) ->
     }
 }
 
-fn may_replace(evaluation: &Evaluation, alloc: &Alloc, now: &JobNow) -> bool {
+fn can_lead_to_replacement(evaluation: &Evaluation, alloc: &Alloc, state: &JobState) -> bool {
     match &*evaluation.status {
-        "pending" => alloc.followup_eval == evaluation.id || evaluation.is_imminent(&now.allocs),
-        "blocked" if now.job.is_system() => evaluation.node_id == alloc.node_id,
+        "pending" => alloc.followup_eval == evaluation.id || evaluation.is_imminent(&state.allocs),
+        "blocked" if state.job.is_system() => evaluation.node_id == alloc.node_id,
         "blocked" => evaluation.failed_groups.as_ref().is_none_or(|groups| groups.contains_key(&alloc.task_group)),
         _ => false,
     }
 }
 
 impl Unreplaced {
-    pub fn print(&self, job: &Job, say: &Say) {
+    pub fn print(&self, job: &Job, reporter: &Reporter) {
         let ids: Vec<_> = self.allocs.iter().map(|alloc| &*alloc.id).collect();
-        say.fact(EventKind::Unreplaced, &ids, &self.text(job, say));
+        reporter.report(EventKind::Unreplaced, &ids, &self.text(job, reporter));
     }
 
-    pub fn text(&self, job: &Job, say: &Say) -> String {
-        let names = short_list(self.allocs.iter().map(|alloc| format!("{} on {}", say.id(&alloc.id), alloc.node_name)));
+    pub fn text(&self, job: &Job, reporter: &Reporter) -> String {
+        let names =
+            short_list(self.allocs.iter().map(|alloc| format!("{} on {}", reporter.id(&alloc.id), alloc.node_name)));
         let (have, them) = if self.allocs.len() == 1 { ("has", "it") } else { ("have", "them") };
-        let (place, job, index) = (say.location_options(), quoted(&job.id), job.job_modify_index);
+        let location = reporter.location_options();
+        let index = job.job_modify_index;
+        let job = quoted(&job.id);
         let repair = match self.repair {
-            Repair::Evaluate => format!("`nomad job eval {place}{job}` places the job on every node that can run it"),
-            Repair::ForceReschedule => format!("`nomad job eval -force-reschedule {place}{job}` replaces {them}"),
+            Repair::Evaluate => {
+                format!("`nomad job eval {location}{job}` places the job on every node that can run it")
+            }
+            Repair::ForceReschedule => format!("`nomad job eval -force-reschedule {location}{job}` replaces {them}"),
             Repair::NewVersion => format!(
-                "`nomad job inspect {place}{job} | jq '.Job.Meta.retry = \"{index}\"' | \
-                 nomad job run {place}-json -check-index={index} -` replaces all allocations of the job"
+                "`nomad job inspect {location}{job} | jq '.Job.Meta.retry = \"{index}\"' | \
+                 nomad job run {location}-json -check-index={index} -` replaces all allocations of the job"
             ),
         };
         let group = &self.group;

@@ -1,7 +1,7 @@
-//! A restart is not a deploy. This file finds out whether `--replace` would move an allocation to another version.
+//! Finds out whether `--replace` would move an allocation to another version of the job, which a restart must never do.
 //!
-//! A replacement gets the job's latest version. Every stop also causes an evaluation, with which Nomad can go on with an
-//! abandoned rollout in any group. `docs/nomad/scheduler.md` has the details.
+//! A replacement gets the job's latest version. Every stop also causes an evaluation, with which Nomad can go on with
+//! an abandoned rollout in any group. `docs/nomad/scheduler.md` has the details.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::http::Error;
 use crate::model::{Alloc, Deployment};
-use crate::reading::JobNow;
+use crate::reading::JobState;
 use crate::source::Source;
 
 /// Nomad changes these fields of a job by itself, or for every version.
@@ -27,7 +27,8 @@ const BOOKKEEPING: [&str; 11] = [
     "Version",
     "VersionTag",
 ];
-const COUNT: [&str; 2] = ["Count", "Scaling"];
+/// These fields of a group concern only its count.
+const COUNT_FIELDS: [&str; 2] = ["Count", "Scaling"];
 /// In these maps, an empty value differs from a missing one.
 const USER_DATA: [&str; 3] = ["Config", "Env", "Meta"];
 
@@ -40,26 +41,29 @@ pub struct Definition {
 }
 
 impl Definition {
-    /// Returns the definition of each group of a job in JSON.
+    /// Returns the definition of each group, given the job's JSON.
     pub fn of_groups(mut job: Value) -> Vec<Definition> {
         let Some(Value::Array(groups)) = job.get_mut("TaskGroups").map(Value::take) else { return Vec::new() };
         let job = Arc::new(without(job, &BOOKKEEPING));
         groups
             .into_iter()
-            .map(|group| Definition { job: Arc::clone(&job), group: Arc::new(without(group, &COUNT)) })
+            .map(|group| Definition { job: Arc::clone(&job), group: Arc::new(without(group, &COUNT_FIELDS)) })
             .collect()
     }
 }
 
-/// Also removes the fields that are not set, because a newer Nomad adds such fields to the next version.
+/// Removes `keys` from an object. At every depth, it also removes the fields that are not set, because a newer Nomad
+/// adds such fields to the next version of a job.
 fn without(mut value: Value, keys: &[&str]) -> Value {
     match &mut value {
-        Value::Object(fields) => fields.retain(|key, field| {
-            if !USER_DATA.contains(&&**key) {
-                *field = without(field.take(), &[]);
+        Value::Object(fields) => {
+            for (key, field) in fields.iter_mut() {
+                if !USER_DATA.contains(&key.as_str()) {
+                    *field = without(field.take(), &[]);
+                }
             }
-            !keys.contains(&&**key) && is_set(field)
-        }),
+            fields.retain(|key, field| !keys.contains(&key.as_str()) && is_set(field));
+        }
         Value::Array(items) => {
             for item in items {
                 *item = without(item.take(), &[]);
@@ -81,13 +85,13 @@ fn is_set(value: &Value) -> bool {
     }
 }
 
+/// Says whether all allocations that may serve have the latest version of the job.
 pub enum Rollout {
     /// No request of this restart can move an allocation that may serve to another version.
-    Settled,
+    Stable,
     /// Nomad itself is moving allocations to the latest version, and this many are left.
-    UnderWay {
-        outdated: usize,
-    },
+    UnderWay { outdated: usize },
+    /// Outdated allocations remain, and a stop or an evaluation could make Nomad replace them.
     Abandoned(MixedVersions),
 }
 
@@ -98,29 +102,32 @@ pub struct MixedVersions {
 }
 
 impl Rollout {
-    /// `outdated` has the allocations whose definition is not the latest.
+    /// Finds the state of the rollout. `outdated` has the allocations whose definition is not the latest.
     ///
-    /// An evaluation starts a deployment, which stops allocations and can end with a new version. These are read again
-    /// in that order, so that a rollout cannot slip through between two answers.
+    /// An evaluation starts a deployment, which stops allocations and can end with a new version of the job. So this
+    /// reads the evaluations, the deployment, the allocations and the job again in that order. A rollout then cannot
+    /// pass unnoticed between two answers.
     pub fn read(
         source: &dyn Source,
-        now: &JobNow,
+        state: &JobState,
         outdated: &[&Alloc],
         mut may_serve: impl FnMut(&Alloc) -> Result<bool, Error>,
     ) -> Result<Rollout, Error> {
         if outdated.is_empty() {
-            return Ok(Rollout::Settled);
+            return Ok(Rollout::Stable);
         }
-        let job = &now.job;
+        let job = &state.job;
         let under_way = Rollout::UnderWay { outdated: outdated.len() };
-        if source.evaluations(&job.id)?.iter().any(|evaluation| evaluation.is_imminent(&now.allocs))
+        if source.evaluations(&job.id)?.iter().any(|evaluation| evaluation.is_imminent(&state.allocs))
             || source.deployment(&job.id)?.as_ref().is_some_and(Deployment::is_active)
         {
             return Ok(under_way);
         }
-        let later = source.allocs(&job.id)?;
+        let later_allocs = source.allocs(&job.id)?;
         let is_unchanged = |alloc: &&Alloc| {
-            later.iter().any(|same| same.id == alloc.id && same.job_version == alloc.job_version && same.stays())
+            later_allocs
+                .iter()
+                .any(|later| later.id == alloc.id && later.job_version == alloc.job_version && later.stays())
         };
         if !outdated.iter().all(is_unchanged) || source.job(&job.id)?.is_none_or(|later| later.version != job.version) {
             return Ok(under_way);
@@ -132,7 +139,7 @@ impl Rollout {
             }
         }
         if running.is_empty() {
-            return Ok(Rollout::Settled);
+            return Ok(Rollout::Stable);
         }
         Ok(Rollout::Abandoned(MixedVersions { running, latest: job.version }))
     }

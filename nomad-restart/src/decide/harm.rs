@@ -2,19 +2,20 @@
 
 use jiff::Timestamp;
 
-use crate::checks::{CheckKeys, Verdict};
+use crate::checks::{CheckKeys, CheckStatus};
 use crate::model::{Alloc, Job};
 use crate::reading::Reading;
 
 /// A sign that a restart has done harm, with the reason.
 #[derive(Clone)]
 pub enum Harm {
-    /// A check fails, but may well pass again: it has failed only once, it is about readiness, or the tasks are starting.
+    /// A check fails, but may well pass again: it has failed only once, it is a readiness check, or the tasks are
+    /// starting.
     Suspected(String),
     Certain(String),
 }
 
-/// Returns how the tasks of an allocation have failed for good.
+/// Returns the reason if the tasks of an allocation have failed or ended for good.
 pub fn final_failure(alloc: &Alloc, job: &Job) -> Option<String> {
     if alloc.has_failed() {
         return Some("its tasks failed".into());
@@ -22,36 +23,36 @@ pub fn final_failure(alloc: &Alloc, job: &Job) -> Option<String> {
     (alloc.has_finished() && !job.is_batch()).then(|| "its tasks ended".into())
 }
 
-/// Names a task that has crashed after `time`, which is by the clock of the allocation's node. A brief task serves nobody,
-/// and may need several attempts.
+/// Returns the reason if a task has crashed after `time`, which is by the clock of the allocation's node. An ephemeral
+/// task does not count, because it serves nobody and may need several attempts.
 pub fn crash(alloc: &Alloc, job: &Job, time: Option<Timestamp>) -> Option<String> {
-    let is_brief = |task| job.group(&alloc.task_group).is_some_and(|group| group.is_brief(task));
-    let (name, _) = alloc.tasks().find(|(name, task)| task.has_crash_after(time) && !is_brief(name))?;
+    let is_ephemeral = |task| job.group(&alloc.task_group).is_some_and(|group| group.is_ephemeral(task));
+    let (name, _) = alloc.tasks().find(|(name, task)| task.has_crash_after(time) && !is_ephemeral(name))?;
     Some(format!("task {name} crashed after the restart"))
 }
 
-/// Judges an allocation that was healthy when its tasks had last started at `started`. `ready` has the readiness checks
-/// that it passed then.
-pub fn since_health(alloc: &Alloc, started: Option<Timestamp>, ready: &CheckKeys, reading: &Reading) -> Option<Harm> {
+/// Returns what has gone wrong with an allocation since it was healthy. At that time, its tasks had last started at
+/// `started`, and it passed the readiness checks in `ready`.
+pub fn since_healthy(alloc: &Alloc, started: Option<Timestamp>, ready: &CheckKeys, reading: &Reading) -> Option<Harm> {
     if alloc.is_unreachable() {
         return None;
     }
-    let job = &reading.now.job;
+    let job = &reading.state.job;
     if let Some(why) = final_failure(alloc, job).or_else(|| crash(alloc, job, started)) {
         return Some(Harm::Certain(why));
     }
     if let Some((name, _)) = alloc.tasks().find(|(_, task)| task.has_check_restart_after(started)) {
         return Some(Harm::Certain(format!("failed its checks after the restart, so Nomad restarted task {name}")));
     }
-    let seen = reading.observations.get(&alloc.id)?;
-    if seen.interruption().is_some() {
+    let observation = reading.observations.get(&alloc.id)?;
+    if observation.interruption().is_some() {
         return None;
     }
     // If somebody else has restarted the tasks, their checks may fail until they are up again.
     let is_starting = alloc.started() != started;
     let mut harm = None;
-    for check in &seen.checks {
-        let Verdict::Failing(why) = &check.verdict else { continue };
+    for check in &observation.checks {
+        let CheckStatus::Failing(why) = &check.status else { continue };
         if !check.is_readiness && check.is_confirmed && !is_starting {
             return Some(Harm::Certain(format!("fails its checks after the restart: {why}")));
         }

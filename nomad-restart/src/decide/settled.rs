@@ -1,7 +1,8 @@
-//! Follows the settled slots until the run ends, because a run answers for what it has restarted.
+//! Follows the allocations that a run has restarted until the run ends, because they can still fail later.
 //!
-//! If the holder of such a slot fails, the run owes the slot again and stops. If somebody else stops the holder, or its
-//! node is lost, the run no longer answers for it.
+//! A slot is settled once an allocation has stayed healthy in it. That allocation is its holder. If the holder fails,
+//! the run owes the slot again and stops. If somebody else stops the holder, or its node is lost, the run is no longer
+//! responsible for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -15,6 +16,7 @@ use crate::reading::Reading;
 use crate::record::Record;
 use crate::slot::Slot;
 
+/// A sign that a holder has failed, and when it was first seen.
 struct Concern {
     harm: Harm,
     since: Instant,
@@ -26,7 +28,8 @@ pub struct SettledSlots {
     /// The holders that existed in the last reading.
     present: BTreeSet<String>,
     concerns: BTreeMap<String, Concern>,
-    /// The user has resumed a failed run. A holder that has failed by the next reading is owed, but does not stop it again.
+    /// The user has resumed a failed run. If a holder has failed by the next reading, its slot is owed, but the run
+    /// does not stop again.
     excuses_harm: bool,
 }
 
@@ -37,38 +40,39 @@ impl SettledSlots {
 
     /// Begins to follow the allocations that have just been proven in a slot.
     pub fn follow(&mut self, slot: &Slot, reading: &Reading, record: &mut Record) {
-        for holder in slot.occupancy(&reading.now).holders() {
-            let Some(seen) = reading.observations.get(&holder.id) else { continue };
-            // In a slot that an earlier run owed, the holder can still have its restart ahead.
+        for holder in slot.occupancy(&reading.state).holders() {
+            let Some(observation) = reading.observations.get(&holder.id) else { continue };
+            // If an earlier run owed the slot, this run may still have to restart its holder.
             if !record.is_due(holder) {
                 record.settled.retain(|earlier| earlier.alloc != holder.id);
-                record.settled.push(Slot::new(seen, &reading.now, record.excused()));
+                record.settled.push(Slot::new(observation, &reading.state, record.excused()));
                 self.present.insert(holder.id.clone());
             }
         }
     }
 
     /// Forgets the last reading, because too much can have happened since then.
-    pub fn discount(&mut self) {
+    pub fn ignore_gap(&mut self) {
         *self = SettledSlots { excuses_harm: self.excuses_harm, ..SettledSlots::default() };
     }
 
+    /// Judges each holder again. A slot stays settled, is owed again, or is no longer followed.
     pub fn review(&mut self, reading: &Reading, record: &mut Record) {
         let earlier = std::mem::take(self);
         for mut slot in std::mem::take(&mut record.settled) {
-            let Some(alloc) = reading.now.alloc(&slot.alloc) else {
-                // It has ended and was collected between two readings, so it may well have failed.
+            let Some(alloc) = reading.state.alloc(&slot.alloc) else {
+                // The holder has ended and was collected between two readings, so it may well have failed.
                 if earlier.present.contains(&slot.alloc) {
                     record.owe(slot);
                 }
                 continue;
             };
             let is_up = is_up(&slot, reading, record);
-            let last = earlier.concerns.get(&alloc.id);
-            let mut harm = harm::since_health(alloc, slot.started, &slot.note.passed, reading);
+            let earlier_concern = earlier.concerns.get(&alloc.id);
+            let mut harm = harm::since_healthy(alloc, slot.started, &slot.note.passed, reading);
             // Only a pass clears a concern. A client can be silent, and a reading can lack the checks of some holders.
             if harm.is_none() && !is_up && alloc.stays() && !alloc.is_unreachable() {
-                harm = last.map(|concern| concern.harm.clone());
+                harm = earlier_concern.map(|concern| concern.harm.clone());
             }
             match harm {
                 Some(_) if earlier.excuses_harm => {
@@ -76,7 +80,7 @@ impl SettledSlots {
                     continue;
                 }
                 Some(harm) => {
-                    let since = last.map_or(reading.now.time.instant, |concern| concern.since);
+                    let since = earlier_concern.map_or(reading.state.time.instant, |concern| concern.since);
                     self.concerns.insert(alloc.id.clone(), Concern { harm, since });
                 }
                 None if !alloc.stays() => continue,
@@ -88,7 +92,7 @@ impl SettledSlots {
         }
     }
 
-    /// Returns the first holder that has failed, whose slot the record then owes again.
+    /// Returns the failure of the first holder that has failed. The record then owes its slot again.
     pub fn take_failure(&mut self, reading: &Reading, record: &mut Record) -> Option<SlotFailure> {
         let failure = self.concerns.iter().find_map(|(id, concern)| concern.as_failure(id, reading, record))?;
         self.concerns.remove(&failure.alloc);
@@ -98,7 +102,7 @@ impl SettledSlots {
         Some(failure)
     }
 
-    /// Returns the wait for the next results of checks, if any are suspected.
+    /// Returns a reason to wait if the check of a holder has failed, and its next result has to decide.
     pub fn obstacle(&self, reading: &Reading) -> Option<Obstacle> {
         let (id, Concern { harm: Harm::Suspected(why), .. }) = self.concerns.first_key_value()? else { return None };
         Some(Obstacle {
@@ -111,18 +115,21 @@ impl SettledSlots {
 }
 
 fn is_up(slot: &Slot, reading: &Reading, record: &Record) -> bool {
-    reading.observations.get(&slot.alloc).is_some_and(|seen| seen.health(&slot.excused(record.excused())) == Health::Up)
+    reading
+        .observations
+        .get(&slot.alloc)
+        .is_some_and(|observation| observation.health(&slot.excused(record.excused())) == Health::Up)
 }
 
 impl Concern {
-    /// A suspicion becomes a failure if no result has cleared it by the deadline.
+    /// Returns the failure if the harm is certain, or if no result has cleared a suspicion by the deadline.
     fn as_failure(&self, id: &str, reading: &Reading, record: &Record) -> Option<SlotFailure> {
         let why = match &self.harm {
             Harm::Certain(why) => why.clone(),
             Harm::Suspected(why) => {
                 let deadline = record.settings.healthy_deadline;
                 let lag = reading.observations.get(id)?.longest_lag();
-                if reading.now.time.instant - self.since <= deadline.0.saturating_add(lag) {
+                if reading.state.time.instant - self.since <= deadline.0.saturating_add(lag) {
                     return None;
                 }
                 format!("has not been healthy again for {deadline}: {why}")

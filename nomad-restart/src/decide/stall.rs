@@ -3,16 +3,17 @@
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
-/// A wait that fails if it makes no progress.
+/// Something that the restart waits for between batches. The wait fails if it makes no progress.
 pub struct Obstacle {
     pub why: String,
+    /// What the user can do if the wait fails.
     pub remedy: &'static str,
     pub reached: Milestone,
-    /// The wait may take this much longer than others.
+    /// This wait may go without progress for this much longer than the settings allow.
     pub grace: Duration,
 }
 
-/// How far the thing that is waited for has come.
+/// A measure of a wait's progress.
 #[derive(Clone, Copy)]
 pub enum Milestone {
     /// The index of the last change to a deployment.
@@ -27,8 +28,10 @@ pub enum Milestone {
     Suspicions(usize),
 }
 
-/// Keeps the best milestone of each kind, so that a wait also ends if its reasons take turns.
+/// Keeps the best milestone of each kind, so that a wait also ends if its reasons alternate. `Reverse` marks the counts
+/// for which less is better.
 pub struct Stall {
+    /// The time of the last progress.
     since: Instant,
     deployment: Option<u64>,
     outdated: Option<Reverse<usize>>,
@@ -53,12 +56,12 @@ impl Stall {
 
     pub fn time_without_progress(&mut self, reached: Milestone, time: Instant) -> Duration {
         let is_progress = match reached {
-            Milestone::Deployment(index) => raise(&mut self.deployment, index),
-            Milestone::Outdated(count) => raise(&mut self.outdated, Reverse(count)),
-            Milestone::Migrations(count) => raise(&mut self.migrations, count),
-            Milestone::AllocationsUp(count) => raise(&mut self.allocations_up, count),
-            Milestone::SlotsOwed(count) => raise(&mut self.slots_owed, Reverse(count)),
-            Milestone::Suspicions(count) => raise(&mut self.suspicions, Reverse(count)),
+            Milestone::Deployment(index) => improve(&mut self.deployment, index),
+            Milestone::Outdated(count) => improve(&mut self.outdated, Reverse(count)),
+            Milestone::Migrations(count) => improve(&mut self.migrations, count),
+            Milestone::AllocationsUp(count) => improve(&mut self.allocations_up, count),
+            Milestone::SlotsOwed(count) => improve(&mut self.slots_owed, Reverse(count)),
+            Milestone::Suspicions(count) => improve(&mut self.suspicions, Reverse(count)),
         };
         if is_progress {
             self.since = time;
@@ -67,8 +70,8 @@ impl Stall {
     }
 }
 
-/// Returns true if `reached` is the new best.
-fn raise<T: Copy + Ord>(best: &mut Option<T>, reached: T) -> bool {
+/// Stores `reached` and returns true if it is better than the best value so far.
+fn improve<T: Copy + Ord>(best: &mut Option<T>, reached: T) -> bool {
     let is_better = best.is_none_or(|best| reached > best);
     if is_better {
         *best = Some(reached);

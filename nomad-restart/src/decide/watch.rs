@@ -1,4 +1,8 @@
-//! Judges one owed slot, from the request that disturbs it until it is settled.
+//! Judges one owed slot, from the request that restarts or stops its allocation until the slot is settled.
+//!
+//! At each reading, `Watch::judge` finds the holders, which are the allocations that fill the slot or may. A new
+//! failure of the slot's allocation or of a replacement fails the slot. Otherwise each holder has to be proven: the old
+//! processes are gone, and it has stayed healthy for `--min-healthy-time`. `vacancy` judges a slot that has no holder.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -9,12 +13,13 @@ use super::harm::{self, Harm};
 use super::vacancy;
 use crate::health::{Contact, Health, HealthySince, Observation, up_word};
 use crate::model::{Alloc, Group, Job, Migrate};
-use crate::reading::{JobNow, Reading};
+use crate::reading::{JobState, Reading};
 use crate::record::Record;
-use crate::registration::LOOK;
+use crate::registration::SIGNAL_LAG;
 use crate::settings::Scope;
 use crate::slot::{Occupancy, Slot};
 
+/// The state of an owed slot after one reading.
 #[derive(Debug)]
 pub enum Progress {
     Waiting(String),
@@ -22,6 +27,7 @@ pub enum Progress {
     /// The request had no effect. The allocation has to be chosen again, since the budget may have changed.
     Untouched(String),
     Failed {
+        /// The ID of the allocation that has failed, which can be a replacement.
         culprit: String,
         why: String,
     },
@@ -30,16 +36,18 @@ pub enum Progress {
 /// These are the only ways in which a disturbed slot stops being owed.
 #[derive(Debug)]
 pub enum Settlement {
-    /// A proven allocation holds it. `holder` is `None` if nothing shows which one.
+    /// A proven allocation holds the slot. `holder` is `None` if nothing shows which one.
     Proven { holder: Option<String>, is_checked: bool },
-    /// A proven replacement holds it, but the disturbed allocation is disconnected and may not have got its request.
+    /// A proven replacement holds the slot, but the disturbed allocation is disconnected and may have missed its
+    /// request.
     Displaced,
     /// A batch allocation did its work after the restart.
     Finished,
-    /// The job no longer wants it, for this reason.
+    /// The job no longer wants the slot, for this reason.
     Unwanted(String),
 }
 
+/// What is known about the request to restart or stop the slot's allocation.
 enum Request {
     /// The slot only has to be filled, whether or not its allocation has restarted.
     None,
@@ -54,12 +62,14 @@ enum Request {
 /// An unbroken series of readings in which an allocation was healthy.
 #[derive(Clone, Copy)]
 struct HealthyPeriod {
-    /// When its tasks had started.
+    /// The start of the allocation's tasks. Another start ends the period.
     started: Option<Timestamp>,
     since: HealthySince,
 }
 
+/// What the driver remembers about one owed slot. Allocations are identified by their IDs.
 pub struct Watch {
+    /// The deadline counts from this time.
     since: Instant,
     request: Request,
     /// The holders that were healthy in the last reading.
@@ -68,6 +78,7 @@ pub struct Watch {
     was_healthy: BTreeMap<String, Option<Timestamp>>,
     /// The holders that were not proven in the last reading.
     unproven: Vec<String>,
+    /// When this slot last asked for an evaluation.
     evaluated: Option<Instant>,
 }
 
@@ -83,7 +94,7 @@ impl Watch {
         }
     }
 
-    /// The driver that noted the slot may have died before its request, or after it.
+    /// Watches a slot from the batch of an earlier driver, which may have died before or after sending its request.
     pub fn inherited(since: Instant) -> Watch {
         let request = Request::InDoubt { since, why: "its last driver saw no answer".into() };
         Watch { request, ..Watch::sent(since) }
@@ -97,45 +108,48 @@ impl Watch {
         self.request = Request::InDoubt { since, why };
     }
 
-    pub fn discount(&mut self, gap: Duration) {
+    /// Extends the deadline by a time without readings. Health has to be proven again after such a gap.
+    pub fn ignore_gap(&mut self, gap: Duration) {
         self.since += gap;
         self.healthy.clear();
     }
 
-    pub fn duration(&self, now: &JobNow) -> Duration {
-        now.time.instant.saturating_duration_since(self.since)
+    pub fn duration(&self, state: &JobState) -> Duration {
+        state.time.instant.saturating_duration_since(self.since)
     }
 
     pub fn unproven(&self) -> impl Iterator<Item = &str> {
         self.unproven.iter().map(String::as_str)
     }
 
-    /// Returns true if it is time to ask the scheduler again to fill the slot.
-    pub fn takes_evaluation(&mut self, slot: &Slot, now: &JobNow, record: &Record) -> bool {
-        let is_due = record.settings.scope.evaluates(&now.job)
-            && slot.is_vacant(now)
-            && self.evaluated.is_none_or(|time| now.time.instant > time + LOOK);
+    /// Returns true if it is time to ask the scheduler again to fill the slot, and then notes that time.
+    pub fn take_due_evaluation(&mut self, slot: &Slot, state: &JobState, record: &Record) -> bool {
+        let is_due = record.settings.scope.requires_evaluation(&state.job)
+            && slot.is_vacant(state)
+            && self.evaluated.is_none_or(|time| state.time.instant > time + SIGNAL_LAG);
         if is_due {
-            self.evaluated = Some(now.time.instant);
+            self.evaluated = Some(state.time.instant);
         }
         is_due
     }
 
+    /// Judges the slot, and turns a wait into a failure once `--healthy-deadline` has passed.
     pub fn judge_until_deadline(&mut self, slot: &Slot, reading: &Reading, record: &Record) -> Progress {
         let progress = self.judge(slot, reading, record);
         let Progress::Waiting(why) = &progress else { return progress };
         let deadline = record.settings.healthy_deadline;
-        let shutdown = slot.groups(&reading.now).map(Group::shutdown).max().unwrap_or_default();
-        if self.duration(&reading.now).saturating_sub(self.time_to_prove(reading, record)) < deadline.0 + shutdown {
+        let shutdown_time = slot.groups(&reading.state).map(Group::shutdown_time).max().unwrap_or_default();
+        let waited = self.duration(&reading.state).saturating_sub(self.time_to_prove(reading, record));
+        if waited < deadline.0 + shutdown_time {
             return progress;
         }
         let culprit = match self.unproven.first() {
-            Some(holder) if !slot.is_vacant(&reading.now) => holder,
-            _ => slot.history(&reading.now).pop().map_or(&slot.alloc, |last| &last.id),
+            Some(holder) if !slot.is_vacant(&reading.state) => holder,
+            _ => slot.history(&reading.state).pop().map_or(&slot.alloc, |last| &last.id),
         };
         let is_checked = match reading.observations.get(culprit) {
-            Some(seen) => seen.is_checked(&slot.excused(record.excused())),
-            None => slot.groups(&reading.now).any(Group::has_any_checks),
+            Some(observation) => observation.is_checked(&slot.excused(record.excused())),
+            None => slot.groups(&reading.state).any(Group::has_any_checks),
         };
         let why = format!("is not {} after {deadline}: {why}", up_word(is_checked));
         Progress::Failed { culprit: culprit.clone(), why }
@@ -145,13 +159,13 @@ impl Watch {
     /// wait for its first results, stay up, and wait for the results that confirm it.
     fn time_to_prove(&self, reading: &Reading, record: &Record) -> Duration {
         let mut time = Duration::ZERO;
-        for seen in self.unproven.iter().filter_map(|id| reading.observations.get(id)) {
-            let lag = seen.longest_lag();
-            if self.was_healthy.get(&seen.alloc.id) == Some(&seen.alloc.started()) {
-                let for_verdict = seen.verdict_rules().map(Migrate::min_healthy_time).unwrap_or_default();
-                let least = record.settings.min_healthy_time.0.max(for_verdict);
-                time = time.max(lag.saturating_mul(2).saturating_add(least));
-            } else if seen.age < lag {
+        for observation in self.unproven.iter().filter_map(|id| reading.observations.get(id)) {
+            let lag = observation.longest_lag();
+            if self.was_healthy.get(&observation.alloc.id) == Some(&observation.alloc.started()) {
+                let for_verdict = observation.verdict_rules().map(Migrate::min_healthy_time).unwrap_or_default();
+                let healthy_time = record.settings.min_healthy_time.0.max(for_verdict);
+                time = time.max(lag.saturating_mul(2).saturating_add(healthy_time));
+            } else if observation.age < lag {
                 time = time.max(lag);
             }
         }
@@ -159,14 +173,14 @@ impl Watch {
     }
 
     pub fn judge(&mut self, slot: &Slot, reading: &Reading, record: &Record) -> Progress {
-        let now = &reading.now;
-        let occupancy = slot.occupancy(now);
+        let state = &reading.state;
+        let occupancy = slot.occupancy(state);
         let proof = self.prove_all(slot, occupancy.holders(), reading, record);
         if let Some(failure) = self.new_failure(slot, reading, &record.settings.scope) {
             return failure;
         }
-        let is_displaced = now.alloc(&slot.alloc).is_some_and(|own| now.is_displaced(own));
-        Progress::Settled(match (occupancy, proof) {
+        let is_displaced = state.alloc(&slot.alloc).is_some_and(|alloc| state.is_displaced(alloc));
+        let settlement = match (occupancy, proof) {
             (Occupancy::Unwanted(why), _) => Settlement::Unwanted(why.into()),
             (Occupancy::Vacant(_), _) => return vacancy::judge(slot, reading, &record.settings.scope),
             (_, Err(obstacle)) => return obstacle,
@@ -176,7 +190,8 @@ impl Watch {
                 Settlement::Proven { holder: Some(alloc.id.clone()), is_checked }
             }
             (Occupancy::HeldByOneOf(_), Ok(Proof { is_checked })) => Settlement::Proven { holder: None, is_checked },
-        })
+        };
+        Progress::Settled(settlement)
     }
 
     /// Follows the health of all holders. Returns their proof, or the first obstacle to it.
@@ -187,13 +202,15 @@ impl Watch {
         reading: &Reading,
         record: &Record,
     ) -> Result<Proof, Progress> {
-        let periods = std::mem::take(&mut self.healthy);
+        let earlier_periods = std::mem::take(&mut self.healthy);
         self.unproven.clear();
         let mut first_obstacle = None;
         let mut is_checked = true;
         for alloc in holders {
             let proof = match reading.observations.get(&alloc.id) {
-                Some(seen) => self.prove(slot, seen, periods.get(&alloc.id).copied(), &reading.now, record),
+                Some(observation) => {
+                    self.prove(slot, observation, earlier_periods.get(&alloc.id).copied(), &reading.state, record)
+                }
                 None if alloc.has_finished() => Ok(Proof { is_checked: false }),
                 None => Err(Progress::Waiting("its health has not been read yet".into())),
             };
@@ -201,33 +218,38 @@ impl Watch {
                 Ok(proof) => is_checked &= proof.is_checked,
                 Err(obstacle) => {
                     self.unproven.push(alloc.id.clone());
-                    first_obstacle.get_or_insert(obstacle.naming(alloc, slot));
+                    first_obstacle.get_or_insert(obstacle.with_holder_id(alloc, slot));
                 }
             }
         }
-        first_obstacle.map_or(Ok(Proof { is_checked }), Err)
+        match first_obstacle {
+            Some(obstacle) => Err(obstacle),
+            None => Ok(Proof { is_checked }),
+        }
     }
 
-    /// A slot that is owed outside the batch has already failed, and the user has gone on.
+    /// Returns true if the user has gone on after a failure of the slot, so that only its present health counts. That
+    /// is so for every slot that is owed outside the batch.
     fn is_excused(&self, slot: &Slot) -> bool {
         slot.note.is_excused || matches!(self.request, Request::None)
     }
 
-    /// A failure that follows the request stops the restart, even if Nomad restarts or replaces the allocation.
+    /// Returns a failure that has followed the request. It stops the restart, even if Nomad restarts or replaces the
+    /// allocation.
     fn new_failure(&self, slot: &Slot, reading: &Reading, scope: &Scope) -> Option<Progress> {
-        let now = &reading.now;
-        if self.is_excused(slot) || now.job.stop {
+        let state = &reading.state;
+        if self.is_excused(slot) || state.job.stop {
             return None;
         }
-        for alloc in slot.history(now) {
+        for alloc in slot.history(state) {
             if alloc.is_unreachable() || (scope.replace && alloc.id == slot.alloc) {
                 continue;
             }
-            if let Some(why) = harm::final_failure(alloc, &now.job).or_else(|| new_crash(slot, alloc, &now.job)) {
+            if let Some(why) = harm::final_failure(alloc, &state.job).or_else(|| new_crash(slot, alloc, &state.job)) {
                 return Some(Progress::failed(alloc, &why));
             }
             if let Some(started) = self.was_healthy.get(&alloc.id)
-                && let Some(Harm::Certain(why)) = harm::since_health(alloc, *started, &slot.note.passed, reading)
+                && let Some(Harm::Certain(why)) = harm::since_healthy(alloc, *started, &slot.note.passed, reading)
             {
                 return Some(Progress::failed(alloc, &why));
             }
@@ -239,17 +261,17 @@ impl Watch {
     fn prove(
         &mut self,
         slot: &Slot,
-        seen: &Observation,
+        observation: &Observation,
         earlier: Option<HealthyPeriod>,
-        now: &JobNow,
+        state: &JobState,
         record: &Record,
     ) -> Result<Proof, Progress> {
-        let alloc = &seen.alloc;
+        let alloc = &observation.alloc;
         if alloc.id == slot.alloc {
-            self.await_request(slot, seen, now.time.instant, &record.settings.scope)?;
+            self.await_request(slot, observation, state.time.instant, &record.settings.scope)?;
         }
         let excused = slot.excused(record.excused());
-        let verdict_rules = if slot.is_older_than(alloc) { seen.verdict_rules() } else { None };
+        let verdict_rules = if slot.is_older_than(alloc) { observation.verdict_rules() } else { None };
         // A client judges a new allocation once and for all, so after a repair only present health counts.
         if let Some(rules) = verdict_rules
             && !self.is_excused(slot)
@@ -259,13 +281,13 @@ impl Watch {
         }
         let period = match earlier {
             Some(period) if period.started == alloc.started() => period,
-            _ => HealthyPeriod { started: alloc.started(), since: seen.healthy_since(&excused) },
+            _ => HealthyPeriod { started: alloc.started(), since: observation.healthy_since(&excused) },
         };
-        if seen.health(&excused) == Health::Up {
+        if observation.health(&excused) == Health::Up {
             self.healthy.insert(alloc.id.clone(), period);
             self.was_healthy.insert(alloc.id.clone(), period.started);
         }
-        if let Some(why) = seen.proven(&excused, period.since, record.settings.min_healthy_time).problem() {
+        if let Some(why) = observation.proven(&excused, period.since, record.settings.min_healthy_time).problem() {
             return Err(Progress::Waiting(why.into()));
         }
         if let Some(rules) = verdict_rules
@@ -273,28 +295,36 @@ impl Watch {
         {
             return Err(Progress::Waiting(format!("the client has not yet judged its replacement by {rules}")));
         }
-        Ok(Proof { is_checked: seen.is_checked(&excused) })
+        Ok(Proof { is_checked: observation.is_checked(&excused) })
     }
 
-    /// Succeeds once the old processes of the disturbed allocation are gone.
-    fn await_request(&mut self, slot: &Slot, seen: &Observation, time: Instant, scope: &Scope) -> Result<(), Progress> {
-        let old: Vec<_> = seen.old_tasks(scope, slot.started).collect();
-        let has_effect = !scope.replace && old.iter().all(|(_, task)| task.is_signalled());
+    /// Succeeds once the old processes of the disturbed allocation are gone, and otherwise returns the slot's progress.
+    fn await_request(
+        &mut self,
+        slot: &Slot,
+        observation: &Observation,
+        time: Instant,
+        scope: &Scope,
+    ) -> Result<(), Progress> {
+        let old_tasks: Vec<_> = observation.old_tasks(scope, slot.started).collect();
+        let has_effect = !scope.replace && old_tasks.iter().all(|(_, task)| task.is_signalled());
         match &mut self.request {
             Request::None => Ok(()),
-            // While its client does not answer, the servers' view may be old.
-            Request::InDoubt { since, .. } if !has_effect && !scope.replace && seen.contact == Contact::Silent => {
+            // While the allocation's client does not answer, the servers' view may be old.
+            Request::InDoubt { since, .. }
+                if !has_effect && !scope.replace && observation.contact == Contact::Silent =>
+            {
                 *since = time;
-                Err(Progress::Waiting(format!("node {} does not answer", seen.alloc.node_name)))
+                Err(Progress::Waiting(format!("node {} does not answer", observation.alloc.node_name)))
             }
             Request::InDoubt { since, why } if !has_effect => {
-                if time.saturating_duration_since(*since) > LOOK + seen.group.shutdown_delay() {
+                if time.saturating_duration_since(*since) > SIGNAL_LAG + observation.group.shutdown_delay() {
                     return Err(Progress::Untouched(why.clone()));
                 }
                 Err(Progress::Waiting(why.clone()))
             }
             _ if scope.replace => Err(Progress::Waiting("it has not stopped yet".into())),
-            _ => match old.first() {
+            _ => match old_tasks.first() {
                 Some((name, _)) => Err(Progress::Waiting(format!("task {name} has not started again"))),
                 None => Ok(()),
             },
@@ -302,14 +332,16 @@ impl Watch {
     }
 }
 
+/// Shows that the holders of a slot have stayed healthy for long enough.
 struct Proof {
     /// True if checks have passed. Otherwise only the tasks are known to run.
     is_checked: bool,
 }
 
 impl Progress {
-    /// A wait is reported under the ID of the disturbed allocation, so its reason has to name any other holder.
-    fn naming(self, holder: &Alloc, slot: &Slot) -> Progress {
+    /// Adds the holder's ID to the reason for a wait, if it is not the disturbed allocation under whose ID the wait is
+    /// reported.
+    fn with_holder_id(self, holder: &Alloc, slot: &Slot) -> Progress {
         match self {
             Progress::Waiting(why) if holder.id != slot.alloc => {
                 Progress::Waiting(format!("{why} ({})", holder.short()))
@@ -323,7 +355,8 @@ impl Progress {
     }
 }
 
-/// Names a crash that came after the request. The disturbed allocation can have crashed before it.
+/// Returns the reason if a task has crashed after the request. The disturbed allocation can also have crashed before
+/// it.
 fn new_crash(slot: &Slot, alloc: &Alloc, job: &Job) -> Option<String> {
     if alloc.id != slot.alloc {
         return harm::crash(alloc, job, None);
@@ -332,6 +365,7 @@ fn new_crash(slot: &Slot, alloc: &Alloc, job: &Job) -> Option<String> {
     harm::crash(alloc, job, signal.timestamp())
 }
 
+/// Settles a slot whose holder has finished its work, as in a batch job.
 fn finished(slot: &Slot, holder: &Alloc) -> Settlement {
     if holder.id == slot.alloc && holder.started() == slot.started {
         return Settlement::Unwanted("it ended by itself".into());

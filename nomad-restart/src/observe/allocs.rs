@@ -1,11 +1,14 @@
-//! Gathers from Nomad and Consul what `health.rs` judges.
+//! Reads from Nomad and Consul everything that `health.rs` needs to judge an allocation.
+//!
+//! The requests for one reading of the job form a round. Answers are shared within a round, and what was seen since the
+//! last start of an allocation's tasks is kept across rounds.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
-use crate::checks::{self, CheckKeys, FirstFailures, Verdict};
+use crate::checks::{self, CheckKeys, CheckStatus, FirstFailures};
 use crate::consul::{AllocHealth, ConsulReader, ConsulStatus, ReadOptions};
 use crate::health::{Contact, Observation};
 use crate::http::Error;
@@ -18,28 +21,30 @@ use crate::source::Source;
 /// How long Nomad may take to choose between an allocation that has returned and its replacement.
 const RECONCILIATION: Duration = Duration::from_secs(5);
 
-/// The present start of an allocation's tasks.
+/// The latest start of an allocation's tasks, and what has been seen since.
 struct TaskStart {
     time: Option<Timestamp>,
     first_seen: Instant,
-    /// Its age when first seen. This compares the clocks of two machines.
-    earlier: Duration,
-    /// An observation has reported its age, which must not sink afterwards.
+    /// The age of the tasks when they were first seen. This compares the clocks of two machines.
+    initial_age: Duration,
+    /// An observation has reported the age of the tasks, which must not decrease afterwards.
     is_observed: bool,
-    /// IDs of Consul's checks.
+    /// The IDs of Consul's checks that have been critical.
     was_critical: BTreeSet<String>,
+    /// The readiness checks that have passed.
     passed: CheckKeys,
     first_failures: FirstFailures,
+    /// All checks have been failing since this time.
     failing_since: Option<Instant>,
     absence: Absence,
 }
 
 impl TaskStart {
-    fn new(time: Option<Timestamp>, first_seen: Instant, earlier: Duration) -> TaskStart {
+    fn new(time: Option<Timestamp>, first_seen: Instant, initial_age: Duration) -> TaskStart {
         TaskStart {
             time,
             first_seen,
-            earlier,
+            initial_age,
             is_observed: false,
             was_critical: BTreeSet::new(),
             passed: CheckKeys::new(),
@@ -57,13 +62,14 @@ pub struct HealthReader<'a> {
     consul_allocs: BTreeSet<String>,
     /// Consul's answers in this round.
     consul_reader: Option<ConsulReader<&'a dyn Source>>,
+    /// The versions of the job that were read for allocations which do not run the latest one.
     versions: HashMap<u64, Job>,
     starts: HashMap<String, TaskStart>,
     /// When allocations were last seen to be disconnected, if that was within [`RECONCILIATION`].
     disconnected: HashMap<String, Instant>,
     /// Nodes that have already cost a timeout in this round.
     silent_nodes: HashSet<String>,
-    /// The job's services in Nomad's catalog, read at most once in a round.
+    /// The job's services in Nomad's catalog, which are read at most once in a round.
     services: Option<Vec<RegisteredService>>,
     is_first_round: bool,
 }
@@ -93,17 +99,23 @@ impl<'a> HealthReader<'a> {
         self.consul_reader = None;
         self.silent_nodes.clear();
         self.services = None;
-        let live = allocs.iter().filter(|alloc| alloc.is_live());
-        self.consul_allocs = live.clone().map(|alloc| alloc.id.clone()).collect();
+        let live: Vec<_> = allocs.iter().filter(|alloc| alloc.is_live()).collect();
+        self.consul_allocs = live.iter().map(|alloc| alloc.id.clone()).collect();
         let now = self.source.time().instant;
         self.disconnected.retain(|_, time| now - *time < RECONCILIATION);
-        self.disconnected
-            .extend(live.clone().filter(|alloc| alloc.is_unreachable()).map(|alloc| (alloc.id.clone(), now)));
-        self.starts = live.map(|alloc| (alloc.id.clone(), self.take_start(alloc))).collect();
+        let mut starts = HashMap::new();
+        for alloc in live {
+            if alloc.is_unreachable() {
+                self.disconnected.insert(alloc.id.clone(), now);
+            }
+            starts.insert(alloc.id.clone(), self.take_start(alloc));
+        }
+        self.starts = starts;
         self.is_first_round = false;
     }
 
-    /// A node's clock can be behind, so it gives the age only of tasks that were already there in the first round.
+    /// Removes and returns the remembered start of an allocation, or returns a new one if its tasks have started again.
+    /// A node's clock can be behind, so it is trusted only for the age of tasks that already ran in the first round.
     fn take_start(&mut self, alloc: &Alloc) -> TaskStart {
         let now = self.source.time();
         match (self.starts.remove(&alloc.id), alloc.started()) {
@@ -114,7 +126,7 @@ impl<'a> HealthReader<'a> {
     }
 
     pub fn observe(&mut self, job: &Job, alloc: &Alloc) -> Result<Observation, Error> {
-        let group = self.own_group(job, alloc)?;
+        let group = self.group_of(job, alloc)?;
         let mut start = self.take_start(alloc);
         start.is_observed = true;
         let observation = self.with_checks(alloc, group, &mut start);
@@ -122,7 +134,8 @@ impl<'a> HealthReader<'a> {
         observation
     }
 
-    /// Observes the holder of an owed slot. Unless it was observed before, its age is only the time that it was seen to run.
+    /// Observes the allocation in a slot that the restart owes. Unless it was observed before, its age is only the time
+    /// for which it was seen to run.
     pub fn observe_holder(
         &mut self,
         job: &Job,
@@ -133,21 +146,23 @@ impl<'a> HealthReader<'a> {
         if let Some(start) = self.starts.get_mut(&alloc.id)
             && !start.is_observed
         {
-            start.earlier = Duration::ZERO;
+            start.initial_age = Duration::ZERO;
         }
-        let mut seen = self.observe(job, alloc)?;
-        // A restart that the servers do not show may have happened on a silent client, so it is asked even without checks.
+        let mut observation = self.observe(job, alloc)?;
+        // A silent client may have restarted the tasks without telling the servers. So a request for its checks tests
+        // whether it answers, even if the group has none.
         let awaits_restart =
-            !scope.replace && alloc.id == slot.alloc && seen.old_tasks(scope, slot.started).next().is_some();
-        if awaits_restart && !seen.group.has_checks(Provider::Nomad) && self.nomad_checks(alloc)?.is_none() {
-            seen.contact = Contact::Silent;
+            !scope.replace && alloc.id == slot.alloc && observation.old_tasks(scope, slot.started).next().is_some();
+        if awaits_restart && !observation.group.has_checks(Provider::Nomad) && self.nomad_checks(alloc)?.is_none() {
+            observation.contact = Contact::Silent;
         }
-        Ok(seen)
+        Ok(observation)
     }
 
+    /// Reads the checks and the registration of an allocation, and notes in `start` what they show.
     fn with_checks(&mut self, alloc: &Alloc, group: Group, start: &mut TaskStart) -> Result<Observation, Error> {
         let now = self.source.time().instant;
-        let age = start.earlier + (now - start.first_seen);
+        let age = start.initial_age + (now - start.first_seen);
         let mut contact =
             if self.disconnected.contains_key(&alloc.id) { Contact::JustRestored } else { Contact::Steady };
         let mut checks = Vec::new();
@@ -160,7 +175,7 @@ impl<'a> HealthReader<'a> {
         }
         let has_unseen_checks = group.has_checks(Provider::Consul) && !self.source.has_consul();
         let mut is_registered = None;
-        if !group.shutdown_delay().is_zero() && group.has_own_nomad_service() {
+        if !group.shutdown_delay().is_zero() && group.has_nomad_group_service() {
             is_registered = Some(self.has_nomad_service(alloc)?);
         }
         if group.has_checks(Provider::Consul) && !has_unseen_checks {
@@ -174,10 +189,14 @@ impl<'a> HealthReader<'a> {
             start.was_critical.extend(critical.map(|check| check.id.clone()));
         }
         start.first_failures.confirm(&mut checks);
-        let ready = checks.iter().filter(|check| check.is_readiness && check.verdict == Verdict::Passing);
+        let ready = checks.iter().filter(|check| check.is_readiness && check.status == CheckStatus::Passing);
         start.passed.extend(ready.map(|check| check.key.clone()));
-        let all_fail = checks.iter().all(|check| matches!(check.verdict, Verdict::Failing(_)));
-        start.failing_since = all_fail.then(|| start.failing_since.unwrap_or(now));
+        let all_fail = checks.iter().all(|check| matches!(check.status, CheckStatus::Failing(_)));
+        if all_fail {
+            start.failing_since.get_or_insert(now);
+        } else {
+            start.failing_since = None;
+        }
         let failing_for = start.failing_since.map(|since| now - since).unwrap_or_default();
         let registration = match is_registered {
             _ if group.shutdown_delay().is_zero() => Registration::InOrder,
@@ -197,16 +216,20 @@ impl<'a> HealthReader<'a> {
         })
     }
 
-    /// After a failed deployment, allocations run another version than the job's latest.
-    pub fn own_group(&mut self, job: &Job, alloc: &Alloc) -> Result<Group, Error> {
-        if alloc.job_version != job.version && !self.versions.contains_key(&alloc.job_version) {
-            self.versions.extend(self.source.job_of(&alloc.id)?.map(|own| (own.version, own)));
+    /// Returns an allocation's group from its own version of the job. After a failed deployment, that is not the
+    /// latest.
+    pub fn group_of(&mut self, job: &Job, alloc: &Alloc) -> Result<Group, Error> {
+        if alloc.job_version != job.version
+            && !self.versions.contains_key(&alloc.job_version)
+            && let Some(alloc_job) = self.source.job_of(&alloc.id)?
+        {
+            self.versions.insert(alloc_job.version, alloc_job);
         }
-        let own = self.versions.get(&alloc.job_version).unwrap_or(job);
-        Ok(own.group(&alloc.task_group).cloned().unwrap_or_default())
+        let alloc_job = self.versions.get(&alloc.job_version).unwrap_or(job);
+        Ok(alloc_job.group(&alloc.task_group).cloned().unwrap_or_default())
     }
 
-    /// `None` if the allocation's client does not answer.
+    /// Returns the results of Nomad's checks, or `None` if the allocation's client does not answer.
     fn nomad_checks(&mut self, alloc: &Alloc) -> Result<Option<Vec<Check>>, Error> {
         if self.silent_nodes.contains(&alloc.node_id) {
             return Ok(None);
@@ -222,12 +245,18 @@ impl<'a> HealthReader<'a> {
     }
 
     fn has_nomad_service(&mut self, alloc: &Alloc) -> Result<bool, Error> {
-        let services = self.services.take().map_or_else(|| self.source.services(&alloc.job), Ok)?;
+        let services = match self.services.take() {
+            Some(services) => services,
+            None => self.source.services(&alloc.job)?,
+        };
         Ok(self.services.insert(services).iter().any(|service| is_group_service(&service.id, &alloc.id)))
     }
 
     fn consul_health<'g>(&mut self, alloc: &Alloc, group: &'g Group) -> Result<AllocHealth<'g>, Error> {
-        let mut reader = self.consul_reader.take().map_or_else(|| self.read_consul(), Ok)?;
+        let mut reader = match self.consul_reader.take() {
+            Some(reader) => reader,
+            None => self.read_consul()?,
+        };
         let health = reader.health_of(&alloc.id, &group.consul_services());
         if let Some(error) = reader.take_failure() {
             return Err(error);

@@ -1,3 +1,5 @@
+//! Tests the choice of a batch, with examples and with random states of a group.
+
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
@@ -10,7 +12,7 @@ use super::*;
 use crate::checks::{self, CheckKeys};
 use crate::consul::AllocHealth;
 use crate::health::Contact;
-use crate::reading::JobNow;
+use crate::reading::JobState;
 use crate::registration::Registration;
 use crate::settings::tests::settings;
 use crate::source::Moment;
@@ -95,61 +97,64 @@ impl Report {
     }
 }
 
-/// The numbers of the next batch, or the reason why there is none. The first `done` allocations are not due.
-fn next(reports: &[Report], want: usize, settings: &Settings, done: usize) -> Result<Vec<usize>, String> {
-    let seen: Vec<_> = reports.iter().enumerate().map(|(number, report)| report.observe(number)).collect();
-    let now = JobNow {
-        job: from_value(json!({ "Type": "service", "TaskGroups": [{ "Name": "front", "Count": want }] })).unwrap(),
-        allocs: seen.iter().map(|seen| seen.alloc.clone()).collect(),
+/// Returns the numbers of the allocations in the next batch, or the reason why there is none. The first `done`
+/// allocations have already been restarted.
+fn next(reports: &[Report], wanted_count: usize, settings: &Settings, done: usize) -> Result<Vec<usize>, String> {
+    let observations: Vec<_> = reports.iter().enumerate().map(|(number, report)| report.observe(number)).collect();
+    let state = JobState {
+        job: from_value(json!({ "Type": "service", "TaskGroups": [{ "Name": "front", "Count": wanted_count }] }))
+            .unwrap(),
+        allocs: observations.iter().map(|observation| observation.alloc.clone()).collect(),
         time: Moment { instant: Instant::now(), wall: Timestamp::UNIX_EPOCH },
         watched_for: Duration::ZERO,
     };
-    let mut record = Record::begin(&now, settings.clone(), None);
+    let mut record = Record::begin(&state, settings.clone(), None);
     record.restarted = (0..done).map(|number| number.to_string()).collect();
-    let observations = seen.into_iter().map(|seen| (seen.alloc.id.clone(), seen)).collect();
+    let observations =
+        observations.into_iter().map(|observation| (observation.alloc.id.clone(), observation)).collect();
     let reading = Reading {
-        now,
+        state,
         observations,
         deployment: None,
         evaluations: Vec::new(),
         nodes: None,
         unreplaced: Vec::new(),
-        rollout: Rollout::Settled,
+        rollout: Rollout::Stable,
     };
-    match GroupNow::new(&reading.now.job.task_groups[0], &reading, &record, &BTreeSet::new()).next() {
-        NextBatch::Restart(batch) => Ok(batch.iter().map(|seen| number(&seen.alloc.name)).collect()),
+    match Budget::new(&reading.state.job.task_groups[0], &reading, &record, &BTreeSet::new()).next() {
+        NextBatch::Restart(batch) => Ok(batch.iter().map(|observation| name_index(&observation.alloc.name)).collect()),
         NextBatch::Wait(why) | NextBatch::Stop(why) => Err(why),
     }
 }
 
 #[test]
-fn batches_go_by_number() {
+fn allocations_are_restarted_in_the_order_of_their_names() {
     assert_eq!(next(&[UP; 11], 11, &settings("3", None), 0), Ok(vec![0, 1, 2]));
     assert_eq!(next(&[UP; 6], 6, &settings("3", Some("5")), 0), Ok(vec![0]));
 }
 
 #[test]
-fn what_is_down_for_any_reason_uses_up_the_budget() {
+fn a_missing_allocation_uses_up_the_budget() {
     let why = "front: 5 of 6 are healthy, and 5 must stay so (1 not placed)";
     assert_eq!(next(&[UP; 5], 6, &settings("1", None), 0), Err(why.into()));
     assert_eq!(next(&[UP; 5], 6, &settings("2", None), 0), Ok(vec![0]));
 }
 
 #[test]
-fn those_that_are_down_come_first() {
+fn allocations_that_are_down_come_first() {
     assert_eq!(next(&[UP, UP, DOWN], 3, &settings("2", None), 0), Ok(vec![2, 0]));
     assert_eq!(next(&[DOWN; 3], 3, &settings("1", None), 0), Ok(vec![0]));
 }
 
 #[test]
-fn one_that_may_serve_needs_enough_others() {
+fn an_allocation_that_may_serve_needs_enough_healthy_others() {
     let degraded = Report { sidecar: "pending", ..UP };
     let settings = settings("3", Some("2"));
     assert_eq!(next(&[UP, UP, degraded], 3, &settings, 0), Ok(vec![2]));
     assert!(next(&[UP, degraded, degraded], 3, &settings, 0).unwrap_err().contains("task logs is pending"));
 }
 
-/// Mostly near `base`, since a single difference is the hardest case.
+/// Generates reports that mostly equal `base`, because a single difference is the hardest case.
 fn near(base: Report) -> impl Strategy<Value = Report> {
     let mostly = |usual, all: &'static [&'static str]| prop_oneof![3 => Just(usual), 1 => select(all)];
     let task = |usual| mostly(usual, &["pending", "dead"]);
@@ -187,7 +192,7 @@ proptest! {
     #[test]
     fn no_batch_breaks_the_budget(
         reports in prop::collection::vec(prop_oneof![Just(UP), near(UP), near(DOWN)], 1..8),
-        want in 1..8_usize,
+        wanted_count in 1..8_usize,
         size in 1..5_usize,
         min in prop::option::of(0..6_usize),
         done in 0..3_usize,
@@ -195,12 +200,12 @@ proptest! {
     ) {
         let mut settings = settings(&size.to_string(), min.map(|min| min.to_string()).as_deref());
         settings.scope.replace = replace;
-        let floor = min.unwrap_or(want.saturating_sub(size));
-        let batch = next(&reports, want, &settings, done).unwrap_or_default();
+        let floor = min.unwrap_or(wanted_count.saturating_sub(size));
+        let batch = next(&reports, wanted_count, &settings, done).unwrap_or_default();
         let left: Vec<_> = (0..reports.len()).filter(|i| !batch.contains(i) && reports[*i].surely_serves()).collect();
         prop_assert!(batch.len() <= size && batch.iter().all(|i| *i >= done));
         prop_assert!(left.len() >= floor || !batch.iter().any(|i| reports[*i].may_serve()));
-        // Nor does it hold back without need.
+        // A batch is smaller than its limit only if the floor requires that.
         let has_room = left.len() > floor && left.iter().any(|i| *i >= done && reports[*i].client == "running");
         prop_assert!(batch.len() == size || !has_room);
     }

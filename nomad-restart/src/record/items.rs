@@ -14,20 +14,22 @@ use crate::reporter::excerpt;
 use crate::settings::{OnError, Scope, Settings};
 use crate::slot::{Slot, SlotNote, SlotPosition};
 
-/// Nomad allows this much for the keys and values of a variable.
+/// Nomad allows this many bytes for the keys and values of a variable.
 pub const VARIABLE_BYTES: usize = 64 << 10;
-/// Nomad 1.4 allows only this much.
+/// Nomad 1.4 allows only this many bytes in a variable.
 pub const OLD_VARIABLE_BYTES: usize = 16 << 10;
-/// The IDs of allocations leave this much for the options, the note and the last events.
+/// The lists of allocations must leave this many bytes for the options, the note and the last events.
 const RESERVED_BYTES: usize = 5536;
+/// The size of an allocation's ID with its separator.
 const ID_BYTES: usize = 37;
+/// The room for the start time that follows an ID.
 const TIME_BYTES: usize = 32;
-/// The limit for the note, and for each list of checks.
+/// The note and each list of checks take at most this many bytes.
 const ITEM_BYTES: usize = 1200;
 
 impl Record {
-    /// Returns true if a variable of this size can hold the IDs of all allocations, the start times of one batch, and the
-    /// owed slots.
+    /// Returns true if a variable of this size can hold the IDs of all allocations, the start times of one batch, and
+    /// the owed slots.
     pub fn has_room(&self, bytes: usize) -> bool {
         let batch = self.settings.batch(self.total).min(self.total);
         (self.total + self.owed.len()) * ID_BYTES + (batch + self.owed.len()) * TIME_BYTES + RESERVED_BYTES < bytes
@@ -42,8 +44,6 @@ impl Record {
         let notes: BTreeMap<_, _> = slots.clone().map(|slot| (&slot.alloc, &slot.note)).collect();
         let unready = slots.filter(|slot| !slot.unready.is_empty());
         let unready: BTreeMap<_, _> = unready.map(|slot| (&slot.alloc, &slot.unready)).collect();
-        // The next driver can do without these lists.
-        let if_short = |list: Value| Some(list.to_string()).filter(|text| text.len() <= ITEM_BYTES).unwrap_or_default();
         let items = [
             ("id", self.id.clone()),
             ("job", self.job.clone()),
@@ -68,8 +68,8 @@ impl Record {
             ("unconfirmed", slots_text(&self.unconfirmed)),
             ("checked", self.checked.to_string()),
             ("consul", self.consul.to_string()),
-            ("unready", if_short(json!(unready))),
-            ("never_ready", if_short(json!(self.never_ready))),
+            ("unready", json_if_short(json!(unready))),
+            ("never_ready", json_if_short(json!(self.never_ready))),
             ("batch_ended", self.batch_ended.map(|time| time.to_string()).unwrap_or_default()),
             ("restarted", self.restarted.join(" ")),
             ("started", self.started.to_string()),
@@ -78,6 +78,7 @@ impl Record {
             ("token_expires", self.token_expires.map(|time| time.to_string()).unwrap_or_default()),
         ];
         let mut items: BTreeMap<String, String> = items.into_iter().map(|(key, text)| (key.to_owned(), text)).collect();
+        // The remaining items share the space that is left, in the order of their importance.
         let room = |items: &BTreeMap<String, String>| bytes.saturating_sub(RESERVED_BYTES + size(items));
         // Without these items, the next driver finds the slots and nodes as it does for a record of an earlier release.
         for (key, value) in [("slots", json!(notes)), ("nodes", json!(self.nodes))] {
@@ -93,9 +94,10 @@ impl Record {
 
     pub fn read(items: &BTreeMap<String, String>) -> Result<Record, String> {
         let text = |key: &str| items.get(key).map(String::as_str).unwrap_or_default();
-        let status = STATUSES.iter().find(|(_, name)| *name == text("status"));
-        let status = status.ok_or_else(|| format!("its status is {:?}", text("status")))?.0;
-        // Records of earlier versions lack the optional items.
+        let Some(&(status, _)) = STATUSES.iter().find(|(_, name)| *name == text("status")) else {
+            return Err(format!("its status is {:?}", text("status")));
+        };
+        // The records of earlier releases lack the optional items.
         let lacks_batch_end = !items.contains_key("batch_ended") && !text("restarted").is_empty();
         let settings = Settings {
             batch_size: required(items, "batch_size")?,
@@ -105,8 +107,8 @@ impl Record {
             healthy_deadline: required(items, "healthy_deadline")?,
             on_error: optional(items, "on_error")?.unwrap_or(OnError::Fail),
             scope: Scope {
-                groups: structured(items, "groups")?,
-                tasks: structured(items, "tasks")?,
+                groups: from_json(items, "groups")?,
+                tasks: from_json(items, "tasks")?,
                 all_tasks: optional(items, "all_tasks")?.unwrap_or(false),
                 replace: required(items, "replace")?,
                 no_shutdown_delay: optional(items, "no_shutdown_delay")?.unwrap_or(false),
@@ -124,12 +126,12 @@ impl Record {
             restarting: slots.list("restarting")?,
             skipped: slots.list("skipped")?,
             owed: slots.list(if items.contains_key("owed") { "owed" } else { "skipped" })?,
-            settled: structured(items, "settled")?,
+            settled: from_json(items, "settled")?,
             unconfirmed: slots.list("unconfirmed")?,
-            nodes: structured(items, "nodes")?,
+            nodes: from_json(items, "nodes")?,
             checked: optional(items, "checked")?.unwrap_or(false),
             consul: optional(items, "consul")?.unwrap_or(false),
-            never_ready: structured(items, "never_ready")?,
+            never_ready: from_json(items, "never_ready")?,
             batch_ended: optional(items, if lacks_batch_end { "updated" } else { "batch_ended" })?,
             restarted: text("restarted").split_whitespace().map(str::to_owned).collect(),
             started: required(items, "started")?,
@@ -141,12 +143,19 @@ impl Record {
     }
 }
 
+/// Returns a list of checks as JSON, or an empty text if it is too long. The next driver can do without these lists.
+fn json_if_short(list: Value) -> String {
+    let text = list.to_string();
+    if text.len() <= ITEM_BYTES { text } else { String::new() }
+}
+
+/// Lists the slots as `ALLOC@START`, with spaces between them.
 fn slots_text(slots: &[Slot]) -> String {
     let texts = slots.iter().map(|slot| match slot.started {
         Some(started) => format!("{}@{started}", slot.alloc),
         None => slot.alloc.clone(),
     });
-    texts.into_iter().collect::<Vec<_>>().join(" ")
+    texts.collect::<Vec<_>>().join(" ")
 }
 
 /// Returns a list in JSON with as many of the last slots as fit into `bytes`.
@@ -167,20 +176,20 @@ struct SlotItems<'a> {
     items: &'a BTreeMap<String, String>,
     unready: BTreeMap<String, CheckKeys>,
     notes: BTreeMap<String, SlotNote>,
-    /// The note for a slot that an earlier release has recorded.
-    unknown: SlotNote,
+    /// A slot that has no note, as in the record of an earlier release, gets this one.
+    fallback_note: SlotNote,
 }
 
 impl<'a> SlotItems<'a> {
     fn parse(items: &'a BTreeMap<String, String>) -> Result<Self, String> {
-        let unknown = SlotNote {
-            position: SlotPosition::Unknown { groups: structured(items, "groups")?, total: required(items, "total")? },
+        let fallback_note = SlotNote {
+            position: SlotPosition::Unknown { groups: from_json(items, "groups")?, total: required(items, "total")? },
             index: required(items, "last_index")?,
             time: required(items, "started")?,
             passed: CheckKeys::new(),
             is_excused: false,
         };
-        Ok(SlotItems { items, unready: structured(items, "unready")?, notes: structured(items, "slots")?, unknown })
+        Ok(SlotItems { items, unready: from_json(items, "unready")?, notes: from_json(items, "slots")?, fallback_note })
     }
 
     /// Returns the slots of the allocations that one item lists.
@@ -188,14 +197,14 @@ impl<'a> SlotItems<'a> {
         let mut slots = Vec::new();
         for text in self.items.get(key).into_iter().flat_map(|list| list.split_whitespace()) {
             let (alloc, started) = match text.split_once('@') {
-                Some((alloc, started)) => (alloc, Some(value(key, started)?)),
+                Some((alloc, started)) => (alloc, Some(parse_item(key, started)?)),
                 None => (text, None),
             };
             slots.push(Slot {
                 alloc: alloc.into(),
                 started,
                 unready: self.unready.get(alloc).cloned().unwrap_or_default(),
-                note: self.notes.get(alloc).unwrap_or(&self.unknown).clone(),
+                note: self.notes.get(alloc).unwrap_or(&self.fallback_note).clone(),
             });
         }
         Ok(slots)
@@ -207,20 +216,20 @@ pub fn size(items: &BTreeMap<String, String>) -> usize {
     items.iter().map(|(key, value)| key.len() + value.len()).sum()
 }
 
-fn value<T: FromStr<Err: Display>>(key: &str, text: &str) -> Result<T, String> {
+fn parse_item<T: FromStr<Err: Display>>(key: &str, text: &str) -> Result<T, String> {
     text.parse().map_err(|e| format!("its {key} is {text:?}: {e}"))
 }
 
 fn required<T: FromStr<Err: Display>>(items: &BTreeMap<String, String>, key: &str) -> Result<T, String> {
-    value(key, items.get(key).map_or("", String::as_str))
+    parse_item(key, items.get(key).map_or("", String::as_str))
 }
 
 fn optional<T: FromStr<Err: Display>>(items: &BTreeMap<String, String>, key: &str) -> Result<Option<T>, String> {
-    items.get(key).filter(|text| !text.is_empty()).map(|text| value(key, text)).transpose()
+    items.get(key).filter(|text| !text.is_empty()).map(|text| parse_item(key, text)).transpose()
 }
 
-/// An optional item in JSON.
-fn structured<T: DeserializeOwned + Default>(items: &BTreeMap<String, String>, key: &str) -> Result<T, String> {
+/// Parses an item that is in JSON. A missing or empty item gives the default.
+fn from_json<T: DeserializeOwned + Default>(items: &BTreeMap<String, String>, key: &str) -> Result<T, String> {
     let Some(json) = optional(items, key)? else { return Ok(T::default()) };
     serde_json::from_value(json).map_err(|e| format!("its {key} is invalid: {e}"))
 }

@@ -1,4 +1,5 @@
-//! At its end, the driver reports the result and repeats its warnings. It writes the record last, with all those events.
+//! This part of the driver ends a restart. It reports the result and repeats the warnings. It writes the record last,
+//! so that the record has all of those events.
 
 use std::time::{Duration, Instant};
 
@@ -8,8 +9,8 @@ use crate::http::Error;
 use crate::reading::Reading;
 use crate::record::{Record, Status};
 
-/// How long a driver that has ended waits for its open requests.
-const LAST_CALLS: Duration = Duration::from_secs(3);
+/// A driver that has ended waits this long for the answers to its open requests.
+const LAST_ANSWERS_TIMEOUT: Duration = Duration::from_secs(3);
 const PURGED: &str = "somebody purged the job";
 
 impl Driver<'_> {
@@ -26,11 +27,11 @@ impl Driver<'_> {
         if !self.lease.was_held() {
             return end;
         }
-        self.requests.wait_for_answers(Instant::now() + LAST_CALLS);
+        self.requests.wait_for_answers(Instant::now() + LAST_ANSWERS_TIMEOUT);
         if matches!(end, Ok(End::Paused | End::Failed) | Err(_)) && !self.decider.record.is_over() {
-            self.say.how_to_go_on();
+            self.reporter.how_to_go_on();
         }
-        self.say.how_to_look_back();
+        self.reporter.how_to_look_back();
         end
     }
 
@@ -42,14 +43,15 @@ impl Driver<'_> {
             // Unlike a paused record, a failed one does not block the next start.
             self.close(if error.is_transient() { Status::Paused } else { Status::Failed }, &error.to_string());
         }
-        self.say.note_for_followers(&format!("error: {error}"));
+        self.reporter.note_for_followers(&format!("error: {error}"));
         self.release();
     }
 
+    /// Writes the record for the last time, without a driver.
     fn release(&mut self) -> End {
-        self.decider.record.events.append(self.say.take_unrecorded());
+        self.decider.record.events.append(self.reporter.take_unrecorded());
         if let Err(e) = self.lease.release(&mut self.decider.record) {
-            self.say.aside(
+            self.reporter.report_locally(
                 EventKind::Trouble,
                 &[],
                 &format!("could not write the record, so it will look abandoned after 45 s: {e}"),
@@ -74,27 +76,28 @@ impl Driver<'_> {
             others => format!("; {others} ended or replaced by others in between"),
         };
         self.repeat_warnings();
-        self.say.fact(EventKind::Complete, &[], &format!("done: {}{others}", self.decider.record.progress()));
+        self.reporter.report(EventKind::Complete, &[], &format!("done: {}{others}", self.decider.record.progress()));
         self.close(Status::Complete, "")
     }
 
     pub(super) fn fail(&mut self, reading: &Reading, why: &str) -> Halt {
-        self.say.fact(EventKind::Failed, &[], why);
+        self.reporter.report(EventKind::Failed, &[], why);
         self.stop(reading, why)
     }
 
+    /// Closes the record as failed, and says what the user can do.
     pub(super) fn stop(&mut self, reading: &Reading, note: &str) -> Halt {
         self.warn_of_unreplaced(reading);
         self.repeat_warnings();
         let Record { total, restarted, restarting, skipped, .. } = &self.decider.record;
         let untouched = total.saturating_sub(restarted.len() + restarting.len() + skipped.len() + self.gone);
-        self.say.fact(
+        self.reporter.report(
             EventKind::Stopped,
             &[],
             &format!("stopped: {}, {untouched} untouched", self.decider.record.progress()),
         );
-        self.say.how_to_keep_versions(reading);
-        self.say.how_to_settle(&self.decider.record, reading);
+        self.reporter.how_to_keep_versions(reading);
+        self.reporter.how_to_settle(&self.decider.record, reading);
         self.close(Status::Failed, note)
     }
 
@@ -107,16 +110,20 @@ impl Driver<'_> {
         Halt::Closed
     }
 
-    /// These warnings come first, because the note of the record is cut if it is too long.
+    /// Adds a warning for each group with failed allocations that Nomad will not replace. These warnings come first,
+    /// because the note of the record is cut if it is too long.
     fn warn_of_unreplaced(&mut self, reading: &Reading) {
-        self.warnings.splice(..0, reading.unreplaced.iter().map(|failed| failed.text(&reading.now.job, self.say)));
+        self.warnings
+            .splice(..0, reading.unreplaced.iter().map(|failed| failed.text(&reading.state.job, self.reporter)));
     }
 
     fn repeat_warnings(&mut self) {
-        if !std::mem::replace(&mut self.has_repeated_warnings, true) {
-            for text in &self.warnings {
-                self.say.fact(EventKind::Warning, &[], &format!("warning: {text}"));
-            }
+        if self.has_repeated_warnings {
+            return;
+        }
+        self.has_repeated_warnings = true;
+        for text in &self.warnings {
+            self.reporter.report(EventKind::Warning, &[], &format!("warning: {text}"));
         }
     }
 }

@@ -10,8 +10,8 @@ use crate::model::Alloc;
 use crate::settings::Scope;
 
 /// Each request holds a connection until its answer, and by default Nomad allows 100 connections for an address.
-const MOST_CONNECTIONS: usize = 50;
-const POLL: Duration = Duration::from_millis(20);
+const MAX_CONNECTIONS: usize = 50;
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Default)]
 pub struct Requests(Vec<OpenRequest>);
@@ -26,14 +26,15 @@ impl Requests {
         let api = api.for_batch();
         let scope = scope.clone();
         let id = alloc.id.clone();
-        self.0
-            .push(OpenRequest { alloc: id, thread: thread::spawn(move || request(&api, &scope, &alloc, disturbance)) });
+        let thread = thread::spawn(move || request(&api, &scope, &alloc, disturbance));
+        self.0.push(OpenRequest { alloc: id, thread });
     }
 
-    /// Waits until the requests for another allocation can be sent. Returns false if that is not so by `deadline`.
+    /// Waits until there are enough free connections for another allocation. Returns false if `deadline` passes first.
     pub fn wait_for_room(&self, scope: &Scope, deadline: Instant) -> bool {
-        let most_allocs = (MOST_CONNECTIONS / scope.tasks.len().max(1)).max(1);
-        self.wait_until_fewer_than(most_allocs, deadline)
+        // With `--task`, each task needs a connection.
+        let max_allocs = (MAX_CONNECTIONS / scope.tasks.len().max(1)).max(1);
+        self.wait_until_fewer_than(max_allocs, deadline)
     }
 
     pub fn wait_for_answers(&self, deadline: Instant) {
@@ -45,12 +46,12 @@ impl Requests {
             if Instant::now() >= deadline {
                 return false;
             }
-            thread::sleep(POLL);
+            thread::sleep(POLL_INTERVAL);
         }
         true
     }
 
-    /// Passes on the answers that have arrived. Fails if Nomad has refused a request for good.
+    /// Tells the decider about the answers that have arrived. Fails if Nomad has refused a request for good.
     pub fn deliver_answers(&mut self, decider: &mut Decider) -> Result<(), Error> {
         // A late answer about a slot that has left the batch changes nothing.
         self.0.retain(|request| decider.record.is_in_batch(&request.alloc));

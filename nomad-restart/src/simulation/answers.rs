@@ -26,6 +26,7 @@ pub struct SimulatedApi {
     can_read_nodes: bool,
     /// The versions of the job that were asked for, by their numbers.
     jobs: RefCell<BTreeMap<usize, Job>>,
+    /// The instant at which the simulated clock shows 0.
     zero: Instant,
 }
 
@@ -39,6 +40,7 @@ impl SimulatedApi {
     }
 }
 
+/// Builds one version of the job from JSON, as the program would read it.
 fn job(cluster: &Cluster, version: usize) -> Job {
     let spec = &cluster.spec;
     let check = json!({
@@ -60,7 +62,7 @@ fn job(cluster: &Cluster, version: usize) -> Job {
     from_value(json!({ "ID": JOB, "Type": kind, "Version": version, "TaskGroups": groups.collect::<Value>() })).unwrap()
 }
 
-/// The ID of a service in Consul needs an allocation's ID of the real length.
+/// Pads the ID to the length of a real one, which the ID of a service in Consul needs.
 pub fn alloc_id(id: u64) -> String {
     format!("{id:036}")
 }
@@ -88,6 +90,7 @@ fn events(alloc: &SimAlloc) -> Vec<TaskEvent> {
     events.split_off(events.len().saturating_sub(10))
 }
 
+/// Returns an allocation as Nomad would list it.
 fn listed(alloc: &SimAlloc) -> Alloc {
     let report = alloc.report;
     let status = match report.status {
@@ -103,9 +106,9 @@ fn listed(alloc: &SimAlloc) -> Alloc {
         Desired::Stop => "stop",
         Desired::Evict => "evict",
     };
-    let idle = if alloc.has_ended() { "dead" } else { "pending" };
+    let idle_state = if alloc.has_ended() { "dead" } else { "pending" };
     let task = TaskState {
-        state: if report.is_task_running { "running" } else { idle }.into(),
+        state: if report.is_task_running { "running" } else { idle_state }.into(),
         failed: report.status == ClientStatus::Failed,
         started_at: report.started.map(timestamp),
         events: Some(events(alloc)),
@@ -187,12 +190,12 @@ impl Source for SimulatedApi {
             return Err(Error::Refused { status: 403, text: "Permission denied".into() });
         }
         let cluster = self.cluster.borrow();
-        let missed = if cluster.spec.survives_disconnect { "disconnected" } else { "down" };
+        let missed_status = if cluster.spec.survives_disconnect { "disconnected" } else { "down" };
         let nodes =
             cluster.nodes.iter().enumerate().filter(|(_, node)| !node.is_collected).map(|(number, node)| Node {
                 id: number.to_string(),
                 name: number.to_string(),
-                status: if node.is_missed { missed } else { "ready" }.into(),
+                status: if node.is_missed { missed_status } else { "ready" }.into(),
                 scheduling_eligibility: if node.is_ineligible { "ineligible" } else { "eligible" }.into(),
                 drain: node.is_draining,
                 last_drain: node
@@ -238,6 +241,7 @@ impl Source for SimulatedApi {
     }
 }
 
+/// Returns the allocation's check as Consul would list it, if it is registered.
 fn in_consul(alloc: &SimAlloc) -> Option<Value> {
     let (status, output) = match alloc.check.shown {
         CheckState::Deregistered => return None,

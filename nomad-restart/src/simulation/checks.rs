@@ -1,4 +1,4 @@
-//! The check of a simulated task runs at an interval, and its result outlives what it has found.
+//! Simulates the health check of a task. The check runs at an interval, so its last result can be out of date.
 
 use fastrand::Rng;
 
@@ -7,14 +7,14 @@ use super::cluster::Seconds;
 #[derive(Clone, Copy, Debug)]
 pub struct CheckSpec {
     pub interval: Seconds,
-    /// Without this, Nomad itself runs the check.
+    /// If this is `None`, Nomad itself runs the check.
     pub consul: Option<ConsulSpec>,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub struct ConsulSpec {
     pub failures_before_critical: u64,
-    /// The servers learn of each result a second later.
+    /// Consul's servers learn of each result a second later.
     pub is_delayed: bool,
 }
 
@@ -40,9 +40,12 @@ pub enum CheckState {
 
 pub struct SimCheck {
     spec: CheckSpec,
+    /// The time of the check's next run. It is 0 until the task has started.
     next_probe: Seconds,
+    /// The number of failures in a row.
     failures: u64,
     state: CheckState,
+    /// The state that the API shows, which can lag behind the true one.
     pub shown: CheckState,
 }
 
@@ -52,7 +55,8 @@ impl SimCheck {
         SimCheck { spec, next_probe: 0, failures: 0, state, shown: state }
     }
 
-    /// Nomad's own check keeps its schedule and its result when the task restarts. Consul's is registered anew.
+    /// A check in Nomad keeps its schedule and its result when the task restarts. A check in Consul is registered
+    /// again.
     pub fn task_starts(&mut self, time: Seconds, rng: &mut Rng) {
         if self.spec.consul.is_some() || self.next_probe == 0 {
             self.next_probe = time + rng.u64(1..=self.spec.interval);
@@ -87,6 +91,7 @@ impl SimCheck {
     }
 }
 
+/// Compares the simulated check with recordings of real ones.
 mod recorded {
     use serde::Deserialize;
 
@@ -108,7 +113,8 @@ mod recorded {
         status: String,
     }
 
-    /// Sends the recorded probes to a simulated check. A second after each, the real check must have shown the same.
+    /// Sends the recorded probes to a simulated check. A second after each probe, the real check must have shown the
+    /// same result.
     fn compare(recording: &str, consul: Option<ConsulSpec>) {
         let lines: Vec<Line> = recording.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         let mut check = SimCheck::new(CheckSpec { interval: INTERVAL, consul });
@@ -124,7 +130,7 @@ mod recorded {
                 }
             }
             let Some(serves) = line.probe else { continue };
-            // A task that is down notes no probe, so the gap can be several intervals.
+            // A task that is down records no probe, so the gap can be several intervals.
             if let Some(last) = last_probe.replace(line.time) {
                 assert_eq!((line.time - last).round() as Seconds % INTERVAL, 0, "the probe at {}", line.time);
             }

@@ -1,4 +1,4 @@
-//! The true state of a simulated cluster with one job: its nodes, its allocations and their processes.
+//! Holds the true state of a simulated cluster with one job: its nodes, its allocations and their processes.
 
 use fastrand::Rng;
 
@@ -10,7 +10,7 @@ pub type Seconds = u64;
 
 /// The first allocations start at 0, so they have long been healthy at this time.
 pub const BEGINNING: Seconds = 1000;
-/// The servers miss a frozen client after this time.
+/// The servers notice after this time that a client is frozen.
 const HEARTBEAT_GRACE: Seconds = 4;
 const RESTART_DELAY: Seconds = 3;
 /// A client calls a new allocation healthy once it has served for this time.
@@ -29,7 +29,7 @@ pub struct JobSpec {
     pub check: CheckSpec,
 }
 
-/// The true identity of a slot. A system job numbers its slots as the nodes.
+/// The true identity of a slot, which is one of a group's count. In a system job, a slot has the number of its node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SlotId {
     pub group: usize,
@@ -39,7 +39,7 @@ pub struct SlotId {
 #[derive(Clone, Copy)]
 pub struct WantedSlot {
     pub id: SlotId,
-    /// The number in the names of its allocations.
+    /// The number in the names of the slot's allocations.
     pub name: usize,
 }
 
@@ -63,6 +63,7 @@ pub enum FaultKind {
 #[derive(Clone, Copy)]
 pub struct Process {
     pub started: Seconds,
+    /// The process begins to serve at this time.
     pub ready: Seconds,
     pub fault: Option<Fault>,
 }
@@ -100,6 +101,7 @@ pub struct ClientReport {
     pub status: ClientStatus,
     pub started: Option<Seconds>,
     pub is_task_running: bool,
+    /// Whether the client has found the new allocation healthy, once it has decided.
     pub verdict: Option<bool>,
     /// The servers know this many of the task's events.
     pub events: usize,
@@ -129,7 +131,7 @@ pub struct SimAlloc {
     pub is_migrating: bool,
     pub is_canary: bool,
     pub version: usize,
-    /// Its client never judges it.
+    /// The client never reports this allocation as healthy.
     pub is_slow: bool,
     pub events: Vec<TaskEvent>,
     pub check: SimCheck,
@@ -138,7 +140,7 @@ pub struct SimAlloc {
     pub process: Option<Process>,
     /// When the client starts a new process, in place of any that runs.
     pub next_start: Option<Seconds>,
-    /// Its task fails for good in the next second, in which its client also reports that.
+    /// The task fails for good in the next second, in which its client also reports that.
     pub is_killed: bool,
     pub failed_at: Option<Seconds>,
 }
@@ -178,7 +180,7 @@ impl SimAlloc {
         self.check.task_ends();
     }
 
-    /// The client of an allocation stops it if it should, and tells the servers about its task.
+    /// Lets the client stop the allocation if the servers want that, and report the state of its task.
     fn synchronize(&mut self, time: Seconds) {
         let report = &mut self.report;
         if self.desired != Desired::Run {
@@ -204,7 +206,7 @@ impl SimAlloc {
 #[derive(Clone, Default)]
 pub struct SimNode {
     pub frozen_since: Option<Seconds>,
-    /// The servers have noticed that its client is frozen.
+    /// The servers have noticed that the node's client is frozen.
     pub is_missed: bool,
     pub is_collected: bool,
     pub is_ineligible: bool,
@@ -212,13 +214,14 @@ pub struct SimNode {
     /// A drain has ended, and the node has not been eligible since.
     pub is_drained: bool,
     pub last_drain: Option<Seconds>,
-    /// A job of higher priority fills it.
+    /// A job of higher priority fills the node.
     pub is_full: bool,
 }
 
 /// Something that others do to the cluster. Allocations are given by their IDs, and nodes by their numbers.
 #[derive(Clone, Copy, Debug)]
 pub enum Event {
+    /// Nomad collects its garbage.
     Collect,
     Evaluate,
     Restart(u64),
@@ -227,14 +230,18 @@ pub enum Event {
     Drain(usize),
     Ineligible(usize),
     Eligible(usize),
+    /// A job of higher priority takes the whole node.
     Preempt(usize),
+    /// The job of higher priority leaves the node.
     Release(usize),
+    /// The node's client stops responding, while its processes run on.
     Freeze(usize),
     Thaw(usize),
     Scale {
         group: usize,
         count: usize,
     },
+    /// A version with a canary is registered.
     Canary,
     Promote,
     /// A version without a canary is registered. A slow deployment does not get past its first allocation.
@@ -245,7 +252,7 @@ pub enum Event {
     Revert,
     /// Every process that starts from now on has this fault.
     Break(Fault),
-    /// New processes are sound again, and the faulty ones are restarted.
+    /// New processes have no fault any more, and the faulty ones are restarted.
     Repair,
 }
 
@@ -257,10 +264,12 @@ pub struct Cluster {
     pub slots: Vec<WantedSlot>,
     pub allocs: Vec<SimAlloc>,
     pub needs_evaluation: bool,
+    /// An allocation could not be placed, so the job has a blocked evaluation.
     pub is_blocked: bool,
     pub versions: Vec<Version>,
     pub deployment: DeploymentState,
     pub progress_deadline: Seconds,
+    /// Each new process gets this fault.
     fault: Option<Fault>,
     rng: Rng,
 }
@@ -269,7 +278,8 @@ impl Cluster {
     pub fn new(spec: JobSpec, rng: Rng) -> Cluster {
         let mut slots = Vec::new();
         for (group, count) in spec.counts.iter().enumerate() {
-            for number in 0..if spec.is_system { spec.nodes } else { *count } {
+            let slot_count = if spec.is_system { spec.nodes } else { *count };
+            for number in 0..slot_count {
                 let name = if spec.is_system || (spec.repeats_name && number == 1) { 0 } else { number };
                 slots.push(WantedSlot { id: SlotId { group, number }, name });
             }
@@ -319,7 +329,8 @@ impl Cluster {
         self.nodes[alloc.node].frozen_since.is_none()
     }
 
-    /// Lets one second pass. The scheduler comes first, so that a reading can see what it has yet to react to.
+    /// Lets one second pass. The scheduler runs before the clients, so that a reading can show a change to which the
+    /// scheduler has not yet reacted.
     pub fn tick(&mut self) {
         self.time += 1;
         for node in &mut self.nodes {
@@ -343,10 +354,15 @@ impl Cluster {
             if std::mem::take(&mut alloc.is_killed) {
                 alloc.fail(time);
             }
-            match alloc.process.filter(|process| process.is_broken(time)).and_then(|process| process.fault) {
-                Some(Fault { kind: FaultKind::Crash, .. }) => alloc.crash(time),
-                Some(Fault { kind: FaultKind::Fail, .. }) => alloc.fail(time),
-                Some(Fault { kind: FaultKind::Hang, .. }) | None => {}
+            if let Some(process) = alloc.process
+                && let Some(fault) = process.fault
+                && process.is_broken(time)
+            {
+                match fault.kind {
+                    FaultKind::Crash => alloc.crash(time),
+                    FaultKind::Fail => alloc.fail(time),
+                    FaultKind::Hang => {}
+                }
             }
             if self.nodes[alloc.node].frozen_since.is_none() {
                 alloc.check.tick(time, alloc.process.is_some_and(|process| process.serves(time)));
@@ -385,7 +401,9 @@ impl Cluster {
                 self.change(|alloc| alloc.node == node, |alloc| alloc.desired = Desired::Evict);
             }
             Event::Release(node) => self.nodes[node].is_full = false,
-            Event::Freeze(node) => _ = self.nodes[node].frozen_since.get_or_insert(time),
+            Event::Freeze(node) => {
+                self.nodes[node].frozen_since.get_or_insert(time);
+            }
             Event::Thaw(node) => {
                 let node = &mut self.nodes[node];
                 node.frozen_since = None;
@@ -393,8 +411,8 @@ impl Cluster {
                 node.is_collected = false;
             }
             Event::Scale { group, count } => self.scale(group, count),
-            Event::Canary => self.update(true, false),
-            Event::Update { is_slow } => self.update(false, is_slow),
+            Event::Canary => self.update(Version { awaits_promotion: true, ..Version::default() }),
+            Event::Update { is_slow } => self.update(Version { is_slow, ..Version::default() }),
             Event::FailDeployment => self.fail_deployment(),
             Event::Revert => self.revert(),
             Event::Promote => self.promote(),

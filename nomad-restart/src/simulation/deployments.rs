@@ -9,9 +9,9 @@ const PROGRESS_DEADLINE: Seconds = 300;
 pub struct Version {
     /// Versions with the same number differ only in their counts.
     pub definition: usize,
-    /// Its canary has not been promoted.
+    /// The version has a canary that has not been promoted.
     pub awaits_promotion: bool,
-    /// The clients never judge the allocations that its deployment places.
+    /// The clients never report the allocations of this version's deployment as healthy.
     pub is_slow: bool,
 }
 
@@ -41,7 +41,7 @@ impl Cluster {
         self.deployment == DeploymentState::Running
     }
 
-    /// An outdated allocation has returned from a disconnect, so Nomad is about to deploy again.
+    /// Returns true if an outdated allocation has returned from a disconnect, so that Nomad is about to deploy again.
     pub fn lacks_deployment(&self) -> bool {
         self.deployment == DeploymentState::Successful && self.first_outdated(None).is_some()
     }
@@ -54,7 +54,7 @@ impl Cluster {
         self.versions.iter().rposition(|version| !version.awaits_promotion).unwrap()
     }
 
-    /// Allocations that already have the version's definition are updated in place.
+    /// Registers a version. Allocations that already have its definition are updated in place.
     pub fn register(&mut self, version: Version) {
         self.versions.push(version);
         for position in 0..self.allocs.len() {
@@ -73,14 +73,15 @@ impl Cluster {
         }
     }
 
-    pub fn update(&mut self, awaits_promotion: bool, is_slow: bool) {
+    /// Gives a version a new definition and deploys it, provided that the last deployment was successful.
+    pub fn update(&mut self, version: Version) {
         if self.deployment == DeploymentState::Successful {
-            self.register(Version { definition: self.versions.len(), awaits_promotion, is_slow });
+            self.register(Version { definition: self.versions.len(), ..version });
             self.begin_deployment();
         }
     }
 
-    /// A system job gets no new deployment.
+    /// Returns to the first version after a failed deployment. A system job gets no new deployment for that.
     pub fn revert(&mut self) {
         if matches!(self.deployment, DeploymentState::Failed | DeploymentState::Collected) {
             self.register(self.versions[0]);
@@ -91,7 +92,8 @@ impl Cluster {
         }
     }
 
-    /// The canary of a service runs beside the allocation whose name it has. That of a system job replaces it.
+    /// Begins a deployment, and places its canary if it has one. The canary of a service runs beside the allocation
+    /// whose name it has, whereas the canary of a system job replaces that allocation.
     pub fn begin_deployment(&mut self) {
         self.deployment = DeploymentState::Running;
         self.progress_deadline = self.time + PROGRESS_DEADLINE;
@@ -135,7 +137,7 @@ impl Cluster {
         }
     }
 
-    /// Nomad keeps a failed deployment while it has an allocation.
+    /// Collects a failed deployment. Nomad keeps it for as long as it has an allocation.
     pub fn collect_deployment(&mut self) {
         let is_used = self.allocs.iter().any(|alloc| alloc.version == self.latest_version());
         if self.deployment == DeploymentState::Failed && !is_used {
@@ -170,6 +172,7 @@ impl Cluster {
         }
     }
 
+    /// Returns the connected allocations that are not migrating, in one group or in all.
     fn staying(&self, group: Option<usize>) -> impl Iterator<Item = &SimAlloc> {
         let connected = self.allocs.iter().filter(|alloc| alloc.is_connected() && !alloc.is_migrating);
         connected.filter(move |alloc| group.is_none_or(|group| alloc.slot.group == group))
@@ -179,12 +182,13 @@ impl Cluster {
         self.staying(group).find(|alloc| self.is_outdated(alloc))
     }
 
-    /// Deployments go by the clients' verdicts, and do not notice a restart in place.
+    /// Returns true if a client has yet to report on the health of an updated allocation. Deployments rely on those
+    /// reports, and do not notice a restart in place.
     fn has_unjudged(&self, group: Option<usize>) -> bool {
         self.staying(group).any(|alloc| !self.is_outdated(alloc) && alloc.report.verdict.is_none())
     }
 
-    /// Returns false if no allocation is outdated.
+    /// Replaces one outdated allocation, and returns false if there is none.
     fn replace_outdated(&mut self, group: Option<usize>) -> bool {
         let Some(&SimAlloc { id, slot, .. }) = self.first_outdated(group) else { return false };
         self.change(|alloc| alloc.id == id, |alloc| alloc.desired = Desired::Stop);

@@ -1,4 +1,7 @@
-//! Judges a restart by the cluster's true slots and processes. It uses none of the program's rules, and never its record.
+//! Checks a simulated restart against the law in `decide`, which also explains the terms.
+//!
+//! The judge knows the cluster's true slots and processes. It uses none of the program's rules, and never reads its
+//! record. The operator tells it what the program does, and each `check_` method returns a violation if that is wrong.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +15,7 @@ pub type Violation = String;
 
 #[derive(Default)]
 pub struct Judge {
+    /// The slots that the restart has disturbed, and that no allocation has filled for long enough since.
     owed: BTreeMap<SlotId, Disturbance>,
     /// The slots of a system job that a driver could see filled, and that nobody has given up since.
     seen_filled: BTreeSet<SlotId>,
@@ -61,22 +65,30 @@ impl Judge {
         self.run.restarted.insert(alloc.id, restarted);
     }
 
-    /// The user goes on after a failure, either of this allocation or of the whole run.
-    pub fn excuse(&mut self, alloc: Option<u64>) {
-        self.run.restarted.retain(|id, _| alloc.is_some_and(|excused| excused != *id));
+    /// Notes that the user goes on after the failure of an allocation.
+    pub fn excuse(&mut self, alloc: u64) {
+        self.run.restarted.remove(&alloc);
     }
 
+    /// Notes that the run has failed. If the user goes on, earlier restarts no longer count against it.
+    pub fn excuse_all(&mut self) {
+        self.run.restarted.clear();
+    }
+
+    /// Notes that the program has read the cluster in its present state.
     pub fn note_reading(&mut self, cluster: &Cluster) {
-        // A failure that was collected before any reading showed it leaves a slot that has to be filled.
-        self.run.restarted.retain(|id, restarted| {
-            let Some(alloc) = cluster.alloc(*id) else {
-                if restarted.has_failed && is_wanted(restarted.slot, cluster) {
-                    self.owed.insert(restarted.slot, Disturbance { alloc: *id, time: cluster.time });
+        for (id, restarted) in std::mem::take(&mut self.run.restarted) {
+            match cluster.alloc(id) {
+                Some(alloc) if alloc.desired == Desired::Run && !alloc.is_migrating => {
+                    self.run.restarted.insert(id, restarted);
                 }
-                return false;
-            };
-            alloc.desired == Desired::Run && !alloc.is_migrating
-        });
+                // A failure that was collected before any reading showed it leaves a slot that has to be filled.
+                None if restarted.has_failed && is_wanted(restarted.slot, cluster) => {
+                    self.owed.insert(restarted.slot, Disturbance { alloc: id, time: cluster.time });
+                }
+                _ => {}
+            }
+        }
         let filled = cluster.allocs.iter().filter(|alloc| alloc.is_live() && is_wanted(alloc.slot, cluster));
         self.seen_filled.extend(filled.map(|alloc| alloc.slot));
     }
@@ -87,15 +99,8 @@ impl Judge {
             restarted.has_failed |= cluster.alloc(*id).is_some_and(|alloc| alloc.report.status == ClientStatus::Failed);
         }
         self.owed.retain(|slot, disturbance| {
-            let is_filled = cluster.allocs.iter().filter(|alloc| alloc.slot == *slot).any(|alloc| {
-                let Some(process) = alloc.process else { return false };
-                let is_new =
-                    if alloc.id == disturbance.alloc { process.started > disturbance.time } else { !alloc.is_canary };
-                is_new
-                    && alloc.is_live()
-                    && process.serves(cluster.time)
-                    && cluster.time - process.ready >= settings.min_healthy_time.0.as_secs()
-            });
+            let mut allocs = cluster.allocs.iter().filter(|alloc| alloc.slot == *slot);
+            let is_filled = allocs.any(|alloc| has_recovered(alloc, disturbance, cluster.time, settings));
             is_wanted(*slot, cluster) && !is_filled
         });
         self.seen_filled.retain(|slot| {
@@ -104,6 +109,7 @@ impl Judge {
         });
     }
 
+    /// Checks that a batch leaves enough proven allocations, and does not follow a visible failure.
     pub fn check_batch(&self, batch: &[u64], cluster: &Cluster, settings: &Settings) -> Result<(), Violation> {
         for alloc in batch.iter().map(|id| cluster.alloc(*id).unwrap()) {
             let group = alloc.slot.group;
@@ -124,7 +130,8 @@ impl Judge {
         Ok(())
     }
 
-    /// Every stop causes an evaluation, and every evaluation can deploy the latest version.
+    /// Checks that an evaluation could move no serving allocation to the latest version. Every stop causes an
+    /// evaluation.
     pub fn check_evaluation(&self, cluster: &Cluster) -> Result<(), Violation> {
         let mut staying = cluster.allocs.iter().filter(|alloc| alloc.is_connected() && !alloc.is_migrating);
         match staying.find(|alloc| cluster.is_outdated(alloc) && may_serve(alloc, cluster)) {
@@ -150,7 +157,7 @@ impl Judge {
         })
     }
 
-    /// Notes a request that Nomad carries out.
+    /// Notes a request that Nomad carries out, and checks that its allocation needed it.
     pub fn check_request(&mut self, alloc: &SimAlloc, time: Seconds) -> Result<(), Violation> {
         self.owed.insert(alloc.slot, Disturbance { alloc: alloc.id, time });
         if !self.run.due.contains_key(&alloc.id) {
@@ -178,9 +185,9 @@ impl Judge {
 
     /// A process counts if it has served at the end of `--min-healthy-time`, and no result can yet show a later fault.
     fn is_proven(&self, alloc: &SimAlloc, cluster: &Cluster, settings: &Settings) -> bool {
-        let least = settings.min_healthy_time.0.as_secs();
+        let min_healthy_time = settings.min_healthy_time.0.as_secs();
         let Some(process) = alloc.process else { return false };
-        let last_known = (process.started + least).max(cluster.time - cluster.spec.check.blind_time());
+        let last_known = (process.started + min_healthy_time).max(cluster.time - cluster.spec.check.blind_time());
         let is_in_slot = alloc.is_live() && !alloc.is_canary && !self.owed.contains_key(&alloc.slot);
         is_in_slot && last_known.max(process.ready) <= cluster.time && !process.is_broken(last_known)
     }
@@ -194,9 +201,16 @@ impl Judge {
         match (settings.min_running, settings.batch_size) {
             (Some(Amount::Number(floor)), _) => floor,
             (None, Amount::Number(batch)) => wanted.saturating_sub(batch),
-            _ => panic!("no story has a percentage"),
+            _ => panic!("no scenario has a percentage"),
         }
     }
+}
+
+/// Returns true if the allocation has a new process since the disturbance, which has served for `--min-healthy-time`.
+fn has_recovered(alloc: &SimAlloc, disturbance: &Disturbance, time: Seconds, settings: &Settings) -> bool {
+    let Some(process) = alloc.process else { return false };
+    let is_new = if alloc.id == disturbance.alloc { process.started > disturbance.time } else { !alloc.is_canary };
+    is_new && alloc.is_live() && process.serves(time) && time - process.ready >= settings.min_healthy_time.0.as_secs()
 }
 
 fn may_serve(alloc: &SimAlloc, cluster: &Cluster) -> bool {

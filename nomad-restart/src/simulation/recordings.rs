@@ -1,4 +1,5 @@
-//! Plays the stories of `tests/recordings` on the simulated cluster, and compares its answers with a real Nomad's.
+//! Repeats the steps of each recording in `tests/recordings` on the simulated cluster, and compares its answers with
+//! those of a real Nomad.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,6 +14,7 @@ use super::cluster::{Cluster, Event, JobSpec};
 use crate::model::{Alloc, Deployment, Evaluation, Node};
 use crate::source::Source;
 
+/// The answers of the API after one step.
 #[derive(Deserialize)]
 struct Answers {
     step: String,
@@ -55,7 +57,7 @@ impl Answers {
     }
 }
 
-/// The subject of a story is the first allocation, which runs on node 0.
+/// Returns the events for one step of a recording. `subject` is the first allocation, which runs on node 0.
 fn events(step: &str, subject: u64, cluster: &Cluster) -> Vec<Event> {
     let last_of =
         |version| cluster.allocs.iter().rfind(|alloc| alloc.is_live() && alloc.version == version).unwrap().id;
@@ -87,9 +89,9 @@ fn events(step: &str, subject: u64, cluster: &Cluster) -> Vec<Event> {
     }
 }
 
-fn compare(story: &str, recording: &str) {
-    let is_system = story.starts_with("system");
-    let survives_disconnect = story.contains("disconnect");
+fn compare(name: &str, recording: &str) {
+    let is_system = name.starts_with("system");
+    let survives_disconnect = name.contains("disconnect");
     let check = CheckSpec { interval: 1, consul: None };
     let spec = JobSpec { is_system, counts: vec![3], nodes: 3, survives_disconnect, repeats_name: false, check };
     let api = SimulatedApi::new(Cluster::new(spec, Rng::with_seed(0)), true);
@@ -110,7 +112,7 @@ fn compare(story: &str, recording: &str) {
             evaluations: api.evaluations(JOB).unwrap(),
             deployment: api.deployment(JOB).unwrap(),
         };
-        assert_eq!(simulated.facts(), real.facts(), "{story}, after the step {}", real.step);
+        assert_eq!(simulated.facts(), real.facts(), "{name}, after the step {}", real.step);
     }
 }
 
@@ -119,8 +121,8 @@ fn the_simulated_cluster_answers_as_nomad_did() {
     let mut compared = 0;
     for file in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/recordings")).unwrap() {
         let file = file.unwrap();
-        if let Some(story) = file.file_name().to_str().unwrap().strip_suffix(".ndjson") {
-            compare(story, &fs::read_to_string(file.path()).unwrap());
+        if let Some(name) = file.file_name().to_str().unwrap().strip_suffix(".ndjson") {
+            compare(name, &fs::read_to_string(file.path()).unwrap());
             compared += 1;
         }
     }

@@ -1,4 +1,4 @@
-//! Draws a job, the options of its restart, and what others do to the cluster.
+//! Draws a random scenario: a job, the options of its restart, and the disruptions that others cause in the cluster.
 
 use std::time::Duration;
 
@@ -9,23 +9,24 @@ use super::checks::{CheckSpec, ConsulSpec};
 use super::cluster::{BEGINNING, Cluster, Event, Fault, FaultKind, JobSpec, Seconds, SlotId};
 use crate::settings::{Amount, BatchWait, OnError, Period, Scope, Settings};
 
-/// Disturbances begin within this time.
+/// All disruptions begin within this time.
 const BUSY_TIME: Seconds = 50;
-/// In a mild story, a disturbance lasts at most this long.
-const SHORT: Seconds = 20;
+/// In a mild scenario, a disruption lasts at most this long.
+const SHORT_TIME: Seconds = 20;
 
 #[derive(Debug)]
-pub struct Story {
+pub struct Scenario {
     pub rng: Rng,
     pub spec: JobSpec,
     pub settings: Settings,
     pub can_read_nodes: bool,
-    /// Tasks are sound, disturbances end in time, and the floor leaves room. No command may then fail.
+    /// In a mild scenario, tasks have no faults, disruptions end in time, and `--min-running` leaves room for a batch.
+    /// No command may then fail.
     pub is_mild: bool,
     /// Garbage is collected at this interval.
-    collection: Option<Seconds>,
-    /// A disturbance begins at each of these times.
-    disturbances: Vec<Seconds>,
+    gc_interval: Option<Seconds>,
+    /// A disruption begins at each of these times.
+    disruptions: Vec<Seconds>,
     planned: Vec<PlannedEvent>,
 }
 
@@ -35,8 +36,8 @@ struct PlannedEvent {
     event: Event,
 }
 
-impl Story {
-    pub fn draw(seed: u64) -> Story {
+impl Scenario {
+    pub fn draw(seed: u64) -> Scenario {
         let mut rng = Rng::with_seed(seed);
         let is_mild = rng.u8(0..3) == 0;
         let groups = if rng.u8(0..4) == 0 { 2 } else { 1 };
@@ -56,39 +57,39 @@ impl Story {
             planned.push(PlannedEvent { time: BEGINNING + rng.u64(0..20), event });
         }
         if !is_mild && rng.u8(0..5) == 0 {
-            let time = BEGINNING + rng.u64(1..SHORT);
+            let time = BEGINNING + rng.u64(1..SHORT_TIME);
             let event = if rng.bool() { Event::Canary } else { Event::Update { is_slow: rng.bool() } };
             planned.push(PlannedEvent { time, event });
             planned.push(PlannedEvent { time: time + rng.u64(1..8), event: Event::FailDeployment });
         }
-        Story {
+        Scenario {
             settings: draw_settings(&mut rng, &spec, is_mild),
             spec,
             can_read_nodes: rng.u8(0..3) > 0,
             is_mild,
-            collection: rng.choice([None, Some(1), Some(4), Some(15)]).unwrap(),
-            disturbances: (0..rng.u8(0..=5)).map(|_| BEGINNING + rng.u64(1..BUSY_TIME)).collect(),
+            gc_interval: rng.choice([None, Some(1), Some(4), Some(15)]).unwrap(),
+            disruptions: (0..rng.u8(0..=5)).map(|_| BEGINNING + rng.u64(1..BUSY_TIME)).collect(),
             planned,
             rng,
         }
     }
 
-    /// Returns the events of this second. They often hit `owed`, a slot that the restart has disturbed.
+    /// Returns the events of this second. They often concern `owed`, a slot whose allocation is being restarted.
     pub fn events(&mut self, cluster: &Cluster, owed: Option<SlotId>) -> Vec<Event> {
-        if self.disturbances.contains(&cluster.time) {
-            self.disturb(cluster, owed);
+        if self.disruptions.contains(&cluster.time) {
+            self.disrupt(cluster, owed);
         }
         let due = self.planned.extract_if(.., |planned| planned.time <= cluster.time);
         let mut events: Vec<_> = due.map(|planned| planned.event).collect();
-        if self.collection.is_some_and(|interval| cluster.time.is_multiple_of(interval)) {
+        if self.gc_interval.is_some_and(|interval| cluster.time.is_multiple_of(interval)) {
             events.push(Event::Collect);
         }
         events
     }
 
-    /// Ends every disturbance and fault at once, after which the story is mild.
-    pub fn calm_down(&mut self, time: Seconds) {
-        self.disturbances.clear();
+    /// Ends every disruption and fault at once, after which the scenario is mild.
+    pub fn end_disruptions(&mut self, time: Seconds) {
+        self.disruptions.clear();
         for planned in &mut self.planned {
             planned.time = time;
         }
@@ -97,13 +98,14 @@ impl Story {
         }
         // Each evaluation reverts only one allocation of a system job.
         for round in 1..=5 {
-            self.planned.push(PlannedEvent { time: time + round * SHORT, event: Event::Evaluate });
+            self.planned.push(PlannedEvent { time: time + round * SHORT_TIME, event: Event::Evaluate });
         }
         self.settings.min_running = None;
         self.is_mild = true;
     }
 
-    fn disturb(&mut self, cluster: &Cluster, owed: Option<SlotId>) {
+    /// Plans a random disruption, and the event that ends it.
+    fn disrupt(&mut self, cluster: &Cluster, owed: Option<SlotId>) {
         let mut live: Vec<_> = cluster.allocs.iter().filter(|alloc| alloc.is_live()).collect();
         if self.rng.bool() && live.iter().any(|alloc| Some(alloc.slot) == owed) {
             live.retain(|alloc| Some(alloc.slot) == owed);
@@ -125,11 +127,13 @@ impl Story {
             _ if self.spec.check.consul.is_some() => return,
             _ => vec![Event::Freeze(node)],
         };
-        let longest = if self.is_mild || self.rng.bool() { SHORT } else { 10 * SHORT };
+        let longest = if self.is_mild || self.rng.bool() { SHORT_TIME } else { 10 * SHORT_TIME };
         let end = cluster.time + self.rng.u64(3..=longest);
         for event in events {
             self.planned.push(PlannedEvent { time: cluster.time, event });
-            self.planned.extend(ending(event).map(|event| PlannedEvent { time: end, event }));
+            if let Some(event) = ending(event) {
+                self.planned.push(PlannedEvent { time: end, event });
+            }
         }
     }
 
@@ -141,6 +145,7 @@ impl Story {
     }
 }
 
+/// Returns the event that ends the disruption which `event` begins.
 fn ending(event: Event) -> Option<Event> {
     match event {
         Event::Stop(_) | Event::Fail(_) => Some(Event::Evaluate),
@@ -171,7 +176,7 @@ fn draw_settings(rng: &mut Rng, spec: &JobSpec, is_mild: bool) -> Settings {
         batch_wait: BatchWait::Fixed(seconds(rng.choice([0, 0, 0, 6]).unwrap())),
         min_running: (rng.u8(0..4) == 0).then(|| Amount::Number(rng.usize(0..fewest))),
         min_healthy_time: seconds(rng.choice([0, 3, 6, 6, 9]).unwrap()),
-        healthy_deadline: seconds(if is_mild { 3 * BUSY_TIME } else { SHORT }),
+        healthy_deadline: seconds(if is_mild { 3 * BUSY_TIME } else { SHORT_TIME }),
         on_error: if rng.u8(0..5) == 0 { OnError::Ask } else { OnError::Fail },
         scope: Scope { groups, replace: rng.bool(), ..Scope::default() },
     }

@@ -7,25 +7,28 @@ use super::deployments::DeploymentState;
 const RESCHEDULE_DELAY: Seconds = 5;
 
 impl Cluster {
-    /// Every change of a service causes an evaluation, whereas a system job can wait for one for ever.
+    /// Runs the scheduler for one second. Every change of a service causes an evaluation, whereas a system job is
+    /// scheduled only when an event has asked for one.
     pub fn schedule(&mut self) {
         self.advance_drains();
         self.advance_deployment();
-        if std::mem::take(&mut self.needs_evaluation) || !self.spec.is_system {
-            if self.spec.is_system {
-                self.spread_failed_version();
-            } else if self.deployment == DeploymentState::Successful && self.allocs.iter().all(|alloc| !alloc.is_live())
-            {
-                self.begin_deployment();
-            }
-            self.is_blocked = false;
-            for position in 0..self.slots.len() {
-                self.reconcile(position);
-            }
+        let has_evaluation = std::mem::take(&mut self.needs_evaluation);
+        if self.spec.is_system && !has_evaluation {
+            return;
+        }
+        if self.spec.is_system {
+            self.spread_failed_version();
+        } else if self.deployment == DeploymentState::Successful && self.allocs.iter().all(|alloc| !alloc.is_live()) {
+            self.begin_deployment();
+        }
+        self.is_blocked = false;
+        for position in 0..self.slots.len() {
+            self.reconcile(position);
         }
     }
 
-    /// Nomad does not reschedule a failed allocation that still has the link of a disconnect. It places a new one.
+    /// Returns true if Nomad will reschedule a failed allocation. If the allocation is still linked to a replacement
+    /// from a disconnect, Nomad places a new one instead.
     pub fn awaits_reschedule(&self, alloc: &SimAlloc) -> bool {
         !self.spec.is_system
             && alloc.report.status == ClientStatus::Failed
@@ -33,6 +36,7 @@ impl Cluster {
             && alloc.next.is_none()
     }
 
+    /// Stops and places allocations so that the slot at this position in `slots` has one.
     fn reconcile(&mut self, position: usize) {
         let slot = self.slots[position].id;
         let displaced = self.stop_what_must_leave(slot);
@@ -52,7 +56,8 @@ impl Cluster {
         }
     }
 
-    /// Returns the allocation that a replacement is linked to, if it is placed at once.
+    /// Marks the allocations of a slot that are lost, rescheduled, migrating or disconnected. Returns the allocation to
+    /// which a replacement is linked if it is placed at once.
     fn stop_what_must_leave(&mut self, slot: SlotId) -> Option<u64> {
         let mut displaced = None;
         for position in 0..self.allocs.len() {
@@ -89,7 +94,8 @@ impl Cluster {
         self.of_slot(slot).find(|alloc| alloc.is_connected() && !alloc.is_canary)
     }
 
-    /// Without a predecessor, an allocation of a service gets a name that no other slot has.
+    /// Places an allocation in the slot at this position in `slots`, and links its predecessor to it. Without a
+    /// predecessor, an allocation of a service gets a name that no other slot has.
     pub fn replace(&mut self, position: usize, predecessor: Option<u64>) {
         let WantedSlot { id, name } = self.slots[position];
         let is_shared =
@@ -108,6 +114,7 @@ impl Cluster {
         (0..=self.slots.len()).find(is_free).unwrap()
     }
 
+    /// Places an allocation on the usable node with the fewest allocations, or returns `None` if no node has room.
     pub fn place(&mut self, slot: WantedSlot) -> Option<&mut SimAlloc> {
         let mut nodes = if self.spec.is_system { vec![slot.id.number] } else { (0..self.nodes.len()).collect() };
         nodes.retain(|node| !self.nodes[*node].is_missed && !self.nodes[*node].is_ineligible);
@@ -147,7 +154,8 @@ impl Cluster {
         self.allocs.last_mut()
     }
 
-    /// Drains go by the clients' verdicts, and do not notice a restart in place.
+    /// Returns true if a drain may stop the next allocation. Drains rely on the health that clients report for new
+    /// allocations, and do not notice a restart in place.
     fn is_steady(&self) -> bool {
         let mut connected = self.allocs.iter().filter(|alloc| alloc.is_connected());
         !self.is_blocked && connected.all(|alloc| alloc.report.verdict.is_some() && !alloc.is_migrating)

@@ -1,3 +1,5 @@
+//! Tests which allocation holds a slot after its first allocation has gone.
+
 use std::time::{Duration, Instant};
 
 use serde_json::{from_value, json};
@@ -5,8 +7,8 @@ use serde_json::{from_value, json};
 use super::*;
 use crate::source::Moment;
 
-/// Reads `ID/NUMBER` or `ID/NUMBER/STATE`. The ID is also its index, and the number is in its name or is its node.
-/// Allocation 0 has an earlier version of the job.
+/// Builds an allocation from `ID/NUMBER` or `ID/NUMBER/STATE`. The ID is also its create index. The number is its node
+/// and, except in a system job, the index in its name. Allocation 0 has an earlier version of the job.
 fn alloc(text: &str, kind: &str) -> Alloc {
     let parts: Vec<_> = text.split('/').collect();
     let state = parts.get(2).copied().unwrap_or("running");
@@ -20,8 +22,8 @@ fn alloc(text: &str, kind: &str) -> Alloc {
     .unwrap()
 }
 
-fn job(kind: &str, count: usize, allocs: &str) -> JobNow {
-    JobNow {
+fn job(kind: &str, count: usize, allocs: &str) -> JobState {
+    JobState {
         job: from_value(json!({ "Type": kind, "Version": 1, "TaskGroups": [{ "Name": "g", "Count": count }] }))
             .unwrap(),
         allocs: allocs.split_whitespace().map(|text| alloc(text, kind)).collect(),
@@ -41,8 +43,8 @@ fn occupancy(kind: &str, before: &str, count: usize, after: &str) -> String {
     };
     let mut slot = Slot { alloc: "1".into(), started: None, unready: CheckKeys::new(), note };
     slot.locate(&job(kind, count, before));
-    let now = job(kind, count, after);
-    let occupancy = slot.occupancy(&now);
+    let state = job(kind, count, after);
+    let occupancy = slot.occupancy(&state);
     let mut words = vec![match occupancy {
         Occupancy::HeldBy(_) => "held by",
         Occupancy::HeldByOneOf(_) => "one of",

@@ -13,8 +13,9 @@ use crate::expiry::{self, GroupTime};
 use crate::health::{Observation, up_word};
 use crate::http::Error;
 use crate::model::{Group, Job, Provider};
+use crate::plan::Budget;
 use crate::reading::Reading;
-use crate::reporter::Say;
+use crate::reporter::Reporter;
 use crate::risk::{Risk, RiskKind};
 use crate::run::TICK;
 use crate::settings::{Period, Scope, Settings};
@@ -25,41 +26,42 @@ struct GroupPlan {
     risks: Vec<Risk>,
 }
 
-/// These warnings precede the first request to Consul, because they can explain why it fails.
-pub fn warn_of_consul_settings(say: &Say, job: &Job) {
+/// Warns of Consul's variables that have no effect. This precedes the first request to Consul, because the warnings can
+/// explain why it fails.
+pub fn warn_of_consul_settings(reporter: &Reporter, job: &Job) {
     if consul::is_configured() && job.task_groups.iter().any(|group| group.has_checks(Provider::Consul)) {
         for warning in consul_warnings() {
-            say.fact(EventKind::Warning, &[], &warning);
+            reporter.report(EventKind::Warning, &[], &warning);
         }
     }
 }
 
-/// Prints the plan, and notes the token's expiry. Returns the risks that the last lines have to repeat.
+/// Prints the plan, and notes the token's expiry in the record. Returns the risks, which are repeated at the end.
 pub fn print(
     api: &Api,
-    say: &Say,
+    reporter: &Reporter,
     decider: &mut Decider,
     reading: &Reading,
     unsettled: &[UnsettledSlot],
 ) -> Result<Vec<Risk>, Error> {
-    let job = &reading.now.job;
-    let warn = |text: &str| say.fact(EventKind::Warning, &[], text);
+    let job = &reading.state.job;
+    let warn = |text: &str| reporter.report(EventKind::Warning, &[], text);
     for slot in unsettled {
         warn(&slot.text);
     }
     for failed in &reading.unreplaced {
-        failed.print(job, say);
+        failed.print(job, reporter);
     }
     let mut times = Vec::new();
     let mut risks = Vec::new();
     for group in &job.task_groups {
-        let Some(plan) = print_group(say, decider, reading, group)? else {
-            if say.verbose {
-                say.fact(EventKind::Skipped, &[], &format!("{}: nothing to restart in this group", group.name));
+        let Some(plan) = print_group(reporter, decider, reading, group)? else {
+            if reporter.verbose {
+                reporter.report(EventKind::Skipped, &[], &format!("{}: nothing to restart in this group", group.name));
             }
             continue;
         };
-        if let Some(wait) = decider.drains.look(reading, group, &decider.record)
+        if let Some(wait) = decider.drains.wait_for(reading, group, &decider.record)
             && !matches!(wait, DrainWait::NextStop)
         {
             warn(&format!("the restart has to wait for {}", wait.subject(&group.name)));
@@ -75,38 +77,43 @@ pub fn print(
     }
     if let Some(token) = api.token_expiry() {
         decider.record.token_expires = Some(token.time);
-        if let Some(warning) = token.warning(expiry::least_time(&times, &decider.record, api.time())) {
+        if let Some(warning) = token.warning(expiry::shortest_time(&times, &decider.record, api.time())) {
             warn(&warning);
         }
     }
     Ok(risks)
 }
 
-/// Returns `None` if the group has nothing to restart.
-fn print_group(say: &Say, decider: &Decider, reading: &Reading, group: &Group) -> Result<Option<GroupPlan>, Error> {
+/// Prints the plan for one group. Returns `None` if the group has nothing to restart.
+fn print_group(
+    reporter: &Reporter,
+    decider: &Decider,
+    reading: &Reading,
+    group: &Group,
+) -> Result<Option<GroupPlan>, Error> {
     let name = &group.name;
-    let ids: Vec<_> = decider.record.still_ahead(&reading.now, name).map(|alloc| &*alloc.id).collect();
-    if ids.is_empty() || decider.record.groups(&reading.now).all(|other| other.name != *name) {
+    let ids: Vec<_> = decider.record.remaining_allocs(&reading.state, name).map(|alloc| &*alloc.id).collect();
+    if ids.is_empty() || decider.record.groups(&reading.state).all(|other| other.name != *name) {
         return Ok(None);
     }
     let settings = &decider.record.settings;
     let budget = decider.budget(group, reading);
-    if let Some(why) = budget.dead_end() {
+    if let Some(why) = budget.why_impossible() {
         return Err(Error::Other(why));
     }
     check_intervals(reading, name, settings)?;
     let count = ids.len();
     let floor = budget.floor();
-    let batch = settings.batch(budget.want).min(budget.want - floor);
+    let batch = settings.batch(budget.wanted_count).min(budget.wanted_count - floor);
     let how = if settings.scope.replace { "replace" } else { "restart in place" };
     let plural = if count == 1 { "" } else { "s" };
     let text = format!(
         "{name}: {how} {count} allocation{plural}, {batch} at a time, keeping {floor} of {} {} ({} now)",
-        budget.want,
+        budget.wanted_count,
         up_word(budget.is_checked),
         budget.up()
     );
-    say.fact(EventKind::Plan, &ids, &text);
+    reporter.report(EventKind::Plan, &ids, &text);
     let in_consul = confirmation_time(reading, name, Provider::Consul);
     let confirmation = in_consul.max(confirmation_time(reading, name, Provider::Nomad));
     if !confirmation.is_zero() && !settings.min_healthy_time.0.is_zero() {
@@ -115,47 +122,59 @@ fn print_group(say: &Say, decider: &Decider, reading: &Reading, group: &Group) -
             settings.min_healthy_time,
             Period(confirmation)
         );
-        say.fact(EventKind::Note, &[], &text);
+        reporter.report(EventKind::Note, &[], &text);
     }
-    let has_unseen_checks = reading.observations_of(name).any(|seen| seen.has_unseen_checks);
-    let kinds = [
-        (floor == 0 && !reading.now.job.is_batch()).then_some(RiskKind::NoFloor),
-        has_unseen_checks.then_some(RiskKind::ConsulUnseen),
-        (!has_unseen_checks && !budget.is_checked).then_some(RiskKind::NoCheck(settings.min_healthy_time)),
-    ];
-    let risks: Vec<_> = kinds.into_iter().flatten().map(|kind| Risk { group: name.clone(), kind }).collect();
+    let risks = risks_of(name, &budget, reading, settings);
     for warning in risks.iter().map(Risk::in_plan).chain(budget.irreplaceable()) {
-        say.fact(EventKind::Warning, &[], &warning);
+        reporter.report(EventKind::Warning, &[], &warning);
     }
     if settings.scope.replace
         && let Some(rules) = reading.observations_of(name).find_map(Observation::verdict_rules)
     {
-        say.fact(EventKind::Note, &[], &format!("{name}: its client judges each replacement by {rules}"));
+        reporter.report(EventKind::Note, &[], &format!("{name}: its client judges each replacement by {rules}"));
     }
     for warning in shutdown_delay_warnings(group, &settings.scope) {
-        say.fact(EventKind::Warning, &[], &format!("{name}: {warning}; --replace avoids that"));
+        reporter.report(EventKind::Warning, &[], &format!("{name}: {warning}; --replace avoids that"));
     }
     let batches = u32::try_from(count.div_ceil(batch.max(1))).unwrap_or(u32::MAX);
+    let per_batch = time_per_batch(group, settings, in_consul);
+    let time = GroupTime { watch: time_to_watch(floor, group, reading), batches, per_batch };
+    Ok(Some(GroupPlan { time, risks }))
+}
+
+fn risks_of(group: &str, budget: &Budget, reading: &Reading, settings: &Settings) -> Vec<Risk> {
+    let mut kinds = Vec::new();
+    if budget.floor() == 0 && !reading.state.job.is_batch() {
+        kinds.push(RiskKind::NoFloor);
+    }
+    if reading.observations_of(group).any(|observation| observation.has_unseen_checks) {
+        kinds.push(RiskKind::ConsulUnseen);
+    } else if !budget.is_checked {
+        kinds.push(RiskKind::NoCheck(settings.min_healthy_time));
+    }
+    kinds.into_iter().map(|kind| Risk { group: group.to_owned(), kind }).collect()
+}
+
+/// Returns the shortest time that a batch can take. `in_consul` is the time that Consul's checks need to confirm
+/// health.
+fn time_per_batch(group: &Group, settings: &Settings, in_consul: Duration) -> Duration {
     // A replacement can start while the old allocation waits out its delay.
     let delay = if settings.scope.replace { Duration::ZERO } else { group.shutdown_delay() };
     // The driver sleeps for a tick before it can see a batch up, and for another before it begins the next one.
-    let mut per_batch = (settings.min_healthy_time.0 + 2 * TICK).saturating_add(delay);
+    let time = (settings.min_healthy_time.0 + 2 * TICK).saturating_add(delay);
     // Nomad's next result can come at once, but the wait for Consul always takes its whole time.
-    if !settings.min_healthy_time.0.is_zero() {
-        per_batch = per_batch.saturating_add(in_consul);
-    }
-    Ok(Some(GroupPlan { time: GroupTime { watch: time_to_watch(floor, group, reading), batches, per_batch }, risks }))
+    if settings.min_healthy_time.0.is_zero() { time } else { time.saturating_add(in_consul) }
 }
 
 fn confirmation_time(reading: &Reading, group: &str, provider: Provider) -> Duration {
-    reading.observations_of(group).map(|seen| seen.confirmation_time(provider)).max().unwrap_or_default()
+    reading.observations_of(group).map(|observation| observation.confirmation_time(provider)).max().unwrap_or_default()
 }
 
 /// Refuses a deadline that can pass before a check has run even once.
 fn check_intervals(reading: &Reading, group: &str, settings: &Settings) -> Result<(), Error> {
     let deadline = settings.healthy_deadline;
-    for seen in reading.observations_of(group).filter(|seen| !seen.has_unseen_checks) {
-        let checks = seen.group.checks(Provider::Nomad).chain(seen.group.checks(Provider::Consul));
+    for observation in reading.observations_of(group).filter(|observation| !observation.has_unseen_checks) {
+        let checks = observation.group.checks(Provider::Nomad).chain(observation.group.checks(Provider::Consul));
         let Some(slowest) = checks.map(|spec| spec.check).max_by_key(|check| check.interval()) else { continue };
         let interval = Period(slowest.interval());
         if interval.0 > deadline.0 {
@@ -169,7 +188,7 @@ fn check_intervals(reading: &Reading, group: &str, settings: &Settings) -> Resul
     Ok(())
 }
 
-/// A restart in place honours neither kind of `shutdown_delay` in full.
+/// Warns that a restart in place fully honours neither the `shutdown_delay` of a group nor that of a task.
 fn shutdown_delay_warnings(group: &Group, scope: &Scope) -> Vec<String> {
     let mut warnings = Vec::new();
     if scope.replace {
@@ -180,7 +199,7 @@ fn shutdown_delay_warnings(group: &Group, scope: &Scope) -> Vec<String> {
     }
     let restarted = group
         .delayed_tasks()
-        .filter(|task| !group.is_brief(task) && (scope.tasks.is_empty() || scope.names_task(task)));
+        .filter(|task| !group.is_ephemeral(task) && (scope.tasks.is_empty() || scope.names_task(task)));
     warnings.extend(restarted.map(|task| {
         format!(
             "a restart in place skips the shutdown_delay of task {task}, so its ports close while they are registered"
