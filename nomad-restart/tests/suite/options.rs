@@ -62,11 +62,11 @@ fn a_wait_without_progress_ends() {
 #[test]
 fn a_service_that_stays_down_is_restarted() {
     let cluster = Cluster::new("service", 2);
-    for alloc in cluster.state().allocs.iter_mut() {
+    for alloc in &mut cluster.state().allocs {
         alloc.is_down = true;
     }
     let driver = start(&cluster, "-batch-size=1").until("00000000 restarting");
-    for alloc in cluster.state().allocs.iter_mut() {
+    for alloc in &mut cluster.state().allocs {
         alloc.is_down = false;
     }
     driver.exits(0);
@@ -75,13 +75,13 @@ fn a_service_that_stays_down_is_restarted() {
 #[test]
 fn going_on_after_an_error_keeps_the_budget() {
     let cluster = Cluster::new("service", 3);
-    for alloc in cluster.state().allocs.iter_mut() {
+    for alloc in &mut cluster.state().allocs {
         alloc.is_broken = true;
     }
     let text = start(&cluster, "-on-error=ask -min-running=1 -healthy-deadline=2s").exits(1);
     has(&text, "1 of 3 are healthy, and 1 must stay so");
     assert_eq!(cluster.state().calls.len(), 2);
-    for alloc in cluster.state().allocs.iter_mut() {
+    for alloc in &mut cluster.state().allocs {
         alloc.is_broken = false;
     }
     has(&run(&cluster, "-resume -yes -healthy-deadline=5m web").exits(0), "done: 3 of 3");

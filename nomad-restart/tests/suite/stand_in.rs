@@ -227,7 +227,9 @@ impl Alloc {
         }
         let is_over = self.is_stopped || self.is_complete || self.has_failed;
         let mut state = if is_over { "dead" } else { "running" };
-        if let Some(delay) = self.restart_delay.filter(|_| !is_over) {
+        if let Some(delay) = self.restart_delay
+            && !is_over
+        {
             events.extend(self.crash.map(|text| event("Terminated", text, Timestamp::now())));
             let mut waiting = event("Restarting", "Exceeded allowed attempts, applying a delay", Timestamp::now());
             waiting["StartDelay"] = json!(delay.as_nanos() as i64);
@@ -541,11 +543,11 @@ impl Cluster {
                 match line.trim_end().split_once(": ") {
                     None => break,
                     Some((name, value)) if name.eq_ignore_ascii_case("content-length") => {
-                        length = value.parse().unwrap()
+                        length = value.parse().unwrap();
                     }
                     Some((name, value)) if name.eq_ignore_ascii_case("x-nomad-token") => token = value.to_owned(),
                     Some((name, value)) if name.eq_ignore_ascii_case("authorization") => {
-                        self.state().login = Some(value.into())
+                        self.state().login = Some(value.into());
                     }
                     Some(_) => {}
                 }
@@ -621,8 +623,8 @@ impl Cluster {
                 found(jobs.cloned().map(as_listed).collect())
             }
             ("GET", ["deployment", "allocations", _]) => {
-                let own = state.allocs.iter().filter(|alloc| alloc.is_in_deployment);
-                found(own.map(|alloc| alloc.json(state.kind)).collect())
+                let deployed = state.allocs.iter().filter(|alloc| alloc.is_in_deployment);
+                found(deployed.map(|alloc| alloc.json(state.kind)).collect())
             }
             ("GET", ["job", _, "allocations"]) => {
                 found(state.allocs.iter().map(|alloc| alloc.json(state.kind)).collect())

@@ -10,7 +10,7 @@ use crate::stand_in::{Cluster, State, Stop};
 fn with_failed(kind: &'static str, failed: usize) -> Cluster {
     let cluster = Cluster::new(kind, 2);
     cluster.state().allocs[1].node = "n2";
-    for alloc in cluster.state().allocs[..failed].iter_mut() {
+    for alloc in &mut cluster.state().allocs[..failed] {
         alloc.has_failed = true;
     }
     cluster

@@ -94,7 +94,7 @@ fn one_task_in_consul(lab: &Lab) {
         file.replace("\"web\"", "\"web-${NOMAD_ALLOC_INDEX}\"").replace("interval = \"1s\"", "interval = \"8s\"");
     lab.deploy(&file.replace("sleep 6", "sleep 12"));
     keeps(lab, "stale", 1, 2, || {
-        has(&with_consul(lab, &lab.consul_address(), "-task=srv stale").exits(0), "done: 2 of 2")
+        has(&with_consul(lab, &lab.consul_address(), "-task=srv stale").exits(0), "done: 2 of 2");
     });
 }
 

@@ -43,7 +43,11 @@ fn installed(program: &str, version: &str) -> PathBuf {
 /// Below the range of outgoing connections, so that a port stays free while its task restarts.
 fn free_ports() -> TcpListener {
     let bind = |port| TcpListener::bind(("127.0.0.1", port)).ok();
-    let block = |first: u16| bind(first).filter(|_| (1..2 * AGENT_PORTS).all(|i| bind(first + i).is_some()));
+    let block = |first: u16| {
+        let listener = bind(first)?;
+        let is_free = (1..2 * AGENT_PORTS).all(|i| bind(first + i).is_some());
+        is_free.then_some(listener)
+    };
     (10_000..20_000).step_by(usize::from(2 * AGENT_PORTS)).find_map(block).expect("no free ports")
 }
 

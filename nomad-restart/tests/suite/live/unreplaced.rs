@@ -39,7 +39,7 @@ fn a_failed_system_job() {
     for (count, args) in [(1, "agent"), (2, "agent"), (2, "--replace agent")] {
         let failed = fail(&lab, count);
         let text = lab.restart(args).exits(1);
-        for id in failed.iter() {
+        for id in &failed {
             has(&text, &format!("{} on b", &id[..8]));
         }
         assert_eq!(text.matches(" on b").count(), count);
