@@ -1,4 +1,4 @@
-//! A client that can send only GET. It asks for gzip, and bounds the time and the size of each answer.
+//! This client can send only GET requests. It asks for gzip, and limits the time and the size of each answer.
 
 use std::io::{self, Read};
 use std::time::Duration;
@@ -7,10 +7,10 @@ use flate2::read::MultiGzDecoder;
 use jiff::Timestamp;
 use ureq::http::HeaderMap;
 
+use crate::body_limits::{self, BoundedBody};
 use crate::http::{Client, Error, date_of};
-use crate::watched::{self, BoundedBody};
 
-/// An address at which no connection is made in this time is taken to be wrong.
+/// If no connection is made within this time, the address is taken to be wrong.
 const TIME_TO_CONNECT: Duration = Duration::from_secs(5);
 
 pub struct ReadOnlyClient(Client);
@@ -83,7 +83,7 @@ impl ReadOnlyClient {
         self.0.secrets().fold(text.to_owned(), |text, secret| text.replace(secret, "[Token]"))
     }
 
-    /// `path` follows `/v1/`.
+    /// Sends a GET request to `/v1/PATH`.
     pub fn get(&self, path: &str, limits: ReplyLimits) -> io::Result<Reply> {
         let Client { connection, headers } = &self.0;
         let mut request = connection.agent.get(format!("{}/v1/{path}", connection.base));
@@ -96,7 +96,7 @@ impl ReadOnlyClient {
         let (head, body) = response.into_parts();
         let mut body: Box<dyn Read + Send> = Box::new(body.into_reader());
         if let Some(pause) = limits.pause {
-            body = Box::new(watched::with_longest_pause(body, pause)?);
+            body = Box::new(body_limits::with_longest_pause(body, pause)?);
         }
         if head.headers.get("Content-Encoding").is_some_and(|encoding| encoding == "gzip") {
             body = Box::new(MultiGzDecoder::new(body));
