@@ -27,9 +27,9 @@ pub mod rules;
 pub mod state;
 pub mod table;
 
+mod alternatives;
 mod apply;
 mod presuppose;
-mod rivals;
 mod status;
 mod summary;
 #[cfg(test)]
@@ -46,10 +46,10 @@ use crate::entry::{RaftCommand, split};
 use crate::evidence::msgpack::{Reader, Result as Decoded};
 use crate::evidence::{LogType, Record};
 use crate::types::{Index, JobKey};
+use alternatives::Rival;
 use doubt::{DoubtfulEntry, ReplayDoubt};
 use lookup::{EvidenceLookup, NoEvidence};
 use outcome::{Done, FsmStep, Outcome, Refusal};
-use rivals::Rival;
 use row::{Alloc, Eval, Indexes, Node, Origin, Source, Summary};
 use rules::Rules;
 use state::State;
