@@ -1,9 +1,9 @@
-//! Bodies back from JSON to msgpack, in the dialect that Nomad writes (docs/nomad/storage.md 3.3): the way back from
-//! [`write_body`](super::json::write_body), for histories that did not happen.
+//! Encodes an edited JSON body as msgpack, in the dialect that Nomad writes (docs/nomad/storage.md 3.3). This is the
+//! reverse of [`write_body`](super::json::write_body), and serves to replay an altered log.
 //!
-//! JSON has no bytes and no times. What a string stands for follows from its field ([`Secrecy`]) and from the original
-//! body. Every part that prints as it did is copied from the original byte for byte, so that a change of one field
-//! changes nothing else.
+//! JSON has no bytes and no times. Whether a string stands for one of those follows from its field ([`Secrecy`]) and
+//! from the original body. Every part that was not edited is copied from the original byte for byte, so that a change
+//! of one field changes nothing else.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -16,14 +16,32 @@ use crate::evidence::json::encode::{float, int, job_key, number, raw, uint};
 use crate::evidence::msgpack::{Result, Token};
 use crate::evidence::time::GoTime;
 
-/// The payload of a raft entry with the body `json` in place of its own, both as they are printed with secrets shown.
+/// Returns the payload `data` of a raft entry with its body replaced by `json`. The JSON must have the form in which
+/// bodies are printed with their secrets shown.
 pub fn with_body(kind: LogType, data: &[u8], json: &Json) -> Result<Vec<u8>> {
     let Some((original, secrecy)) = body(kind, data)? else { return Ok(data.to_vec()) };
-    let head = data.strip_suffix(original).unwrap_or_default();
-    let mut encoder = Encoder { original: BodyTokens::read(original)?, out: head.to_vec() };
+    let type_byte = data.strip_suffix(original).unwrap_or_default();
+    let mut encoder = Encoder { original: BodyTokens::read(original)?, out: type_byte.to_vec() };
     encoder.value(json, (secrecy, Form::Plain), Some(0));
     Ok(encoder.out)
 }
+
+const NIL: u8 = 0xc0;
+const FALSE: u8 = 0xc2;
+const TRUE: u8 = 0xc3;
+
+/// The msgpack bytes that can begin a list or a map. The number of items decides which of them is used.
+struct HeaderBytes {
+    /// The length is in the low four bits of this byte.
+    fixed: u8,
+    /// The length follows in 16 bits.
+    short: u8,
+    /// The length follows in 32 bits.
+    long: u8,
+}
+
+const LIST_HEADER: HeaderBytes = HeaderBytes { fixed: 0x90, short: 0xdc, long: 0xdd };
+const MAP_HEADER: HeaderBytes = HeaderBytes { fixed: 0x80, short: 0xde, long: 0xdf };
 
 struct Encoder<'a> {
     original: BodyTokens<'a>,
@@ -31,80 +49,88 @@ struct Encoder<'a> {
 }
 
 impl Encoder<'_> {
-    fn prints_as(&self, original: usize, json: &Json, at: (Secrecy, Form)) -> bool {
+    /// Returns true if the original's value at `position` is printed as `json`, which means that it was not edited.
+    fn prints_as(&self, position: usize, json: &Json, class: (Secrecy, Form)) -> bool {
         let mut text = Vec::new();
-        self.original.write(original, at, &mut Redactor::showing(), &mut text).is_ok()
+        self.original.write(position, class, &mut Redactor::showing(), &mut text).is_ok()
             && serde_json::from_slice::<Json>(&text).is_ok_and(|printed| printed == *json)
     }
 
-    /// Appends `json`, which was made from the value at the position `was` of the original.
-    fn value(&mut self, json: &Json, (secrecy, form): (Secrecy, Form), was: Option<usize>) {
-        if let Some(same) = was.filter(|was| self.prints_as(*was, json, (secrecy, form))) {
-            return self.out.extend_from_slice(self.original.bytes(same));
+    /// Appends `json`. `source` is the position of the original's value that it was made from, if there is one.
+    fn value(&mut self, json: &Json, (secrecy, form): (Secrecy, Form), source: Option<usize>) {
+        if let Some(source) = source
+            && self.prints_as(source, json, (secrecy, form))
+        {
+            return self.out.extend_from_slice(self.original.bytes(source));
         }
-        let token = was.map(|was| self.original.token(was));
+        let original_token = source.map(|source| self.original.token(source));
         match json {
-            Json::Null => self.out.push(0xc0),
-            Json::Bool(b) => self.out.push(if *b { 0xc3 } else { 0xc2 }),
+            Json::Null => self.out.push(NIL),
+            Json::Bool(is_true) => self.out.push(if *is_true { TRUE } else { FALSE }),
             Json::Number(n) => match (n.as_i64(), n.as_u64()) {
-                (Some(n), _) if !matches!(token, Some(Token::Float(_))) => int(n, &mut self.out),
+                (Some(n), _) if !matches!(original_token, Some(Token::Float(_))) => int(n, &mut self.out),
                 (None, Some(n)) => uint(n, &mut self.out),
                 _ => float(n.as_f64().unwrap_or_default(), &mut self.out),
             },
-            Json::String(text) => raw(&content(text, form, token), &mut self.out),
-            Json::Array(values) => {
-                self.head(values.len(), [0x90, 0xdc, 0xdd]);
-                let items: Vec<usize> = was.into_iter().flat_map(|was| self.original.items(was)).collect();
-                for (i, value) in values.iter().enumerate() {
-                    let at = (secrecy.item(), form);
-                    let same = items.iter().find(|item| self.prints_as(**item, value, at));
-                    // Any other item tells at least what its strings stand for.
-                    self.value(value, at, same.or(items.get(i)).or(items.last()).copied());
-                }
-            }
-            Json::Object(values) => {
-                self.head(values.len(), [0x80, 0xde, 0xdf]);
-                let pairs: Vec<_> = was.into_iter().flat_map(|was| self.original.pairs(was)).collect();
-                let has_jobs = pairs.iter().any(|(key, _)| matches!(self.original.token(*key), Token::Map(_)));
-                for (key, value) in values {
-                    // Of equal keys the last one counts.
-                    let pair = pairs.iter().rfind(|(was, _)| *self.original.key(*was) == *key.as_bytes());
-                    match pair {
-                        Some((key, _)) => self.out.extend_from_slice(self.original.bytes(*key)),
-                        None if has_jobs => job_key(key, &mut self.out),
-                        None => raw(key.as_bytes(), &mut self.out),
-                    }
-                    self.value(value, secrecy.value(key.as_bytes()), pair.map(|(_, value)| *value));
-                }
-            }
+            Json::String(text) => raw(&bytes_of_string(text, form, original_token), &mut self.out),
+            Json::Array(values) => self.list(values, (secrecy.item(), form), source),
+            Json::Object(values) => self.map(values, secrecy, source),
         }
     }
 
-    /// Appends the head of a list or a map: in one byte, before 16 bits or before 32.
-    fn head(&mut self, items: usize, [fixed, short, long]: [u8; 3]) {
+    fn list(&mut self, values: &[Json], item_class: (Secrecy, Form), source: Option<usize>) {
+        self.header(values.len(), LIST_HEADER);
+        let originals: Vec<usize> = source.map(|source| self.original.items(source).collect()).unwrap_or_default();
+        for (i, value) in values.iter().enumerate() {
+            let unchanged = originals.iter().find(|item| self.prints_as(**item, value, item_class));
+            // For an edited item, another item of the list still shows which strings are times or bytes.
+            let similar = originals.get(i).or(originals.last());
+            self.value(value, item_class, unchanged.or(similar).copied());
+        }
+    }
+
+    fn map(&mut self, values: &serde_json::Map<String, Json>, secrecy: Secrecy, source: Option<usize>) {
+        self.header(values.len(), MAP_HEADER);
+        let originals: Vec<_> = source.map(|source| self.original.pairs(source).collect()).unwrap_or_default();
+        // In a batch deregistration, each key is a map with a job's namespace and ID.
+        let has_job_keys = originals.iter().any(|(key_at, _)| matches!(self.original.token(*key_at), Token::Map(_)));
+        for (key, value) in values {
+            // If a key occurs twice, the last one counts.
+            let original = originals.iter().rfind(|(key_at, _)| *self.original.key(*key_at) == *key.as_bytes());
+            match original {
+                Some((key_at, _)) => self.out.extend_from_slice(self.original.bytes(*key_at)),
+                None if has_job_keys => job_key(key, &mut self.out),
+                None => raw(key.as_bytes(), &mut self.out),
+            }
+            self.value(value, secrecy.value(key.as_bytes()), original.map(|(_, value_at)| *value_at));
+        }
+    }
+
+    /// Appends the shortest header of a list or a map with this many items.
+    fn header(&mut self, items: usize, bytes: HeaderBytes) {
         match u16::try_from(items) {
-            Ok(n @ 0..=15) => self.out.push(fixed | n as u8),
-            Ok(n) => number(short, n.to_be_bytes(), &mut self.out),
-            Err(_) => number(long, (items as u32).to_be_bytes(), &mut self.out),
+            Ok(n @ 0..=15) => self.out.push(bytes.fixed | n as u8),
+            Ok(n) => number(bytes.short, n.to_be_bytes(), &mut self.out),
+            Err(_) => number(bytes.long, (items as u32).to_be_bytes(), &mut self.out),
         }
     }
 }
 
-/// The bytes that `text` stands for.
-fn content(text: &str, form: Form, was: Option<Token<'_>>) -> Vec<u8> {
-    let bytes = || STANDARD.decode(text).ok();
-    let time = || GoTime::parse(text).map(|time| time.to_binary().to_vec());
-    let content = match (form, was) {
-        (Form::Bytes, _) => bytes(),
-        // Nomad compresses each payload; one that is empty it leaves out.
-        (Form::Payload, _) => bytes().and_then(|bytes| snap::raw::Encoder::new().compress_vec(&bytes).ok()),
-        (Form::Time, _) => time(),
-        (Form::Plain, Some(Token::Raw(was))) if time_at(was, form).is_some() => time(),
-        // What was printed as base64, since it was no text, is changed as base64.
-        (Form::Plain, Some(Token::Raw(was))) if std::str::from_utf8(was).is_err() => bytes(),
+/// Returns the bytes that a JSON string stands for: decoded base64, a time in Go's binary form, or the text itself.
+fn bytes_of_string(text: &str, form: Form, original: Option<Token<'_>>) -> Vec<u8> {
+    let from_base64 = || STANDARD.decode(text).ok();
+    let from_time = || GoTime::parse(text).map(|time| time.to_binary().to_vec());
+    let decoded = match (form, original) {
+        (Form::Bytes, _) => from_base64(),
+        // Nomad compresses every dispatch payload. It leaves out an empty one.
+        (Form::Payload, _) => from_base64().and_then(|bytes| snap::raw::Encoder::new().compress_vec(&bytes).ok()),
+        (Form::Time, _) => from_time(),
+        (Form::Plain, Some(Token::Raw(original))) if time_at(original, form).is_some() => from_time(),
+        // Bytes that are not UTF-8 were printed as base64, so the edited value is base64 too.
+        (Form::Plain, Some(Token::Raw(original))) if std::str::from_utf8(original).is_err() => from_base64(),
         (Form::Plain, _) => None,
     };
-    content.unwrap_or_else(|| text.as_bytes().to_vec())
+    decoded.unwrap_or_else(|| text.as_bytes().to_vec())
 }
 
 #[cfg(test)]
@@ -123,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_encoded_prints_as_it_was_given() {
+    fn an_encoded_body_prints_as_the_json_that_it_was_made_from() {
         let deregister = b"\x1a\x81\xa4Jobs\x81\x82\xa2ID\xa1a\xa9Namespace\xa1n\xc0";
         for (payload, text) in [
             (
@@ -158,8 +184,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_changed_keeps_its_bytes() {
-        // A float as 32 bits, an integer as 64, text that is none, a time where no time is known, an extension.
+    fn unchanged_values_keep_their_bytes() {
+        // The payload has a 32-bit float, a 64-bit integer, invalid UTF-8, a time in an unknown field and an extension.
         let mut payload =
             b"\x04\x86\xa1a\xca\x3f\x00\x00\x00\xa1b\xcf\x00\x00\x00\x00\x00\x00\x00\x05\xa1c\xa2\xff\xfe".to_vec();
         payload.extend_from_slice(b"\xa1d\xaf");
@@ -176,8 +202,8 @@ mod tests {
     #[test]
     fn a_change_in_a_list_keeps_the_other_items() {
         let payload = b"\x04\x81\xa1l\x93\xa2\xff\x01\xa2\xff\x02\xa2\xff\x03";
-        let mut less = printed(payload);
-        less["l"].as_array_mut().unwrap().remove(0);
-        assert_eq!(encoded(payload, &less), b"\x04\x81\xa1l\x92\xa2\xff\x02\xa2\xff\x03");
+        let mut shortened = printed(payload);
+        shortened["l"].as_array_mut().unwrap().remove(0);
+        assert_eq!(encoded(payload, &shortened), b"\x04\x81\xa1l\x92\xa2\xff\x02\xa2\xff\x03");
     }
 }

@@ -1,5 +1,8 @@
-//! JSON as text. Rows travel as bytes, so an entry's body is written once and never becomes a tree of values on its way
-//! to the output.
+//! Writes JSON directly into a byte buffer. Rows are passed on as bytes, so an entry's body is written once, and never
+//! becomes a tree of values on its way to the output.
+//!
+//! A text is "plain" if it can stand between quotes without any escaping. It is a "word" if it is plain and also has no
+//! space, `@` or `=`.
 
 use std::collections::HashMap;
 use std::io::Write;
@@ -13,10 +16,10 @@ pub fn string(out: &mut Vec<u8>, text: &str) {
     let _ = serde_json::to_writer(out, text);
 }
 
-/// Appends `text` as Go's encoder does, and so Nomad: `<`, `>`, `&`, U+2028 and U+2029 become codes, so that the JSON
-/// can stand in HTML and in JavaScript.
+/// Appends `text` as Go's encoder does, which Nomad uses. It escapes `<`, `>`, `&`, U+2028 and U+2029, so that the JSON
+/// can be embedded in HTML and in JavaScript.
 fn go_string(out: &mut Vec<u8>, text: &str) {
-    // Text always has a form in JSON.
+    // Serializing a string cannot fail.
     let mut json = serde_json::to_string(text).unwrap_or_default();
     for c in ['<', '>', '&', '\u{2028}', '\u{2029}'].into_iter().filter(|c| text.contains(*c)) {
         json = json.replace(c, &format!("\\u{:04x}", u32::from(c)));
@@ -24,34 +27,35 @@ fn go_string(out: &mut Vec<u8>, text: &str) {
     out.extend_from_slice(json.as_bytes());
 }
 
-/// What is special about each byte: a JSON string has another form for it, or no word contains it.
-static SPECIAL: [u8; 256] = {
-    let mut special = [ESCAPED; 256];
+/// The flags of each byte: `ESCAPED` if it is not plain, `NOT_IN_WORDS` if no word contains it, and 0 otherwise.
+static BYTE_FLAGS: [u8; 256] = {
+    let mut flags = [ESCAPED; 256];
     let mut b = 0x20;
     while b < 0x7f {
-        special[b as usize] = match b {
+        flags[b as usize] = match b {
             b'"' | b'\\' | b'<' | b'>' | b'&' => ESCAPED,
             b' ' | b'@' | b'=' => NOT_IN_WORDS,
             _ => 0,
         };
         b += 1;
     }
-    special
+    flags
 };
 const NOT_IN_WORDS: u8 = 1;
 const ESCAPED: u8 = 2;
 
-/// All that is special about the bytes of a text. Without an early exit: most texts are short and have nothing special.
-fn special(raw: &[u8]) -> u8 {
-    raw.iter().fold(0, |any, &b| any | SPECIAL[usize::from(b)])
+/// Returns the union of the flags of all bytes. It has no early exit, because most texts are short and have no flags.
+fn flags_of(raw: &[u8]) -> u8 {
+    raw.iter().fold(0, |flags, &byte| flags | BYTE_FLAGS[usize::from(byte)])
 }
 
-/// Whether [`quoted`] makes a JSON string of the text.
+/// Returns true if the text needs no escaping, so that [`quoted`] makes a valid JSON string of it.
 pub fn is_plain(raw: &[u8]) -> bool {
-    special(raw) & ESCAPED == 0
+    flags_of(raw) & ESCAPED == 0
 }
 
-/// [`is_plain`], but faster for the names of fields: it first tests for letters, eight at a time.
+/// Gives the same answer as [`is_plain`], but faster for the names of fields. It first tests eight bytes at a time for
+/// letters. The two ends of the key can overlap, so two tests cover 8 to 16 bytes, and one covers 4 to 7.
 #[inline]
 pub(crate) fn is_plain_key(key: &[u8]) -> bool {
     let has_only_letters = match (key.first_chunk(), key.last_chunk(), key.first_chunk::<4>(), key.last_chunk::<4>()) {
@@ -68,7 +72,7 @@ fn are_letters(bytes: [u8; 8]) -> bool {
 }
 
 pub(crate) fn is_word(raw: &[u8]) -> bool {
-    special(raw) == 0
+    flags_of(raw) == 0
 }
 
 /// Appends plain text as a JSON string.
@@ -78,7 +82,7 @@ pub fn quoted(out: &mut Vec<u8>, plain: &[u8]) {
     out.push(b'"');
 }
 
-/// Appends `raw` as a JSON string if it is one plain word, as most text is.
+/// Appends `raw` as a JSON string if it is a word, as most text is. Returns true if it was appended.
 pub fn word(raw: &[u8], out: &mut Vec<u8>) -> bool {
     let is_word = is_word(raw);
     if is_word {
@@ -108,8 +112,8 @@ pub fn integer(out: &mut Vec<u8>, n: impl serde::Serialize) {
     let _ = serde_json::to_writer(out, &n);
 }
 
-/// Appends a float as Go does: the shortest form that reads back the same, with an exponent only below 1e-6 and from
-/// 1e21. NaN and the infinities become `null`.
+/// Appends a float as Go does: in the shortest form that reads back as the same number, and with an exponent only below
+/// 1e-6 and from 1e21 upwards. NaN and the infinities become `null`.
 pub fn float(out: &mut Vec<u8>, x: f64) {
     // Writing to a Vec cannot fail.
     let _ = match x.abs() {
@@ -133,11 +137,12 @@ impl<'a> Object<'a> {
         Object { out, first: true }
     }
 
-    /// Writes a key and hands out the buffer, into which exactly one JSON value must be written.
+    /// Writes a key and returns the buffer, into which the caller must write exactly one JSON value.
     pub fn key(&mut self, key: &str) -> &mut Vec<u8> {
-        if !std::mem::take(&mut self.first) {
+        if !self.first {
             self.out.push(b',');
         }
+        self.first = false;
         string(self.out, key);
         self.out.push(b':');
         self.out
@@ -147,7 +152,7 @@ impl<'a> Object<'a> {
         string(self.key(key), value);
     }
 
-    /// A member that holds a number or anything else whose `Display` is JSON.
+    /// Writes a member whose value is a number, or anything else whose `Display` is JSON.
     pub fn display(&mut self, key: &str, value: impl std::fmt::Display) {
         // Writing to a Vec cannot fail.
         let _ = write!(self.key(key), "{value}");
@@ -158,38 +163,38 @@ impl<'a> Object<'a> {
     }
 }
 
-/// The members of a JSON object, each with its value as it is written there.
+/// Returns the members of a JSON object, each with its unparsed value.
 pub fn members(json: &[u8]) -> HashMap<String, &RawValue> {
     serde_json::from_slice(json).unwrap_or_default()
 }
 
-/// Appends compact JSON with line breaks and two spaces for each level, as jq does; `level` is the
-/// depth at which the value stands.
+/// Indents compact JSON as jq does, with line breaks and two spaces for each level, and appends it. `level` is the
+/// depth at which the value begins.
 pub fn indent(json: &[u8], out: &mut Vec<u8>, level: usize) {
     let mut depth = level;
-    let mut before = b' ';
+    let mut previous = b' ';
     let mut rest = json;
-    while let Some(&b) = rest.first() {
-        let opened = matches!(before, b'{' | b'[');
-        let closes = matches!(b, b'}' | b']');
-        depth = (depth + usize::from(opened)).saturating_sub(usize::from(closes));
-        // Empty containers stay on one line.
-        if before == b',' || opened != closes {
+    while let Some(&byte) = rest.first() {
+        let follows_opening = matches!(previous, b'{' | b'[');
+        let closes = matches!(byte, b'}' | b']');
+        depth = (depth + usize::from(follows_opening)).saturating_sub(usize::from(closes));
+        // A line break follows an opening bracket and precedes a closing one, except in an empty container.
+        if previous == b',' || follows_opening != closes {
             out.push(b'\n');
             out.resize(out.len() + 2 * depth, b' ');
         }
-        let (token, after) = rest.split_at(if b == b'"' { string_length(rest) } else { 1 });
-        match b {
+        let (token, after) = rest.split_at(if byte == b'"' { string_length(rest) } else { 1 });
+        match byte {
             b'"' => out.extend_from_slice(token),
             b':' => out.extend_from_slice(b": "),
-            _ => out.push(b),
+            _ => out.push(byte),
         }
-        before = b;
+        previous = byte;
         rest = after;
     }
 }
 
-/// The length of the string that `json` begins with, quotes included.
+/// Returns the length of the string that `json` begins with, including its quotes.
 fn string_length(json: &[u8]) -> usize {
     let mut at = 1;
     loop {

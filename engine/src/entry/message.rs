@@ -1,5 +1,5 @@
-//! Nomad's message types: the first byte of a command, and the body that follows it (docs/nomad/fsm.md 1,
-//! docs/nomad/storage.md 4.1).
+//! Lists Nomad's message types, and decodes a command by its type. A command is one byte for the type, followed by a
+//! body in msgpack (docs/nomad/fsm.md 1, docs/nomad/storage.md 4.1).
 
 use super::body::{acl, alloc, cluster, deployment, eval, job, misc, node, restart, service, volume};
 use super::wire::{Wire, WireLayout};
@@ -10,19 +10,20 @@ use crate::types::Version;
 pub struct MessageType {
     /// The low seven bits of the command's first byte.
     pub number: u8,
-    /// The newest constant's name in Nomad's community edition.
+    /// The name of the type's constant in the newest community edition of Nomad.
     pub name: &'static str,
-    /// The first Nomad release that has it.
+    /// The first Nomad release that has the type.
     pub since: Version,
-    /// The constant's name in older releases, also understood when asked for by name; else empty.
+    /// The constant's name in older releases, which users can still give. It is empty if the name never changed.
     pub was: &'static str,
 }
 
+/// Declares [`KNOWN`] and [`Message`] from one table of message types.
 macro_rules! messages {
     ($($number:literal $variant:ident($body:ty) $name:literal ($a:literal, $b:literal, $c:literal) $(was $was:literal)?,)*) => {
         /// Every message type that a community release has named and a log can hold, by number.
         ///
-        /// 63 was never given away, 66 to 74 and 78 are Enterprise's, and 127 never reaches a log.
+        /// 63 was never assigned, 66 to 74 and 78 belong to Nomad Enterprise, and 127 never reaches a log.
         pub const KNOWN: &[MessageType] = &[
             $(MessageType { number: $number, name: $name, since: Version::new($a, $b, $c), was: concat!($($was)?) },)*
         ];
@@ -39,13 +40,13 @@ macro_rules! messages {
 
         impl<'a> Message<'a> {
             /// Reads a command's payload: the type byte, with or without the ignore flag, and the body. Bytes after the
-            /// body are ignored, as a server does. `None` without a byte.
+            /// body are ignored, as they are by a server. Returns `None` if the payload is empty.
             pub fn read(data: &'a [u8]) -> Option<Result<Self>> {
                 let kind = super::split(data)?.kind;
                 let mut body = Reader::at(data, 1);
                 Some(match kind {
                     $($number => Wire::read(&mut body).map(Message::$variant),)*
-                    other => Ok(Message::Other(other)),
+                    number => Ok(Message::Other(number)),
                 })
             }
 
@@ -66,7 +67,7 @@ macro_rules! messages {
     };
 }
 
-// Number, variant, body, the constant's name in Nomad, the release that it came with.
+// Each row has the number, the variant, its body, the constant's name in Nomad, and the release that added the type.
 messages! {
     0 NodeRegister(node::NodeRegister<'a>) "NodeRegisterRequestType" (0, 1, 0),
     1 NodeDeregister(node::NodeDeregister<'a>) "NodeDeregisterRequestType" (0, 1, 0),
@@ -140,7 +141,7 @@ messages! {
     77 VolumeClaimDelete(volume::VolumeClaimDelete<'a>) "TaskGroupHostVolumeClaimDeleteRequestType" (1, 10, 0),
 }
 
-/// A body that servers do not look at.
+/// A body that servers do not read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Unread;
 

@@ -1,4 +1,4 @@
-//! The names of message types, and what users call them.
+//! Converts between the numbers of message types and their names, which users can override.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -8,10 +8,10 @@ use super::message::{KNOWN, MessageType};
 use crate::evidence::{LogType, Record};
 use crate::types::Version;
 
-/// The largest message type: the byte's top bit is the ignore flag.
+/// The largest number of a message type. The top bit of the type byte is the ignore flag.
 pub const MAX_NUMBER: u8 = 127;
 
-/// Types that are recognised without decoding the message.
+/// The numbers of the types that are recognised without decoding the message.
 #[doc(hidden)]
 pub mod numbers {
     pub const NODE_REGISTER: u8 = 0;
@@ -20,15 +20,26 @@ pub mod numbers {
     pub const JOB_DEREGISTER: u8 = 5;
     pub const EVAL_UPDATE: u8 = 6;
     pub const EVAL_DELETE: u8 = 7;
+    pub const ALLOC_UPDATE: u8 = 8;
     pub const CLIENT_UPDATE: u8 = 9;
+    pub const RECONCILE: u8 = 10;
+    pub const VAULT_ACCESSOR_REGISTER: u8 = 11;
+    pub const VAULT_ACCESSOR_DEREGISTER: u8 = 12;
     pub const PLAN: u8 = 13;
+    pub const AUTOPILOT: u8 = 24;
     pub const SCHEDULER_CONFIG: u8 = 30;
+    pub const SI_ACCESSOR_REGISTER: u8 = 33;
+    pub const SI_ACCESSOR_DEREGISTER: u8 = 34;
     pub const SCALING_EVENT: u8 = 38;
+    pub const EVENT_SINK_UPSERT: u8 = 41;
+    pub const EVENT_SINK_DELETE: u8 = 42;
+    pub const EVENT_SINK_PROGRESS: u8 = 43;
+    pub const ONE_TIME_TOKEN_UPSERT: u8 = 44;
     pub const ROOT_KEY_META: u8 = 51;
     pub const VERSION_TAG: u8 = 61;
 }
 
-/// Nomad Enterprise numbers its own snapshot records from here (docs/nomad/fsm.md 5).
+/// The lowest type of Nomad Enterprise's own snapshot records (docs/nomad/fsm.md 5).
 pub(crate) const FIRST_ENTERPRISE_RECORD: u8 = 65;
 
 /// Returns true for a message of Nomad Enterprise. A private build can use one of its numbers for job restarts.
@@ -38,33 +49,34 @@ pub fn is_enterprise_command(record: &Record<'_>) -> bool {
     record.kind == LogType::Command && is_enterprise(command.kind) && !restart::is_its_shape(command.body)
 }
 
-/// Whether a number is reserved for Nomad Enterprise.
+/// Returns true if a number is reserved for Nomad Enterprise.
 pub fn is_enterprise(number: u8) -> bool {
     matches!(number, 66..=74 | 78)
 }
 
-/// The table's row of a number; `None` for a number that no community release has named.
+/// Returns the message type with this number, or `None` if no community release has named it.
 pub fn known_type(number: u8) -> Option<&'static MessageType> {
-    KNOWN.binary_search_by_key(&number, |k| k.number).ok().and_then(|i| KNOWN.get(i))
+    let position = KNOWN.binary_search_by_key(&number, |known| known.number).ok()?;
+    KNOWN.get(position)
 }
 
-/// A constant's name without its ending: `JobRegister` from `JobRegisterRequestType`,
-/// `UpsertNodeEvents` from `UpsertNodeEventsType`. Other text stays as it is.
+/// Returns a constant's name without its suffix: `JobRegister` for `JobRegisterRequestType`, and `UpsertNodeEvents` for
+/// `UpsertNodeEventsType`. Other text stays as it is.
 pub fn short(name: &str) -> &str {
     name.strip_suffix("RequestType").or_else(|| name.strip_suffix("Type")).unwrap_or(name)
 }
 
-/// The number of a name, as [`MessageTypes::lookup`] finds it without names of the user.
+/// Returns the number that a name means, as [`MessageTypes::lookup`] does without any overrides.
 pub fn number_of(name: &str) -> Option<u8> {
     MessageTypes::new().lookup(name)
 }
 
-/// Whether two names mean the same type: with or without their ending, in any case.
-fn is_same(a: &str, b: &str) -> bool {
+/// Returns true if two names mean the same type. Their suffixes and their case do not matter.
+fn is_same_name(a: &str, b: &str) -> bool {
     a.eq_ignore_ascii_case(b) || short(a).eq_ignore_ascii_case(short(b))
 }
 
-/// The names of message types, with the user's own on top (`--message-type NUMBER=NAME`).
+/// The names of message types, with the user's overrides (`--message-type NUMBER=NAME`).
 #[derive(Clone, Debug, Default)]
 pub struct MessageTypes {
     overrides: BTreeMap<u8, String>,
@@ -75,27 +87,31 @@ impl MessageTypes {
         Self::default()
     }
 
-    /// Takes one `NUMBER=NAME` argument; a later name for the same number wins.
+    /// Adds the override in one `NUMBER=NAME` argument. A later name for the same number replaces an earlier one.
     pub fn parse_override(&mut self, argument: &str) -> Result<(), String> {
-        let bad = |detail: &str| {
+        let invalid = |detail: &str| {
             let wanted = "write NUMBER=NAME with a number from 0 to 127, as in 78=QuotaUsage";
             format!("{argument:?} names no message type: {detail}; {wanted}")
         };
-        let (number, name) = argument.split_once('=').ok_or_else(|| bad("there is no '='"))?;
-        let number = number.trim().parse().map_err(|_| bad("what stands before '=' is no such number"))?;
-        match name.trim() {
-            _ if number > MAX_NUMBER => Err(bad("the number is too large")),
-            "" => Err(bad("the name is empty")),
-            // It would read as a number where a type is asked for by name.
-            name if name.bytes().all(|b| b.is_ascii_digit()) => Err(bad("the name is a number")),
-            name => {
-                self.overrides.insert(number, name.to_owned());
-                Ok(())
-            }
+        let (number, name) = argument.split_once('=').ok_or_else(|| invalid("there is no '='"))?;
+        let number = number.trim().parse().map_err(|_| invalid("what stands before '=' is no such number"))?;
+        if number > MAX_NUMBER {
+            return Err(invalid("the number is too large"));
         }
+        let name = name.trim();
+        if name.is_empty() {
+            return Err(invalid("the name is empty"));
+        }
+        // `lookup` would read such a name as a number.
+        if name.bytes().all(|byte| byte.is_ascii_digit()) {
+            return Err(invalid("the name is a number"));
+        }
+        self.overrides.insert(number, name.to_owned());
+        Ok(())
     }
 
-    /// What `CommandType` and `entry` show for a number: the user's name, the newest constant, or the number itself.
+    /// Returns what `CommandType` and `entry` show for a number: the user's name, the newest constant, or else the
+    /// number.
     pub fn name(&self, number: u8) -> Cow<'_, str> {
         match (self.overrides.get(&number), known_type(number)) {
             (Some(name), _) => Cow::Borrowed(name),
@@ -104,25 +120,36 @@ impl MessageTypes {
         }
     }
 
-    /// The release that a number came with. None where no community release has it, or the user has given it another
-    /// name: then it is of a build with another table, and tells nothing of a release (docs/nomad/fsm.md 8).
+    /// Returns the release that added a type, or `None` if no community release has it. It is also `None` if the user
+    /// has given the number another name. The log then comes from a build with other types, so the number does not
+    /// identify a release (docs/nomad/fsm.md 8).
     pub fn since(&self, number: u8) -> Option<Version> {
         let known = known_type(number)?;
-        let same = |name: &String| is_same(known.name, name) || is_same(known.was, name);
-        self.overrides.get(&number).is_none_or(same).then_some(known.since)
+        if let Some(name) = self.overrides.get(&number)
+            && !is_same_name(known.name, name)
+            && !is_same_name(known.was, name)
+        {
+            return None;
+        }
+        Some(known.since)
     }
 
-    /// The number that `text` means: a number up to [`MAX_NUMBER`], or a name with or without its ending, in any case.
-    /// The user's own names are tried first, then the newest names, then names that were given up.
+    /// Returns the number that `text` means. It can be a number up to [`MAX_NUMBER`], or a name in any case, with or
+    /// without its suffix. The user's overrides are tried first, then the current names, and then former names.
     pub fn lookup(&self, text: &str) -> Option<u8> {
         let text = text.trim();
         if let Ok(number) = text.parse::<u8>() {
             return (number <= MAX_NUMBER).then_some(number);
         }
-        let given = self.overrides.iter().find(|(_, name)| is_same(name, text)).map(|(&number, _)| number);
-        let newest = || KNOWN.iter().find(|k| !self.overrides.contains_key(&k.number) && is_same(k.name, text));
-        let older = || KNOWN.iter().find(|k| !k.was.is_empty() && is_same(k.was, text));
-        given.or_else(|| newest().or_else(older).map(|k| k.number))
+        if let Some((&number, _)) = self.overrides.iter().find(|(_, name)| is_same_name(name, text)) {
+            return Some(number);
+        }
+        let mut not_overridden = KNOWN.iter().filter(|known| !self.overrides.contains_key(&known.number));
+        if let Some(known) = not_overridden.find(|known| is_same_name(known.name, text)) {
+            return Some(known.number);
+        }
+        let renamed = KNOWN.iter().find(|known| !known.was.is_empty() && is_same_name(known.was, text))?;
+        Some(renamed.number)
     }
 }
 
@@ -146,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn endings_are_cut_for_short_names() {
+    fn short_names_have_no_suffix() {
         let names = ["JobRegisterRequestType", "UpsertNodeEventsType", "BatchEventSinkUpdateProgressType", "63"];
         assert_eq!(names.map(short), ["JobRegister", "UpsertNodeEvents", "BatchEventSinkUpdateProgress", "63"]);
     }

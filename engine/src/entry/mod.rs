@@ -16,23 +16,24 @@ pub mod json_text;
 pub mod message;
 pub mod message_type;
 pub(crate) mod miscased;
+pub(crate) mod record_type;
 pub mod redact;
 pub mod wire;
 pub mod writer;
 
-/// A raft command taken apart (docs/nomad/fsm.md 1).
+/// The parts of a raft command (docs/nomad/fsm.md 1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RaftCommand<'a> {
     /// The message type, 0 to 127.
     pub kind: u8,
-    /// True when a server that does not know the type may skip the entry; else it would crash.
+    /// True if a server that does not know the type may skip the entry. Without this flag, such a server crashes.
     pub ignore_unknown: bool,
     /// The request, as msgpack.
     pub body: &'a [u8],
 }
 
-/// Takes the payload of a command entry apart; `None` when it is empty, which no Nomad writes.
+/// Splits the payload of a command entry into its parts. Returns `None` if it is empty, which Nomad never writes.
 pub fn split(data: &[u8]) -> Option<RaftCommand<'_>> {
-    let (&head, body) = data.split_first()?;
-    Some(RaftCommand { kind: head & 0x7f, ignore_unknown: head & 0x80 != 0, body })
+    let (&type_byte, body) = data.split_first()?;
+    Some(RaftCommand { kind: type_byte & 0x7f, ignore_unknown: type_byte & 0x80 != 0, body })
 }

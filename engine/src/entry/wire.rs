@@ -1,7 +1,8 @@
-//! How a request body becomes a struct: one trait for values, one macro for structs.
+//! Decodes msgpack, the "wire" format of Nomad's requests, into structs. The trait [`Wire`] reads a value, and the
+//! macro `wire_struct!` implements it for a struct.
 //!
-//! A struct names the wire keys it wants; every other key is skipped without being decoded, and a
-//! missing key is the zero value, since versions only add and remove keys (docs/nomad/storage.md 4.2).
+//! A struct declares the keys that it needs. Every other key is skipped without being decoded. A missing key gives the
+//! zero value, because Nomad's versions only add and remove keys (docs/nomad/storage.md 4.2).
 
 use std::borrow::Cow;
 
@@ -9,10 +10,10 @@ use crate::evidence::msgpack::{DecodeError, Reader, Result, Token};
 use crate::evidence::time::GoTime;
 use crate::types::Index;
 
-/// Text that is borrowed from the entry where it is UTF-8.
+/// Text that is borrowed from the entry if it is valid UTF-8.
 pub type WireText<'a> = Cow<'a, str>;
 
-/// A value that can be read from msgpack; nil reads as the zero value.
+/// A value that can be read from msgpack. Nil is read as the zero value.
 pub trait Wire<'a>: Sized {
     #[doc(hidden)]
     const LAYOUT: WireLayout = WireLayout::Opaque;
@@ -71,9 +72,19 @@ impl<'a, T: Wire<'a>> Wire<'a> for Vec<T> {
     }
 }
 
-/// A map as its pairs in the order of the wire; keys may be of any type that reads.
+/// The pairs of a map, in the order in which they were written. The keys can have any [`Wire`] type.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pairs<K, V>(pub Vec<(K, V)>);
+
+impl<K, V> Pairs<K, V> {
+    pub(crate) fn iter(&self) -> std::slice::Iter<'_, (K, V)> {
+        self.0.iter()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
 
 impl<'a, K: Wire<'a>, V: Wire<'a>> Wire<'a> for Pairs<K, V> {
     const LAYOUT: WireLayout = WireLayout::Map(&V::LAYOUT);
@@ -89,26 +100,42 @@ impl<'a, K: Wire<'a>, V: Wire<'a>> Wire<'a> for Pairs<K, V> {
     }
 }
 
-/// True where the wire holds a map or list with something in it; its content is skipped.
+/// True if a map or a list has at least one item. The items are skipped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NotEmpty(pub bool);
+
+impl NotEmpty {
+    pub(crate) fn has_items(self) -> bool {
+        self.0
+    }
+}
 
 impl<'a> Wire<'a> for NotEmpty {
     fn read(r: &mut Reader<'a>) -> Result<Self> {
         let at = r.position();
-        let full = match r.clone().token()? {
+        let has_items = match r.clone().token()? {
             Token::Nil => false,
             Token::Map(n) | Token::Array(n) => n > 0,
             _ => return Err(DecodeError::Type { at, wanted: "a map or an array", found: "a scalar" }),
         };
         r.skip()?;
-        Ok(NotEmpty(full))
+        Ok(NotEmpty(has_items))
     }
 }
 
-/// The offset of a value in the entry's payload, in bytes; `None` if it is nil.
+/// The offset of a value in the entry's payload, in bytes, or `None` if the value is nil. The value is skipped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WireOffset(pub Option<u64>);
+
+impl WireOffset {
+    pub(crate) fn offset(self) -> Option<u64> {
+        self.0
+    }
+
+    pub(crate) fn is_present(self) -> bool {
+        self.0.is_some()
+    }
+}
 
 impl<'a> Wire<'a> for WireOffset {
     fn read(r: &mut Reader<'a>) -> Result<Self> {
@@ -121,8 +148,8 @@ impl<'a> Wire<'a> for WireOffset {
     }
 }
 
-/// Declares structs that are read from the wire: `field: type = "Key"`. Each also gets `at`, the
-/// offset of its map in the entry's payload, from which rows are rebuilt later.
+/// Declares structs that are read from msgpack, with each field written as `field: type = "Key"`. Each struct also gets
+/// the field `at`, which is the offset of its map in the entry's payload. Full rows are later rebuilt from there.
 macro_rules! wire_struct {
     ($($(#[$meta:meta])* $name:ident { $($(#[$fmeta:meta])* $field:ident: $ty:ty = $key:literal),* $(,)? })*) => {$(
         $(#[$meta])*
@@ -170,6 +197,7 @@ macro_rules! kept_struct {
 }
 pub(crate) use kept_struct;
 
+/// Declares the [`Wire::LAYOUT`] of a struct with these fields.
 macro_rules! declare_layout {
     ($wire:lifetime, $($ty:ty = $key:literal,)*) => {
         const LAYOUT: $crate::entry::wire::WireLayout =
@@ -178,6 +206,7 @@ macro_rules! declare_layout {
 }
 pub(crate) use declare_layout;
 
+/// Reads a map from `$r`, and stores the value of each listed key in its field of `$out`.
 macro_rules! read_fields {
     ($r:ident, $out:ident, $($field:ident = $key:literal,)*) => {
         $r.fields(|key, r| {

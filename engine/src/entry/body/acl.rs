@@ -1,5 +1,5 @@
-//! ACL requests: policies, tokens, roles, auth methods, binding rules, one-time tokens (docs/nomad/state-rows.md 6.3,
-//! 6.4).
+//! The bodies of ACL requests: policies, tokens, roles, auth methods, binding rules and one-time tokens
+//! (docs/nomad/state-rows.md 6.3, 6.4).
 
 use super::misc::NamedBody;
 use crate::entry::content::WithContent;
@@ -10,6 +10,7 @@ wire_struct! {
     PolicyUpsert {
         policies: Vec<NamedBody<'a>> = "Policies",
     }
+    /// The part of an ACL policy that attaches it to a job.
     #[doc(hidden)]
     PolicyWorkload {
         job: PolicyJob<'a> = "JobACL",
@@ -30,12 +31,12 @@ wire_struct! {
         name: WireText<'a> = "Name",
         secret: WireText<'a> = "SecretID",
     }
-    /// The tokens of an upsert or a bootstrap, for whoever wants to name them.
+    /// The tokens of an upsert or a bootstrap with their names and secrets, which the state machine does not read.
     TokenNames {
         token: Option<NamedToken<'a>> = "Token",
         tokens: Vec<NamedToken<'a>> = "Tokens",
     }
-    /// Of ACL tokens or one-time tokens.
+    /// A request to delete ACL tokens or one-time tokens.
     TokenDelete {
         accessor_ids: Vec<WireText<'a>> = "AccessorIDs",
     }
@@ -50,7 +51,7 @@ wire_struct! {
     }
     RoleUpsert {
         roles: Vec<WithContent<RoleBody<'a>>> = "ACLRoles",
-        /// Policies that do not exist are no reason to refuse it.
+        /// True if Nomad accepts a role even if it links to a policy that does not exist.
         allow_missing_policies: bool = "AllowMissingPolicies",
     }
     RoleDelete {
@@ -70,7 +71,7 @@ wire_struct! {
     }
     BindingRuleUpsert {
         rules: Vec<WithContent<BindingRuleBody<'a>>> = "ACLBindingRules",
-        /// An auth method that does not exist is no reason to refuse it.
+        /// True if Nomad accepts a rule even if its auth method does not exist.
         allow_missing_auth_methods: bool = "AllowMissingAuthMethods",
     }
     BindingRuleDelete {

@@ -1,4 +1,5 @@
-//! Allocation requests: client updates, plans, desired transitions (docs/nomad/fsm.md 2.10, 2.11).
+//! The bodies of requests about allocations: client updates, plans and desired transitions (docs/nomad/fsm.md 2.10,
+//! 2.11).
 
 use super::deployment::{DeploymentBody, DeploymentUpdateBody};
 use super::eval::EvalBody;
@@ -11,12 +12,12 @@ use crate::types::Index;
 wire_struct! {
     AllocBody {
         id: WireText<'a> = "ID",
-        /// The job's namespace; absent in client updates.
+        /// The job's namespace. Client updates leave it out.
         namespace: WireText<'a> = "Namespace",
         eval_id: WireText<'a> = "EvalID",
         node_id: WireText<'a> = "NodeID",
         job_id: WireText<'a> = "JobID",
-        /// The job as the scheduler saw it; nil where the plan carries it once.
+        /// The job as the scheduler saw it. It is nil if the plan carries one job for all its allocations.
         job: Option<JobBody<'a>> = "Job",
         task_group: WireText<'a> = "TaskGroup",
         desired_status: WireText<'a> = "DesiredStatus",
@@ -31,7 +32,7 @@ wire_struct! {
         followup_eval_id: WireText<'a> = "FollowupEvalID",
         preempted_by: WireText<'a> = "PreemptedByAllocation",
         alloc_states: AllocStates = "AllocStates",
-        /// The writer's clock, unix nanoseconds.
+        /// The time by the writer's clock, in Unix nanoseconds.
         modify_time: i64 = "ModifyTime",
         alloc_modify_index: u64 = "AllocModifyIndex",
         #[doc(hidden)]
@@ -47,23 +48,23 @@ wire_struct! {
         events: NotEmpty = "Events",
     }
     AllocStateBody {
-        /// 0 is the client status.
+        /// The field whose value this state records. 0 is the client status.
         field: u64 = "Field",
         value: WireText<'a> = "Value",
     }
     AllocUpdate {
         allocs: Vec<AllocBody<'a>> = "Alloc",
         evals: Vec<EvalBody<'a>> = "Evals",
-        /// The job of allocations that carry none (8 only).
+        /// The job for the allocations that carry none. Only AllocUpdate (8) has it, and not a client update.
         job: Option<JobBody<'a>> = "Job",
     }
     ApplyPlanResults {
-        /// Stops and placements of writers before 0.9.2.
+        /// The stops and placements, in plans from releases before 0.9.2.
         allocs: Vec<AllocBody<'a>> = "Alloc",
         stopped: Vec<AllocBody<'a>> = "AllocsStopped",
         updated: Vec<AllocBody<'a>> = "AllocsUpdated",
         preempted: Vec<AllocBody<'a>> = "AllocsPreempted",
-        /// Preempted allocations of writers before 0.9.2.
+        /// The preempted allocations, in plans from releases before 0.9.2.
         node_preemptions: Vec<AllocBody<'a>> = "NodePreemptions",
         job: Option<JobBody<'a>> = "Job",
         deployment: Option<DeploymentBody<'a>> = "Deployment",
@@ -72,7 +73,7 @@ wire_struct! {
         preemption_evals: Vec<EvalBody<'a>> = "PreemptionEvals",
         /// Nodes that rejected too many plans (1.3.2 and newer).
         ineligible_nodes: Vec<WireText<'a>> = "IneligibleNodes",
-        /// The leader's clock, unix nanoseconds (1.3.2 and newer).
+        /// The time by the leader's clock, in Unix nanoseconds (1.3.2 and newer).
         updated_at: i64 = "UpdatedAt",
     }
     DesiredTransitions {
@@ -94,7 +95,7 @@ kept_struct! {
     /// An allocation's health in its deployment.
     #[derive(Default)]
     Health {
-        /// `None` while undecided.
+        /// `None` while the health is undecided.
         healthy: Option<bool> = "Healthy",
         timestamp: GoTime = "Timestamp",
         canary: bool = "Canary",
@@ -102,21 +103,24 @@ kept_struct! {
     }
 }
 
-/// An allocation's recorded states: where they stand, and whether the last client status among
-/// them says that it was disconnected (docs/nomad/fsm.md 2.10, corrections).
+/// The position of an allocation's `AllocStates`, and whether they show that it was disconnected (docs/nomad/fsm.md
+/// 2.10, corrections).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AllocStates {
-    /// Offset of the list in the entry's payload; `None` where it is nil.
+    /// The offset of the list in the entry's payload, or `None` if the list is nil.
     pub place: WireOffset,
-    /// The last state of field 0 is `unknown`.
+    /// True if the last client status in the list is `unknown`.
     pub disconnected: bool,
 }
+
+/// The value of [`AllocStateBody::field`] in a state that records the client status.
+const CLIENT_STATUS_FIELD: u64 = 0;
 
 impl<'a> Wire<'a> for AllocStates {
     fn read(r: &mut Reader<'a>) -> Result<Self> {
         let place = WireOffset::read(&mut r.clone())?;
         let states = Vec::<AllocStateBody<'a>>::read(r)?;
-        let last = states.iter().rfind(|state| state.field == 0);
-        Ok(AllocStates { place, disconnected: last.is_some_and(|state| state.value == "unknown") })
+        let last_status = states.iter().rfind(|state| state.field == CLIENT_STATUS_FIELD);
+        Ok(AllocStates { place, disconnected: last_status.is_some_and(|state| state.value == "unknown") })
     }
 }

@@ -1,5 +1,5 @@
-//! What a cluster has one of, or the servers keep for themselves: metadata, root keys, variables, Vault and
-//! Consul accessors (docs/nomad/fsm.md 1, docs/nomad/state-rows.md 6.5).
+//! The bodies of requests about cluster metadata, root keys, variables, and the accessors of Vault and Consul tokens
+//! (docs/nomad/fsm.md 1, docs/nomad/state-rows.md 6.5).
 
 use super::misc::IdBody;
 use crate::entry::wire::{Wire, WireText, wire_struct};
@@ -33,27 +33,34 @@ wire_struct! {
         modify_index: u64 = "ModifyIndex",
     }
     VarApplyState {
-        /// `set`, `cas`, `delete`, `delete-cas`, `lock-acquire`, `lock-release`.
+        /// The operation: `set`, `cas`, `delete`, `delete-cas`, `lock-acquire` or `lock-release`.
         op: WireText<'a> = "Op",
         var: Option<VariableBody<'a>> = "Var",
     }
     Accessors {
         accessors: Vec<AccessorBody<'a>> = "Accessors",
     }
-    /// A Vault or Consul token's accessor, which names its row.
+    /// The accessor that identifies a token's row. A Vault token has `accessor`, and a Consul token `accessor_id`.
     AccessorBody {
         accessor: WireText<'a> = "Accessor",
         accessor_id: WireText<'a> = "AccessorID",
     }
+    /// The submitted source of one version of a job, as a snapshot stores it.
     SubmissionBody {
         version: u64 = "Version",
         job_modify_index: u64 = "JobModifyIndex",
     }
 }
 
-/// How many bytes a text or a byte string has.
+/// The length of a text or a byte string, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Size(pub i64);
+
+impl Size {
+    pub(crate) fn bytes(self) -> i64 {
+        self.0
+    }
+}
 
 impl<'a> Wire<'a> for Size {
     fn read(r: &mut Reader<'a>) -> Result<Self> {

@@ -1,4 +1,4 @@
-//! Fields that the state machine skips, but that explain why a CSI plugin or a volume is in trouble.
+//! Fields that the state machine skips, but that explain the problems of a CSI plugin or a volume.
 
 use crate::entry::wire::{Pairs, WireText, wire_struct};
 

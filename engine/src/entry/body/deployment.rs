@@ -1,4 +1,4 @@
-//! Deployment requests: status, promotion, health, deletion (docs/nomad/fsm.md 2.13).
+//! The bodies of requests about deployments: status updates, promotions, health and deletions (docs/nomad/fsm.md 2.13).
 
 use super::eval::EvalBody;
 use super::job::JobBody;
@@ -14,11 +14,11 @@ wire_struct! {
         job_create_index: u64 = "JobCreateIndex",
         job_modify_index: u64 = "JobModifyIndex",
         job_spec_modify_index: u64 = "JobSpecModifyIndex",
-        /// `running`, `paused`, `successful`, `failed`, `cancelled`, …
+        /// A status such as `running`, `paused`, `successful`, `failed` or `cancelled`.
         status: WireText<'a> = "Status",
         status_description: WireText<'a> = "StatusDescription",
         groups: Pairs<WireText<'a>, DeploymentGroupBody<'a>> = "TaskGroups",
-        /// The writer's clock, unix nanoseconds.
+        /// The time by the writer's clock, in Unix nanoseconds.
         modify_time: i64 = "ModifyTime",
     }
     DeploymentGroupBody {
@@ -35,7 +35,7 @@ wire_struct! {
         deployment_id: WireText<'a> = "DeploymentID",
         status: WireText<'a> = "Status",
         status_description: WireText<'a> = "StatusDescription",
-        /// The writer's clock, unix nanoseconds (1.9.2 and newer).
+        /// The time by the writer's clock, in Unix nanoseconds (1.9.2 and newer).
         updated_at: i64 = "UpdatedAt",
     }
     DeploymentStatusUpdate {
@@ -47,7 +47,7 @@ wire_struct! {
         deployment_id: WireText<'a> = "DeploymentID",
         all: bool = "All",
         groups: Vec<WireText<'a>> = "Groups",
-        /// The writer's clock, unix nanoseconds (1.9.2 and newer).
+        /// The time by the writer's clock, in Unix nanoseconds (1.9.2 and newer).
         promoted_at: i64 = "PromotedAt",
         eval: Option<EvalBody<'a>> = "Eval",
     }

@@ -1,4 +1,7 @@
-//! Fields that the state machine skips, but that explain why a job or a node is in trouble.
+//! Fields that the state machine skips, but that explain the problems of a job or a node.
+//!
+//! Most structs here are a second view of a value that another struct of `body` reads for the state machine. They are
+//! decoded on demand from the entry or the snapshot.
 
 use super::equipment::{NodeCpu, NodeDisk, NodeMemory, NodePlugin, OfferedDevice, TaskGrant};
 use crate::entry::wire::{Pairs, WireText, wire_struct};
@@ -7,9 +10,9 @@ use crate::evidence::time::GoTime;
 wire_struct! {
     EvalDetails {
         failed_groups: Pairs<WireText<'a>, PlacementMetric<'a>> = "FailedTGAllocs",
-        /// Unix nanoseconds.
+        /// The time in Unix nanoseconds.
         create_time: i64 = "CreateTime",
-        /// Zero unless the evaluation is delayed.
+        /// The time until which the evaluation is delayed, or zero if it is not.
         wait_until: GoTime = "WaitUntil",
         description: WireText<'a> = "StatusDescription",
     }
@@ -24,14 +27,14 @@ wire_struct! {
         node_name: WireText<'a> = "NodeName",
         reschedules: RescheduleTracker<'a> = "RescheduleTracker",
         resources: AllocResources<'a> = "AllocatedResources",
-        /// Unix nanoseconds.
+        /// The time in Unix nanoseconds.
         create_time: i64 = "CreateTime",
     }
     RescheduleTracker {
         events: Vec<RescheduleEvent<'a>> = "Events",
     }
     RescheduleEvent {
-        /// Unix nanoseconds.
+        /// The time in Unix nanoseconds.
         time: i64 = "RescheduleTime",
         previous: WireText<'a> = "PrevAllocID",
         /// The nanoseconds that the scheduler waited after the failure.
@@ -49,7 +52,7 @@ wire_struct! {
     AllocPort {
         number: i64 = "Value",
         address: WireText<'a> = "HostIP",
-        /// Only in a job.
+        /// The host network that a job asks for. Only the ports in a job have it.
         host_network: WireText<'a> = "HostNetwork",
         #[doc(hidden)]
         is_shared: bool = "IgnoreCollision",
@@ -77,7 +80,8 @@ wire_struct! {
     #[doc(hidden)]
     NodeResourceDetails {
         networks: Vec<NodeNetwork<'a>> = "NodeNetworks",
-        /// The scheduler reads the modes here. `networks` has one entry for each device, and so lacks some.
+        /// The scheduler reads the network modes from this list. `networks` has one entry for each device, and so lacks
+        /// some modes.
         modes: Vec<NodeNetwork<'a>> = "Networks",
         devices: Vec<OfferedDevice<'a>> = "Devices",
         cpu: NodeCpu<'a> = "Cpu",
@@ -93,7 +97,7 @@ wire_struct! {
     }
     #[doc(hidden)]
     NodeAddress {
-        /// The name of its host network.
+        /// The name of the address's host network.
         alias: WireText<'a> = "Alias",
         address: WireText<'a> = "Address",
         reserved_ports: WireText<'a> = "ReservedPorts",
@@ -114,17 +118,17 @@ wire_struct! {
     }
     #[doc(hidden)]
     ReservedNetworks {
-        /// Such as `22,8000-8100`.
+        /// A list of ports and ranges, such as `22,8000-8100`.
         ports: WireText<'a> = "ReservedHostPorts",
     }
-    /// What decides where a job can run, and when it counts as started.
+    /// The fields that decide where a job can run, and when it counts as started.
     #[doc(hidden)]
     JobDetails {
         datacenters: Vec<WireText<'a>> = "Datacenters",
         pool: WireText<'a> = "NodePool",
         constraints: Vec<ConstraintDetails<'a>> = "Constraints",
         groups: Vec<GroupDetails<'a>> = "TaskGroups",
-        /// Unix nanoseconds.
+        /// The time in Unix nanoseconds.
         submit_time: i64 = "SubmitTime",
     }
     #[doc(hidden)]
@@ -160,11 +164,11 @@ wire_struct! {
     #[doc(hidden)]
     DeclaredService {
         name: WireText<'a> = "Name",
-        /// `nomad`, or else `consul` or empty.
+        /// `nomad` for Nomad's own service discovery, and `consul` or empty for Consul's.
         provider: WireText<'a> = "Provider",
         checks: Vec<DeclaredCheck<'a>> = "Checks",
     }
-    /// Its times are in nanoseconds.
+    /// A health check of a service. Its durations are in nanoseconds.
     #[doc(hidden)]
     DeclaredCheck {
         interval: i64 = "Interval",
@@ -173,9 +177,9 @@ wire_struct! {
     }
     #[doc(hidden)]
     CheckRestartDetails {
-        /// The failures after which the task is restarted, or 0 if it is not.
+        /// The number of failures after which the task is restarted, or 0 if it is never restarted.
         limit: i64 = "Limit",
-        /// Nanoseconds.
+        /// The duration in nanoseconds.
         grace: i64 = "Grace",
     }
     #[doc(hidden)]
@@ -183,7 +187,7 @@ wire_struct! {
         /// `host` or `csi`.
         kind: WireText<'a> = "Type",
         source: WireText<'a> = "Source",
-        /// The source is followed by the allocation's number, as in `data[0]`.
+        /// True if the allocation's number is appended to the source, as in `data[0]`.
         is_per_alloc: bool = "PerAlloc",
         is_sticky: bool = "Sticky",
         access_mode: WireText<'a> = "AccessMode",
@@ -203,7 +207,7 @@ wire_struct! {
     }
     #[doc(hidden)]
     RequestedDevice {
-        /// A type, a vendor and a type, or those and a model, as in `nvidia/gpu/T4`.
+        /// The name has the form `type`, `vendor/type` or `vendor/type/model`, as in `nvidia/gpu/T4`.
         name: WireText<'a> = "Name",
         count: i64 = "Count",
         constraints: Vec<ConstraintDetails<'a>> = "Constraints",
@@ -212,9 +216,9 @@ wire_struct! {
     UpdateDetails {
         /// `checks`, `task_states` or `manual`.
         health_check: WireText<'a> = "HealthCheck",
-        /// Nanoseconds.
+        /// The duration in nanoseconds.
         min_healthy_time: i64 = "MinHealthyTime",
-        /// Nanoseconds.
+        /// The duration in nanoseconds.
         healthy_deadline: i64 = "HealthyDeadline",
         #[doc(hidden)]
         max_parallel: i64 = "MaxParallel",
@@ -233,7 +237,7 @@ wire_struct! {
     TokenDetails {
         accessor: WireText<'a> = "AccessorID",
         name: WireText<'a> = "Name",
-        /// Zero if it never expires.
+        /// The time at which the token expires, or zero if it never does.
         expires: GoTime = "ExpirationTime",
     }
     #[doc(hidden)]
@@ -245,7 +249,7 @@ wire_struct! {
         timestamp: GoTime = "Timestamp",
     }
     DrainDetails {
-        /// Zero without a deadline.
+        /// The drain's deadline, or zero if it has none.
         deadline: GoTime = "ForceDeadline",
     }
     SchedulerDetails {
@@ -260,7 +264,7 @@ wire_struct! {
     }
     VariableDetails {
         key_id: WireText<'a> = "KeyID",
-        /// Unix nanoseconds.
+        /// The time in Unix nanoseconds.
         modify_time: i64 = "ModifyTime",
     }
 }

@@ -1,4 +1,4 @@
-//! The devices, cores and storage that nodes offer, and what an allocation was given of them.
+//! The devices, cores and storage that nodes offer, and the share of them that an allocation was granted.
 
 use super::details::AllocPort;
 use crate::entry::wire::{Pairs, Wire, WireText, wire_struct};
@@ -10,7 +10,7 @@ pub struct WireFloat(pub f64);
 
 impl<'a> Wire<'a> for WireFloat {
     fn read(reader: &mut Reader<'a>) -> Result<Self> {
-        // Evidence in JSON has a whole number as an integer.
+        // In evidence that was read from JSON, a whole number is an integer.
         match reader.clone().token()? {
             Token::Float(number) => reader.skip().map(|()| WireFloat(number)),
             _ => reader.int().map(|number| WireFloat(number as f64)),
@@ -44,7 +44,7 @@ wire_struct! {
         is_healthy: bool = "Healthy",
         description: WireText<'a> = "HealthDescription",
     }
-    /// Only one of the four values is set.
+    /// An attribute of a device. Only one of `float`, `int`, `text` and `flag` is set.
     DeviceAttribute {
         float: Option<WireFloat> = "Float",
         int: Option<i64> = "Int",
@@ -64,11 +64,12 @@ wire_struct! {
     TopologyDetails {
         segments: Pairs<WireText<'a>, WireText<'a>> = "Segments",
     }
-    /// What a CSI volume or a dynamic host volume demands of its users.
+    /// The topologies and capabilities that limit who can use a CSI volume or a dynamic host volume.
     VolumeTerms {
         topologies: Vec<TopologyDetails<'a>> = "Topologies",
         capabilities: Vec<super::volume::CapabilityBody<'a>> = "RequestedCapabilities",
     }
+    /// The networks and devices that the scheduler granted to one task.
     TaskGrant {
         networks: Vec<GrantedNetwork<'a>> = "Networks",
         devices: Vec<GrantedDevices<'a>> = "Devices",

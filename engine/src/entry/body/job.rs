@@ -1,4 +1,5 @@
-//! Job requests: register, deregister, stability, version tags, scaling events (docs/nomad/fsm.md 2.7, 3).
+//! The bodies of requests about jobs: registration, deregistration, stability, version tags and scaling events
+//! (docs/nomad/fsm.md 2.7, 3).
 
 use super::deployment::DeploymentBody;
 use super::eval::EvalBody;
@@ -8,20 +9,20 @@ use crate::entry::wire::{Pairs, Wire, WireOffset, WireText, wire_struct};
 use crate::evidence::msgpack::{Reader, Result};
 
 wire_struct! {
-    /// A job as an entry carries it; only what decides statuses, counts and lookups.
+    /// A job as an entry carries it, with only the fields that decide statuses, counts and lookups.
     JobBody {
-        /// The namespace; empty in old entries, where it means `default`.
+        /// The job's namespace. In old entries it is empty, which means `default`.
         namespace: WireText<'a> = "Namespace",
         id: WireText<'a> = "ID",
         parent_id: WireText<'a> = "ParentID",
         kind: WireText<'a> = "Type",
-        /// The status that the writer put in: the heart of #10145.
+        /// The status with which the job arrives. A new child that arrives with one causes nomad#10145.
         status: WireText<'a> = "Status",
         stop: bool = "Stop",
         dispatched: bool = "Dispatched",
         stable: bool = "Stable",
         version: u64 = "Version",
-        /// The node pool (1.6 and newer), empty before.
+        /// The job's node pool. It is empty before 1.6.
         node_pool: WireText<'a> = "NodePool",
         /// The token of the dispatch that made this job (1.1.3 and newer).
         dispatch_token: WireText<'a> = "DispatchIdempotencyToken",
@@ -29,11 +30,12 @@ wire_struct! {
         parameterized: WireOffset = "ParameterizedJob",
         groups: Vec<GroupBody<'a>> = "TaskGroups",
         version_tag: Option<NamedBody<'a>> = "VersionTag",
-        /// The writer's view; the FSM assigns its own, save inside allocations.
+        /// The three indexes are those that the writer saw. The state machine assigns new ones, except to the copy of a
+        /// job inside an allocation.
         create_index: u64 = "CreateIndex",
         modify_index: u64 = "ModifyIndex",
         job_modify_index: u64 = "JobModifyIndex",
-        /// Unix nanoseconds.
+        /// The time in Unix nanoseconds.
         submit_time: i64 = "SubmitTime",
     }
     PeriodicBody {
@@ -49,7 +51,7 @@ wire_struct! {
     }
     ScalingBody {
         id: WireText<'a> = "ID",
-        /// `horizontal`; empty in old entries, where it means that.
+        /// The type, such as `horizontal`. In old entries it is empty, which means `horizontal`.
         kind: WireText<'a> = "Type",
         target: ScalingTargetBody<'a> = "Target",
         policy: Digest = "Policy",
@@ -65,7 +67,7 @@ wire_struct! {
         group: WireText<'a> = "Group",
         task: WireText<'a> = "Task",
     }
-    /// What makes a task a CSI plugin.
+    /// The configuration that makes a task a CSI plugin.
     CsiPluginConfigBody {
         id: WireText<'a> = "ID",
         /// `controller`, `node` or `monolith`.
@@ -75,28 +77,28 @@ wire_struct! {
         /// `host` or `csi`.
         kind: WireText<'a> = "Type",
         source: WireText<'a> = "Source",
-        /// Allocations that replace each other stay with one volume (1.10 and newer).
+        /// True if a replacement allocation gets the same volume as the allocation before it (1.10 and newer).
         sticky: bool = "Sticky",
         #[doc(hidden)]
         label: WireText<'a> = "Name",
         #[doc(hidden)]
         per_alloc: bool = "PerAlloc",
     }
-    /// A reschedule policy, as far as deleting evaluations by filter asks (docs/nomad/fsm.md 2.9).
+    /// The part of a reschedule policy that deleting evaluations by filter depends on (docs/nomad/fsm.md 2.9).
     RescheduleBody {
         attempts: i64 = "Attempts",
         unlimited: bool = "Unlimited",
     }
     JobRegister {
         job: Option<JobBody<'a>> = "Job",
-        /// Compare JobModifyIndex first (decided in the FSM since 2.0.1).
+        /// True if the stored job must have `job_modify_index`. The state machine checks that since 2.0.1.
         enforce_index: bool = "EnforceIndex",
         job_modify_index: u64 = "JobModifyIndex",
         preserve_counts: bool = "PreserveCounts",
         preserve_resources: bool = "PreserveResources",
-        /// The evaluation that goes with it (0.12.1 and newer).
+        /// The evaluation that is written with the job (0.12.1 and newer).
         eval: Option<EvalBody<'a>> = "Eval",
-        /// The deployment that goes with it (1.5.0 and newer).
+        /// The deployment that is written with the job (1.5.0 and newer).
         deployment: Option<DeploymentBody<'a>> = "Deployment",
         namespace: WireText<'a> = "Namespace",
         idempotency_token: WireText<'a> = "IdempotencyToken",
@@ -107,16 +109,16 @@ wire_struct! {
         purge: bool = "Purge",
         eval: Option<EvalBody<'a>> = "Eval",
         no_shutdown_delay: bool = "NoShutdownDelay",
-        /// When the stop was submitted, in unix nanoseconds; 0 in old entries.
+        /// When the stop was submitted, in Unix nanoseconds. It is 0 in old entries.
         submit_time: i64 = "SubmitTime",
-        /// The namespace of the request; not defaulted.
+        /// The namespace of the request. An empty one does not mean `default`.
         namespace: WireText<'a> = "Namespace",
     }
     JobBatchDeregister {
         jobs: Pairs<JobName<'a>, DeregisterOptions<'a>> = "Jobs",
-        /// Evaluations, applied up to 1.7 only (#20510).
+        /// Only releases up to 1.7 apply these evaluations (nomad#20510).
         evals: Vec<EvalBody<'a>> = "Evals",
-        /// When the stop was submitted, in unix nanoseconds; 0 in old entries.
+        /// When the stop was submitted, in Unix nanoseconds. It is 0 in old entries.
         submit_time: i64 = "SubmitTime",
     }
     JobName {
@@ -130,18 +132,18 @@ wire_struct! {
         job_id: WireText<'a> = "JobID",
         job_version: u64 = "JobVersion",
         stable: bool = "Stable",
-        /// The namespace of the request; not defaulted.
+        /// The namespace of the request. An empty one does not mean `default`.
         namespace: WireText<'a> = "Namespace",
     }
     JobApplyTag {
         job_id: WireText<'a> = "JobID",
-        /// The tag to take away, where `tag` is nil.
+        /// The name of the tag to remove, if `tag` is nil.
         name: WireText<'a> = "Name",
         tag: Option<NamedBody<'a>> = "Tag",
         version: u64 = "Version",
-        /// Tag the current version (2.0.1 and newer).
+        /// True if the request tags the job's current version (2.0.1 and newer).
         latest: bool = "Latest",
-        /// The namespace of the request; empty means `default`.
+        /// The namespace of the request. An empty one means `default`.
         namespace: WireText<'a> = "Namespace",
     }
     ScalingEventRegister {
@@ -152,44 +154,46 @@ wire_struct! {
     }
 }
 
-/// The plugins that the tasks of a group run; most groups run none.
+/// The CSI plugins that the tasks of a group run. Most groups run none.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CsiTasks<'a>(pub Vec<CsiPluginConfigBody<'a>>);
 
 impl<'a> Wire<'a> for CsiTasks<'a> {
     fn read(r: &mut Reader<'a>) -> Result<Self> {
-        let mut out = Vec::new();
+        let mut plugins = Vec::new();
         r.items(|r| {
             let pairs = r.map()?.unwrap_or_default();
-            for left in (0..pairs).rev() {
+            for pairs_left in (0..pairs).rev() {
                 if r.key()? == Some(b"CSIPluginConfig") {
-                    out.extend(Option::<CsiPluginConfigBody<'_>>::read(r)?);
-                    // Tasks are the larger part of most registers, and this key is one of the first of thirty. Nomad
-                    // writes structs, in which no key stands twice, so there is no other to look for.
-                    return r.skip_values(2 * left);
+                    if let Some(plugin) = Option::<CsiPluginConfigBody<'_>>::read(r)? {
+                        plugins.push(plugin);
+                    }
+                    // Tasks are the larger part of most registrations, and this key is one of the first of thirty. No
+                    // key occurs twice in a struct, so the rest of the task can be skipped without comparing its keys.
+                    return r.skip_values(2 * pairs_left);
                 }
                 r.skip()?;
             }
             Ok(())
         })?;
-        Ok(CsiTasks(out))
+        Ok(CsiTasks(plugins))
     }
 }
 
-/// The host volumes among those that a group asks for; most groups ask for none.
+/// A group's requests for host volumes, without those for CSI volumes. Most groups have none.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HostVolumes<'a>(pub Vec<VolumeRequestBody<'a>>);
 
 impl<'a> Wire<'a> for HostVolumes<'a> {
     fn read(r: &mut Reader<'a>) -> Result<Self> {
-        let mut out = Vec::new();
+        let mut requests = Vec::new();
         r.fields(|_, r| {
             let request = VolumeRequestBody::read(r)?;
             if request.kind == "host" {
-                out.push(request);
+                requests.push(request);
             }
             Ok(())
         })?;
-        Ok(HostVolumes(out))
+        Ok(HostVolumes(requests))
     }
 }

@@ -1,17 +1,18 @@
-//! Namespaces, node pools and configurations (docs/nomad/fsm.md 2.0, 2.1, 2.9), and what several requests have.
+//! The bodies of requests about namespaces, node pools and configurations (docs/nomad/fsm.md 2.0, 2.1, 2.9), and small
+//! structs that several requests share.
 
 use crate::entry::wire::{WireText, wire_struct};
 
 wire_struct! {
-    /// Whatever is known by its name alone.
+    /// Any struct of which only the name is needed.
     NamedBody {
         name: WireText<'a> = "Name",
     }
-    /// Whatever is known by its ID alone.
+    /// Any struct of which only the ID is needed.
     IdBody {
         id: WireText<'a> = "ID",
     }
-    /// A request to delete what has these names.
+    /// A request to delete objects by their names.
     NamesBody {
         names: Vec<WireText<'a>> = "Names",
     }
@@ -32,7 +33,7 @@ wire_struct! {
         config: ConfigBody<'a> = "Config",
         cas: bool = "CAS",
     }
-    /// The configuration of the schedulers, or of autopilot, which has only the index.
+    /// The configuration of the schedulers or of autopilot. Of autopilot's, only `modify_index` is read.
     ConfigBody {
         pause_eval_broker: bool = "PauseEvalBroker",
         modify_index: u64 = "ModifyIndex",

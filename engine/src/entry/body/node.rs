@@ -1,4 +1,4 @@
-//! Node requests (docs/nomad/fsm.md 2.14, docs/nomad/state-rows.md 5).
+//! The bodies of requests about nodes (docs/nomad/fsm.md 2.14, docs/nomad/state-rows.md 5).
 
 use super::misc::IdBody;
 use super::volume::CsiInfoBody;
@@ -8,23 +8,23 @@ use crate::evidence::time::GoTime;
 wire_struct! {
     NodeBody {
         id: WireText<'a> = "ID",
-        /// Its pool (1.6 and newer).
+        /// The node's pool (1.6 and newer).
         node_pool: WireText<'a> = "NodePool",
         /// `initializing`, `ready`, `down` or `disconnected`.
         status: WireText<'a> = "Status",
         eligibility: WireText<'a> = "SchedulingEligibility",
         drain: Option<DrainBody<'a>> = "DrainStrategy",
-        /// The writer's clock, unix seconds.
+        /// The time by the writer's clock, in Unix seconds.
         status_updated_at: i64 = "StatusUpdatedAt",
         last_missed_heartbeat_index: u64 = "LastMissedHeartbeatIndex",
         last_alloc_update_index: u64 = "LastAllocUpdateIndex",
-        /// The key that signed its identity (1.11 and newer).
+        /// The key that signed the node's identity (1.11 and newer).
         identity_signing_key_id: WireText<'a> = "IdentitySigningKeyID",
         csi_controllers: Pairs<WireText<'a>, CsiInfoBody<'a>> = "CSIControllerPlugins",
         csi_nodes: Pairs<WireText<'a>, CsiInfoBody<'a>> = "CSINodePlugins",
-        /// Each with the ID of a dynamic volume; it is empty for one out of the node's configuration.
+        /// The host volumes by name. A dynamic volume has an ID, and one from the node's configuration has none.
         host_volumes: Pairs<WireText<'a>, IdBody<'a>> = "HostVolumes",
-        /// Its dynamic host volumes are deleted with it (1.10.2 and newer).
+        /// True if the node's dynamic host volumes are deleted with it (1.10.2 and newer).
         gc_volumes: bool = "GCVolumesOnNodeGC",
         events: Vec<NodeEventBody<'a>> = "Events",
         last_drain: Option<LastDrainBody<'a>> = "LastDrain",
@@ -48,7 +48,7 @@ wire_struct! {
     }
     NodeRegister {
         node: Option<NodeBody<'a>> = "Node",
-        /// Make its pool if it is missing (1.6 and newer).
+        /// True if Nomad creates the node's pool unless it exists (1.6 and newer).
         create_node_pool: bool = "CreateNodePool",
     }
     NodeDeregister {
@@ -61,9 +61,9 @@ wire_struct! {
         node_id: WireText<'a> = "NodeID",
         status: WireText<'a> = "Status",
         event: WireOffset = "NodeEvent",
-        /// The writer's clock, unix seconds.
+        /// The time by the writer's clock, in Unix seconds.
         updated_at: i64 = "UpdatedAt",
-        /// The key that signed its identity (1.11 and newer).
+        /// The key that signed the node's identity (1.11 and newer).
         identity_signing_key_id: WireText<'a> = "IdentitySigningKeyID",
     }
     NodeUpdateDrain {
@@ -71,7 +71,7 @@ wire_struct! {
         drain: Option<DrainBody<'a>> = "DrainStrategy",
         mark_eligible: bool = "MarkEligible",
         event: WireOffset = "NodeEvent",
-        /// The writer's clock, unix seconds.
+        /// The time by the writer's clock, in Unix seconds.
         updated_at: i64 = "UpdatedAt",
         updated_by: WireText<'a> = "UpdatedBy",
         meta: WireOffset = "Meta",
@@ -82,14 +82,14 @@ wire_struct! {
     BatchNodeUpdateDrain {
         updates: Pairs<WireText<'a>, NodeUpdateDrain<'a>> = "Updates",
         events: Pairs<WireText<'a>, WireOffset> = "NodeEvents",
-        /// The writer's clock, unix seconds.
+        /// The time by the writer's clock, in Unix seconds.
         updated_at: i64 = "UpdatedAt",
     }
     NodeUpdateEligibility {
         node_id: WireText<'a> = "NodeID",
         eligibility: WireText<'a> = "Eligibility",
         event: WireOffset = "NodeEvent",
-        /// The writer's clock, unix seconds.
+        /// The time by the writer's clock, in Unix seconds.
         updated_at: i64 = "UpdatedAt",
     }
     UpsertNodeEvents {

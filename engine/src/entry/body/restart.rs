@@ -1,5 +1,5 @@
-//! The entry that an early, unreleased design of job restarts wrote (issue hashicorp/nomad#698, draft
-//! PR #11533). It never had a number of its own in a release.
+//! The entry that an early, unreleased design of job restarts wrote (issue hashicorp/nomad#698, draft PR #11533). No
+//! release gave it a message type, so it is recognised by its keys or named by the user.
 
 use std::collections::BTreeSet;
 
@@ -7,18 +7,18 @@ use crate::entry::wire::{Wire, WireText, wire_struct};
 use crate::evidence::msgpack::{Reader, Result, Token};
 use crate::evidence::time::GoTime;
 
-/// The name that `--message-type NUMBER=NAME` gives its number.
+/// The name with which `--message-type NUMBER=NAME` declares a number to be that of job restarts.
 pub const NAME: &str = "JobRestartRequestType";
 
 /// The fields of a job restart.
 pub const KEYS: [&str; 9] =
     ["ID", "Namespace", "JobID", "BatchSize", "BatchWait", "Status", "RestartedAllocs", "StartedAt", "UpdatedAt"];
 
-/// Keys of its body that nobody reads.
+/// The other keys of a job restart, whose values raftscope does not read.
 const INDEXES: [&str; 2] = ["CreateIndex", "ModifyIndex"];
 
 /// The keys that every request can have (docs/nomad/fsm.md 1).
-const USUAL: [&str; 5] = ["Region", "Namespace", "AuthToken", "IdempotencyToken", "Forwarded"];
+const COMMON_KEYS: [&str; 5] = ["Region", "Namespace", "AuthToken", "IdempotencyToken", "Forwarded"];
 
 wire_struct! {
     JobRestart {
@@ -27,7 +27,7 @@ wire_struct! {
         job_id: WireText<'a> = "JobID",
         batch_size: i64 = "BatchSize",
         batch_wait: i64 = "BatchWait",
-        /// `running`, `complete`, `cancelled`, `paused`.
+        /// `running`, `complete`, `cancelled` or `paused`.
         status: WireText<'a> = "Status",
         restarted: Vec<WireText<'a>> = "RestartedAllocs",
         started_at: Instant = "StartedAt",
@@ -35,28 +35,28 @@ wire_struct! {
     }
 }
 
-/// The smallest wait that is taken for nanoseconds: a million of seconds would be eleven days.
-const NANOSECONDS_FROM: i64 = 1_000_000;
+/// The smallest wait that is read as nanoseconds. A million seconds would be eleven days.
+const MIN_WAIT_IN_NANOSECONDS: i64 = 1_000_000;
 
 impl JobRestart<'_> {
-    /// The wait between batches in nanoseconds. The known entries have whole seconds in the field; a
-    /// value of a million or more is a Go duration.
+    /// The wait between batches in nanoseconds. The known entries have whole seconds in the field, but a value of a
+    /// million or more is read as a Go duration.
     pub fn wait_nanos(&self) -> i64 {
         match self.batch_wait {
-            wait if wait < NANOSECONDS_FROM => wait.saturating_mul(1_000_000_000),
+            wait if wait < MIN_WAIT_IN_NANOSECONDS => wait.saturating_mul(1_000_000_000),
             wait => wait,
         }
     }
 }
 
-/// A time that is one of Go's, or text as JSON prints it.
+/// A time that is written either in Go's binary form or as the text that JSON prints.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Instant(pub GoTime);
 
 impl Instant {
-    /// Unix nanoseconds; `None` where the time is not set.
+    /// Returns the time in Unix nanoseconds, or `None` if it is not set.
     pub fn nanos(self) -> Option<i64> {
-        (!self.0.is_zero()).then(|| self.0.unix_nanos())
+        if self.0.is_zero() { None } else { Some(self.0.unix_nanos()) }
     }
 }
 
@@ -70,16 +70,22 @@ impl<'a> Wire<'a> for Instant {
     }
 }
 
-/// Whether a command's body, without its type byte, has exactly the keys of such an entry.
+/// Returns true if a command's body, without its type byte, has exactly the keys of a job restart. The keys that every
+/// request can have are not compared.
 pub fn is_its_shape(body: &[u8]) -> bool {
-    let is_own = |key: &&[u8]| !USUAL.iter().any(|usual| usual.as_bytes() == *key);
-    let mut own = BTreeSet::new();
+    let mut present = BTreeSet::new();
     let read = Reader::new(body).fields(|key, r| {
-        own.extend(Some(key).filter(is_own));
+        if !is_common_key(key) {
+            present.insert(key);
+        }
         r.skip()
     });
-    let keys = KEYS.iter().chain(&INDEXES).map(|key| key.as_bytes());
-    read.is_ok() && own == keys.filter(is_own).collect()
+    let expected = KEYS.iter().chain(&INDEXES).map(|key| key.as_bytes()).filter(|key| !is_common_key(key));
+    read.is_ok() && present == expected.collect()
+}
+
+fn is_common_key(key: &[u8]) -> bool {
+    COMMON_KEYS.iter().any(|common| common.as_bytes() == key)
 }
 
 #[cfg(test)]
@@ -94,13 +100,13 @@ mod tests {
     }
 
     #[test]
-    fn only_exactly_its_keys_are_its_shape() {
-        let own: Vec<&str> = KEYS.iter().chain(&INDEXES).copied().collect();
-        assert!(is_its_shape(&body(&own)) && is_its_shape(&body(&[&own[..], &USUAL].concat())));
-        assert!(!is_its_shape(&body(&[&own[..], &["Services"]].concat())));
-        assert!(!is_its_shape(&body(&own[1..])));
-        assert!(!is_its_shape(&body(&USUAL)));
-        assert!(!is_its_shape(&[]) && !is_its_shape(&[0xc0]) && !is_its_shape(&body(&own)[..20]));
+    fn a_restart_is_recognised_only_by_exactly_its_keys() {
+        let keys: Vec<&str> = KEYS.iter().chain(&INDEXES).copied().collect();
+        assert!(is_its_shape(&body(&keys)) && is_its_shape(&body(&[&keys[..], &COMMON_KEYS].concat())));
+        assert!(!is_its_shape(&body(&[&keys[..], &["Services"]].concat())));
+        assert!(!is_its_shape(&body(&keys[1..])));
+        assert!(!is_its_shape(&body(&COMMON_KEYS)));
+        assert!(!is_its_shape(&[]) && !is_its_shape(&[0xc0]) && !is_its_shape(&body(&keys)[..20]));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Service registration requests (47 to 49; docs/nomad/fsm.md 1).
+//! The bodies of requests about service registrations, which are the message types 47 to 49 (docs/nomad/fsm.md 1).
 
 use crate::entry::content::WithContent;
 use crate::entry::wire::{WireText, wire_struct};

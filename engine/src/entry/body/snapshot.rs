@@ -8,7 +8,7 @@ wire_struct! {
         key: WireText<'a> = "Key",
         value: u64 = "Value",
     }
-    /// What names a record of most types, and its indexes.
+    /// The fields that identify a record, and its indexes. Each type of record has only some of these fields.
     RecordBody {
         id: WireText<'a> = "ID",
         name: WireText<'a> = "Name",
@@ -28,7 +28,7 @@ wire_struct! {
         job_id: WireText<'a> = "JobID",
         namespace: WireText<'a> = "Namespace",
         groups: Pairs<WireText<'a>, GroupSummary> = "Summary",
-        /// Children by status; nil after a reconcile of a job that is no parent.
+        /// The job's children by status. It is nil after a reconcile, unless the job is a parent.
         children: Option<Children> = "Children",
     }
     ScalingEventsBody {
@@ -48,20 +48,20 @@ kept_struct! {
     Children {
         pending: i64 = "Pending",
         running: i64 = "Running",
-        /// Includes purged children, so it only grows.
+        /// This count includes purged children, so it only grows.
         dead: i64 = "Dead",
     }
     /// A task group's allocations by client status, as the job summary counts them.
     GroupSummary {
-        /// `None` after a reconcile: a scheduler run inside the server decided it.
+        /// `None` after a reconcile, because a scheduler that ran inside the server decided the number.
         queued: Option<i64> = "Queued",
-        /// This and `failed` only grow.
+        /// `complete` and `failed` only grow.
         complete: i64 = "Complete",
         failed: i64 = "Failed",
         running: i64 = "Running",
         starting: i64 = "Starting",
         lost: i64 = "Lost",
-        /// Since 1.3.
+        /// Nomad counts this status since 1.3.
         unknown: i64 = "Unknown",
     }
 }

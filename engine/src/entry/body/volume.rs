@@ -1,10 +1,11 @@
-//! Volume requests: CSI volumes and plugins, host volumes and their claims (docs/nomad/state-rows.md 6.6, 6.7).
+//! The bodies of requests about CSI volumes, CSI plugins, host volumes and their claims (docs/nomad/state-rows.md 6.6,
+//! 6.7).
 
 use crate::entry::wire::{Pairs, WireOffset, WireText, wire_struct};
 use crate::evidence::time::GoTime;
 
 wire_struct! {
-    /// What a node says of a CSI plugin that runs on it.
+    /// What a node reports about a CSI plugin that runs on it.
     CsiInfoBody {
         plugin_id: WireText<'a> = "PluginID",
         alloc_id: WireText<'a> = "AllocID",
@@ -12,9 +13,9 @@ wire_struct! {
         provider: WireText<'a> = "Provider",
         provider_version: WireText<'a> = "ProviderVersion",
         requires_controller: bool = "RequiresControllerPlugin",
-        /// Where its capabilities as a controller stand; nil for a node plugin.
+        /// The offset of the plugin's capabilities as a controller. It is nil for a node plugin.
         controller_info: WireOffset = "ControllerInfo",
-        /// Where its capabilities as a node plugin stand; nil for a controller.
+        /// The offset of the plugin's capabilities as a node plugin. It is nil for a controller.
         node_info: WireOffset = "NodeInfo",
     }
     CapabilityBody {
@@ -35,17 +36,17 @@ wire_struct! {
         nodes_expected: i64 = "NodesExpected",
         schedulable: bool = "Schedulable",
         resource_exhausted: GoTime = "ResourceExhausted",
-        /// Who may use it at the same time; empty before the first claim.
+        /// Who may use the volume at the same time. It is empty before the first claim.
         access_mode: WireText<'a> = "AccessMode",
-        /// How it is attached; empty before the first claim.
+        /// How the volume is attached. It is empty before the first claim.
         attachment_mode: WireText<'a> = "AttachmentMode",
         capabilities: Vec<CapabilityBody<'a>> = "RequestedCapabilities",
         read_allocs: Pairs<WireText<'a>, WireOffset> = "ReadAllocs",
         write_allocs: Pairs<WireText<'a>, WireOffset> = "WriteAllocs",
         past_claims: Pairs<WireText<'a>, WireOffset> = "PastClaims",
-        /// The writer's view of its CreateIndex, which an update keeps.
+        /// The volume's CreateIndex as the writer saw it. An update stores this value.
         create_index: u64 = "CreateIndex",
-        /// The writer's clock, unix nanoseconds (1.10 and newer).
+        /// The time by the writer's clock, in Unix nanoseconds (1.10 and newer).
         modify_time: i64 = "ModifyTime",
     }
     CsiVolumeRegister {
@@ -53,11 +54,11 @@ wire_struct! {
     }
     CsiVolumeDeregister {
         ids: Vec<WireText<'a>> = "VolumeIDs",
-        /// Claims of allocations that are over do not count.
+        /// True if the claims of terminal allocations do not prevent the deregistration.
         force: bool = "Force",
         namespace: WireText<'a> = "Namespace",
     }
-    /// The request of a claim, and the claim as its volume keeps it.
+    /// A claim on a volume, both as a request and as the volume stores it.
     CsiVolumeClaim {
         volume_id: WireText<'a> = "VolumeID",
         allocation_id: WireText<'a> = "AllocationID",
@@ -67,14 +68,14 @@ wire_struct! {
         attachment_mode: WireText<'a> = "AttachmentMode",
         /// 0 taken, 1 node detached, 2 controller detached, 3 ready to free, 4 unpublishing.
         state: i64 = "State",
-        /// The leader's clock, unix nanoseconds (1.10 and newer).
+        /// The time by the leader's clock, in Unix nanoseconds (1.10 and newer).
         timestamp: i64 = "Timestamp",
         namespace: WireText<'a> = "Namespace",
     }
     CsiVolumeClaimBatch {
         claims: Vec<CsiVolumeClaim<'a>> = "Claims",
     }
-    /// A job's share in a plugin, in a snapshot.
+    /// The number of a plugin's instances that one job is expected to run, as a snapshot stores it.
     JobDescriptionBody {
         expected: i64 = "Expected",
     }
@@ -91,7 +92,7 @@ wire_struct! {
         controllers_expected: i64 = "ControllersExpected",
         nodes_healthy: i64 = "NodesHealthy",
         nodes_expected: i64 = "NodesExpected",
-        /// The clock of the server that wrote the snapshot, unix nanoseconds.
+        /// The time by the clock of the server that wrote the snapshot, in Unix nanoseconds.
         create_time: i64 = "CreateTime",
         modify_time: i64 = "ModifyTime",
     }

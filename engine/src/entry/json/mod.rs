@@ -16,31 +16,32 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::body::job::JobName;
 use super::json_text;
+use super::message_type::numbers::RECONCILE;
 use super::redact::{Form, Redactor, SHORTEST_COPY, Secrecy, SecretCollector};
 use super::wire::Wire;
 use crate::evidence::LogType;
 use crate::evidence::msgpack::{DecodeError, MAX_DEPTH, Reader, Result, Token};
 use crate::evidence::time::GoTime;
 
-/// Nothing longer is printed, in bytes of JSON. A small packed file can hold an entry that takes gigabytes.
-const LARGEST: usize = 32 << 20;
+/// The longest body that is printed, in bytes of JSON. A small compressed file can hold an entry of gigabytes.
+const MAX_JSON_BYTES: usize = 32 << 20;
 /// The longest single string that is printed, in bytes. Escaping can make a string six times as long in JSON.
-const LARGEST_TEXT: usize = LARGEST / 4;
-/// Values of a body, keys included.
-const MOST_TOKENS: usize = 1 << 21;
+const MAX_STRING_BYTES: usize = MAX_JSON_BYTES / 4;
+/// The largest number of values and keys in a body.
+const MAX_TOKENS: usize = 1 << 21;
 
-/// The part of a raft entry's payload that is printed, and what is secret in it. `None` if the entry has no body.
+/// Returns the part of a raft entry's payload that is printed, with its secrecy, or `None` if the entry has no body.
 pub(super) fn body(kind: LogType, data: &[u8]) -> Result<Option<(&[u8], Secrecy)>> {
     if kind != LogType::Command {
-        // Configurations are a map with the list Servers, old peer changes a list of addresses.
-        return Ok((!data.is_empty()).then_some((data, Secrecy::ROW)));
+        // A configuration is a map with the list Servers, and an old change of peers is a list of addresses.
+        return Ok(if data.is_empty() { None } else { Some((data, Secrecy::ROW)) });
     }
     let command = super::split(data).ok_or(DecodeError::Eof { at: 0 })?;
-    // A reconcile's body is never decoded by Nomad, so an empty one is as good as any.
-    if command.kind == 10 && command.body.is_empty() {
+    // Nomad never decodes the body of a reconcile, so an empty one is valid.
+    if command.kind == RECONCILE && command.body.is_empty() {
         return Ok(None);
     }
-    // Every body is a map. Another value has no fields that tell what is secret in it.
+    // Every valid body is a map. Any other value has no keys that show what is secret in it, so all of it is hidden.
     let secrecy = match Reader::new(command.body).token() {
         Ok(Token::Map(_)) => Secrecy::message(command.kind),
         _ => Secrecy::Secret("Body"),
@@ -49,7 +50,7 @@ pub(super) fn body(kind: LogType, data: &[u8]) -> Result<Option<(&[u8], Secrecy)
 }
 
 /// Appends the payload of a raft entry, as in [`Record::data`](crate::evidence::Record), as one JSON value to `out`.
-/// False, with nothing written, where the entry has no body to print.
+/// Returns false and writes nothing if the entry has no body to print.
 pub fn write_body(kind: LogType, data: &[u8], redactor: &mut Redactor, out: &mut Vec<u8>) -> Result<bool> {
     let Some((bytes, secrecy)) = body(kind, data)? else { return Ok(false) };
     BodyTokens::read(bytes)?.write(0, (secrecy, Form::Plain), redactor, out)?;
@@ -58,29 +59,30 @@ pub fn write_body(kind: LogType, data: &[u8], redactor: &mut Redactor, out: &mut
 
 /// Checks that [`write_body`] could write the payload.
 pub fn check_body(kind: LogType, data: &[u8]) -> Result<()> {
-    body(kind, data)?.map_or(Ok(()), |(bytes, _)| Reader::new(bytes).skip_nested())
+    let Some((bytes, _)) = body(kind, data)? else { return Ok(()) };
+    Reader::new(bytes).skip_nested()
 }
 
-/// A value taken apart: one that cannot be read to its end writes nothing, and maps can be sorted without reading them
-/// again.
+/// A msgpack value as a flat list of tokens, in which a map can be sorted without being read again. The "position" of a
+/// value is the index of its token in that list.
 pub struct BodyTokens<'a> {
     bytes: &'a [u8],
-    /// Containers come before what they hold.
+    /// Each list or map comes before its items.
     list: Vec<BodyToken<'a>>,
 }
 
 struct BodyToken<'a> {
     token: Token<'a>,
-    /// Where the value begins in the bytes.
-    from: usize,
+    /// The offset in `BodyTokens::bytes` at which the value begins.
+    offset: usize,
     /// The position in the list of the first token after the value.
     next: usize,
-    /// A map whose keys are plain text in rising order, as most are.
+    /// True for a map whose keys are plain text in ascending order, as in most maps.
     sorted: bool,
 }
 
 impl<'a> BodyTokens<'a> {
-    /// Takes the msgpack value at the start of `bytes` apart.
+    /// Splits the msgpack value at the start of `bytes` into tokens.
     pub fn read(bytes: &'a [u8]) -> Result<Self> {
         let mut reader = Reader::new(bytes);
         // Reserve enough capacity that the token list of a typical body is not reallocated.
@@ -91,42 +93,49 @@ impl<'a> BodyTokens<'a> {
         Ok(tokens)
     }
 
+    /// Adds the next value with everything inside it, and returns its first token.
     #[inline(always)]
     fn add(&mut self, r: &mut Reader<'a>, depth: usize) -> Result<Token<'a>> {
-        let from = r.position();
-        let own = self.list.len();
-        let token = r.short_raw().map_or_else(|| r.token(), |raw| Ok(Token::Raw(raw)))?;
-        if own == MOST_TOKENS {
+        let offset = r.position();
+        let position = self.list.len();
+        let token = match r.short_raw() {
+            Some(raw) => Token::Raw(raw),
+            None => r.token()?,
+        };
+        if position == MAX_TOKENS {
             return Err(DecodeError::TooLarge);
         }
-        self.list.push(BodyToken { token, from, next: own + 1, sorted: false });
+        self.list.push(BodyToken { token, offset, next: position + 1, sorted: false });
         if let Token::Array(items @ 1..) | Token::Map(items @ 1..) = token {
             if depth == MAX_DEPTH {
-                return Err(DecodeError::Depth { at: from });
+                return Err(DecodeError::Depth { at: offset });
             }
-            self.add_items(r, own, items, matches!(token, Token::Map(_)), depth + 1)?;
+            self.add_items(r, position, items, matches!(token, Token::Map(_)), depth + 1)?;
         }
         Ok(token)
     }
 
-    /// Adds what is inside of a container. Only this calls itself: most tokens are not containers.
+    /// Adds the items of the list or map at `position`. The recursion goes through this function, so that `add` can be
+    /// inlined: most tokens are not containers.
     #[inline(never)]
-    fn add_items(&mut self, r: &mut Reader<'a>, own: usize, items: u64, is_map: bool, depth: usize) -> Result<()> {
+    fn add_items(&mut self, r: &mut Reader<'a>, position: usize, items: u64, is_map: bool, depth: usize) -> Result<()> {
         let mut sorted = is_map;
-        let mut last = None;
+        let mut previous_key = None;
         for _ in 0..items {
             if is_map {
-                sorted &= match self.add(r, depth)? {
-                    Token::Raw(key) => {
-                        json_text::is_plain_key(key) && last.replace(key).is_none_or(|last| is_before(last, key))
-                    }
-                    _ => false,
-                };
+                if let Token::Raw(key) = self.add(r, depth)?
+                    && json_text::is_plain_key(key)
+                {
+                    sorted &= previous_key.is_none_or(|previous| is_before(previous, key));
+                    previous_key = Some(key);
+                } else {
+                    sorted = false;
+                }
             }
             self.add(r, depth)?;
         }
         let next = self.list.len();
-        if let Some(container) = self.list.get_mut(own) {
+        if let Some(container) = self.list.get_mut(position) {
             container.next = next;
             container.sorted = sorted;
         }
@@ -134,34 +143,35 @@ impl<'a> BodyTokens<'a> {
     }
 
     pub fn token(&self, at: usize) -> Token<'a> {
-        self.list.get(at).map_or(Token::Nil, |found| found.token)
+        self.list.get(at).map_or(Token::Nil, |item| item.token)
     }
 
+    /// Returns the position of the first token after the value at `at`.
     fn next(&self, at: usize) -> usize {
-        self.list.get(at).map_or(at, |found| found.next)
+        self.list.get(at).map_or(at, |item| item.next)
     }
 
-    /// The msgpack of the value at a position.
+    /// Returns the msgpack of the value at a position.
     pub fn bytes(&self, at: usize) -> &'a [u8] {
-        let from = |at| self.list.get(at).map_or(self.bytes.len(), |found: &BodyToken<'_>| found.from);
-        self.bytes.get(from(at)..from(self.next(at))).unwrap_or_default()
+        let offset_of = |at: usize| self.list.get(at).map_or(self.bytes.len(), |item| item.offset);
+        self.bytes.get(offset_of(at)..offset_of(self.next(at))).unwrap_or_default()
     }
 
-    /// The positions of the items of an array; none for another value.
+    /// Returns the positions of the items of a list. Any other value has none.
     pub fn items(&self, at: usize) -> impl Iterator<Item = usize> {
         let items = if let Token::Array(n) = self.token(at) { n as usize } else { 0 };
         iter::successors(Some(at + 1), |item| Some(self.next(*item))).take(items)
     }
 
-    /// The positions of the keys of a map, each with that of its value; none for another value.
+    /// Returns the position of each key of a map, with the position of its value. Any other value has none.
     pub fn pairs(&self, at: usize) -> impl Iterator<Item = (usize, usize)> {
         let pairs = if let Token::Map(n) = self.token(at) { n as usize } else { 0 };
         let pair = |key| (key, self.next(key));
         iter::successors(Some(pair(at + 1)), move |(_, value)| Some(pair(self.next(*value)))).take(pairs)
     }
 
-    /// The key at a position as it is printed: text as it is, an integer in decimal, a job's key, which is a map, as
-    /// `namespace.id`, and anything else in base64.
+    /// Returns the key at a position as it is printed. Text stays as it is, and an integer becomes decimal. A map with
+    /// a job's name becomes `namespace.id`, and anything else becomes base64.
     pub fn key(&self, at: usize) -> Cow<'a, [u8]> {
         let printed = match self.token(at) {
             Token::Raw(raw) if std::str::from_utf8(raw).is_ok() => return Cow::Borrowed(raw),
@@ -177,15 +187,15 @@ impl<'a> BodyTokens<'a> {
     }
 
     /// Appends the value at a position as JSON to `out`, or nothing if that fails.
-    pub fn write(&self, at: usize, how: (Secrecy, Form), redactor: &mut Redactor, out: &mut Vec<u8>) -> Result<()> {
+    pub fn write(&self, at: usize, class: (Secrecy, Form), redactor: &mut Redactor, out: &mut Vec<u8>) -> Result<()> {
         let start = out.len();
-        let limit = out.len().saturating_add(LARGEST);
+        let limit = out.len().saturating_add(MAX_JSON_BYTES);
         let mut secrets = SecretCollector::default();
         if redactor.is_hiding() {
-            self.collect_secrets(at, how, &mut secrets);
+            self.collect_secrets(at, class, &mut secrets);
         }
         redactor.enter_record(secrets.finish());
-        let written = BodyWriter { tokens: self, redactor, out, limit }.value(at, how);
+        let written = BodyWriter { tokens: self, redactor, out, limit }.value(at, class);
         redactor.leave_record();
         if written.is_err() {
             out.truncate(start);
@@ -193,6 +203,7 @@ impl<'a> BodyTokens<'a> {
         written
     }
 
+    /// Collects the secrets in the value at a position, so that their copies in other fields can be hidden too.
     fn collect_secrets(&self, at: usize, (secrecy, form): (Secrecy, Form), secrets: &mut SecretCollector) {
         match self.token(at) {
             Token::Raw(raw) if form == Form::Payload => secrets.add(secrecy, &decompressed(raw)),
@@ -206,7 +217,7 @@ impl<'a> BodyTokens<'a> {
             }
             Token::Map(_) if secrecy != Secrecy::Open => {
                 for (key, value) in self.pairs(at) {
-                    // Most values are too short to be looked for elsewhere.
+                    // Most values are too short to be searched for in other fields.
                     let is_long = match self.token(value) {
                         Token::Raw(raw) => raw.len() >= SHORTEST_COPY,
                         Token::Array(items) | Token::Map(items) => items > 0,
@@ -223,7 +234,8 @@ impl<'a> BodyTokens<'a> {
         }
     }
 
-    /// The secrecy and form of the value at a position, as the field `key` of a map. Empty values have no class.
+    /// Returns the secrecy and form of the value at a position, which is the field `key` of a map with the secrecy
+    /// `map`. Booleans and empty values are never secret.
     #[inline]
     fn secrecy_of(&self, at: usize, map: Secrecy, key: &[u8]) -> (Secrecy, Form) {
         match self.token(at) {
@@ -236,17 +248,20 @@ impl<'a> BodyTokens<'a> {
     }
 }
 
-/// Most keys differ in their first letters, where a loop is faster than a call of `memcmp`.
+/// Returns `a < b`. Most keys differ in their first letters, where a loop is faster than a call of `memcmp`.
 #[inline]
 fn is_before(a: &[u8], b: &[u8]) -> bool {
-    a.iter().zip(b).find(|(a, b)| a != b).map_or(a.len() < b.len(), |(a, b)| a < b)
+    match a.iter().zip(b).find(|(a, b)| a != b) {
+        Some((a, b)) => a < b,
+        None => a.len() < b.len(),
+    }
 }
 
 struct BodyWriter<'a, 'o> {
     tokens: &'o BodyTokens<'a>,
     redactor: &'o mut Redactor,
     out: &'o mut Vec<u8>,
-    /// The output may become this long.
+    /// The length that `out` may reach.
     limit: usize,
 }
 
@@ -257,7 +272,7 @@ impl BodyWriter<'_, '_> {
         }
         let tokens = self.tokens;
         match tokens.token(at) {
-            Token::Raw(raw) | Token::Time(raw) | Token::Ext(raw) if raw.len() > LARGEST_TEXT => {
+            Token::Raw(raw) | Token::Time(raw) | Token::Ext(raw) if raw.len() > MAX_STRING_BYTES => {
                 return Err(DecodeError::TooLarge);
             }
             Token::Nil => self.out.extend_from_slice(b"null"),
@@ -269,7 +284,7 @@ impl BodyWriter<'_, '_> {
             Token::Raw(raw) => self.raw(raw, secrecy, form),
             token @ (Token::Time(raw) | Token::Ext(raw)) => {
                 let is_time = matches!(token, Token::Time(_));
-                let time = GoTime::from_raw(raw).and_then(GoTime::printable).filter(|_| is_time);
+                let time = if is_time { GoTime::from_raw(raw).and_then(GoTime::printable) } else { None };
                 match (self.redactor.hide(secrecy, raw), time) {
                     (Some(marker), _) => marker.write(self.out),
                     (None, Some(time)) => self.time(time),
@@ -292,7 +307,7 @@ impl BodyWriter<'_, '_> {
                         self.pair(i, key, json_text::quoted, value, secrecy)?;
                     }
                 } else {
-                    // Of equal keys the last one counts, as for Nomad's decoder.
+                    // If a key occurs twice, the last one counts, as it does in Nomad's decoder.
                     let pairs: BTreeMap<_, _> = tokens.pairs(at).map(|(key, value)| (tokens.key(key), value)).collect();
                     for (i, (key, value)) in pairs.into_iter().enumerate() {
                         self.pair(i, &key, json_text::string_or_base64, value, secrecy)?;
@@ -304,6 +319,7 @@ impl BodyWriter<'_, '_> {
         Ok(())
     }
 
+    /// Writes pair number `i` of a map that has this secrecy, with the brace or comma before it.
     #[inline(always)]
     fn pair(
         &mut self,
@@ -316,9 +332,11 @@ impl BodyWriter<'_, '_> {
         self.out.push(if i == 0 { b'{' } else { b',' });
         write_key(self.out, key);
         self.out.push(b':');
-        // Most values are empty, which saves a call and the lookup of their class.
+        if self.out.len() > self.limit {
+            return Err(DecodeError::TooLarge);
+        }
+        // Most values are empty. Writing those here saves a call and the lookup of their secrecy.
         match self.tokens.token(value) {
-            _ if self.out.len() > self.limit => return Err(DecodeError::TooLarge),
             Token::Nil => self.out.extend_from_slice(b"null"),
             Token::False => self.out.extend_from_slice(b"false"),
             Token::Int(0) | Token::Uint(0) => self.out.push(b'0'),
@@ -344,10 +362,10 @@ impl BodyWriter<'_, '_> {
     }
 }
 
-/// The time that `raw` holds in a field of this form, if it is one.
+/// Returns the time that `raw` holds in a field of this form, if it holds one.
 ///
-/// Outside the fields that are known to hold one, only Go's form of the years 1904 to 2448 and its zero time count: no
-/// text begins with those bytes (docs/nomad/storage.md 3.3).
+/// If the field is not known to hold a time, only Go's binary form of the years 1904 to 2448 and Go's zero time count,
+/// because no text begins with those bytes (docs/nomad/storage.md 3.3).
 pub fn time_at(raw: &[u8], form: Form) -> Option<GoTime> {
     let is_time = match form {
         Form::Bytes | Form::Payload => false,
@@ -360,11 +378,11 @@ pub fn time_at(raw: &[u8], form: Form) -> Option<GoTime> {
     if is_time { GoTime::from_raw(raw).and_then(GoTime::printable) } else { None }
 }
 
-/// A dispatch payload, which Nomad compresses with snappy. Other bytes stay as they are.
+/// Decompresses a dispatch payload, which Nomad compresses with snappy. Other bytes are returned as they are.
 fn decompressed(raw: &[u8]) -> Cow<'_, [u8]> {
-    // A block can claim any length up front; none holds more than 64 bytes for one of its own.
+    // A block's header can claim any length, but no real block expands to more than 64 times its size.
     let claimed = snap::raw::decompress_len(raw).unwrap_or(usize::MAX);
-    if claimed > raw.len().saturating_mul(64).min(LARGEST_TEXT) {
+    if claimed > raw.len().saturating_mul(64).min(MAX_STRING_BYTES) {
         return Cow::Borrowed(raw);
     }
     snap::raw::Decoder::new().decompress_vec(raw).map_or(Cow::Borrowed(raw), Cow::Owned)

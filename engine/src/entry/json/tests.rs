@@ -1,7 +1,14 @@
+//! Tests how bodies are printed as JSON, with and without their secrets.
+
 use super::*;
+use crate::entry::message_type::number_of;
+use crate::entry::message_type::numbers::JOB_REGISTER;
 use crate::entry::redact::Redactor;
 
-/// Msgpack of a few values, as Nomad's writers encode them.
+/// A message type that no community release knows.
+const ENTERPRISE_TYPE: u8 = 70;
+
+/// Encodes a byte string as msgpack, as Nomad does.
 fn raw(bytes: &[u8]) -> Vec<u8> {
     let mut out = match bytes.len() {
         n @ 0..=31 => vec![0xa0 | n as u8],
@@ -46,12 +53,12 @@ fn hidden(kind: u8, body: &[u8]) -> String {
 fn keys_are_sorted_bytewise_at_every_depth_and_the_last_of_equal_ones_counts() {
     let inner = map(&[("b", vec![1]), ("B", map(&[])), ("a", list(&[map(&[("z", vec![1]), ("y", vec![2])])]))]);
     let body = map(&[("Z", inner), ("A", vec![0xc3]), ("Z2", vec![7]), ("A", vec![0xc2])]);
-    assert_eq!(shown(4, &body), r#"{"A":false,"Z":{"B":{},"a":[{"y":2,"z":1}],"b":1},"Z2":7}"#);
+    assert_eq!(shown(JOB_REGISTER, &body), r#"{"A":false,"Z":{"B":{},"a":[{"y":2,"z":1}],"b":1},"Z2":7}"#);
 }
 
 #[test]
-fn what_stands_in_place_of_a_body_is_hidden() {
-    for kind in [4, 70] {
+fn a_body_that_is_not_a_map_is_hidden() {
+    for kind in [JOB_REGISTER, ENTERPRISE_TYPE] {
         assert_eq!(hidden(kind, &raw(b"a token")), r#""[Body#1]""#);
         assert_eq!(hidden(kind, &list(&[map(&[("Name", raw(b"a token"))])])), r#"[{"Name":"[Body#1]"}]"#);
         assert_eq!(hidden(kind, &NIL), "null");
@@ -70,19 +77,22 @@ fn bytes_are_base64_and_times_are_times() {
         ("StartedAt", raw(&zero)),
     ]);
     let want = r#"{"Anything":["2026-02-03T03:45:00.481Z","//4="],"CreateTime":16909060,"Hash":"MDEyMzQ1Njc4OWFiY2RlZg==","Name":"é\u003c","StartedAt":"0001-01-01T00:00:00Z"}"#;
-    assert_eq!(shown(21, &body), want);
+    assert_eq!(shown(number_of("ACLTokenUpsert").unwrap(), &body), want);
 }
 
 #[test]
-fn a_dispatch_payload_is_decompressed_and_a_words_payload_is_a_word() {
+fn only_a_dispatch_payload_is_decompressed_and_hidden() {
     let block = snap::raw::Encoder::new().compress_vec(b"hello hello hello hello").unwrap();
     let job = map(&[("ParameterizedJob", map(&[("Payload", raw(b"optional"))])), ("Payload", raw(&block))]);
     let body = map(&[("Job", job)]);
     assert_eq!(
-        shown(4, &body),
+        shown(JOB_REGISTER, &body),
         r#"{"Job":{"ParameterizedJob":{"Payload":"optional"},"Payload":"aGVsbG8gaGVsbG8gaGVsbG8gaGVsbG8="}}"#
     );
-    assert_eq!(hidden(4, &body), r##"{"Job":{"ParameterizedJob":{"Payload":"optional"},"Payload":"[Payload#1]"}}"##);
+    assert_eq!(
+        hidden(JOB_REGISTER, &body),
+        r##"{"Job":{"ParameterizedJob":{"Payload":"optional"},"Payload":"[Payload#1]"}}"##
+    );
 }
 
 #[test]
@@ -102,7 +112,7 @@ fn batch_deregisters_name_their_jobs_as_nomads_tool_does_and_keep_their_evals() 
     let evals = list(&[map(&[("ID", raw(b"e1"))])]);
     let body = map(&[("AuthToken", raw(b"")), ("Evals", evals), ("Jobs", jobs), ("Region", NIL.to_vec())]);
     assert_eq!(
-        shown(26, &body),
+        shown(number_of("JobBatchDeregister").unwrap(), &body),
         r#"{"AuthToken":"","Evals":[{"ID":"e1"}],"Jobs":{"default.api":{"Purge":true},"default.web.old":{"Purge":true}},"Region":null}"#
     );
 }
@@ -114,7 +124,7 @@ fn keys_of_any_kind_are_printed() {
         body.extend(key);
         body.push(0x00);
     }
-    assert_eq!(shown(70, &body), r#"{"/w==":0,"10":0,"2":0,"kgGheA==":0,"wA==":0}"#);
+    assert_eq!(shown(ENTERPRISE_TYPE, &body), r#"{"/w==":0,"10":0,"2":0,"kgGheA==":0,"wA==":0}"#);
 }
 
 #[test]
@@ -126,7 +136,7 @@ fn secrets_are_hidden_in_the_order_of_the_output() {
         ("Other", map(&[("AuthToken", raw(b"s1"))])),
     ]);
     assert_eq!(
-        hidden(23, &body),
+        hidden(number_of("ACLTokenBootstrap").unwrap(), &body),
         r##"{"AuthToken":"[AuthToken#1]","BootstrapSecret":"","Other":{"AuthToken":"[AuthToken#2]"},"Token":{"Name":"n","SecretID":"[AuthToken#2]"}}"##
     );
 }
@@ -142,12 +152,12 @@ fn a_secret_is_hidden_in_the_other_fields_of_its_entry_except_in_names() {
         ("Url", raw(b"http://h/?t=letmein-now")),
     ]);
     let want = r##"{"Job":{"Description":"x[Meta#1]x, short, [Credential#2]","ID":"opensesame","Meta":{"a":"[Meta#1]","b":"[Meta#3]"},"New":"[Meta#1]","NewName":"opensesame","Url":"http://h/?t=[Credential#2]"}}"##;
-    assert_eq!(hidden(4, &map(&[("Job", job)])), want);
+    assert_eq!(hidden(JOB_REGISTER, &map(&[("Job", job)])), want);
 }
 
 #[test]
 fn an_unreadable_body_writes_nothing() {
-    let whole = [vec![4], map(&[("AuthToken", raw(b"secret")), ("B", list(&[vec![1], vec![2]]))])].concat();
+    let whole = [vec![JOB_REGISTER], map(&[("AuthToken", raw(b"secret")), ("B", list(&[vec![1], vec![2]]))])].concat();
     for cut in 0..whole.len() {
         let mut out = b"before".to_vec();
         assert!(write_body(LogType::Command, &whole[..cut], &mut Redactor::hiding(), &mut out).is_err());
@@ -158,9 +168,9 @@ fn an_unreadable_body_writes_nothing() {
 #[test]
 fn nesting_beyond_the_limit_is_refused_and_does_not_overflow() {
     let deep = [vec![0x91; 1_000_000], vec![0xc0]].concat();
-    assert!(matches!(written(4, &deep, Redactor::hiding()), Err(DecodeError::Depth { .. })));
+    assert!(matches!(written(JOB_REGISTER, &deep, Redactor::hiding()), Err(DecodeError::Depth { .. })));
     let maps = [b"\x81\xa1k".repeat(100_000), vec![0xc0]].concat();
-    assert!(matches!(written(4, &maps, Redactor::hiding()), Err(DecodeError::Depth { .. })));
+    assert!(matches!(written(JOB_REGISTER, &maps, Redactor::hiding()), Err(DecodeError::Depth { .. })));
 }
 
 #[test]
@@ -168,7 +178,7 @@ fn entries_without_a_body_print_none() {
     let mut redactor = Redactor::hiding();
     let mut out = Vec::new();
     assert_eq!(write_body(LogType::Noop, b"", &mut redactor, &mut out), Ok(false));
-    assert_eq!(write_body(LogType::Command, &[10], &mut redactor, &mut out), Ok(false));
+    assert_eq!(write_body(LogType::Command, &[RECONCILE], &mut redactor, &mut out), Ok(false));
     assert_eq!(write_body(LogType::Command, b"", &mut redactor, &mut out), Err(DecodeError::Eof { at: 0 }));
     assert!(out.is_empty());
     let peers = list(&[raw(b"10.0.0.1:4647"), raw(b"10.0.0.2:4647")]);

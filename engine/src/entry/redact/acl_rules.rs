@@ -4,27 +4,42 @@
 
 use raftscope_client::hiding::syntax::quoted;
 
-/// Shorter words in a rule are taken for names of namespaces, jobs and the like.
+/// The length from which a word in a rule can be a token. Shorter words are taken to be names, such as those of jobs.
 const SHORTEST_TOKEN: usize = 24;
 
-/// The comments, and the parts with a URL or a very long word.
+/// Returns the parts of the rules that can hold a secret.
 pub(super) fn suspect_parts(mut rules: &str) -> impl Iterator<Item = &str> {
     let parts = std::iter::from_fn(move || {
-        let end = match rules.chars().next()? {
-            _ if is_line_comment(rules) => rules.find('\n'),
-            _ if rules.starts_with("/*") => rules.find("*/").map(|at| at + 2),
-            '"' => Some(rules.len() - quoted(rules).1.len()),
-            _ => rules.char_indices().skip(1).find(|(_, c)| "\"#/".contains(*c)).map(|(at, _)| at),
-        };
-        let (part, rest) = rules.split_at(end.unwrap_or(rules.len()));
+        if rules.is_empty() {
+            return None;
+        }
+        let (part, rest) = rules.split_at(end_of_first_part(rules).unwrap_or(rules.len()));
         rules = rest;
         Some(part)
     });
-    parts.filter(|part| {
-        let mut words = part.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
-        let is_comment = is_line_comment(part) || part.starts_with("/*");
-        is_comment || part.contains("://") || words.any(|word| word.len() >= SHORTEST_TOKEN)
-    })
+    parts.filter(|part| can_hold_secret(part))
+}
+
+/// Finds the end of the comment, the quoted string or the code with which the rules begin. Code ends where a comment or
+/// a string can begin. `None` means that the part extends to the end of the rules.
+fn end_of_first_part(rules: &str) -> Option<usize> {
+    if is_line_comment(rules) {
+        rules.find('\n')
+    } else if rules.starts_with("/*") {
+        rules.find("*/").map(|at| at + 2)
+    } else if rules.starts_with('"') {
+        let (_, after_string) = quoted(rules);
+        Some(rules.len() - after_string.len())
+    } else {
+        rules.char_indices().skip(1).find(|(_, c)| "\"#/".contains(*c)).map(|(at, _)| at)
+    }
+}
+
+/// Returns true for a comment, and for a part with a URL or a very long word.
+fn can_hold_secret(part: &str) -> bool {
+    let mut words = part.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
+    let is_comment = is_line_comment(part) || part.starts_with("/*");
+    is_comment || part.contains("://") || words.any(|word| word.len() >= SHORTEST_TOKEN)
 }
 
 fn is_line_comment(text: &str) -> bool {

@@ -1,8 +1,13 @@
 //! Finds copies of a record's secrets in its other fields. A record is one entry, or one row of the state.
 //!
-//! A secret of 8 bytes or more is hidden in every searched field, even inside a longer word. Names, IDs and images stay,
-//! so a job that has its own name in an environment variable keeps that name. A secret of 8 to 64 bytes is also hidden
-//! in later sentences, URLs and tags of the same output.
+//! A secret of 8 bytes or more is hidden in every searched field, even inside a longer word. Names, IDs and images
+//! stay, so a job that has its own name in an environment variable keeps that name. A secret of 8 to 64 bytes is also
+//! hidden in later sentences, URLs and tags of the same output.
+//!
+//! The secrets of a record are kept in a sorted list, in which each one links to the longest other secret that is its
+//! prefix. At each position of a text, a Bloom filter first tests whether any secret can begin there. If one can, a
+//! binary search finds the last secret that does not sort after the rest of the text. Either that secret matches, or
+//! its links lead to the longest one that does, if there is any.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -13,7 +18,7 @@ use super::credentials;
 use super::secrecy::{SearchMode, Secrecy, TextClass};
 
 /// A longer secret is recognized by this many bytes, which bounds the time and memory for a hostile record.
-const COMPARED: usize = 64;
+const COMPARED_BYTES: usize = 64;
 
 /// Gathers the secrets of a record before any of it is printed, since a copy can come before its original.
 #[doc(hidden)]
@@ -27,17 +32,19 @@ pub struct RecordSecrets(Option<Arc<SecretIndex>>);
 
 #[derive(Debug, Default)]
 struct SecretIndex {
+    /// The compared bytes of all secrets, one after another.
     bytes: Vec<u8>,
-    /// Sorted by their bytes, once they are all collected.
+    /// [`SecretCollector::finish`] sorts these by their compared bytes.
     secrets: Vec<IndexedSecret>,
-    /// A Bloom filter of their first bytes, which rules out nearly every position in a text.
+    /// A Bloom filter of the first bytes of each secret, which rules out nearly every position in a text.
     heads: [u64; 16],
 }
 
 #[derive(Debug)]
 struct IndexedSecret {
-    /// The compared part, in `bytes`.
-    start: Range<usize>,
+    /// The range in [`SecretIndex::bytes`] that holds the secret's first bytes, up to [`COMPARED_BYTES`].
+    compared: Range<usize>,
+    /// The length of the whole secret.
     length: usize,
     name: &'static str,
     /// The position of the longest other secret with which this one begins.
@@ -45,11 +52,13 @@ struct IndexedSecret {
 }
 
 impl SecretCollector {
-    /// Takes a secret field as a whole, and the credentials in a searched one.
+    /// Collects all of a secret field, or only the credentials in a field that is searched for them.
     #[inline]
     pub fn add(&mut self, secrecy: Secrecy, text: &[u8]) {
+        if text.len() < SHORTEST_COPY {
+            return;
+        }
         match secrecy.class() {
-            _ if text.len() < SHORTEST_COPY => {}
             TextClass::Public => {}
             TextClass::Secret(name) => self.add_secret(name, text),
             TextClass::Searched(search) => {
@@ -60,7 +69,8 @@ impl SecretCollector {
         }
     }
 
-    /// Also takes the credentials within a secret, and the password of each login, because a task can print those alone.
+    /// Does what [`Self::add`] does, and also collects the credentials within a secret and the password of each login.
+    /// A task can print those parts alone.
     pub fn add_with_parts(&mut self, secrecy: Secrecy, text: &str) {
         self.add(secrecy, text.as_bytes());
         if text.len() < SHORTEST_COPY || matches!(secrecy.class(), TextClass::Public) {
@@ -68,9 +78,9 @@ impl SecretCollector {
         }
         for SecretSpan { range, name } in credentials::find(SearchMode::Setting, text.as_bytes()) {
             let credential = text.get(range).unwrap_or_default();
-            let password = credential.split_once(':').map(|(_, password)| password);
-            for part in [credential].into_iter().chain(password) {
-                self.add_secret(name, part.as_bytes());
+            self.add_secret(name, credential.as_bytes());
+            if let Some((_, password)) = credential.split_once(':') {
+                self.add_secret(name, password.as_bytes());
             }
         }
     }
@@ -79,8 +89,8 @@ impl SecretCollector {
         let Some(head) = secret.first_chunk() else { return };
         let SecretIndex { bytes, secrets, heads } = &mut self.0;
         let from = bytes.len();
-        bytes.extend_from_slice(secret.get(..COMPARED).unwrap_or(secret));
-        secrets.push(IndexedSecret { start: from..bytes.len(), length: secret.len(), name, prefix: None });
+        bytes.extend_from_slice(secret.get(..COMPARED_BYTES).unwrap_or(secret));
+        secrets.push(IndexedSecret { compared: from..bytes.len(), length: secret.len(), name, prefix: None });
         let (word, bit) = filter_bit(head);
         if let Some(word) = heads.get_mut(word) {
             *word |= bit;
@@ -93,12 +103,12 @@ impl SecretCollector {
             return RecordSecrets::default();
         }
         let mut secrets = std::mem::take(&mut index.secrets);
-        // Of secrets that begin alike, the longest stays.
-        secrets.sort_by(|a, b| index.start(a).cmp(index.start(b)).then(b.length.cmp(&a.length)));
-        secrets.dedup_by(|a, b| index.start(a) == index.start(b));
+        // If several secrets have the same compared bytes, only the longest is kept.
+        secrets.sort_by(|a, b| index.compared(a).cmp(index.compared(b)).then(b.length.cmp(&a.length)));
+        secrets.dedup_by(|a, b| index.compared(a) == index.compared(b));
         index.secrets.reserve_exact(secrets.len());
         for secret in secrets {
-            let prefix = index.prefix_of(index.start(&secret), index.secrets.len());
+            let prefix = index.prefix_of(index.compared(&secret), index.secrets.len());
             index.secrets.push(IndexedSecret { prefix, ..secret });
         }
         RecordSecrets(Some(Arc::new(index)))
@@ -106,10 +116,10 @@ impl SecretCollector {
 }
 
 impl RecordSecrets {
-    /// Adds every copy of a secret in `text` to `found`. Copies that overlap become one.
-    pub(super) fn find_copies(&self, text: &[u8], found: &mut Vec<SecretSpan>) {
+    /// Adds every copy of a secret in `text` to `spans`. Copies that overlap become one span.
+    pub(super) fn find_copies(&self, text: &[u8], spans: &mut Vec<SecretSpan>) {
         let Some(index) = &self.0 else { return };
-        let earlier = found.len();
+        let first_copy = spans.len();
         for (at, head) in text.windows(SHORTEST_COPY).enumerate() {
             let Some((word, bit)) = head.first_chunk().map(filter_bit) else { continue };
             if index.heads.get(word).is_none_or(|word| word & bit == 0) {
@@ -117,27 +127,27 @@ impl RecordSecrets {
             }
             let Some(secret) = index.at_start_of(text.get(at..).unwrap_or_default()) else { continue };
             let end = text.len().min(at + secret.length);
-            match found.get_mut(earlier..).and_then(<[_]>::last_mut) {
+            match spans.get_mut(first_copy..).and_then(|copies| copies.last_mut()) {
                 Some(last) if at < last.range.end => last.range.end = last.range.end.max(end),
-                _ => found.push(SecretSpan { range: at..end, name: secret.name }),
+                _ => spans.push(SecretSpan { range: at..end, name: secret.name }),
             }
         }
     }
 
-    /// Its memory, in bytes.
+    /// Returns the memory that the secrets take, in bytes.
     pub(crate) fn size(&self) -> usize {
         self.0.as_ref().map_or(0, |index| index.bytes.capacity() + size_of_val(index.secrets.as_slice()))
     }
 }
 
 impl SecretIndex {
-    fn start(&self, secret: &IndexedSecret) -> &[u8] {
-        self.bytes.get(secret.start.clone()).unwrap_or_default()
+    fn compared(&self, secret: &IndexedSecret) -> &[u8] {
+        self.bytes.get(secret.compared.clone()).unwrap_or_default()
     }
 
-    /// The longest secret with which `text` begins.
+    /// Returns the longest secret with which `text` begins.
     fn at_start_of(&self, text: &[u8]) -> Option<&IndexedSecret> {
-        let not_after = self.secrets.partition_point(|secret| self.start(secret) <= text);
+        let not_after = self.secrets.partition_point(|secret| self.compared(secret) <= text);
         self.secrets.get(self.prefix_of(text, not_after)?)
     }
 
@@ -146,8 +156,8 @@ impl SecretIndex {
     fn prefix_of(&self, text: &[u8], not_after: usize) -> Option<usize> {
         let mut at = not_after.checked_sub(1)?;
         let mut secret = self.secrets.get(at)?;
-        let common = self.start(secret).iter().zip(text).take_while(|(a, b)| a == b).count();
-        while secret.start.len() > common {
+        let common = self.compared(secret).iter().zip(text).take_while(|(a, b)| a == b).count();
+        while secret.compared.len() > common {
             at = secret.prefix?;
             secret = self.secrets.get(at)?;
         }
@@ -155,7 +165,7 @@ impl SecretIndex {
     }
 }
 
-/// The word and the bit of [`SecretIndex::heads`] for these bytes.
+/// Returns the word of [`SecretIndex::heads`] and the mask of the bit in it that stand for these bytes.
 #[inline]
 fn filter_bit(head: &[u8; SHORTEST_COPY]) -> (usize, u64) {
     let hash = u64::from_le_bytes(*head).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 54;
@@ -166,15 +176,15 @@ fn filter_bit(head: &[u8; SHORTEST_COPY]) -> (usize, u64) {
 mod tests {
     use super::*;
 
-    /// For each byte of the text, whether it is in a copy.
+    /// Returns for each byte of the text whether it is part of a copy.
     fn covered(secrets: &[String], text: &str) -> Vec<bool> {
         let mut collector = SecretCollector::default();
-        let mut found = Vec::new();
+        let mut spans = Vec::new();
         for secret in secrets {
             collector.add(Secrecy::Secret("X"), secret.as_bytes());
         }
-        collector.finish().find_copies(text.as_bytes(), &mut found);
-        (0..text.len()).map(|at| found.iter().any(|span| span.range.contains(&at))).collect()
+        collector.finish().find_copies(text.as_bytes(), &mut spans);
+        (0..text.len()).map(|at| spans.iter().any(|span| span.range.contains(&at))).collect()
     }
 
     #[test]

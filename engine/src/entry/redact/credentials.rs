@@ -1,4 +1,7 @@
-//! The search for credentials in a text that is not secret as a whole.
+//! Finds the credentials in a text that is not secret as a whole.
+//!
+//! A "login" is the `user:password` before the `@` of an address. A "label" is the name before `:` or `=`. A "term" is
+//! a piece of text without spaces or quotes, such as a word or a URL, or else a whole tag or address.
 //!
 //! | found | example |
 //! | --- | --- |
@@ -21,13 +24,14 @@ use crate::entry::json_text;
 /// In a sentence, a shorter number after a credential's name is a status code: `invalid token: 403`.
 const SHORTEST_PIN: usize = 4;
 
-/// The repeats of at most this many logins are searched for in one text, which bounds the time for a hostile one.
+/// At most this many logins of a text are searched for repeats, which bounds the time for a hostile text.
 const MAX_LOGINS: usize = 8;
 
-/// Notes where parts of one text are in it.
+/// Collects the positions of the credentials in one text.
 pub(super) struct SpanFinder<'t> {
     text: &'t str,
     spans: Vec<SecretSpan>,
+    /// The logins that were found, whose parts the text may repeat.
     logins: Vec<&'t str>,
 }
 
@@ -36,9 +40,13 @@ impl<'t> SpanFinder<'t> {
         SpanFinder { text, spans: Vec::new(), logins: Vec::new() }
     }
 
-    /// Returns the part of an address that follows its login, or all of it if it has none.
+    /// Notes the login of an address as a credential. Returns the part of the address that follows the login, or all of
+    /// the address if it has none.
     fn add_login(&mut self, name: &'static str, address: &'t str, is_url: bool) -> &'t str {
-        let Some(login) = urls::login(address).filter(|login| is_url || login.contains(':')) else { return address };
+        let Some(login) = urls::login(address) else { return address };
+        if !is_url && !login.contains(':') {
+            return address;
+        }
         self.add(name, login);
         if self.logins.len() < MAX_LOGINS && !self.logins.contains(&login) {
             self.logins.push(login);
@@ -46,6 +54,8 @@ impl<'t> SpanFinder<'t> {
         address.split_at(login.len()).1
     }
 
+    /// Notes a credential whose marker gets this name. `part` must be a slice of the text, because its address gives
+    /// its position.
     pub fn add(&mut self, name: &'static str, part: &'t str) {
         let start = (part.as_ptr() as usize).wrapping_sub(self.text.as_ptr() as usize);
         if !part.is_empty() {
@@ -54,39 +64,40 @@ impl<'t> SpanFinder<'t> {
     }
 }
 
-/// The credentials in a text, in any order; they can overlap. If one is in bytes that are not UTF-8, it is all of them.
+/// Returns the credentials in a text. They are in no order, and can overlap. If the bytes are not UTF-8 and contain a
+/// credential, all of them are one credential.
 pub(super) fn find(search: SearchMode, raw: &[u8]) -> Vec<SecretSpan> {
     let name = search.marker_name();
     let Ok(text) = std::str::from_utf8(raw) else {
         let is_secret = matches!(search, SearchMode::Address(_))
             || raw.utf8_chunks().any(|chunk| !find(search, chunk.valid().as_bytes()).is_empty());
-        return is_secret.then_some(SecretSpan { range: 0..raw.len(), name }).into_iter().collect();
+        return if is_secret { vec![SecretSpan { range: 0..raw.len(), name }] } else { Vec::new() };
     };
-    let mut found = SpanFinder::new(text);
+    let mut finder = SpanFinder::new(text);
     match search {
-        SearchMode::Address(_) => in_unit(text, search, &mut found),
+        SearchMode::Address(_) => find_in_term(text, search, &mut finder),
         SearchMode::AclRules => {
             for part in acl_rules::suspect_parts(text) {
-                in_prose(part, search, &mut found);
+                find_in_prose(part, search, &mut finder);
             }
         }
         SearchMode::Setting | SearchMode::Reference if json_text::is_word(raw) && !text.contains("://") => {}
-        SearchMode::Setting | SearchMode::Reference | SearchMode::Prose => in_prose(text, search, &mut found),
+        SearchMode::Setting | SearchMode::Reference | SearchMode::Prose => find_in_prose(text, search, &mut finder),
         SearchMode::UrlPath => {
-            in_prose(text, SearchMode::Setting, &mut found);
+            find_in_prose(text, SearchMode::Setting, &mut finder);
             for word in urls::random_words(text) {
-                found.add(name, word);
+                finder.add(name, word);
             }
         }
     }
-    found.spans
+    finder.spans
 }
 
 /// Returns the values that follow the name of a credential in a text.
 pub(super) fn values_of_credentials(text: &str) -> Vec<&str> {
-    let mut found = SpanFinder::new(text);
-    labelled_values(text, &mut found);
-    found.spans.into_iter().filter_map(|span| text.get(span.range)).collect()
+    let mut finder = SpanFinder::new(text);
+    find_labelled_values(text, &mut finder);
+    finder.spans.into_iter().filter_map(|span| text.get(span.range)).collect()
 }
 
 impl SearchMode {
@@ -95,63 +106,74 @@ impl SearchMode {
     }
 }
 
-fn in_prose<'t>(text: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
-    // Most messages lack what each kind of credential needs, and one pass shows that.
+fn find_in_prose<'t>(text: &'t str, search: SearchMode, finder: &mut SpanFinder<'t>) {
+    // Each kind of credential needs certain characters. Most messages lack them, and one pass shows that.
     let kinds = text.bytes().fold(0, |kinds, byte| kinds | BYTE_KINDS[usize::from(byte)]);
-    let has_long_word = || text.as_bytes().split(|b| !is_word_byte(*b)).any(|word| word.len() >= SHORTEST_TOKEN);
-    let has_url = kinds & LABEL != 0 && text.contains("://");
-    if has_url && kinds & SIGN != 0 {
+    let has_at_or_equals = kinds & AT_OR_EQUALS != 0;
+    let has_label = kinds & AFTER_LABEL != 0;
+    let has_url = has_label && text.contains("://");
+    let has_token_characters = kinds & TOKEN_CHARACTERS == TOKEN_CHARACTERS;
+    if has_url && has_at_or_equals {
         for (_, address) in urls::quoted_urls(text).into_iter().filter_map(|url| url.split_once("://")) {
-            found.add_login(CREDENTIAL, address, true);
+            finder.add_login(CREDENTIAL, address, true);
         }
     }
-    if has_url || kinds & SIGN != 0 || (kinds & TOKEN == TOKEN && text.len() >= SHORTEST_TOKEN && has_long_word()) {
-        let units = text.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`'));
-        for unit in units {
-            in_unit(unit, search, found);
+    if has_url || has_at_or_equals || (has_token_characters && has_long_word(text)) {
+        for term in text.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`')) {
+            find_in_term(term, search, finder);
         }
     }
-    for login in std::mem::take(&mut found.logins) {
+    for login in std::mem::take(&mut finder.logins) {
         for part in urls::repeats_of_login(login, text) {
-            found.add(CREDENTIAL, part);
+            finder.add(CREDENTIAL, part);
         }
     }
-    if kinds & LABEL != 0 {
-        labelled_values(text, found);
-        task_errors::find_docker_settings(text, found);
+    if has_label {
+        find_labelled_values(text, finder);
+        task_errors::find_docker_settings(text, finder);
     }
     if kinds & QUOTATION != 0 {
-        task_errors::find(text, found);
+        task_errors::find(text, finder);
     }
     let mut rest = text;
-    while let Some(token) = after(rest, "Bearer ") {
-        rest = token;
-        if first_word(token).len() >= SHORTEST_COPY {
-            found.add(CREDENTIAL, first_word(token));
+    while let Some(after_bearer) = after(rest, "Bearer ") {
+        rest = after_bearer;
+        let token = first_word(after_bearer);
+        if token.len() >= SHORTEST_COPY {
+            finder.add(CREDENTIAL, token);
         }
     }
     if let Some(key) = after(text, "PRIVATE KEY-----") {
-        found.add(CREDENTIAL, key.rsplit_once("-----END").map_or(key, |(key, _)| key).trim());
+        finder.add(CREDENTIAL, key.rsplit_once("-----END").map_or(key, |(key, _)| key).trim());
     }
 }
 
-const SIGN: u8 = 1;
-const LABEL: u8 = 2;
+/// Returns true if the text has a word that is long enough to be a token.
+fn has_long_word(text: &str) -> bool {
+    text.len() >= SHORTEST_TOKEN
+        && text.as_bytes().split(|byte| !is_word_byte(*byte)).any(|word| word.len() >= SHORTEST_TOKEN)
+}
+
+// These flags are the kinds of bytes in `BYTE_KINDS`.
+const AT_OR_EQUALS: u8 = 1;
+/// A colon or an equals sign.
+const AFTER_LABEL: u8 = 2;
 /// A quote, or the beginning of a path or a list.
 const QUOTATION: u8 = 4;
 const UPPER_CASE: u8 = 8;
 const LOWER_CASE: u8 = 16;
 const DIGIT: u8 = 32;
-const TOKEN: u8 = UPPER_CASE | LOWER_CASE | DIGIT;
+/// A token has characters of all three kinds.
+const TOKEN_CHARACTERS: u8 = UPPER_CASE | LOWER_CASE | DIGIT;
 
 static BYTE_KINDS: [u8; 256] = {
     let mut kinds = [0; 256];
     let mut byte = 0;
     while byte < 0x7f {
         kinds[byte as usize] = match byte {
-            b'@' => SIGN,
-            b'=' => SIGN | LABEL,
-            b':' => LABEL,
+            b'@' => AT_OR_EQUALS,
+            b'=' => AT_OR_EQUALS | AFTER_LABEL,
+            b':' => AFTER_LABEL,
             b'"' | b'`' | b'/' | b'[' => QUOTATION,
             b'A'..=b'Z' => UPPER_CASE,
             b'a'..=b'z' => LOWER_CASE,
@@ -163,37 +185,54 @@ static BYTE_KINDS: [u8; 256] = {
     kinds
 };
 
-/// What follows the first occurrence of `words`. Few texts have them, and `contains` is many times faster at that.
+/// Returns the text after the first occurrence of `words`.
 #[inline]
 pub(super) fn after<'t>(text: &'t str, words: &str) -> Option<&'t str> {
-    text.contains(words).then(|| text.split_once(words)).flatten().map(|(_, rest)| rest)
+    // Few texts have the words, and `contains` shows that many times faster than `split_once`.
+    if !text.contains(words) {
+        return None;
+    }
+    text.split_once(words).map(|(_, rest)| rest)
 }
 
-/// Values after the name of a credential: `password = "x"`, `"token": "x"`, `secret: hunter2hunter2`.
-fn labelled_values<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
+/// Finds the values after the name of a credential, as in `password = "x"`, `"token": "x"` and `secret:
+/// hunter2hunter2`.
+fn find_labelled_values<'t>(text: &'t str, finder: &mut SpanFinder<'t>) {
     let mut rest = text;
-    while let Some((before, spaced)) = rest.split_once([':', '=']) {
-        rest = spaced.trim_start_matches(' ');
+    while let Some((before_sign, after_sign)) = rest.split_once([':', '=']) {
+        rest = after_sign.trim_start_matches(' ');
+        let follows_space = rest.len() < after_sign.len();
         let is_quoted = rest.starts_with(['"', '\'']);
         let (value, after_value) = if is_quoted { quoted(rest) } else { (first_word(rest), rest) };
-        // Without quotes, most values are the next words of an error: `vault token: permission denied`.
-        let has = |kind: fn(&u8) -> bool| value.as_bytes().iter().any(kind);
-        let is_odd = || value.len() >= SHORTEST_COPY && has(u8::is_ascii_digit) && has(u8::is_ascii_alphabetic);
-        let number = value.trim_end_matches(['.', ';', ')']);
-        let is_pin = || number.len() >= SHORTEST_PIN && number.bytes().all(|byte| byte.is_ascii_digit());
-        let label = || before.trim_end_matches([' ', '"', '\'']).as_bytes().rsplit(|b| !is_word_byte(*b)).next();
-        if (is_quoted || (rest.len() < spaced.len() && (is_odd() || is_pin()) && !value.contains('/')))
-            && label().is_some_and(name_hints::suggests_credential)
-        {
-            found.add(CREDENTIAL, value);
+        let can_be_secret = is_quoted || (follows_space && looks_like_password(value));
+        if can_be_secret && last_word(before_sign).is_some_and(name_hints::suggests_credential) {
+            finder.add(CREDENTIAL, value);
             rest = after_value;
         }
     }
 }
 
-/// It also ends at the sign after a label, so that a text full of labels is read only once.
+/// Returns true for a long word with letters and digits, or for a PIN. Most other values without quotes are only the
+/// next word of an error, as in `vault token: permission denied`.
+fn looks_like_password(value: &str) -> bool {
+    let is_mixed = value.len() >= SHORTEST_COPY
+        && value.bytes().any(|byte| byte.is_ascii_digit())
+        && value.bytes().any(|byte| byte.is_ascii_alphabetic());
+    let number = value.trim_end_matches(['.', ';', ')']);
+    let is_pin = number.len() >= SHORTEST_PIN && number.bytes().all(|byte| byte.is_ascii_digit());
+    (is_mixed || is_pin) && !value.contains('/')
+}
+
+/// Returns the word with which a text ends, apart from spaces and quotes.
+fn last_word(text: &str) -> Option<&[u8]> {
+    text.trim_end_matches([' ', '"', '\'']).as_bytes().rsplit(|byte| !is_word_byte(*byte)).next()
+}
+
+/// Returns the word with which a text begins. A word also ends at `:` and `=`, so that a text full of labels is read
+/// only once.
 fn first_word(text: &str) -> &str {
-    until(text, |c| c.is_whitespace() || matches!(c, '"' | '\'' | '`' | ',' | ':' | '='))
+    let ends_word = |c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`' | ',' | ':' | '=');
+    text.split(ends_word).next().unwrap_or_default()
 }
 
 fn is_word_byte(byte: u8) -> bool {
@@ -201,69 +240,75 @@ fn is_word_byte(byte: u8) -> bool {
 }
 
 /// Finds what looks like a credential in a word, URL or tag.
-fn in_unit<'t>(unit: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
+fn find_in_term<'t>(term: &'t str, search: SearchMode, finder: &mut SpanFinder<'t>) {
     let name = search.marker_name();
-    let (is_url, scheme, address) = match unit.split_once("://") {
+    let (is_url, scheme, address) = match term.split_once("://") {
         Some((scheme, rest)) if !scheme.contains('=') => (true, scheme, rest),
-        _ => (false, "", unit),
+        _ => (false, "", term),
     };
     // An image has no scheme, and can have a login too.
-    let rest = found.add_login(name, address, is_url);
+    let rest = finder.add_login(name, address, is_url);
     if search != SearchMode::Reference && (is_url || matches!(search, SearchMode::Address(_))) {
         let path = urls::without_image_tag(scheme, rest.split_once('/').map_or("", |(_, path)| path));
         for word in urls::random_words(path) {
-            found.add(name, word);
+            finder.add(name, word);
         }
     }
-    let is_query = unit.contains('?');
+    let is_query = term.contains('?');
+    // In a setting, only the words of a URL can be tokens, because versions and paths have long words too.
+    let can_have_tokens = is_url || is_query || !matches!(search, SearchMode::Setting | SearchMode::Reference);
     for part in rest.split(|c| is_query && "?&#".contains(c)) {
-        if let Some((key, value)) = part.split_once('=') {
-            // A version constraint such as `>=1.2,<2`, or the bracket that opens a list.
-            let is_bound = key.ends_with(['<', '>'])
-                && value.split_once('.').is_some_and(|(major, _)| major.parse::<u16>().is_ok());
-            let is_syntax = is_bound || value.chars().all(|c| "[]{}()".contains(c));
-            let label = key;
-            let key = key.rsplit(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
-            // An operator, or the end of base64.
-            let value = value.trim_start_matches('=');
-            let is_number = value.len() < 16 && value.bytes().all(|b| b.is_ascii_digit() || b == b'.');
-            let is_plain_number = is_number && (value.is_empty() || !name_hints::suggests_numeric_credential(label));
-            let is_harmless = HARMLESS.contains(&key) && !value.contains('=');
-            if !is_syntax && !is_plain_number && !is_harmless && !matches!(value, "true" | "false") {
-                found.add(name, value);
-                continue;
-            }
-        }
-        // Versions and paths have long words too.
-        if matches!(search, SearchMode::Setting | SearchMode::Reference) && !is_url && !is_query {
-            continue;
-        }
-        // A part of a file's name can look like a token.
-        let mut words = part.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c)).peekable();
-        while let Some(word) = words.next() {
-            let following =
-                part.get(word.as_ptr() as usize - part.as_ptr() as usize + word.len()..).unwrap_or_default();
-            if is_token(word.as_bytes())
-                && !is_firewall_chain(word)
-                && !(following.starts_with('.') && words.peek().is_some_and(|next| !next.is_empty()))
-            {
-                found.add(name, word);
-            }
+        if let Some(value) = secret_value_of_assignment(part) {
+            finder.add(name, value);
+        } else if can_have_tokens {
+            find_tokens(part, name, finder);
         }
     }
 }
 
-/// Whether a word is the name that a CNI plugin gives an iptables chain: `CNI-` or `CNI-DN-`, and then a hash.
+/// Returns the value of `label=value`, unless it is clearly not a secret.
+fn secret_value_of_assignment(assignment: &str) -> Option<&str> {
+    let (label, value) = assignment.split_once('=')?;
+    // An example of a version constraint is `>=1.2,<2`.
+    let is_version_constraint =
+        label.ends_with(['<', '>']) && value.split_once('.').is_some_and(|(major, _)| major.parse::<u16>().is_ok());
+    let has_only_brackets = value.chars().all(|c| "[]{}()".contains(c));
+    if is_version_constraint || has_only_brackets {
+        return None;
+    }
+    let key = label.rsplit(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
+    // Further equals signs belong to the operator `==`, or to the padding of base64.
+    let value = value.trim_start_matches('=');
+    let is_number = value.len() < 16 && value.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+    let is_plain_number = is_number && (value.is_empty() || !name_hints::suggests_numeric_credential(label));
+    let is_download_option = DOWNLOAD_OPTIONS.contains(&key) && !value.contains('=');
+    if is_plain_number || is_download_option || matches!(value, "true" | "false") { None } else { Some(value) }
+}
+
+/// Finds the words that look like random tokens. Their markers get this name.
+fn find_tokens<'t>(text: &'t str, name: &'static str, finder: &mut SpanFinder<'t>) {
+    let mut words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c)).peekable();
+    while let Some(word) = words.next() {
+        if !is_token(word.as_bytes()) || is_firewall_chain(word) {
+            continue;
+        }
+        // A part of a file's name can look like a token. Such a part is followed by a dot and another word.
+        let word_end = word.as_ptr() as usize - text.as_ptr() as usize + word.len();
+        let is_before_dot = text.get(word_end..).is_some_and(|following| following.starts_with('.'));
+        let is_in_file_name = is_before_dot && words.peek().is_some_and(|next| !next.is_empty());
+        if !is_in_file_name {
+            finder.add(name, word);
+        }
+    }
+}
+
+/// Returns true for the name that a CNI plugin gives an iptables chain: a prefix such as `CNI-DN-`, and then a hash.
 fn is_firewall_chain(word: &str) -> bool {
     const LONGEST_CHAIN: usize = 28;
     let hash = ["CNI-DN-", "CNI-SN-", "CNI-"].iter().find_map(|prefix| word.strip_prefix(prefix));
     word.len() <= LONGEST_CHAIN && hash.is_some_and(|hash| hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-/// The part of a text before the first letter that ends it.
-fn until(text: &str, ends: impl FnMut(char) -> bool) -> &str {
-    text.split(ends).next().unwrap_or_default()
-}
-
-/// Keys whose values say what to fetch and not who fetches it.
-const HARMLESS: &[&str] = &["ref", "depth", "archive", "checksum", "filename", "region", "version", "dc", "wait"];
+/// The keys whose values say what to fetch, and not who fetches it.
+const DOWNLOAD_OPTIONS: &[&str] =
+    &["ref", "depth", "archive", "checksum", "filename", "region", "version", "dc", "wait"];

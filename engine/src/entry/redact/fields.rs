@@ -1,8 +1,10 @@
-//! The class of every field that Nomad is known to write (docs/security.md).
+//! Assigns a class to every field that Nomad is known to write (docs/security.md). The class says whether the field is
+//! public, secret as a whole, or searched for credentials.
 //!
 //! To classify a field, add its name to one of the lists below. A field that holds a struct, a list or a map needs a
 //! class too; numbers and booleans need none. A name has the same class in every struct, unless [`RULES`] gives it
-//! another one for an [`Owner`]. So a name such as `Key` or `Data`, which could be a secret anywhere, belongs to an owner.
+//! another one for an [`Owner`]. So a name such as `Key` or `Data`, which could be a secret anywhere, belongs to an
+//! owner.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -11,7 +13,8 @@ use foldhash::fast::FixedState;
 
 use super::{Form, Owner, Secrecy};
 
-/// Public: names, IDs, and words from a list of Nomad's. Some of these keys hold structs in other messages.
+/// These public fields hold names, IDs, and words from Nomad's fixed lists. Some of them hold structs in other
+/// messages.
 const NAMES: &str = "
     ACLBindingRuleIDs ACLRoleIDs AccessMode AccessorID AccessorIDs AddressIPv6 AddressMode Affinity Algorithm Alias
     AllocID AllocationID Allocations Allowed AttachmentMode AuthMethod BindName BindType BlockedEval CIDR ChangeMode
@@ -32,31 +35,33 @@ const NAMES: &str = "
     TaskName TaskSignal TimeZone Timezone TokenLocality TriggeredBy Type UnhealthyAllocationIDs Unit UpdatedBy
     VaultNamespace Vendor Version Volume VolumeID VolumeIDs VolumeName";
 
-/// Public: times and durations.
+/// These public fields hold times and durations.
 const TIMES: &str = "
     CreateTime ExpirationTTL ExpirationTime ExpiresAt FinishedAt ForceDeadline LastRestart Launch ModifyTime
     RequireProgressBy ResourceExhausted StartedAt Time Timestamp UpdateTime UpdatedAt WaitUntil";
 
-/// Public with all that is below them: maps from names to numbers or to other names, and lists of numbers.
+/// These fields are public with everything in them. They hold maps from names to numbers or to other names, and lists
+/// of numbers.
 const OPEN: &str = "
     BusAssociativity ClassEligibility ClassExhausted ClassFiltered ConstraintFiltered ControllerJobs
     DimensionExhausted ExcludeOutboundPorts NodeJobs NodesAvailable QueuedAllocations ReservableCpuCores ReservedCores
     ReservedCpuCores Scores Target Topics";
 
-/// Secret with all that is below them.
+/// These fields are secret with everything in them.
 const SECRETS: &str = "
     Args AuthToken Body BootstrapSecret CanaryMeta ClientSecret Command ConsulToken Context DispatchIdempotencyToken
     DriverState EmbeddedTmpl Env EvalToken ExtraHeaders GetterHeaders GetterOptions Header IdempotencyToken LeaderACL
     Meta MountFlags MountOptions OIDCClientSecret OneTimeSecretID Parameters PemKey PrivateKey SecretID
     SignedIdentities SignedIdentity VaultToken";
 
-/// Searched: what people and programs write freely.
+/// These fields hold free text from people and programs, and are searched for credentials.
 const PROSE: &str = "
     ClientDescription Description DesiredDescription DisplayMessage DownloadError DriverError DriverMessage
     GenericSource HealthDescription KillError KillReason Message MissingNonNodeResources Notes QuotaExhausted
     RestartReason SetupError StatusDescription TaskSignalReason ValidationError VaultError";
 
-/// Searched: paths, addresses, expressions and other settings. Some of these keys hold structs in other messages.
+/// These fields hold paths, addresses, expressions and other settings, and are searched for credentials. Some of them
+/// hold structs in other messages.
 const SETTINGS: &str = "
     Address AllowedRedirectURIs Attribute Audience BoundAudiences BoundIssuer CAFile Capabilities CertFile
     CertResource CgroupParent DestPath Destination DiscoveryCaPem End ExcludeInboundPorts ExcludeOutboundCIDRs
@@ -66,10 +71,10 @@ const SETTINGS: &str = "
     ReservedPorts RightDelim SELinuxLabel SNI Searches Servers Source SourcePath Spec Specs StagePublishBaseDir Start
     String TLSServerName TokenNameFormat UID URL Url User Value";
 
-/// Searched with all that is below them: each text is one URL, tag or address.
+/// Each text in these fields is one URL, tag or address, and is searched for credentials.
 const ADDRESSES: &str = "CanaryTags GetterSource Links TaggedAddresses Tags";
 
-/// Structs and lists of structs, whose fields have classes of their own.
+/// These fields hold structs or lists of structs, whose fields have classes of their own.
 const STRUCTS: &str = "
     ACLBindingRules ACLRoles AccessibleTopology Actions Addresses Affinities Alloc AllocStates AllocatedResources
     AllocsPreempted AllocsStopped AllocsUpdated Artifacts CNI CSIPluginConfig ChangeScript CheckRestart
@@ -85,7 +90,7 @@ const STRUCTS: &str = "
     TLS Tag TaskHandle Templates Terminating Topologies Topology TransparentProxy UI Update Upstreams
     VaultConfiguration VersionTag VolumeMounts Wait Weights";
 
-/// Maps whose keys are names that people chose. Each value is a struct, or text that is searched.
+/// These fields hold maps whose keys are names that people chose. Each value is a struct, or text that is searched.
 const MAPS: &str = "
     Allocs CSIControllerPlugins CSINodePlugins ClaimMappings Controllers DesiredTGUpdates Details Drivers
     EnvoyGatewayBindAddresses FailedTGAllocs HostNetworks HostVolumes Jobs ListClaimMappings NodeEvents
@@ -93,18 +98,23 @@ const MAPS: &str = "
     Summary TaskGroups TaskLifecycles TaskResources TaskStates Tasks Updates Volumes WriteAllocs WriteClaims";
 
 /// How the value under a key is treated in the structs of one owner.
-type Rule = (Owner, (Secrecy, Form));
+struct Rule {
+    owner: Owner,
+    secrecy: Secrecy,
+    form: Form,
+}
 
-/// What is secret (docs/nomad/storage.md 7.13), what is bytes and what is a time (docs/nomad/state-rows.md 1.4, 1.5,
-/// 10), by key. An owner's own rule wins over that of [`Owner::Any`].
+/// The rules for each key. They say what is secret (docs/nomad/storage.md 7.13), and which values are bytes or times
+/// (docs/nomad/state-rows.md 1.4, 1.5, 10). The rule of a specific owner takes precedence over that of [`Owner::Any`].
 static RULES: LazyLock<HashMap<&[u8], Vec<Rule>, FixedState>> = LazyLock::new(|| {
     use Owner::{Accessor, Any, AuthMethod, Driver, Keyring, Operator, Parameterized, Submission, Unknown, Variable};
     use Secrecy::{Closed, Fields, Named, Open, Partly, Secret};
 
     let mut rules: HashMap<&[u8], Vec<Rule>, FixedState> = HashMap::default();
+    // `secrecy` is called with each key, so that a secret's markers can be named after its field.
     let mut add = |owner: Owner, keys: &'static str, form: Form, secrecy: fn(&'static str) -> Secrecy| {
         for key in keys.split_ascii_whitespace() {
-            rules.entry(key.as_bytes()).or_default().push((owner, (secrecy(key), form)));
+            rules.entry(key.as_bytes()).or_default().push(Rule { owner, secrecy: secrecy(key), form });
         }
     };
     add(Any, NAMES, Form::Plain, |_| Secrecy::NAME);
@@ -139,7 +149,7 @@ static RULES: LazyLock<HashMap<&[u8], Vec<Rule>, FixedState>> = LazyLock::new(||
     add(Variable, "Path", Form::Plain, |_| Secrecy::NAME);
     // Whoever knows the ID of a lock can release it.
     add(Any, "Lock", Form::Plain, |key| Closed(Unknown, key));
-    // What jobs carry.
+    // The payloads, sources and headers that jobs carry.
     add(Any, "Payload", Form::Payload, Secret);
     add(Any, "ParameterizedJob", Form::Plain, |_| Fields(Parameterized));
     add(Parameterized, "Payload", Form::Plain, |_| Secrecy::NAME);
@@ -149,26 +159,25 @@ static RULES: LazyLock<HashMap<&[u8], Vec<Rule>, FixedState>> = LazyLock::new(||
     add(Any, "Add Set", Form::Plain, |_| Secret("Header"));
     // The autoscaler's configuration.
     add(Any, "Policy", Form::Plain, |key| Closed(Unknown, key));
-    // A driver's configuration: what it may say is the driver's business, so only what is known to be harmless is
-    // shown.
+    // Each driver defines its own configuration, so only the settings that are known to be harmless are shown.
     add(Any, "Config", Form::Plain, |key| Closed(Driver, key));
     add(Operator, "Config", Form::Plain, |_| Secrecy::ROW);
     add(Driver, "image", Form::Plain, |_| Secrecy::REFERENCE);
     add(Driver, "ports network_mode", Form::Plain, Partly);
     add(Driver, "args auth env environment password token secret", Form::Plain, Secret);
     add(Any, "Secrets", Form::Plain, |_| Secrecy::Secrets);
-    // Enterprise's messages are read without knowing them.
-    let of_unknown = "License Signed Blob Policy Source Variables VariableFlags Data Key Secret Token Password";
-    add(Unknown, of_unknown, Form::Plain, Secret);
+    // The structs of Nomad Enterprise's messages are unknown, so these names are hidden wherever they occur in one.
+    let secret_in_unknown = "License Signed Blob Policy Source Variables VariableFlags Data Key Secret Token Password";
+    add(Unknown, secret_in_unknown, Form::Plain, Secret);
     rules
 });
 
-/// The rule for a key of the first of these owners that has one.
+/// Returns the secrecy and form of a key, by the rule of the first of these owners that has one for it.
 #[inline]
 pub(super) fn find(owners: &[Owner], key: &[u8]) -> Option<(Secrecy, Form)> {
     let rules = RULES.get(key)?;
-    let of = |owner: &Owner| rules.iter().find(|(of, _)| of == owner);
-    owners.iter().find_map(of).map(|(_, rule)| *rule)
+    let rule = owners.iter().find_map(|owner| rules.iter().find(|rule| rule.owner == *owner))?;
+    Some((rule.secrecy, rule.form))
 }
 
 #[cfg(test)]
@@ -176,7 +185,7 @@ mod tests {
     use super::*;
     use crate::entry::redact::Redactor;
 
-    /// Each searched text field, with the name of its key.
+    /// Returns the key and the secrecy of each text field that is searched.
     fn searched_fields() -> impl Iterator<Item = (&'static str, Secrecy)> {
         let keys = [PROSE, SETTINGS, ADDRESSES, "Rules RulesJSON Selector Filter"].map(str::split_ascii_whitespace);
         let nested = [("Checks", "Path"), ("Paths", "Path"), ("Attributes", "os.name"), ("Details", "message")];
@@ -205,7 +214,8 @@ mod tests {
                 let url = if secrecy == Secrecy::ACL_RULES { format!("# {url}") } else { url.clone() };
                 planted.extend([(url.clone(), &password), (url, &segment)]);
                 for (text, secret) in planted {
-                    let (mut redactor, mut out) = (Redactor::hiding(), Vec::new());
+                    let mut redactor = Redactor::hiding();
+                    let mut out = Vec::new();
                     redactor.learn_variables(|variables| variables.learn_flag("token", &variable));
                     redactor.write_text(secrecy, text.as_bytes(), &mut out);
                     let shown = String::from_utf8(out).unwrap();
@@ -219,8 +229,8 @@ mod tests {
     #[test]
     fn no_field_has_two_rules_of_one_owner() {
         for (key, rules) in RULES.iter() {
-            let twice = |(i, rule): (usize, &Rule)| rules[i + 1..].iter().any(|other| other.0 == rule.0);
-            assert!(!rules.iter().enumerate().any(twice), "{} is listed twice", String::from_utf8_lossy(key));
+            let is_repeated = |(i, rule): (usize, &Rule)| rules[i + 1..].iter().any(|later| later.owner == rule.owner);
+            assert!(!rules.iter().enumerate().any(is_repeated), "{} is listed twice", String::from_utf8_lossy(key));
         }
     }
 }

@@ -8,6 +8,7 @@
 //! uses the known fields in `fields`, and `name_hints` for unknown ones. `credentials`, `urls`, `acl_rules` and
 //! `task_errors` find secrets inside longer texts. `copies` finds copies of a secret in other fields of its record, and
 //! `variables` finds the credentials that were passed to a job as variables, which `variable_files` reads from HCL.
+//! A "record" is one entry, or one row of the state.
 //!
 //! `name_hints` and `urls` are in the crate `raftscope-client`, because nomad-restart needs them too.
 
@@ -66,11 +67,13 @@ impl Marker {
     }
 }
 
-/// Returns true if the text has a marker in it. That is so where raftscope reads its own output, and the value is then
-/// unknown.
+/// Returns true if the text contains a marker. That happens when raftscope reads its own output, and means that the
+/// value is unknown.
 #[doc(hidden)]
 pub fn holds_marker(text: &str) -> bool {
-    text.split('[').skip(1).filter_map(|rest| rest.split_once(']')?.0.split_once('#')).any(|(name, number)| {
+    text.split('[').skip(1).any(|after_bracket| {
+        let Some((inside, _)) = after_bracket.split_once(']') else { return false };
+        let Some((name, number)) = inside.split_once('#') else { return false };
         let is_name = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
         is_name && number.parse::<u32>().is_ok()
     })
@@ -79,43 +82,45 @@ pub fn holds_marker(text: &str) -> bool {
 /// Hides the secrets of one output, and numbers them.
 #[derive(Debug)]
 pub struct Redactor {
-    show: bool,
-    seen: HashMap<Box<[u8]>, Marker, FixedState>,
-    /// How secrets begin that are looked for in other texts, and their lengths, each a bit.
-    heads: HashMap<u64, u128, FixedState>,
-    /// The secrets of what is being printed, from the outside in.
+    shows_secrets: bool,
+    /// The marker of each secret that was hidden so far, by its [`fingerprint`].
+    markers: HashMap<Box<[u8]>, Marker, FixedState>,
+    /// Finds the hidden secrets that are searched for in later texts. The key is a secret's first eight bytes. In the
+    /// value, bit N is set if a secret of N bytes begins with those.
+    lengths_by_head: HashMap<u64, u128, FixedState>,
+    /// The secrets of the records that are being printed, with the outermost record first.
     records: Vec<RecordSecrets>,
     variables: CredentialVariables,
 }
 
-/// Secrets up to this many bytes are remembered as they are, longer ones by their hash.
-const SHORT: usize = 64;
+/// Secrets of up to this many bytes are remembered as they are, and longer ones by their hash.
+const MAX_UNHASHED: usize = 64;
 
 impl Redactor {
     pub fn hiding() -> Self {
         Redactor {
-            show: false,
-            seen: HashMap::default(),
-            heads: HashMap::default(),
+            shows_secrets: false,
+            markers: HashMap::default(),
+            lengths_by_head: HashMap::default(),
             records: Vec::new(),
             variables: CredentialVariables::default(),
         }
     }
 
-    /// For `--unsafe-show-secrets`.
+    /// Returns a redactor that hides nothing, for `--unsafe-show-secrets`.
     pub fn showing() -> Self {
-        Redactor { show: true, ..Self::hiding() }
+        Redactor { shows_secrets: true, ..Self::hiding() }
     }
 
     pub(crate) fn is_hiding(&self) -> bool {
-        !self.show
+        !self.shows_secrets
     }
 
-    /// Calls `learn` with the variables whose values are hidden in all searched text. A redactor that shows secrets skips
-    /// the call. Call this before printing jobs or allocations.
+    /// Calls `learn` with the variables whose values are hidden in all searched text. A redactor that shows secrets
+    /// skips the call. Call this before printing jobs or allocations.
     #[doc(hidden)]
     pub fn learn_variables(&mut self, learn: impl FnOnce(&mut CredentialVariables)) {
-        if !self.show {
+        if !self.shows_secrets {
             learn(&mut self.variables);
         }
     }
@@ -138,41 +143,42 @@ impl Redactor {
         self.records.pop();
     }
 
-    /// The marker for a secret that is about to be printed; the first one for it gives its name.
+    /// Returns the marker for a secret that is about to be printed. `name` is used only if the secret has no marker
+    /// yet.
     pub fn marker(&mut self, name: &'static str, secret: &[u8]) -> Marker {
         let key = &*fingerprint(secret);
-        if let Some(&marker) = self.seen.get(key) {
+        if let Some(&marker) = self.markers.get(key) {
             return marker;
         }
-        let number = u32::try_from(self.seen.len() + 1).unwrap_or(u32::MAX);
+        let number = u32::try_from(self.markers.len() + 1).unwrap_or(u32::MAX);
         let marker = Marker { name, number };
-        self.seen.insert(key.into(), marker);
+        self.markers.insert(key.into(), marker);
         if let Some(head) = secret.first_chunk()
-            && secret.len() <= SHORT
+            && secret.len() <= MAX_UNHASHED
         {
-            *self.heads.entry(u64::from_ne_bytes(*head)).or_default() |= 1 << secret.len();
+            *self.lengths_by_head.entry(u64::from_ne_bytes(*head)).or_default() |= 1 << secret.len();
         }
         marker
     }
 
-    /// The marker for text, or `None` if it is shown. Empty text stays empty.
+    /// Returns the marker for a text that is secret as a whole, or else `None`. Empty text is never hidden.
     #[inline]
     pub fn hide(&mut self, secrecy: Secrecy, text: &[u8]) -> Option<Marker> {
-        if self.show || text.is_empty() {
+        if self.shows_secrets || text.is_empty() {
             return None;
         }
         secrecy.hides_text().map(|name| self.marker(name, text))
     }
 
-    /// The marker for a number, or `None` if it is shown. 0 stays 0.
+    /// Returns the marker for a secret number, or else `None`. The number 0 is never hidden.
     #[inline]
     pub fn hide_number(&mut self, secrecy: Secrecy, number: impl fmt::Display) -> Option<Marker> {
-        if self.show {
+        if self.shows_secrets {
             return None;
         }
         let name = secrecy.hides_number()?;
         let text = number.to_string();
-        (text != "0").then(|| self.marker(name, text.as_bytes()))
+        if text == "0" { None } else { Some(self.marker(name, text.as_bytes())) }
     }
 
     /// Appends a number or its marker.
@@ -194,7 +200,7 @@ impl Redactor {
         }
     }
 
-    /// Appends text that is not secret as a whole as a JSON string, the credentials in it hidden.
+    /// Appends a text that is not secret as a whole as a JSON string, with markers for the credentials in it.
     #[inline]
     pub fn write(&mut self, secrecy: Secrecy, raw: &[u8], out: &mut Vec<u8>) {
         let search = match secrecy.class() {
@@ -202,85 +208,95 @@ impl Redactor {
             TextClass::Searched(search) => search,
             TextClass::Secret(_) => SearchMode::Prose,
         };
-        json_text::string_or_base64(out, &self.searched(search, raw));
+        json_text::string_or_base64(out, &self.hide_parts(search, raw));
     }
 
-    /// A message or any other free text, with markers for the credentials in it and for copies of known secrets.
+    /// Returns a message or any other free text with markers for its credentials and for copies of known secrets.
     #[doc(hidden)]
     pub fn without_credentials<'t>(&mut self, text: &'t str) -> Cow<'t, str> {
-        match self.searched(SearchMode::Prose, text.as_bytes()) {
+        match self.hide_parts(SearchMode::Prose, text.as_bytes()) {
             Cow::Borrowed(_) => Cow::Borrowed(text),
             Cow::Owned(bytes) => Cow::Owned(String::from_utf8_lossy(&bytes).into_owned()),
         }
     }
 
-    fn searched<'t>(&mut self, search: SearchMode, raw: &'t [u8]) -> Cow<'t, [u8]> {
-        if self.show || is_short_word(raw) {
+    /// Replaces the credentials and the copies of known secrets in a text with markers. Bytes that are not UTF-8 are
+    /// replaced as a whole if they contain any.
+    fn hide_parts<'t>(&mut self, search: SearchMode, raw: &'t [u8]) -> Cow<'t, [u8]> {
+        if self.shows_secrets || is_short_word(raw) {
             return Cow::Borrowed(raw);
         }
         let mut spans = credentials::find(search, raw);
-        let credentials = spans.len();
+        let credential_count = spans.len();
         if search != SearchMode::Reference {
             for record in &self.records {
                 record.find_copies(raw, &mut spans);
             }
         }
         self.find_earlier_secrets(search, raw, &mut spans);
-        if spans.len() > credentials
+        if spans.len() > credential_count
             && let Ok(text) = std::str::from_utf8(raw)
         {
             // A job can use one commit hash both in its image and in a secret, such as a URL or its environment.
-            let copies = spans.split_off(credentials);
+            let copies = spans.split_off(credential_count);
             spans.extend(copies.into_iter().filter(|copy| !is_in_image_tag(text, &copy.range)));
         }
         if search != SearchMode::Reference {
             spans.extend(self.variables.spans(raw));
         }
-        match (spans.first(), std::str::from_utf8(raw)) {
-            (None, _) => Cow::Borrowed(raw),
-            (Some(_), Ok(text)) => Cow::Owned(self.with_markers(text, spans).into_bytes()),
-            (Some(span), Err(_)) => Cow::Owned(self.marker(span.name, raw).to_string().into_bytes()),
-        }
+        let Some(first) = spans.first() else { return Cow::Borrowed(raw) };
+        let hidden = match std::str::from_utf8(raw) {
+            Ok(text) => self.with_markers(text, spans),
+            Err(_) => self.marker(first.name, raw).to_string(),
+        };
+        Cow::Owned(hidden.into_bytes())
     }
 
-    /// Secrets of earlier records are looked for with more care: what is secret in one job is a plain word in the next.
+    /// Finds copies of the secrets that this output has already hidden. This search is more cautious than that within a
+    /// record, because the secret of one job can be an ordinary word in the next.
     fn find_earlier_secrets(&self, search: SearchMode, raw: &[u8], spans: &mut Vec<SecretSpan>) {
-        let mut find_in = |part: &[u8]| {
-            let offset = part.as_ptr() as usize - raw.as_ptr() as usize;
-            let mut before = b' ';
-            let mut done = 0;
-            for (at, &byte) in part.iter().enumerate() {
-                if !std::mem::replace(&mut before, byte).is_ascii_alphanumeric()
-                    && at >= done
-                    && let length @ 1.. = self.known(part.get(at..).unwrap_or_default())
-                {
-                    done = at + length;
-                    spans.push(SecretSpan { range: offset + at..offset + done, name: search.marker_name() });
-                }
-            }
-        };
+        let name = search.marker_name();
         match search {
             SearchMode::AclRules => {
                 let rules = std::str::from_utf8(raw).unwrap_or_default();
                 for part in acl_rules::suspect_parts(rules) {
-                    find_in(part.as_bytes());
+                    let offset = part.as_ptr() as usize - raw.as_ptr() as usize;
+                    self.find_at_word_starts(part.as_bytes(), offset, name, spans);
                 }
             }
-            SearchMode::Address(_) => find_in(raw),
+            SearchMode::Address(_) => self.find_at_word_starts(raw, 0, name, spans),
             _ if json_text::is_word(raw) && !is_token(raw) => {}
-            _ => find_in(raw),
+            _ => self.find_at_word_starts(raw, 0, name, spans),
         }
     }
 
-    /// Spans that overlap share one marker.
+    /// Finds the hidden secrets in `part` that do not follow a letter or a digit. `offset` is where `part` begins in
+    /// its text.
+    fn find_at_word_starts(&self, part: &[u8], offset: usize, name: &'static str, spans: &mut Vec<SecretSpan>) {
+        let mut previous = b' ';
+        let mut end_of_last_secret = 0;
+        for (at, &byte) in part.iter().enumerate() {
+            let is_word_start = !previous.is_ascii_alphanumeric();
+            previous = byte;
+            if is_word_start
+                && at >= end_of_last_secret
+                && let Some(length) = self.length_of_secret_at(part.get(at..).unwrap_or_default())
+            {
+                end_of_last_secret = at + length;
+                spans.push(SecretSpan { range: offset + at..offset + end_of_last_secret, name });
+            }
+        }
+    }
+
+    /// Replaces the spans of a text with markers. Spans that overlap share one marker.
     #[doc(hidden)]
     pub fn with_markers(&mut self, text: &str, mut spans: Vec<SecretSpan>) -> String {
         spans.sort_by_key(|span| (span.range.start, std::cmp::Reverse(span.range.end)));
         let mut out = String::new();
-        let mut done = 0;
+        let mut copied_until = 0;
         let mut spans = spans.into_iter().peekable();
         while let Some(SecretSpan { range: Range { mut start, mut end }, name }) = spans.next() {
-            // A secret that is not text can begin or end inside a letter.
+            // A secret that is not valid UTF-8 can begin or end inside a character.
             while !text.is_char_boundary(start) {
                 start -= 1;
             }
@@ -289,21 +305,20 @@ impl Redactor {
                 let Some(next) = spans.next_if(|next| next.range.start < end) else { break };
                 end = end.max(next.range.end);
             }
-            out.push_str(text.get(done..start).unwrap_or_default());
+            out.push_str(text.get(copied_until..start).unwrap_or_default());
             out.push_str(&self.marker(name, text.get(start..end).unwrap_or_default().as_bytes()).to_string());
-            done = end;
+            copied_until = end;
         }
-        out + text.get(done..).unwrap_or_default()
+        out + text.get(copied_until..).unwrap_or_default()
     }
 
-    /// The length of the hidden secret with which `text` begins, or 0.
-    fn known(&self, text: &[u8]) -> usize {
-        let lengths = text.first_chunk().and_then(|head| self.heads.get(&u64::from_ne_bytes(*head)));
-        let Some(lengths) = lengths else { return 0 };
-        let is_hidden = |length: &usize| {
-            lengths >> length & 1 == 1 && text.get(..*length).is_some_and(|t| self.seen.contains_key(t))
-        };
-        (SHORTEST_COPY..=SHORT).rev().find(is_hidden).unwrap_or(0)
+    /// Returns the length of the longest hidden secret with which `text` begins.
+    fn length_of_secret_at(&self, text: &[u8]) -> Option<usize> {
+        let lengths = self.lengths_by_head.get(&u64::from_ne_bytes(*text.first_chunk()?))?;
+        (SHORTEST_COPY..=MAX_UNHASHED).rev().find(|&length| {
+            let is_possible = (lengths >> length) & 1 == 1;
+            is_possible && text.get(..length).is_some_and(|candidate| self.markers.contains_key(candidate))
+        })
     }
 }
 
@@ -314,12 +329,12 @@ fn is_in_image_tag(text: &str, range: &Range<usize>) -> bool {
     }
 }
 
-/// What a secret is remembered by. It gets the same marker as the secret itself.
+/// Returns the bytes by which a secret is remembered. They get the same marker as the secret itself.
 pub(crate) fn fingerprint(secret: &[u8]) -> Cow<'_, [u8]> {
-    if secret.len() <= SHORT { secret.into() } else { Sha256::digest(secret).to_vec().into() }
+    if secret.len() <= MAX_UNHASHED { secret.into() } else { Sha256::digest(secret).to_vec().into() }
 }
 
-/// False if [`Redactor::write_text`] prints the text as it is, whatever secrets came before it.
+/// Returns false if [`Redactor::write_text`] prints the text as it is, whatever secrets came before it.
 pub(crate) fn may_hide(secrecy: Secrecy, text: &[u8]) -> bool {
     match secrecy.class() {
         TextClass::Public => false,
@@ -328,7 +343,7 @@ pub(crate) fn may_hide(secrecy: Secrecy, text: &[u8]) -> bool {
     }
 }
 
-/// Too short for a token or a copy, and without the signs of any other credential.
+/// Returns true if a text is too short for a token or a copy, and lacks the characters that any other credential has.
 fn is_short_word(text: &[u8]) -> bool {
     text.len() < SHORTEST_COPY && json_text::is_word(text)
 }
@@ -339,16 +354,16 @@ mod tests {
 
     #[test]
     fn secrets_are_numbered_in_order_and_equal_ones_stay_equal() {
-        let mut r = Redactor::hiding();
+        let mut redactor = Redactor::hiding();
         let token = Secrecy::Secret("AuthToken");
-        assert_eq!(r.hide(token, b"one").unwrap().to_string(), "[AuthToken#1]");
-        assert_eq!(r.hide(Secrecy::Secret("Env"), b"two").unwrap().to_string(), "[Env#2]");
-        assert_eq!(r.hide(Secrecy::Secret("SecretID"), b"one").unwrap().to_string(), "[AuthToken#1]");
+        assert_eq!(redactor.hide(token, b"one").unwrap().to_string(), "[AuthToken#1]");
+        assert_eq!(redactor.hide(Secrecy::Secret("Env"), b"two").unwrap().to_string(), "[Env#2]");
+        assert_eq!(redactor.hide(Secrecy::Secret("SecretID"), b"one").unwrap().to_string(), "[AuthToken#1]");
         let long = [b'x'; 500];
-        assert_eq!(r.hide(token, &long).unwrap().to_string(), "[AuthToken#3]");
-        assert_eq!(r.hide(token, &long).unwrap().to_string(), "[AuthToken#3]");
-        assert_eq!(r.hide(token, b""), None);
-        assert_eq!(r.hide(Secrecy::ROW, b"one"), None);
+        assert_eq!(redactor.hide(token, &long).unwrap().to_string(), "[AuthToken#3]");
+        assert_eq!(redactor.hide(token, &long).unwrap().to_string(), "[AuthToken#3]");
+        assert_eq!(redactor.hide(token, b""), None);
+        assert_eq!(redactor.hide(Secrecy::ROW, b"one"), None);
         assert_eq!(Redactor::showing().hide(token, b"one"), None);
     }
 
@@ -360,17 +375,17 @@ mod tests {
 
     #[test]
     fn numbers_are_hidden_only_where_they_are_the_secret() {
-        let mut r = Redactor::hiding();
-        assert_eq!(r.hide_number(Secrecy::Secret("auth"), 1234).unwrap().to_string(), "[auth#1]");
-        assert_eq!(r.hide_number(Secrecy::Secret("auth"), 0), None);
-        assert_eq!(r.hide_number(Secrecy::Closed(Owner::Driver, "Config"), 1234), None);
+        let mut redactor = Redactor::hiding();
+        assert_eq!(redactor.hide_number(Secrecy::Secret("auth"), 1234).unwrap().to_string(), "[auth#1]");
+        assert_eq!(redactor.hide_number(Secrecy::Secret("auth"), 0), None);
+        assert_eq!(redactor.hide_number(Secrecy::Closed(Owner::Driver, "Config"), 1234), None);
     }
 
     #[test]
     fn credentials_in_a_text_are_hidden_and_the_rest_stays() {
-        let mut r = Redactor::hiding();
-        r.hide(Secrecy::Secret("Env"), b"correct horse/1").unwrap();
-        for (whole, text, want) in [
+        let mut redactor = Redactor::hiding();
+        redactor.hide(Secrecy::Secret("Env"), b"correct horse/1").unwrap();
+        for (is_address, text, want) in [
             (true, "https://example.test/a.zip", ""),
             (true, "git::https://me:pw@example.test/r.git?ref=v1", "git::https://[X#2]@example.test/r.git?ref=v1"),
             (true, "s3::https://b/k?aws_secret=k&archive=zip&x=", "s3::https://b/k?aws_secret=[X#3]&archive=zip&x="),
@@ -395,17 +410,18 @@ mod tests {
             (false, "exec /bin/x correct horse/1: not found", "exec /bin/x [Env#1]: not found"),
             (false, "denied: hvs.CAESIJ3kq8x-Zz01. Try again", "denied: hvs.[Credential#7]. Try again"),
         ] {
-            let shown = r.searched(if whole { SearchMode::Address("X") } else { SearchMode::Prose }, text.as_bytes());
+            let shown = redactor
+                .hide_parts(if is_address { SearchMode::Address("X") } else { SearchMode::Prose }, text.as_bytes());
             assert_eq!(String::from_utf8_lossy(&shown), if want.is_empty() { text } else { want });
         }
-        let mut name = |text: &str| {
+        let mut as_setting = |text: &str| {
             let mut out = Vec::new();
-            r.write(Secrecy::SETTING, text.as_bytes(), &mut out);
+            redactor.write(Secrecy::SETTING, text.as_bytes(), &mut out);
             String::from_utf8(out).unwrap()
         };
-        assert_eq!(name("build 17.0.15+6-Debian-1deb12u1"), "\"build 17.0.15+6-Debian-1deb12u1\"");
-        assert_eq!(name("MyInvoiceMailer2"), "\"MyInvoiceMailer2\"");
-        assert_eq!(name("CAESIJ3kq8x-Zz01"), "\"[Credential#7]\"");
+        assert_eq!(as_setting("build 17.0.15+6-Debian-1deb12u1"), "\"build 17.0.15+6-Debian-1deb12u1\"");
+        assert_eq!(as_setting("MyInvoiceMailer2"), "\"MyInvoiceMailer2\"");
+        assert_eq!(as_setting("CAESIJ3kq8x-Zz01"), "\"[Credential#7]\"");
     }
 
     #[test]
@@ -428,7 +444,7 @@ mod tests {
 
     #[test]
     fn a_number_is_hidden_only_after_the_name_of_a_credential() {
-        let shown = |search, text: &str| Redactor::hiding().searched(search, text.as_bytes()).into_owned();
+        let shown = |search, text: &str| Redactor::hiding().hide_parts(search, text.as_bytes()).into_owned();
         for search in [SearchMode::Address("Credential"), SearchMode::Prose, SearchMode::Setting] {
             for key in [
                 "widget.password=",
@@ -453,7 +469,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_lose_what_they_quote_of_commands_and_templates() {
+    fn commands_and_templates_that_errors_quote_are_hidden() {
         for (text, want) in [
             (r#"binary "/opt/a/run" could not be found"#, r#"binary "[Command#1]/run" could not be found"#),
             (r#"binary "/opt/opensesame" could not be found"#, r#"binary "[Command#1]" could not be found"#),
@@ -508,11 +524,12 @@ mod tests {
     proptest::proptest! {
         #[test]
         fn a_secret_of_any_bytes_leaves_valid_text(text in "[é€a =:\"@]{8,40}", from in 0usize..8, length in 8usize..20) {
-            let (mut secrets, mut redactor) = (SecretCollector::default(), Redactor::hiding());
+            let mut secrets = SecretCollector::default();
+            let mut redactor = Redactor::hiding();
             let secret: Vec<u8> = text.bytes().skip(from).take(length).collect();
             secrets.add(Secrecy::Secret("X"), &secret);
             redactor.enter_record(secrets.finish());
-            let shown = redactor.searched(SearchMode::Prose, text.as_bytes());
+            let shown = redactor.hide_parts(SearchMode::Prose, text.as_bytes());
             assert!(std::str::from_utf8(&shown).is_ok());
             assert!(secret.len() < SHORTEST_COPY || !shown.windows(secret.len()).any(|part| part == secret));
         }

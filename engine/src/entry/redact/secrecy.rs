@@ -1,13 +1,21 @@
-//! Where in a message or a row a value stands, which decides whether it is secret and how its bytes are shown.
+//! Decides from a value's position in a message or a row whether it is secret, and how its bytes are shown.
+//!
+//! A printer starts with the [`Secrecy`] of the whole message or row. As it descends, [`Secrecy::value`] gives it the
+//! secrecy of each field, and [`Secrecy::item`] that of the items of a list. A text is then public, hidden as a whole,
+//! or "searched", which means that only the credentials in it are hidden. The names in a secrecy are those of its
+//! markers.
 
 use super::fields::find;
 use super::name_hints;
+use crate::entry::message_type::known_type;
+use crate::entry::message_type::numbers::{AUTOPILOT, ONE_TIME_TOKEN_UPSERT, SCHEDULER_CONFIG};
 
-/// The struct that a map is, if the meaning of its fields depends on that.
+/// The struct that a field belongs to, for the structs in which a field's name has a special meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Owner {
+    /// Any struct without rules of its own.
     Any,
-    /// `ParameterizedJob`, whose Payload is a word.
+    /// `ParameterizedJob`, whose Payload is only a word such as `optional`.
     Parameterized,
     AuthMethod,
     Submission,
@@ -16,8 +24,9 @@ pub enum Owner {
     Accessor,
     /// A request with settings for operators (message types 24 and 30).
     Operator,
-    /// A message or struct that no community release knows; holds for all that is below it.
+    /// A message or struct that no community release knows, and everything inside it.
     Unknown,
+    /// The configuration of a task's driver.
     Driver,
     /// A root key, a token or another struct that exists to hold a credential.
     Keyring,
@@ -28,7 +37,7 @@ pub enum Owner {
 pub enum Secrecy {
     /// A struct, whose fields have classes of their own. Text in its place is searched for credentials.
     Fields(Owner),
-    /// A map or list of structs or of searched text; the keys are names that people chose.
+    /// A map whose keys are names that people chose, or a list. Its values are structs or searched text.
     Named,
     /// Nothing is secret, whatever the keys.
     Open,
@@ -36,25 +45,25 @@ pub enum Secrecy {
     Secret(&'static str),
     /// A field that is a map of secrets in one struct and a list of structs in another.
     Secrets,
-    /// The list of structs of [`Secrecy::Secrets`].
+    /// An item of a [`Secrecy::Secrets`] field that is a list.
     SecretList,
-    /// All text is hidden, under this name, but for fields that the table opens.
+    /// All text is hidden under this name, except in the fields for which this owner has another rule.
     Closed(Owner, &'static str),
-    /// A URL, a tag or an address, and all below it: only credentials in it are hidden.
+    /// Only the credentials in each URL, tag or address are hidden, under this name.
     Partly(&'static str),
-    /// A node's attributes: secret if their name says so, and searched otherwise.
+    /// A node's attributes. Each is secret if its name suggests that, and is searched otherwise.
     Attributes,
 }
 
 /// How the content of a raw value is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
-    /// As text if it is text, as a time if it can be nothing else, or as base64.
+    /// The value is shown as a time if it can be nothing else, as text if it is UTF-8, and otherwise as base64.
     Plain,
-    /// As base64: the field is bytes in Nomad.
+    /// The field has bytes in Nomad, so it is shown as base64.
     Bytes,
     Time,
-    /// As base64 of what snappy's block format holds: a dispatch payload.
+    /// The field is a dispatch payload, so it is decompressed with snappy and shown as base64.
     Payload,
 }
 
@@ -67,14 +76,14 @@ pub(super) enum SearchMode {
     Setting,
     /// A setting that is the path of a URL, as in an HTTP check.
     UrlPath,
-    /// A setting that names something, as an image does. It stays even if a secret of its record equals it.
+    /// A setting that names something, such as an image. It stays visible even if it equals a secret of its record.
     Reference,
     /// One URL, tag or address, even if it has spaces. Its markers get this name.
     Address(&'static str),
     AclRules,
 }
 
-/// What becomes of a text.
+/// How a text is treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TextClass {
     Public,
@@ -83,11 +92,12 @@ pub(super) enum TextClass {
 }
 
 impl Secrecy {
+    /// Returns the secrecy of the body of a message type.
     pub fn message(kind: u8) -> Self {
         Secrecy::Fields(match kind {
-            24 | 30 => Owner::Operator,
-            44 => Owner::Keyring,
-            _ if crate::entry::message_type::known_type(kind).is_some() => Owner::Any,
+            AUTOPILOT | SCHEDULER_CONFIG => Owner::Operator,
+            ONE_TIME_TOKEN_UPSERT => Owner::Keyring,
+            _ if known_type(kind).is_some() => Owner::Any,
             _ => Owner::Unknown,
         })
     }
@@ -98,7 +108,8 @@ impl Secrecy {
     /// A struct that exists to hold a credential. Its unknown fields are hidden, and so is text in its place.
     pub(crate) const CREDENTIAL: Secrecy = Secrecy::Fields(Owner::Keyring);
 
-    // The enum is public and cannot grow, so these classes are `Partly` under names that no field has.
+    // The enum is public and cannot get new variants, so the next constants stand in for them. Each is `Partly` with a
+    // name that no field has, and must be matched before the general `Partly`.
 
     /// A name or an ID, which is always shown. A map in its place is a struct.
     pub(super) const NAME: Secrecy = Secrecy::Partly("(name)");
@@ -116,19 +127,19 @@ impl Secrecy {
     const UNKNOWN: Secrecy = Secrecy::Fields(Owner::Unknown);
     const UNKNOWN_SECRET: Secrecy = Secrecy::Closed(Owner::Unknown, "Secret");
 
-    /// The secrecy and form of the value under `key` of a map.
+    /// Returns the secrecy and form of the value under `key` in a map with this secrecy.
     #[inline]
     pub fn value(self, key: &[u8]) -> (Secrecy, Form) {
         self.rule(key).unwrap_or_else(|| (self.of_unknown_field(key), Form::Plain))
     }
 
-    /// The secrecy of a number under `key`. Most numbers have no class, and are shown.
+    /// Returns the secrecy of a number under `key`. Most numbers have no rule, and are shown.
     #[inline]
     pub(crate) fn of_number(self, key: &[u8]) -> Secrecy {
         self.rule(key).map_or(Secrecy::Open, |(secrecy, _)| secrecy)
     }
 
-    /// False if the field under `key` has no class, so that only its name and place decide.
+    /// Returns false if the field under `key` has no rule, so that its secrecy is guessed from its name and its struct.
     #[doc(hidden)]
     pub fn classifies(self, key: &[u8]) -> bool {
         self.rule(key).is_some()
@@ -156,7 +167,8 @@ impl Secrecy {
         }
     }
 
-    /// In an unknown struct, a known name can mean something else. So only a class that hides is taken over.
+    /// Adapts the secrecy of a known field to an unknown struct. The name can mean something else there, so only a
+    /// secrecy that hides is kept.
     fn in_unknown_struct(self) -> Secrecy {
         match self.class() {
             TextClass::Secret(_) | TextClass::Searched(SearchMode::Address(_)) => self,
@@ -165,6 +177,7 @@ impl Secrecy {
         }
     }
 
+    /// Guesses the secrecy of a field without a rule. In a struct that exists to hold secrets, the field is hidden.
     #[cold]
     fn of_unknown_field(self, key: &[u8]) -> Secrecy {
         use Owner::{Accessor, AuthMethod, Keyring, Submission, Variable};
@@ -178,13 +191,13 @@ impl Secrecy {
         }
     }
 
-    /// The secrecy of the items of a list.
+    /// Returns the secrecy of the items of a list.
     #[inline]
     pub fn item(self) -> Secrecy {
         match self {
             Secrecy::Named => Secrecy::ROW,
             Secrecy::Secrets => Secrecy::SecretList,
-            other => other,
+            _ => self,
         }
     }
 
@@ -205,12 +218,13 @@ impl Secrecy {
         }
     }
 
-    /// The name under which text that stands here is hidden as a whole.
+    /// Returns the name for the marker if text with this secrecy is hidden as a whole.
     #[inline]
     pub fn hides_text(self) -> Option<&'static str> {
         if let TextClass::Secret(name) = self.class() { Some(name) } else { None }
     }
 
+    /// Returns the name for the marker if a number with this secrecy is hidden.
     #[inline]
     pub fn hides_number(self) -> Option<&'static str> {
         match self {
@@ -223,7 +237,16 @@ impl Secrecy {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::entry::message_type::number_of;
 
+    /// A message type of Nomad Enterprise, which has no name.
+    const ENTERPRISE_TYPE: &str = "70";
+
+    fn message(message_type: &str) -> Secrecy {
+        Secrecy::message(number_of(message_type).unwrap())
+    }
+
+    /// Follows a path of keys from `root`. The key `[]` selects the items of a list.
     fn at(root: Secrecy, path: &[&str]) -> (Secrecy, Form) {
         path.iter().fold((root, Form::Plain), |(secrecy, _), key| match *key {
             "[]" => (secrecy.item(), Form::Plain),
@@ -232,28 +255,34 @@ mod tests {
     }
 
     #[test]
-    fn a_fields_meaning_depends_on_where_it_stands() {
-        let job = Secrecy::message(4);
+    fn a_fields_secrecy_depends_on_its_position() {
+        let job = message("JobRegister");
         assert_eq!(at(job, &["Job", "Payload"]), (Secrecy::Secret("Payload"), Form::Payload));
         assert_eq!(at(job, &["Job", "ParameterizedJob", "Payload"]).0, Secrecy::NAME);
-        assert_eq!(at(Secrecy::message(30), &["Config", "SchedulerAlgorithm"]).0, Secrecy::NAME);
+        assert_eq!(at(message("SchedulerConfig"), &["Config", "SchedulerAlgorithm"]).0, Secrecy::NAME);
         let task = ["Job", "TaskGroups", "[]", "Tasks", "[]"];
         let config = at(job, &[&task[..], &["Config"]].concat()).0;
         assert_eq!(config.value(b"image").0, Secrecy::REFERENCE);
         assert_eq!(at(config, &["auth", "[]", "username"]).0.hides_text(), Some("auth"));
         assert_eq!(at(config, &["mount", "[]", "source"]).0.hides_text(), Some("Config"));
         assert_eq!(config.value(b"privileged").0.hides_number(), None);
-        assert_eq!(at(Secrecy::message(55), &["AuthMethods", "[]", "Config", "OIDCDiscoveryURL"]).0, Secrecy::SETTING);
         assert_eq!(
-            at(Secrecy::message(55), &["AuthMethods", "[]", "Config", "OIDCClientSecret"]).0.hides_text(),
+            at(message("ACLAuthMethodsUpsert"), &["AuthMethods", "[]", "Config", "OIDCDiscoveryURL"]).0,
+            Secrecy::SETTING
+        );
+        assert_eq!(
+            at(message("ACLAuthMethodsUpsert"), &["AuthMethods", "[]", "Config", "OIDCClientSecret"]).0.hides_text(),
             Some("OIDCClientSecret")
         );
     }
 
     #[test]
     fn secrets_of_volumes_are_hidden_and_those_of_tasks_keep_their_names() {
-        assert_eq!(at(Secrecy::message(35), &["Volumes", "[]", "Secrets", "key"]).0.hides_text(), Some("Secrets"));
-        let task = at(Secrecy::message(4), &["Job", "TaskGroups", "[]", "Tasks", "[]", "Secrets", "[]"]).0;
+        assert_eq!(
+            at(message("CSIVolumeRegister"), &["Volumes", "[]", "Secrets", "key"]).0.hides_text(),
+            Some("Secrets")
+        );
+        let task = at(message("JobRegister"), &["Job", "TaskGroups", "[]", "Tasks", "[]", "Secrets", "[]"]).0;
         assert_eq!(task.value(b"Provider").0.hides_text(), None);
         assert_eq!(task.value(b"Env").0.hides_text(), Some("Env"));
         assert_eq!(task.hides_text(), Some("Secrets"));
@@ -261,13 +290,13 @@ mod tests {
 
     #[test]
     fn a_task_called_like_a_field_is_still_a_task() {
-        let states = at(Secrecy::message(9), &["Alloc", "[]", "TaskStates", "Meta", "State"]);
+        let states = at(message("AllocClientUpdate"), &["Alloc", "[]", "TaskStates", "Meta", "State"]);
         assert_eq!(states.0, Secrecy::NAME);
     }
 
     #[test]
     fn unknown_messages_hide_every_known_secret_at_any_depth() {
-        let unknown = Secrecy::message(70);
+        let unknown = message(ENTERPRISE_TYPE);
         for path in
             [&["License", "Signed"][..], &["X", "[]", "Y", "Secret"], &["A", "AuthToken"], &["B", "Config", "x"]]
         {
@@ -279,30 +308,30 @@ mod tests {
 
     #[test]
     fn an_unknown_field_is_hidden_by_its_name_or_place_and_searched_otherwise() {
-        let class = |kind, path: &str| at(Secrecy::message(kind), &path.split('.').collect::<Vec<_>>()).0.class();
+        let class = |kind, path: &str| at(message(kind), &path.split('.').collect::<Vec<_>>()).0.class();
         for (kind, path) in [
-            (4, "Job.RegistryPassword"),
-            (4, "Job.Key"),
-            (4, "Job.Token"),
-            (4, "Job.Credentials.Name"),
-            (4, "Job.Mirror.[].apikey"),
-            (4, "Job.TaskGroups.[].Tasks.[].Vault.Wrapped"),
-            (4, "Job.TaskGroups.[].Tasks.[].Secrets.[].Inline"),
-            (4, "Submission.Includes"),
-            (21, "Tokens.[].Previous"),
-            (44, "Nonce"),
-            (50, "Var.Preview"),
-            (55, "AuthMethods.[].Config.OIDCClientAssertion.Proof"),
-            (62, "WrappedRootKeys.Material"),
-            (70, "Quotas.[].Name.SigningKey"),
+            ("JobRegister", "Job.RegistryPassword"),
+            ("JobRegister", "Job.Key"),
+            ("JobRegister", "Job.Token"),
+            ("JobRegister", "Job.Credentials.Name"),
+            ("JobRegister", "Job.Mirror.[].apikey"),
+            ("JobRegister", "Job.TaskGroups.[].Tasks.[].Vault.Wrapped"),
+            ("JobRegister", "Job.TaskGroups.[].Tasks.[].Secrets.[].Inline"),
+            ("JobRegister", "Submission.Includes"),
+            ("ACLTokenUpsert", "Tokens.[].Previous"),
+            ("OneTimeTokenUpsert", "Nonce"),
+            ("VarApplyState", "Var.Preview"),
+            ("ACLAuthMethodsUpsert", "AuthMethods.[].Config.OIDCClientAssertion.Proof"),
+            ("WrappedRootKeysUpsert", "WrappedRootKeys.Material"),
+            (ENTERPRISE_TYPE, "Quotas.[].Name.SigningKey"),
         ] {
             assert!(matches!(class(kind, path), TextClass::Secret(_)), "{path}");
         }
         for path in ["Job.Owner", "Job.Mirror.Description", "Job.PasswordFile", "Job.Keyboard"] {
-            assert_eq!(class(4, path), TextClass::Searched(SearchMode::Prose), "{path}");
+            assert_eq!(class("JobRegister", path), TextClass::Searched(SearchMode::Prose), "{path}");
         }
         for path in ["Job.TeamName", "Job.WrappingKeyID", "Job.Mirror.Name"] {
-            assert_eq!(class(4, path), TextClass::Searched(SearchMode::Reference), "{path}");
+            assert_eq!(class("JobRegister", path), TextClass::Searched(SearchMode::Reference), "{path}");
         }
         assert_eq!(Secrecy::ROW.value(b"MaxTokens").0.hides_number(), None);
     }

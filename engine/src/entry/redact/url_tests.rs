@@ -1,4 +1,4 @@
-//! Which parts of a URL a redactor hides.
+//! Tests which parts of a URL a redactor hides.
 
 use super::{Redactor, SearchMode};
 
@@ -12,7 +12,7 @@ fn hidden(text: &str) -> String {
 #[test]
 fn a_url_in_the_query_of_a_check_does_not_expose_its_path() {
     let path = format!("/health/{HASH}?next=https://app.test/");
-    let shown = Redactor::hiding().searched(SearchMode::UrlPath, path.as_bytes());
+    let shown = Redactor::hiding().hide_parts(SearchMode::UrlPath, path.as_bytes());
     assert!(shown.starts_with(b"/health/[Credential#1]?next="));
 }
 

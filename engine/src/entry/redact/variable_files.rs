@@ -12,21 +12,22 @@ use super::name_hints::suggests_credential_variable;
 
 /// Returns the credentials in `rest`. `is_secret` is true if all of it is the value of a credential.
 pub(super) fn credentials(mut rest: &str, mut is_secret: bool) -> Vec<String> {
-    let mut found = Vec::new();
-    // For each open bracket, this holds whether its content is secret.
+    let mut secrets = Vec::new();
+    // The stack has an item for each open bracket, which is true if the content of that bracket is secret.
     let mut brackets = Vec::new();
     while let Some(first) = rest.chars().next() {
         if let Some(after) = after_comment(rest) {
             rest = after;
         } else if let Some((text, after)) = split_text(rest) {
             rest = after;
-            if after.trim_start().starts_with(['=', ':']) {
+            let is_key = after.trim_start().starts_with(['=', ':']);
+            if is_key {
                 is_secret = brackets.last() == Some(&true) || suggests_credential_variable(&text);
             } else if is_secret {
-                found.extend(text.lines().map(|line| line.trim().to_owned()));
+                secrets.extend(text.lines().map(|line| line.trim().to_owned()));
             } else {
                 // The text can be a configuration file with credentials of its own.
-                found.extend(values_of_credentials(&text).into_iter().map(|value| unescaped(value).into_owned()));
+                secrets.extend(values_of_credentials(&text).into_iter().map(|value| unescaped(value).into_owned()));
             }
         } else {
             rest = rest.split_at(first.len_utf8()).1;
@@ -37,9 +38,10 @@ pub(super) fn credentials(mut rest: &str, mut is_secret: bool) -> Vec<String> {
             }
         }
     }
-    found
+    secrets
 }
 
+/// Returns the text after the comment with which `text` begins, or `None` if it begins with no comment.
 fn after_comment(text: &str) -> Option<&str> {
     let end = if text.starts_with("/*") {
         "*/"
@@ -66,7 +68,7 @@ fn split_text(text: &str) -> Option<(Cow<'_, str>, &str)> {
     }
     let length = text.find(|c: char| !c.is_alphanumeric() && !"-_.".contains(c)).unwrap_or(text.len());
     let (word, rest) = text.split_at(length);
-    (length > 0).then_some((word.into(), rest))
+    if word.is_empty() { None } else { Some((word.into(), rest)) }
 }
 
 fn unescaped(quotation: &str) -> Cow<'_, str> {

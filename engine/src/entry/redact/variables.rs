@@ -10,30 +10,32 @@ use foldhash::fast::FixedState;
 
 use super::{SHORTEST_COPY, SecretSpan, name_hints, variable_files};
 
-/// The name of the markers for these values, which is that of the field that has most of them.
+/// The name of the markers for these values. Most of the values come from the field of this name.
 const VARIABLE: &str = "VariableFlags";
 
 /// At most this many values are compared at one position, which bounds the time for a hostile log.
 const MAX_CANDIDATES: usize = 16;
 
-/// No value is ever forgotten, because an allocation can outlive the submission of its job by any time.
+/// The known values of credentials. None is ever forgotten, because an allocation can outlive the submission of its job
+/// by any length of time.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct CredentialVariables {
     values: BTreeSet<Box<[u8]>>,
     /// The first bytes of the values, which rule out nearly every position in a text.
     heads: HashSet<[u8; SHORTEST_COPY], FixedState>,
-    /// The hashed places of the submissions in the last state that [`CredentialVariables::follow_state`] has read.
+    /// The hashed origins of the submissions in the last state that [`CredentialVariables::follow_state`] has read.
     pub(crate) in_last_state: HashSet<u64, FixedState>,
 }
 
 impl CredentialVariables {
+    /// Learns the credentials in a variable that was given as `-var name=value`.
     pub(crate) fn learn_flag(&mut self, name: &str, value: &str) {
         let is_secret = name_hints::suggests_credential_variable(name);
         if is_secret {
             self.learn_value(value);
         }
-        // A flag gives a list or a map in HCL.
+        // The value of a flag can be a list or a map in HCL.
         if value.starts_with(['[', '{']) {
             for value in &variable_files::credentials(value, is_secret) {
                 self.learn_value(value);
@@ -41,14 +43,15 @@ impl CredentialVariables {
         }
     }
 
-    /// Reads the content of a file of variables, in HCL or JSON.
+    /// Learns the credentials in a file of variables, in HCL or JSON.
     pub(crate) fn learn_file(&mut self, text: &str) {
         for value in &variable_files::credentials(text, false) {
             self.learn_value(value);
         }
     }
 
-    /// An error can escape or cut a value at its punctuation, so its distinctive words count as values too.
+    /// Learns a value. An error can escape or cut a value at its punctuation, so each word of it is learned too, unless
+    /// it has only lower-case letters after its first character.
     fn learn_value(&mut self, value: &str) {
         let is_distinctive = |word: &&str| !word.bytes().skip(1).all(|byte| byte.is_ascii_lowercase());
         let words = value.split(|c: char| !c.is_alphanumeric()).filter(is_distinctive);
@@ -83,7 +86,8 @@ impl CredentialVariables {
             if copies.last().is_some_and(|last| at < last.end) || !self.heads.contains(head) {
                 continue;
             }
-            let rest = text.split_at(at).1;
+            let (_, rest) = text.split_at(at);
+            // A value with which `rest` begins sorts between `head` and `rest`, and the longest such value sorts last.
             let candidates = self.values.range::<[u8], _>((Bound::Included(head), Bound::Included(rest)));
             if let Some(value) = candidates.rev().take(MAX_CANDIDATES).find(|value| rest.starts_with(value)) {
                 copies.push(at..at + value.len());

@@ -1,11 +1,13 @@
-//! The keys that came or went with a release, and where to find them.
+//! Lists the msgpack keys that each Nomad release added or removed, and the structs that hold them.
 
 use crate::entry::message_type::numbers::*;
+use crate::entry::record_type;
 use crate::types::Version;
 
-/// A struct that Nomad writes with all its fields, even empty ones.
+/// A struct within a request or a snapshot record. Nomad writes it with all its fields, even the empty ones.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Part {
+    /// The body of a request with this message type.
     Request(u8),
     Job,
     Group,
@@ -25,7 +27,7 @@ pub(super) enum Part {
 }
 
 impl Part {
-    /// The struct, or list of structs, under a key.
+    /// Returns the struct under a key of this one. The key can also hold a list of such structs.
     pub fn child(self, key: &[u8]) -> Option<Part> {
         Some(match (self, key) {
             (Part::Request(_), b"Job") => Part::Job,
@@ -61,28 +63,30 @@ impl Part {
         matches!(self, Part::Request(_) | Part::Alloc | Part::Processors)
     }
 
-    /// The struct in a snapshot record (docs/nomad/fsm.md 5).
+    /// Returns the struct that a type of snapshot record holds, if any of its keys has changed (docs/nomad/fsm.md 5).
     pub fn of_record(kind: u8) -> Option<Part> {
         Some(match kind {
-            0 => Part::Node,
-            1 => Part::Job,
-            12 => Part::Token,
-            13 => Part::SchedulerConfig,
-            22 => Part::Variable,
-            64 => Part::Namespace,
+            record_type::NODE => Part::Node,
+            record_type::JOB => Part::Job,
+            record_type::ACL_TOKEN => Part::Token,
+            record_type::SCHEDULER_CONFIG => Part::SchedulerConfig,
+            record_type::VARIABLE => Part::Variable,
+            record_type::NAMESPACE => Part::Namespace,
             _ => return None,
         })
     }
 }
 
+/// The addition or removal of one key.
 pub(super) struct KeyChange {
     pub part: Part,
     pub key: &'static str,
-    /// For a removal, a younger key of the same struct. Without it, the writer may be older than the removed key.
+    /// For a removed key, a key that was added to the same struct later than it. If both keys are missing, the writer
+    /// may be older than the removed key, so its absence proves nothing. This is `None` for an added key.
     pub removed_beside: Option<&'static str>,
     /// No older release has the change.
     pub earliest: Version,
-    /// This release has it, and all newer ones.
+    /// This release and all newer ones have the change.
     pub latest: Version,
 }
 
@@ -91,18 +95,19 @@ const fn added(part: Part, key: &'static str, (major, minor, patch): (u16, u16, 
     KeyChange { part, key, removed_beside: None, earliest: version, latest: version }
 }
 
-const fn removed(part: Part, key: &'static str, version: (u16, u16, u16), younger: &'static str) -> KeyChange {
-    KeyChange { removed_beside: Some(younger), ..added(part, key, version) }
+const fn removed(part: Part, key: &'static str, version: (u16, u16, u16), newer_key: &'static str) -> KeyChange {
+    KeyChange { removed_beside: Some(newer_key), ..added(part, key, version) }
 }
 
 impl KeyChange {
-    /// For a change with backports, or one that lies between two recorded releases.
+    /// Sets `latest` for a change that was backported, or that happened somewhere between two recorded releases.
     const fn at_the_latest(self, major: u16, minor: u16, patch: u16) -> Self {
         KeyChange { latest: Version::new(major, minor, patch), ..self }
     }
 }
 
-/// The keys of a register that mark the lines of releases. They outrank the others, which Enterprise may backport.
+/// The keys of a job registration that distinguish the release lines. They take precedence over the other keys, which
+/// Nomad Enterprise may backport.
 pub(super) const MAIN_KEYS: &[KeyChange] = &[
     added(Part::Request(JOB_REGISTER), "PreserveCounts", (0, 12, 0)),
     added(Part::Request(JOB_REGISTER), "Eval", (0, 12, 1)),
@@ -115,7 +120,7 @@ pub(super) const MAIN_KEYS: &[KeyChange] = &[
     added(Part::Request(JOB_REGISTER), "PreserveResources", (1, 11, 0)),
 ];
 
-/// From docs/nomad/fsm.md 3 and the logs of real servers in `fixtures/`.
+/// All other changes. They come from docs/nomad/fsm.md 3, and from the logs of real servers in `fixtures/`.
 pub(super) const OTHER_KEYS: &[KeyChange] = &[
     added(Part::Job, "Namespace", (0, 7, 0)),
     added(Part::Group, "ReschedulePolicy", (0, 8, 0)),
@@ -153,17 +158,18 @@ pub(super) const OTHER_KEYS: &[KeyChange] = &[
     added(Part::Request(VERSION_TAG), "Latest", (2, 0, 1)),
 ];
 
-/// A set of changes, one bit each.
+/// A set of changes. It has one bit for each item of [`MAIN_KEYS`], followed by one for each item of [`OTHER_KEYS`].
 pub(super) type KeySet = u128;
 
 const _: () = assert!(MAIN_KEYS.len() + OTHER_KEYS.len() <= KeySet::BITS as usize);
 
+/// The set of all [`MAIN_KEYS`].
 pub(super) const MAIN: KeySet = (1 << MAIN_KEYS.len()) - 1;
 
-/// The changes in a set, each with its bit.
+/// Returns the changes in a set, each with its bit.
 pub(super) fn changes(set: KeySet) -> impl Iterator<Item = (KeySet, &'static KeyChange)> {
     let all = MAIN_KEYS.iter().chain(OTHER_KEYS).enumerate();
-    all.map(|(place, change)| (1 << place, change)).filter(move |(bit, _)| set & bit != 0)
+    all.map(|(position, change)| (1 << position, change)).filter(move |(bit, _)| set & bit != 0)
 }
 
 #[cfg(test)]
@@ -171,7 +177,7 @@ mod tests {
     use super::*;
     use crate::types::shapes;
 
-    /// The numbers count the fields of Nomad 2.0.5 that tell no releases apart. They must not grow.
+    /// The numbers count the fields of Nomad 2.0.5 that have no known release. They must not grow.
     #[test]
     fn a_new_field_of_a_job_has_its_release() {
         for (part, name, undated) in [(Part::Job, "Job", 31), (Part::Group, "TaskGroup", 20), (Part::Task, "Task", 28)]
