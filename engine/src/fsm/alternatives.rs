@@ -1,4 +1,9 @@
-//! Lets one state machine stand for several versions, until a switch decides something for one of them.
+//! Lets one state machine stand for several versions of Nomad, as long as they treat every entry alike.
+//!
+//! Inferring the version replays a log under many sets of rules, and a state for each would be costly. So one state
+//! machine applies one set, and carries the others as "alternatives". Whenever an entry depends on a switch, the
+//! alternatives with another value for it are marked as diverged. The caller then splits those off into a state machine
+//! of their own, which applies the entry again.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -10,41 +15,44 @@ use crate::types::Version;
 
 /// Another version that has treated every entry alike so far.
 #[derive(Debug)]
-pub(super) struct Rival {
+pub(super) struct Alternative {
     rules: Rules,
-    /// It has another value for a switch that the last entry depended on.
-    dissents: AtomicBool,
+    /// True if this version has another value for a switch that the last entry depended on.
+    has_diverged: AtomicBool,
 }
 
 impl Txn<'_> {
-    /// Reads a switch that can decide an outcome, a status or a count. Test other conditions first: each version with
-    /// another value needs a state of its own afterwards.
+    /// Reads a switch that can decide an outcome, a status or a count. Test all other conditions first, because each
+    /// version with another value for the switch needs a state of its own afterwards.
     pub(super) fn switch(&self, is_on: impl Fn(&Rules) -> bool) -> bool {
-        let own = is_on(self.rules);
-        for rival in self.rivals.iter().filter(|rival| is_on(&rival.rules) != own) {
-            rival.dissents.store(true, Relaxed);
+        let value = is_on(self.rules);
+        for alternative in self.alternatives.iter().filter(|alternative| is_on(&alternative.rules) != value) {
+            alternative.has_diverged.store(true, Relaxed);
         }
-        own
+        value
     }
 
-    /// A switch together with a costly condition, which is tested only if some version has the switch.
+    /// Returns true if a switch is on and a costly condition holds. The condition is tested only if some version has
+    /// the switch.
     pub(super) fn switch_and(&self, is_on: fn(&Rules) -> bool, condition: impl FnOnce() -> bool) -> bool {
-        let is_anywhere_on = is_on(self.rules) || self.rivals.iter().any(|rival| is_on(&rival.rules));
+        let is_anywhere_on = is_on(self.rules) || self.alternatives.iter().any(|alternative| is_on(&alternative.rules));
         is_anywhere_on && condition() && self.switch(is_on)
     }
 }
 
 impl Fsm {
-    /// Applies the last of the rules, and stands for the others too. `None` without any.
+    /// Returns a state machine that applies the last of these rules, and has the others as its alternatives. Returns
+    /// `None` if the list is empty.
     pub(crate) fn for_all(mut all: Vec<Rules>, state: impl FnOnce() -> State) -> Option<Self> {
         let rules = all.pop()?;
-        let rivals = all.into_iter().map(|rules| Rival { rules, dissents: AtomicBool::new(false) }).collect();
-        Some(Fsm { rivals, ..Fsm::from_state(rules, state()) })
+        let alternatives =
+            all.into_iter().map(|rules| Alternative { rules, has_diverged: AtomicBool::new(false) }).collect();
+        Some(Fsm { alternatives, ..Fsm::from_state(rules, state()) })
     }
 
-    /// Returns the versions that it stands for, oldest first.
+    /// Returns the versions that this state machine stands for, oldest first.
     pub(crate) fn versions(&self) -> Vec<Version> {
-        let mut versions: Vec<_> = self.rivals.iter().map(|rival| rival.rules.version).collect();
+        let mut versions: Vec<_> = self.alternatives.iter().map(|alternative| alternative.rules.version).collect();
         versions.push(self.rules.version);
         versions.sort();
         versions
@@ -55,16 +63,16 @@ impl Fsm {
         std::mem::take(&mut self.state)
     }
 
-    /// Moves the versions that dissent on the last step to a new state machine, at the state before that step.
+    /// Moves the versions that diverged in the last step to a new state machine, which has the state before that step.
     pub(crate) fn split_off(&mut self, step: &FsmStep) -> Option<Fsm> {
-        let dissenting = self.rivals.extract_if(.., |rival| *rival.dissents.get_mut());
-        Fsm::for_all(dissenting.map(|rival| rival.rules).collect(), || self.state.before(&step.changes))
+        let diverged = self.alternatives.extract_if(.., |alternative| *alternative.has_diverged.get_mut());
+        Fsm::for_all(diverged.map(|alternative| alternative.rules).collect(), || self.state.before(&step.changes))
     }
 
     /// Takes over the versions of a state machine that has the same state.
     pub(crate) fn rejoin(&mut self, other: Fsm) {
-        self.rivals.extend(other.rivals);
-        self.rivals.push(Rival { rules: other.rules, dissents: AtomicBool::new(false) });
-        self.rivals.sort_by_key(|rival| rival.rules.version);
+        self.alternatives.extend(other.alternatives);
+        self.alternatives.push(Alternative { rules: other.rules, has_diverged: AtomicBool::new(false) });
+        self.alternatives.sort_by_key(|alternative| alternative.rules.version);
     }
 }

@@ -1,4 +1,6 @@
-//! CSI plugins and volumes: rows that grow out of nodes, jobs and allocations (docs/nomad/state-rows.md 6.6, 6.7).
+//! The rows of CSI plugins and CSI volumes, and the rules for claiming a volume (docs/nomad/state-rows.md 6.6, 6.7).
+//!
+//! A job's "share" in a plugin is the number of the plugin's instances that the job is expected to run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +22,9 @@ pub struct Info {
     pub provider: Arc<str>,
     pub provider_version: Arc<str>,
     pub requires_controller: bool,
+    /// True if this instance is a controller.
     pub controller: bool,
+    /// True if this instance is a node plugin.
     pub node: bool,
     pub origin: Origin,
 }
@@ -33,13 +37,13 @@ pub struct PluginTask {
     pub node: bool,
 }
 
-/// Namespace, then job ID, to the expected number of allocations. A namespace stays when its last job goes.
+/// The share of each job, by namespace and then by job ID. A namespace stays when its last job is removed.
 pub type JobShares = BTreeMap<Arc<str>, BTreeMap<Arc<str>, i64>>;
 
 /// One half of a plugin: its controllers or its node plugins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Half {
-    /// By node.
+    /// The instance on each node.
     pub infos: BTreeMap<Id, Arc<Info>>,
     pub jobs: JobShares,
     pub healthy: i64,
@@ -47,14 +51,16 @@ pub struct Half {
 }
 
 impl Half {
+    /// Notes what a node reports. A new instance is added only if it is healthy.
     fn add(&mut self, node: &Id, info: &Arc<Info>) {
         let before = self.infos.get(node);
-        self.healthy += i64::from(info.healthy) - before.map_or(0, |b| i64::from(b.healthy));
+        self.healthy += i64::from(info.healthy) - before.map_or(0, |before| i64::from(before.healthy));
         if before.is_some() || info.healthy {
             self.infos.insert(node.clone(), info.clone());
         }
     }
 
+    /// Returns false if the node had no instance.
     fn remove(&mut self, node: &Id) -> bool {
         let Some(info) = self.infos.remove(node) else { return false };
         self.healthy -= i64::from(info.healthy);
@@ -75,7 +81,7 @@ impl Half {
         }
     }
 
-    fn count(&self) -> i64 {
+    fn total_expected(&self) -> i64 {
         self.jobs.values().flat_map(|jobs| jobs.values()).sum()
     }
 }
@@ -83,20 +89,20 @@ impl Half {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plugin {
     pub id: Arc<str>,
-    /// Empty until a node reports it.
+    /// The provider is empty until a node reports the plugin.
     pub provider: Arc<str>,
     pub version: Arc<str>,
     pub controller_required: bool,
     pub controllers: Half,
     pub nodes: Half,
-    /// CreateTime and ModifyTime in unix nanoseconds, by a server's clock: only a snapshot has them.
+    /// CreateTime and ModifyTime in Unix nanoseconds. They come from a server's clock, so only a snapshot has them.
     pub times: Option<(i64, i64)>,
 }
 
 impl Plugin {
-    /// Nomad deletes an empty plugin. A job that expects no allocations does not keep it.
+    /// Returns true if the plugin has no instances, and no job is expected to run any. Nomad deletes such a plugin.
     pub fn is_empty(&self) -> bool {
-        [&self.controllers, &self.nodes].iter().all(|half| half.infos.is_empty() && half.count() == 0)
+        [&self.controllers, &self.nodes].iter().all(|half| half.infos.is_empty() && half.total_expected() == 0)
     }
 
     pub(super) fn add_info(&mut self, node: &Id, info: &Arc<Info>) {
@@ -111,11 +117,12 @@ impl Plugin {
         }
     }
 
-    /// Removes a node from the halves that it no longer runs; returns whether it was in one.
+    /// Removes a node from the controllers and from the node plugins, except where it is to be kept. Returns true if it
+    /// was removed from either.
     pub(super) fn remove_node(&mut self, node: &Id, keep_controller: bool, keep_node: bool) -> bool {
-        let controller = !keep_controller && self.controllers.remove(node);
-        let node = !keep_node && self.nodes.remove(node);
-        controller || node
+        let was_controller = !keep_controller && self.controllers.remove(node);
+        let was_node_plugin = !keep_node && self.nodes.remove(node);
+        was_controller || was_node_plugin
     }
 
     pub(super) fn remove_alloc(&mut self, node: &Id, alloc: &Id) {
@@ -123,7 +130,7 @@ impl Plugin {
         self.nodes.remove_alloc(node, alloc);
     }
 
-    /// Sets a job's expected number of allocations in the halves that the task runs; `None` removes the job.
+    /// Sets a job's share in the halves that the task runs. `None` removes the job from them.
     pub(super) fn set_share(&mut self, job: &JobKey, task: &PluginTask, expected: Option<i64>) {
         if task.controller {
             self.controllers.set_job(job, expected);
@@ -138,9 +145,10 @@ impl Plugin {
         self.nodes.set_job(job, None);
     }
 
-    pub(super) fn sum_up(&mut self) {
-        self.controllers.expected = self.controllers.count();
-        self.nodes.expected = self.nodes.count();
+    /// Recomputes the expected numbers from the shares of all jobs.
+    pub(super) fn update_expected(&mut self) {
+        self.controllers.expected = self.controllers.total_expected();
+        self.nodes.expected = self.nodes.total_expected();
     }
 
     pub(super) fn jobs(&self) -> BTreeSet<JobKey> {
@@ -149,11 +157,11 @@ impl Plugin {
     }
 }
 
-/// The states of a claim that count here. In others, such as 1 for a detached node, the claim is on its way out.
+// In any state other than these two, such as 1 for a detached node, a claim is being released.
 pub(super) const TAKEN: i64 = 0;
 const READY_TO_FREE: i64 = 3;
 
-/// The modes of a claim; 2 releases it.
+// These are the modes of a claim that takes a volume. The mode 2 releases it.
 const READ: i64 = 0;
 const WRITE: i64 = 1;
 
@@ -176,20 +184,20 @@ pub struct Volume {
     pub external_id: Arc<str>,
     pub plugin_id: Arc<str>,
     pub plugin: Refreshed,
-    /// When the provider ran out of resources; zero if it has not.
+    /// When the provider ran out of resources, or zero if it has not.
     pub resource_exhausted: GoTime,
-    /// This and the attachment mode are empty before the first claim.
+    /// The access mode and the attachment mode are empty before the first claim.
     pub access_mode: Arc<str>,
     pub attachment_mode: Arc<str>,
-    /// Attachment mode and access mode.
+    /// The requested capabilities, each as an attachment mode and an access mode.
     pub capabilities: Vec<(Arc<str>, Arc<str>)>,
     pub read_allocs: BTreeSet<Id>,
     pub write_allocs: BTreeSet<Id>,
     /// The allocations whose claims are being released.
     pub past_claims: BTreeSet<Id>,
-    /// A claim rewrote the row, which turns the null maps and lists of its body into empty ones.
+    /// True once a claim has rewritten the row, which turns the null maps and lists of its body into empty ones.
     pub rebuilt: bool,
-    /// Unix nanoseconds.
+    /// The time in Unix nanoseconds.
     pub modify_time: i64,
 }
 
@@ -198,7 +206,7 @@ impl Volume {
         !self.read_allocs.is_empty() || !self.write_allocs.is_empty()
     }
 
-    /// Takes a claim, or moves one on its way out. The error says why it cannot.
+    /// Applies a claim, which takes the volume, begins to release it, or frees it. The error says why it is refused.
     pub(super) fn claim(&mut self, alloc: &Id, alloc_exists: bool, claim: &CsiVolumeClaim<'_>) -> Result<(), String> {
         let ours = &*self.attachment_mode;
         let asked = &*claim.attachment_mode;
@@ -213,13 +221,15 @@ impl Volume {
             (TAKEN, WRITE) if self.write_allocs.contains(alloc) => {}
             (TAKEN, READ | WRITE) => self.take(alloc, alloc_exists, claim)?,
             (READY_TO_FREE, _) => {
-                self.forget(alloc);
+                self.remove_claims(alloc);
                 if !self.is_in_use() && self.past_claims.is_empty() {
                     self.access_mode = "".into();
                     self.attachment_mode = "".into();
                 }
             }
-            _ => drop(self.past_claims.insert(alloc.clone())),
+            _ => {
+                self.past_claims.insert(alloc.clone());
+            }
         }
         Ok(())
     }
@@ -236,7 +246,7 @@ impl Volume {
         if !self.has_room(write) {
             return Err("volume max claims reached".into());
         }
-        self.forget(alloc);
+        self.remove_claims(alloc);
         if self.attachment_mode.is_empty() {
             self.attachment_mode = (*claim.attachment_mode).into();
         }
@@ -248,12 +258,13 @@ impl Volume {
         Ok(())
     }
 
-    fn forget(&mut self, alloc: &Id) {
+    fn remove_claims(&mut self, alloc: &Id) {
         self.read_allocs.remove(alloc);
         self.write_allocs.remove(alloc);
         self.past_claims.remove(alloc);
     }
 
+    /// Returns true if the access mode allows writers. Before the first claim, the capabilities decide.
     #[doc(hidden)]
     pub fn is_writable(&self) -> bool {
         let is_writer =
@@ -264,6 +275,7 @@ impl Volume {
         }
     }
 
+    /// Returns true if the access mode allows one more writer, or one more reader if `write` is false.
     #[doc(hidden)]
     pub fn has_room(&self, write: bool) -> bool {
         match (&*self.access_mode, write) {

@@ -1,4 +1,4 @@
-//! What a replay cannot decide about an entry (docs/nomad/fsm.md 2.17).
+//! Describes the "doubts" of a replay: the rare entries whose effect the log does not show (docs/nomad/fsm.md 2.17).
 //!
 //! An entry with a doubt counts as applied, because nothing shows that Nomad refused it. The doubt says what the
 //! replay has assumed.
@@ -7,34 +7,23 @@ use std::collections::HashSet;
 use std::fmt;
 
 use super::Txn;
-use super::outcome::{Done, Outcome, RowChange};
+use super::outcome::{Outcome, RowChange, TxnResult};
 use super::state::State;
 use crate::types::{Index, JobKey};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReplayDoubt {
-    /// The filter of an `eval delete` has a form that the parser lacks.
-    UnknownFilter {
-        limit: i64,
-    },
+    /// The filter of an `eval delete` has a form that raftscope cannot parse.
+    UnknownFilter { limit: i64 },
     /// The filter of an `eval delete` matches fewer evaluations than the entry allows it to delete.
-    FewerMatches {
-        deleted: i64,
-        limit: i64,
-    },
+    FewerMatches { deleted: i64, limit: i64 },
     /// The filter of an `eval delete` matches more evaluations than the leader has counted.
-    MoreMatches {
-        limit: i64,
-    },
+    MoreMatches { limit: i64 },
     /// A request to set or remove a tag depends on a version that the replay has pruned.
-    TagOfPrunedVersion {
-        job: JobKey,
-        version: u64,
-    },
-    StabilityOfPrunedVersion {
-        job: JobKey,
-        version: u64,
-    },
+    TagOfPrunedVersion { job: JobKey, version: u64 },
+    /// A request changes the stability of a version that the replay has pruned.
+    StabilityOfPrunedVersion { job: JobKey, version: u64 },
+    /// A request deletes a claim on a sticky volume by its ID, which the log does not show for any claim.
     DeletedClaim,
 }
 
@@ -91,14 +80,17 @@ impl State {
         self.doubts.iter().find(|entry| entry.doubt.concerns_outcome()).map(|entry| entry.index)
     }
 
-    /// Removes the differences from a snapshot that the doubts since the previous snapshot can explain. A filter explains
-    /// which evaluations exist. Those decide the status of their job, and so the counts of its parent.
+    /// Removes those differences from the snapshot's state `saved` that the doubts since the previous snapshot can
+    /// explain. A doubtful filter explains which evaluations exist. Those decide the status of their job, and so the
+    /// counts of its parent.
     pub(super) fn remove_explained(&self, differences: &mut Vec<RowChange>, saved: &State) {
-        let mut jobs = HashSet::new();
+        let mut doubtful_jobs = HashSet::new();
         let mut has_doubtful_filter = false;
         for entry in self.doubts.iter().filter(|entry| !entry.is_settled) {
             match &entry.doubt {
-                ReplayDoubt::StabilityOfPrunedVersion { job, .. } => _ = jobs.insert(job.clone()),
+                ReplayDoubt::StabilityOfPrunedVersion { job, .. } => {
+                    doubtful_jobs.insert(job.clone());
+                }
                 ReplayDoubt::UnknownFilter { .. }
                 | ReplayDoubt::FewerMatches { .. }
                 | ReplayDoubt::MoreMatches { .. } => has_doubtful_filter = true,
@@ -106,17 +98,19 @@ impl State {
             }
         }
         if has_doubtful_filter {
-            differences.retain(|difference| {
-                let RowChange::Eval { id, .. } = difference else { return true };
-                let Some(eval) = self.eval(id).xor(saved.eval(id)) else { return true };
-                jobs.insert(eval.job.clone());
-                false
-            });
+            // The filter explains an evaluation that exists in only one of the two states.
+            let explained_eval = |difference: &RowChange| match difference {
+                RowChange::Eval { id, .. } => self.eval(id).xor(saved.eval(id)),
+                _ => None,
+            };
+            doubtful_jobs.extend(differences.iter().filter_map(explained_eval).map(|eval| eval.job.clone()));
+            differences.retain(|difference| explained_eval(difference).is_none());
         }
-        let parents: Vec<JobKey> = jobs.iter().filter_map(|job| self.job(job)?.parent()).collect();
-        jobs.extend(parents);
-        differences.retain(|difference| {
-            !matches!(difference, RowChange::Job { key, .. } | RowChange::Summary { key, .. } if jobs.contains(key))
+        let parents: Vec<JobKey> = doubtful_jobs.iter().filter_map(|job| self.job(job)?.parent()).collect();
+        doubtful_jobs.extend(parents);
+        differences.retain(|difference| match difference {
+            RowChange::Job { key, .. } | RowChange::Summary { key, .. } => !doubtful_jobs.contains(key),
+            _ => true,
         });
     }
 
@@ -128,7 +122,7 @@ impl State {
 
 impl Txn<'_> {
     /// Ends an entry whose effect the replay cannot decide.
-    pub(super) fn in_doubt(&mut self, doubt: ReplayDoubt) -> Done<Outcome> {
+    pub(super) fn in_doubt(&mut self, doubt: ReplayDoubt) -> TxnResult<Outcome> {
         self.doubt = Some(doubt);
         Ok(Outcome::Applied)
     }

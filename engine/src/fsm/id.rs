@@ -1,4 +1,5 @@
-//! Compact values for rows: IDs, which are nearly always UUIDs, and words from small vocabularies.
+//! Defines two compact types for the text in rows: [`Id`] for IDs, which are nearly always UUIDs, and [`Word`] for
+//! statuses and other words from small vocabularies.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -23,7 +24,10 @@ impl Id {
         if text.is_empty() {
             return Id::Empty;
         }
-        parse_uuid(text.as_bytes()).map_or_else(|| Id::Text(text.into()), Id::Uuid)
+        match parse_uuid(text.as_bytes()) {
+            Some(bytes) => Id::Uuid(bytes),
+            None => Id::Text(text.into()),
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -44,8 +48,12 @@ impl Id {
         }
     }
 
-    fn folded_text(&self) -> String {
-        self.uuid().map_or_else(|| self.to_string(), |bytes| Id::Uuid(bytes).to_string())
+    /// Returns the text by which the ID sorts, in which a UUID is in lower case.
+    fn sort_text(&self) -> String {
+        match self.uuid() {
+            Some(bytes) => Id::Uuid(bytes).to_string(),
+            None => self.to_string(),
+        }
     }
 }
 
@@ -71,12 +79,12 @@ impl Hash for Id {
     }
 }
 
-/// Where each byte of a UUID is in its text.
+/// The offset of each byte's two digits in the text of a UUID.
 const HEX_PAIRS: [usize; 16] = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
 const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
 
-/// The value of each hexadecimal digit, and 0xff for other bytes. The digits of a UUID are random, so a branch that tells
-/// letters from numerals would often be mispredicted.
+/// The value of each hexadecimal digit, and 0xff for other bytes. The digits of a UUID are random, so a branch that
+/// tells letters from numerals would often be mispredicted.
 const DIGIT_VALUES: [u8; 256] = {
     let mut values = [0xff; 256];
     let mut value = 0;
@@ -88,7 +96,8 @@ const DIGIT_VALUES: [u8; 256] = {
 };
 
 fn nibble(digit: u8) -> Option<u8> {
-    Some(DIGIT_VALUES[usize::from(digit)]).filter(|value| *value < 16)
+    let value = DIGIT_VALUES[usize::from(digit)];
+    if value < 16 { Some(value) } else { None }
 }
 
 fn parse_uuid(text: &[u8]) -> Option<[u8; 16]> {
@@ -147,12 +156,12 @@ impl Ord for Id {
     fn cmp(&self, other: &Self) -> Ordering {
         match (self, other) {
             (Id::Uuid(a), Id::Uuid(b)) => u128::from_be_bytes(*a).cmp(&u128::from_be_bytes(*b)),
-            _ => self.folded_text().cmp(&other.folded_text()),
+            _ => self.sort_text().cmp(&other.sort_text()),
         }
     }
 }
 
-/// A status, job type or the like. Known words cost no memory.
+/// A status, a job type or a similar word. The words that Nomad is known to write need no allocation.
 #[derive(Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Word(Cow<'static, str>);
 
@@ -167,12 +176,12 @@ static WORDS: LazyLock<Vec<&str>> = LazyLock::new(|| {
 });
 
 impl Word {
-    pub const EMPTY: Word = Word::known("");
-    pub const PENDING: Word = Word::known("pending");
-    pub const RUNNING: Word = Word::known("running");
-    pub const DEAD: Word = Word::known("dead");
+    pub const EMPTY: Word = Word::from_static("");
+    pub const PENDING: Word = Word::from_static("pending");
+    pub const RUNNING: Word = Word::from_static("running");
+    pub const DEAD: Word = Word::from_static("dead");
 
-    const fn known(text: &'static str) -> Self {
+    const fn from_static(text: &'static str) -> Self {
         Word(Cow::Borrowed(text))
     }
 
@@ -180,8 +189,10 @@ impl Word {
         if text.is_empty() {
             return Word::EMPTY;
         }
-        let known = WORDS.iter().find(|word| **word == text);
-        known.map_or_else(|| Word(Cow::Owned(text.to_owned())), |word| Word::known(word))
+        match WORDS.iter().find(|word| **word == text) {
+            Some(word) => Word::from_static(word),
+            None => Word(Cow::Owned(text.to_owned())),
+        }
     }
 
     pub fn as_str(&self) -> &str {

@@ -1,4 +1,5 @@
-//! Finds the copies of one version of a job, so that what follows from the version is worked out only once.
+//! Finds the copies of one version of a job in a snapshot, so that anything derived from a version is computed only
+//! once.
 
 use std::sync::Arc;
 
@@ -12,11 +13,12 @@ use crate::types::{Index, JobKey};
 #[derive(Clone, Debug, Default)]
 pub struct JobCopies {
     snapshot: Index,
+    /// The offset of each later copy, with the offset of the first copy of its version.
     first_offsets: Arc<HashMap<u64, u64>>,
 }
 
 impl JobCopies {
-    /// Returns the copy that stands for this one. The two can differ in their status and in the flag `Stable`.
+    /// Returns the first copy of the same version. The two can differ in their status and in the flag `Stable`.
     pub fn first(&self, copy: Origin) -> Origin {
         match self.first_offsets.get(&copy.offset) {
             Some(&offset) if copy.source == Source::Snapshot(self.snapshot) => Origin { offset, ..copy },
@@ -28,6 +30,7 @@ impl JobCopies {
 /// Gathers the copies while a snapshot is restored.
 #[derive(Debug, Default)]
 pub(super) struct CopyFinder {
+    /// The offset of the first copy of each version.
     versions: HashMap<CopiedVersion, u64>,
     first_offsets: HashMap<u64, u64>,
 }

@@ -1,4 +1,5 @@
-//! Gives the state machine the values that only rare entries need. Rows would be too large if they kept them.
+//! Lets the state machine read values from the evidence that only rare entries need. Rows would be too large if they
+//! kept those values.
 
 use serde_json::Value;
 
@@ -22,7 +23,7 @@ pub(crate) trait EvidenceLookup {
     }
 }
 
-/// Serves a caller who has only the entry that it applies.
+/// A lookup that finds nothing, for a caller that has only the entry that it applies.
 pub(crate) struct NoEvidence;
 
 impl EvidenceLookup for NoEvidence {

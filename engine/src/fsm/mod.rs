@@ -5,6 +5,9 @@
 //! and `apply` has a function for each message type. `row` and `table` define the rows, `outcome` describes what an
 //! entry did, and `restore` builds a state from a snapshot. `docs/nomad/fsm.md` describes the behaviour that all of
 //! this follows.
+//!
+//! Nomad keeps a "table index" for each table, which is the index of the last entry that wrote to it. To "bump" or
+//! "move" a table's index is to set it to the current entry.
 
 /// Returns an error that says why Nomad refuses the entry.
 macro_rules! refuse {
@@ -46,10 +49,10 @@ use crate::entry::{RaftCommand, split};
 use crate::evidence::msgpack::{Reader, Result as Decoded};
 use crate::evidence::{LogType, Record};
 use crate::types::{Index, JobKey};
-use alternatives::Rival;
+use alternatives::Alternative;
 use doubt::{DoubtfulEntry, ReplayDoubt};
 use lookup::{EvidenceLookup, NoEvidence};
-use outcome::{Done, FsmStep, Outcome, Refusal};
+use outcome::{FsmStep, Outcome, Refusal, TxnResult};
 use row::{Alloc, Eval, Indexes, Node, Origin, Source, Summary};
 use rules::Rules;
 use state::State;
@@ -60,25 +63,27 @@ use table::{Detail, RowKey, TableName, TableRow, global};
 pub struct Fsm {
     state: State,
     rules: Rules,
-    /// For a replay without a snapshot: what an entry refers to may have existed before the log begins.
+    /// True if the rows that an entry refers to may be missing only because they are older than the log, as in a replay
+    /// without a snapshot. A missing row is then usually no reason to refuse the entry.
     pub(crate) blind: bool,
-    /// Later rules with the first entry of each, the next ones last.
+    /// The rules that apply later, each with the index of its first entry. The next upgrade is the last item.
     pub(crate) upgrades: Vec<(Index, Rules)>,
-    rivals: Vec<Rival>,
+    /// The other versions that this state machine also stands for.
+    alternatives: Vec<Alternative>,
 }
 
 impl Fsm {
-    /// A server before its first entry.
+    /// Returns the state machine of a server before its first entry.
     pub fn new(rules: Rules) -> Self {
         let state = State::new(rules.node_pools);
         Fsm::from_state(rules, state)
     }
 
     pub fn from_state(rules: Rules, state: State) -> Self {
-        Fsm { state, rules, blind: false, upgrades: Vec::new(), rivals: Vec::new() }
+        Fsm { state, rules, blind: false, upgrades: Vec::new(), alternatives: Vec::new() }
     }
 
-    /// Goes on from another state, and returns the old one.
+    /// Continues from another state, and returns the old one. The doubts so far are kept, and count as settled.
     pub(crate) fn go_on_from(&mut self, mut state: State) -> State {
         self.settle_doubts();
         state.doubts = std::mem::take(&mut self.state.doubts);
@@ -93,16 +98,17 @@ impl Fsm {
         self.state.pruning.forget_pruned();
     }
 
-    /// Takes the state that a restarted server loads. What differs in it counts among the changes of the next entry.
+    /// Replaces the state with the one that a restarted server loads. The differences between the two are reported
+    /// among the changes of the next entry.
     pub(crate) fn reload(&mut self, state: State) {
-        // That state comes from a replay of the same entries, so their doubts stay open.
+        // The new state comes from a replay of the same entries, so their doubts stay open.
         let doubts = std::mem::take(&mut self.state.doubts);
         let before = self.go_on_from(state);
         self.state.doubts = doubts;
         self.state.journal_changes_since(&before);
     }
 
-    /// Switches to the rules that hold at an index.
+    /// Switches to the rules that apply at an index.
     pub(crate) fn upgrade_to(&mut self, index: Index) {
         while let Some((_, rules)) = self.upgrades.pop_if(|(first, _)| *first <= index) {
             self.state.add_built_ins(rules.node_pools);
@@ -122,7 +128,8 @@ impl Fsm {
         &self.rules
     }
 
-    /// Applies one log entry. The caller decodes the `message` with [`Rules::decode`], if it likes on another thread.
+    /// Applies one log entry. The caller decodes the `message` with [`Rules::decode`], which it can do on another
+    /// thread.
     pub fn apply(&mut self, record: &Record<'_>, message: Option<&Decoded<Message<'_>>>) -> FsmStep {
         self.apply_with(record, message, &NoEvidence)
     }
@@ -160,7 +167,7 @@ impl Fsm {
             Ok(message) => {
                 let index = record.index;
                 let txn = Txn::new(&mut self.state, &self.rules, Source::Entry(index), record.data);
-                let mut txn = Txn { rivals: &self.rivals, lookup, blind: self.blind, ..txn };
+                let mut txn = Txn { alternatives: &self.alternatives, lookup, may_lack_rows: self.blind, ..txn };
                 let outcome = txn.message(message);
                 if let Some(doubt) = txn.doubt
                     && !matches!(outcome, Outcome::Refused(_) | Outcome::Crashed(_))
@@ -169,7 +176,7 @@ impl Fsm {
                 }
                 outcome
             }
-            // Servers do not decode these, so a damaged one does no harm.
+            // Servers do not decode a type that they ignore, so a damaged body does no harm.
             Err(_) if self.rules.ignores_type(command.kind) => Outcome::NoEffect("servers ignore this type".into()),
             Err(error) => {
                 self.state.explained_error = lookup.explain(record, *error).map(|text| (record.index, text));
@@ -179,27 +186,28 @@ impl Fsm {
     }
 }
 
-/// A map's values by their names, sorted.
-fn by_name<V, T>(map: &Pairs<WireText<'_>, V>, value: impl Fn(&V) -> T) -> Vec<(Arc<str>, T)> {
-    let mut pairs: Vec<(Arc<str>, T)> = map.0.iter().map(|(name, v)| (Arc::from(&**name), value(v))).collect();
-    pairs.sort_by(|a, b| a.0.cmp(&b.0));
+/// Converts each value of a map with `convert`, and returns the results with their keys, sorted by key.
+fn by_name<V, T>(map: &Pairs<WireText<'_>, V>, convert: impl Fn(&V) -> T) -> Vec<(Arc<str>, T)> {
+    let mut pairs: Vec<(Arc<str>, T)> = map.iter().map(|(name, value)| (Arc::from(&**name), convert(value))).collect();
+    pairs.sort_by(|(a, _), (b, _)| a.cmp(b));
     pairs
 }
 
-/// One log entry or one snapshot record while it is applied to the state.
+/// The context in which one log entry or one snapshot record is applied to the state.
 struct Txn<'s> {
     state: &'s mut State,
     rules: &'s Rules,
-    rivals: &'s [Rival],
+    alternatives: &'s [Alternative],
     lookup: &'s dyn EvidenceLookup,
     index: Index,
     source: Source,
     /// The bytes that the message was read from.
     payload: &'s [u8],
-    /// Offset in the source of the bytes that the message was read from.
+    /// The offset of `payload` in its source. It is 0 for an entry.
     start: u64,
-    blind: bool,
-    /// Why a real server crashes on the entry; set by [`Txn::crash`].
+    /// True if a row may be missing only because it is older than the log.
+    may_lack_rows: bool,
+    /// The reason why a real server crashes on the entry, if it does. [`Txn::crash`] sets it.
     crash: Option<String>,
     doubt: Option<ReplayDoubt>,
 }
@@ -210,24 +218,25 @@ impl<'s> Txn<'s> {
         Txn {
             state,
             rules,
-            rivals: &[],
+            alternatives: &[],
             lookup: &NoEvidence,
             index,
             source,
             payload,
             start: 0,
-            blind: false,
+            may_lack_rows: false,
             crash: None,
             doubt: None,
         }
     }
 
-    /// Reads a value of the message again, for fields that its released struct lacks.
+    /// Reads a value of the message again as another type. That gives access to fields which the message's struct
+    /// lacks, and cannot get because it is released.
     fn read_at<T: Wire<'s> + Default>(&self, offset: u64) -> T {
         T::read(&mut Reader::at(self.payload, offset as usize)).unwrap_or_default()
     }
 
-    /// Runs one of Nomad's transactions, of which an entry can have several: if it fails, what it wrote is undone.
+    /// Runs one of Nomad's transactions, and undoes its writes if it fails. An entry can have several transactions.
     fn atomically<T, E>(&mut self, work: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
         let mark = self.state.mark();
         let result = work(self);
@@ -237,8 +246,8 @@ impl<'s> Txn<'s> {
         result
     }
 
-    /// Ends the work on the entry where Nomad has a bug that crashes the server.
-    fn crash<T>(&mut self, why: String) -> Done<T> {
+    /// Stops applying the entry, at a point where Nomad has a bug that crashes the server.
+    fn crash<T>(&mut self, why: String) -> TxnResult<T> {
         self.crash = Some(why.clone());
         Err(Refusal(why))
     }
@@ -247,8 +256,9 @@ impl<'s> Txn<'s> {
         Origin { source: self.source, offset: self.start + offset }
     }
 
-    /// The indexes of a row that this entry writes; `create` is that of the row it replaces.
-    fn written(&self, create: Option<Index>) -> Indexes {
+    /// Returns the indexes of a row that this entry writes. `create` is the CreateIndex to keep, or `None` for a new
+    /// row.
+    fn new_indexes(&self, create: Option<Index>) -> Indexes {
         Indexes { create: create.unwrap_or(self.index), modify: self.index }
     }
 
@@ -256,39 +266,40 @@ impl<'s> Txn<'s> {
         row.indexes.modify = self.index;
         let row = Arc::new(row);
         self.state.put_alloc(&row.id, Some(row.clone()));
-        self.bump("allocs");
+        self.bump_index("allocs");
         row
     }
 
     fn write_eval(&mut self, mut row: Eval) {
         row.indexes.modify = self.index;
         self.state.put_eval(&row.id.clone(), Some(Arc::new(row)));
-        self.bump("evals");
+        self.bump_index("evals");
     }
 
     fn write_node(&mut self, mut row: Node) {
         row.indexes.modify = self.index;
         self.state.put_node(&row.id.clone(), Some(Arc::new(row)));
-        self.bump("nodes");
+        self.bump_index("nodes");
     }
 
     fn write_summary(&mut self, job: &JobKey, mut row: Summary) {
         row.indexes.modify = self.index;
         self.state.put_summary(job, Some(Arc::new(row)));
-        self.bump("job_summary");
+        self.bump_index("job_summary");
     }
 
-    /// A row that this entry makes, of the value at `at` if there is one.
-    fn made(&self, at: impl Into<Option<u64>>, detail: Detail) -> TableRow {
+    /// Returns a new row with this entry's indexes. `at` is the offset in the payload of the value that the row is made
+    /// from, if there is one.
+    fn new_row(&self, at: impl Into<Option<u64>>, detail: Detail) -> TableRow {
         let origin = at.into().map(|at| self.origin(at));
-        TableRow { indexes: self.written(None), origin, first: origin, content: Digest::default(), detail }
+        TableRow { indexes: self.new_indexes(None), origin, first: origin, content: Digest::default(), detail }
     }
 
     fn put_row(&mut self, table: TableName, key: &RowKey, row: TableRow) {
         self.state.put_row(table, key, Some(Arc::new(row)));
     }
 
-    /// Writes a row that keeps the CreateIndex and the first value of the one that it replaces.
+    /// Writes a row. If it replaces one, it keeps that row's CreateIndex and the origin of its first write.
     fn upsert_row(&mut self, table: TableName, key: &RowKey, mut row: TableRow) {
         if let Some(before) = self.state.row(table, key) {
             row.indexes.create = before.indexes.create;
@@ -300,17 +311,18 @@ impl<'s> Txn<'s> {
     /// Replaces the detail of an existing row.
     fn change_row(&mut self, table: TableName, key: &RowKey, detail: Detail) {
         let Some(before) = self.state.row(table, key) else { return };
-        let indexes = self.written(Some(before.indexes.create));
+        let indexes = self.new_indexes(Some(before.indexes.create));
         let row = TableRow { indexes, detail, ..TableRow::clone(before) };
         self.put_row(table, key, row);
     }
 
-    /// Whether a row that an entry refers to is missing, which is a reason to refuse the entry.
-    fn lacks(&self, table: TableName, name: &str) -> bool {
-        !self.blind && self.state.row(table, &global(name)).is_none()
+    /// Returns true if the row with this name is known not to exist, which is a reason to refuse an entry that needs
+    /// it.
+    fn lacks_row(&self, table: TableName, name: &str) -> bool {
+        !self.may_lack_rows && self.state.row(table, &global(name)).is_none()
     }
 
-    /// False if there was no such row.
+    /// Deletes a row, and returns false if it did not exist.
     fn delete_row(&mut self, table: TableName, key: &RowKey) -> bool {
         let exists = self.state.row(table, key).is_some();
         if exists {
@@ -319,15 +331,26 @@ impl<'s> Txn<'s> {
         exists
     }
 
-    /// Deletes the rows that match. Returns how many.
+    /// Deletes the rows that match, and returns their number.
     fn delete_rows(&mut self, table: TableName, matches: impl Fn(&RowKey, &TableRow) -> bool) -> usize {
         let matching = self.state.rows(table).filter(|(key, row)| matches(key, row));
         let keys: Vec<RowKey> = matching.map(|(key, _)| key.clone()).collect();
-        keys.iter().filter(|key| self.delete_row(table, key)).count()
+        self.delete_keys(table, &keys)
     }
 
-    /// Moves a table's last index to this entry.
-    fn bump(&mut self, table: &'static str) {
+    /// Deletes the rows with these keys, and returns how many of them existed.
+    fn delete_keys(&mut self, table: TableName, keys: &[RowKey]) -> usize {
+        let mut deleted = 0;
+        for key in keys {
+            if self.delete_row(table, key) {
+                deleted += 1;
+            }
+        }
+        deleted
+    }
+
+    /// Sets a table's index to that of this entry.
+    fn bump_index(&mut self, table: &'static str) {
         self.state.put_table_index(table.into(), Some(self.index));
     }
 }

@@ -1,4 +1,4 @@
-//! What happened to an entry, and which rows it changed.
+//! Describes what happened to an entry, and which rows it changed.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -11,31 +11,31 @@ use crate::evidence::msgpack::DecodeError;
 use crate::types::{Index, JobKey};
 
 /// Why Nomad refuses an entry or a part of it. Where a recording has the server's error, the text begins with it, so
-/// that a line from a server's log finds the entry.
+/// that a user can find the entry by a line from a server's log.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Refusal(pub String);
 
-/// What Nomad does unless it refuses to.
-pub(super) type Done<T = ()> = Result<T, Refusal>;
+/// The result of work that Nomad can refuse.
+pub(super) type TxnResult<T = ()> = Result<T, Refusal>;
 
-/// Every entry has one; none is skipped in silence.
+/// What became of an entry. Every entry has an outcome, so none is skipped silently.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Applied,
-    /// Applied, but Nomad dropped a part of it without an error; with the reason.
+    /// The entry was applied, but Nomad dropped a part of it without an error. The text gives the reason.
     AppliedWithout(String),
-    /// Accepted, but it changed nothing; with the reason.
+    /// The entry was accepted, but changed nothing. The text gives the reason.
     NoEffect(String),
     Refused(Refusal),
     /// The state machine returned an error after an earlier transaction of the entry had been written.
     PartiallyApplied(Refusal),
-    /// The entry is sound, but its server has a bug that makes it crash here. Nothing of the entry takes effect.
+    /// The entry is valid, but the server has a bug that makes it crash on it. Nothing of the entry takes effect.
     Crashed(String),
     /// A command without data.
     Empty,
     Undecodable(DecodeError),
-    /// These rules do not know the message type.
+    /// The version of Nomad that is replayed does not know the message type.
     UnknownType {
         /// The entry has the flag that tells servers to ignore it if they do not know its type.
         ignored: bool,
@@ -49,7 +49,7 @@ impl Outcome {
         if applied { Outcome::Applied } else { Outcome::NoEffect(why_not.into()) }
     }
 
-    /// One word for tables and the ledger.
+    /// Returns the outcome as one word, for tables and the ledger.
     pub fn word(&self) -> &'static str {
         match self {
             Outcome::Applied | Outcome::AppliedWithout(_) => "applied",
@@ -64,7 +64,7 @@ impl Outcome {
         }
     }
 
-    /// Whether a server crashes on the entry, each time that it replays its log (docs/nomad/fsm.md 1).
+    /// Returns true if a server crashes on the entry, each time that it replays its log (docs/nomad/fsm.md 1).
     pub fn crashes(&self) -> bool {
         matches!(
             self,
@@ -72,16 +72,15 @@ impl Outcome {
         )
     }
 
-    /// The reason, if any, and whether a server with these rules crashes on the entry.
+    /// Returns the reason for the outcome, if it has one. The text also says if a server with these rules crashes.
     pub fn detail(&self, rules: &Rules) -> Option<String> {
         let reason = self.reason()?;
+        if !self.crashes() {
+            return Some(reason);
+        }
         let advice =
             if matches!(self, Outcome::UnknownType { .. }) { ": run a version that knows the type" } else { "" };
-        Some(if self.crashes() {
-            format!("{reason}; a Nomad {} server crashes on it{advice}", rules.version)
-        } else {
-            reason
-        })
+        Some(format!("{reason}; a Nomad {} server crashes on it{advice}", rules.version))
     }
 
     fn reason(&self) -> Option<String> {
@@ -97,10 +96,11 @@ impl Outcome {
     }
 }
 
-/// One row as it was before a write; the state has the row as it is now. `Row` stands for all tables without a variant
-/// of their own. The key of a `Version` has the job ID in lower case, as Nomad's index does (docs/nomad/fsm.md 2.0).
+/// One row as it was before a write. The state has the row as it is now.
 ///
-/// An entry can write a row more than once: the first change then has the row from before the entry.
+/// `Row` stands for all tables without a variant of their own. The key of a `Version` has the job ID in lower case, as
+/// Nomad's index does (docs/nomad/fsm.md 2.0). If an entry writes a row more than once, the first change has the row
+/// from before the entry.
 #[derive(Clone, Debug)]
 pub enum RowChange {
     Job { key: JobKey, before: Option<Arc<Job>> },
@@ -119,7 +119,7 @@ pub enum RowChange {
 pub struct CountMove {
     pub parent: JobKey,
     pub child: JobKey,
-    /// The status whose counter went down; empty if none did.
+    /// The status whose counter went down. It is empty if no counter did.
     pub old: Word,
     pub new: Word,
     /// The child was purged, which counts it as dead (docs/nomad/fsm.md 2.7).
@@ -140,7 +140,7 @@ impl CountMove {
 #[derive(Clone, Debug)]
 pub struct FsmStep {
     pub outcome: Outcome,
-    /// In the order of writing.
+    /// The changes are in the order in which they were written.
     pub changes: Vec<RowChange>,
     pub moves: Vec<CountMove>,
 }

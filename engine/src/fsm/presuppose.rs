@@ -1,4 +1,7 @@
-//! Placeholders for the rows that an entry refers to, in a state that lacks everything older than the log.
+//! Adds placeholders for the rows that an entry refers to, in a state that lacks everything older than the log.
+//!
+//! To "presuppose" a row is to assume that it existed before the log begins. The origin of such a row is the entry with
+//! index 0, which no log has.
 
 use std::sync::Arc;
 
@@ -32,10 +35,10 @@ impl Fsm {
         self.presuppose_row(TableName::NodePools, &job.node_pool, None);
     }
 
-    /// `body` is the offset of the row's value in the payload of index 0.
+    /// Adds a row to a table without namespaces. `body` is the offset of the row's value in the payload of index 0.
     pub(crate) fn presuppose_row(&mut self, table: TableName, name: &str, body: Option<u64>) {
         let mut txn = Txn::new(&mut self.state, &self.rules, Source::Entry(Index(0)), &[]);
-        txn.put_row(table, &global(name), txn.made(body, Detail::Nothing));
+        txn.put_row(table, &global(name), txn.new_row(body, Detail::Nothing));
         self.state.clear_journal();
     }
 }

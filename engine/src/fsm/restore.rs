@@ -12,7 +12,7 @@ use super::job_copies::CopyFinder;
 use super::row::{Alloc, Deployment, Eval, Indexes, LastDrain, Node, NodeEvent, Source, Summary};
 use super::rules::Rules;
 use super::state::{State, fold};
-use super::table::{Detail, RowKey, ScalingEvent, Submission, TableName, TableRow, global};
+use super::table::{Detail, RowKey, ScalingEvent, Submission, TableName, TableRow};
 use super::{Txn, by_name};
 use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::cluster::{AccessorBody, ClusterMetadata, RootKeyBody, SubmissionBody};
@@ -24,57 +24,52 @@ use crate::entry::body::snapshot::{
 };
 use crate::entry::body::volume::{CsiInfoBody, CsiPluginBody, JobDescriptionBody};
 use crate::entry::message_type::FIRST_ENTERPRISE_RECORD;
+use crate::entry::record_type;
 use crate::entry::wire::{Pairs, Wire, WireText};
 use crate::evidence::msgpack::{DecodeError, Reader, Result as Decoded, length_of};
 use crate::types::{Index, JobKey};
 
-const JOB: u8 = 1;
-const EVAL: u8 = 3;
-const ALLOC: u8 = 4;
-const JOB_VERSION: u8 = 9;
-
 /// These types of record make up most of a snapshot. Each is decoded in one pass before it changes the state, and that
 /// pass also finds its end.
-const READ_ONCE: [u8; 4] = [JOB, EVAL, ALLOC, JOB_VERSION];
+const READ_ONCE: [u8; 4] = [record_type::JOB, record_type::EVAL, record_type::ALLOC, record_type::JOB_VERSION];
 
-/// A state on its way out of a snapshot, and what of that servers would not take.
+/// A state that is being restored from a snapshot, and the records that a server would not accept.
 #[derive(Debug)]
 pub struct Restore {
     rules: Rules,
     index: Index,
     copies: CopyFinder,
     pub state: State,
-    /// Number of records by type, for types that no community release writes. They are left out.
+    /// The number of records of each type that no community release writes. Those records are left out.
     pub unknown: BTreeMap<u8, u64>,
-    /// Number of records by type, for types that servers with these rules do not know. They are restored all the same.
+    /// The number of records of each type that servers with these rules do not know. Those records are still restored.
     pub too_new: BTreeMap<u8, u64>,
-    /// Damaged records, which are left out: the type, the offset in the stream, and what is wrong.
+    /// The damaged records, which are left out. Each has its type, its offset in the stream, and the error.
     pub undecodable: Vec<(u8, u64, DecodeError)>,
 }
 
 impl Restore {
     pub fn new(rules: &Rules, index: Index) -> Self {
-        let (rules, state) = (rules.clone(), State::new(rules.node_pools));
         Restore {
-            rules,
+            rules: rules.clone(),
             index,
             copies: CopyFinder::default(),
-            state,
+            state: State::new(rules.node_pools),
             unknown: BTreeMap::new(),
             too_new: BTreeMap::new(),
             undecodable: Vec::new(),
         }
     }
 
-    /// Whether a server with these rules accepts the snapshot.
+    /// Returns true if a server with these rules accepts the snapshot.
     pub fn is_accepted(&self) -> bool {
         self.unknown.is_empty() && self.too_new.is_empty() && self.undecodable.is_empty()
     }
 
-    /// `offset` is where the `value` begins in the snapshot's stream.
+    /// Restores one record. `offset` is where its `value` begins in the snapshot's stream.
     pub fn record(&mut self, kind: u8, offset: u64, value: &[u8]) {
-        let known = self.apply(kind, offset, value, &mut Reader::new(value));
-        self.count(kind, offset, known);
+        let is_known = self.apply(kind, offset, value, &mut Reader::new(value));
+        self.count(kind, offset, is_known);
     }
 
     /// Restores the record with which `bytes` begin, and returns its length. After an error, nothing has changed.
@@ -87,20 +82,23 @@ impl Restore {
             return Ok(reader.position());
         }
         let length = length_of(bytes)?;
-        self.record(kind, offset, bytes.split_at(length).0);
+        let (value, _) = bytes.split_at(length);
+        self.record(kind, offset, value);
         Ok(length)
     }
 
+    /// Writes a record to the state, and returns false if its type is unknown.
     fn apply<'v>(&mut self, kind: u8, offset: u64, value: &'v [u8], reader: &mut Reader<'v>) -> Decoded<bool> {
         let source = Source::Snapshot(self.index);
         let mut txn = Txn { start: offset, ..Txn::new(&mut self.state, &self.rules, source, value) };
-        let known = txn.restore(kind, value, reader, &mut self.copies);
+        let is_known = txn.restore(kind, value, reader, &mut self.copies);
         self.state.clear_journal();
-        known
+        is_known
     }
 
-    fn count(&mut self, kind: u8, offset: u64, known: Decoded<bool>) {
-        match known {
+    /// Notes a record that a server would not accept. `is_known` is the result of [`Self::apply`].
+    fn count(&mut self, kind: u8, offset: u64, is_known: Decoded<bool>) {
+        match is_known {
             Ok(true) if self.rules.knows_record(kind) => {}
             Ok(true) => *self.too_new.entry(kind).or_default() += 1,
             Ok(false) => *self.unknown.entry(kind).or_default() += 1,
@@ -108,18 +106,21 @@ impl Restore {
         }
     }
 
-    /// Cancels active deployments whose job does not exist, as servers do.
+    /// Ends the restore. It cancels the active deployments whose job does not exist, as servers do.
     pub fn finish(mut self) -> Self {
         let state = &mut self.state;
         let is_gone = |job: &JobKey| state.job(job).is_none() && state.coverage().is_none();
-        let modify = state.table_indexes().get("deployment").copied().unwrap_or_default();
-        let leaked: Vec<Arc<Deployment>> =
-            state.deployments().filter(|d| d.is_active() && is_gone(&d.job)).cloned().collect();
-        for deployment in leaked {
+        let table_index = state.table_indexes().get("deployment").copied().unwrap_or_default();
+        let orphaned: Vec<Arc<Deployment>> = state
+            .deployments()
+            .filter(|deployment| deployment.is_active() && is_gone(&deployment.job))
+            .cloned()
+            .collect();
+        for deployment in orphaned {
             let mut row = Deployment::clone(&deployment);
             row.status = Word::new("cancelled");
             row.description = "Cancelled because job is stopped".into();
-            row.indexes.modify = modify;
+            row.indexes.modify = table_index;
             state.put_deployment(&deployment.id, Some(Arc::new(row)));
         }
         state.clear_journal();
@@ -128,7 +129,7 @@ impl Restore {
             state.job_copies = std::mem::take(&mut self.copies).finish(self.index);
         }
         state.learn_version_limit();
-        // Snapshots leave out the claims, but the table's index shows whether there ever was one.
+        // Snapshots leave out the claims on sticky volumes, but the table's index shows whether there ever was one.
         state.may_lack_claims = state.table_indexes().contains_key("task_volume");
         if self.unknown.keys().any(|kind| *kind >= FIRST_ENTERPRISE_RECORD) {
             state.may_be_enterprise = Some(true);
@@ -138,10 +139,12 @@ impl Restore {
 }
 
 impl Rules {
-    /// Whether both make the same state of any snapshot.
+    /// Returns true if both rules restore any snapshot to the same state.
     pub(crate) fn restores_like(&self, other: &Rules) -> bool {
-        let used = |r: &Rules| [r.node_pools, r.default_identity, r.fills_system_counts(), r.accessors_ignored];
-        used(self) == used(other)
+        let relevant_switches = |rules: &Rules| {
+            [rules.node_pools, rules.default_identity, rules.fills_system_counts(), rules.accessors_ignored]
+        };
+        relevant_switches(self) == relevant_switches(other)
     }
 }
 
@@ -150,13 +153,13 @@ fn read<'a, T: Wire<'a>>(value: &'a [u8]) -> Decoded<T> {
 }
 
 impl Txn<'_> {
-    /// Returns false if the record's type is unknown. `reader` is at the start of `value`, and a record of a type in
-    /// [`READ_ONCE`] moves it to the end.
+    /// Writes a record to the state, and returns false if its type is unknown. `reader` must be at the start of
+    /// `value`. For a type in [`READ_ONCE`], it is at the end of the record afterwards.
     fn restore(&mut self, kind: u8, value: &[u8], reader: &mut Reader<'_>, copies: &mut CopyFinder) -> Decoded<bool> {
         let indexes = || read(value).map(|head: RecordBody<'_>| indexes_of(&head));
         match kind {
-            0 => self.restore_node(&read(value)?, indexes()?),
-            JOB => {
+            record_type::NODE => self.restore_node(&read(value)?, indexes()?),
+            record_type::JOB => {
                 let body = Wire::read(reader)?;
                 let mut row = self.job_row(&body, true);
                 self.state.note_reschedule_policies(&row, &body);
@@ -165,23 +168,23 @@ impl Txn<'_> {
                 }
                 self.state.put_job(&row.key.clone(), Some(Arc::new(row)));
             }
-            2 => {
+            record_type::INDEX => {
                 let body: IndexBody<'_> = read(value)?;
                 self.state.put_table_index(body.key.into_owned().into(), Some(Index(body.value)));
             }
-            EVAL => {
+            record_type::EVAL => {
                 let body = EvalBody::read(reader)?;
                 let row =
                     Eval { indexes: stored_indexes(body.create_index, body.modify_index), ..self.eval_row(&body) };
                 self.state.put_eval(&row.id.clone(), Some(Arc::new(row)));
             }
-            ALLOC => {
+            record_type::ALLOC => {
                 let body = AllocBody::read(reader)?;
                 let row = self.alloc_row(&body, None);
                 let row = Alloc {
                     indexes: stored_indexes(body.create_index, body.modify_index),
                     alloc_modify_index: Index(body.alloc_modify_index),
-                    task_states: body.task_states.0.map(|_| row.origin),
+                    task_states: if body.task_states.is_present() { Some(row.origin) } else { None },
                     job_defaults: Some(self.job_defaults()),
                     ..row
                 };
@@ -191,64 +194,42 @@ impl Txn<'_> {
                 self.state.put_alloc(&row.id.clone(), Some(Arc::new(row)));
                 self.state.note_reschedule_tracker(&body);
             }
-            // The time table, which newer servers do not have.
-            5 => {}
-            7 => self.restore_summary(&read(value)?, indexes()?),
-            JOB_VERSION => {
+            // Newer servers have no time table, and the replay needs none.
+            record_type::TIME_TABLE => {}
+            record_type::JOB_SUMMARY => self.restore_summary(&read(value)?, indexes()?),
+            record_type::JOB_VERSION => {
                 let body = Wire::read(reader)?;
                 let row = self.job_row(&body, false);
                 self.state.note_reschedule_policies(&row, &body);
                 self.state.put_version(&fold(&row.key), row.version, Some(Arc::new(row)));
             }
-            10 => {
+            record_type::DEPLOYMENT => {
                 let row = Deployment { indexes: indexes()?, ..self.deployment_row(&read(value)?) };
                 self.state.put_deployment(&row.id.clone(), Some(Arc::new(row)));
             }
-            // Tokens of Vault and Consul.
-            8 | 15 if self.rules.accessors_ignored => _ = read::<AccessorBody<'_>>(value)?,
-            6 | 8 | 11..=19 | 21..=31 | 64 => self.restore_row(kind, value)?,
-            _ => return Ok(false),
+            // Newer servers still decode these records, but then discard them.
+            record_type::VAULT_ACCESSOR | record_type::SI_TOKEN_ACCESSOR if self.rules.accessors_ignored => {
+                read::<AccessorBody<'_>>(value)?;
+            }
+            _ => {
+                let Some(table) = table_of_record(kind) else { return Ok(false) };
+                self.restore_row(table, value)?;
+            }
         }
         Ok(true)
     }
 
-    /// A record of the tables that share [`TableRow`].
-    fn restore_row(&mut self, kind: u8, value: &[u8]) -> Decoded<()> {
+    /// Restores a record of one of the tables whose rows are [`TableRow`]s.
+    fn restore_row(&mut self, table: TableName, value: &[u8]) -> Decoded<()> {
         let head: RecordBody<'_> = read(value)?;
-        let in_namespace = |id: &str| RowKey::new(&*head.namespace, id);
-        let named = global(&head.name);
-        let (table, key) = match kind {
-            6 => (TableName::PeriodicLaunches, in_namespace(&head.id)),
-            8 => (TableName::VaultAccessors, global(&head.accessor)),
-            11 => (TableName::AclPolicies, named),
-            12 => (TableName::AclTokens, global(&head.accessor_id)),
-            13 => (TableName::SchedulerConfig, global("")),
-            14 => (TableName::ClusterMetadata, global("")),
-            15 => (TableName::SiTokenAccessors, global(&head.accessor_id)),
-            16 => (TableName::ScalingPolicies, global(&head.id)),
-            17 => (TableName::CsiPlugins, global(&head.id)),
-            18 => (TableName::CsiVolumes, in_namespace(&head.id)),
-            19 => (TableName::ScalingEvents, in_namespace(&head.job_id)),
-            21 => (TableName::ServiceRegistrations, in_namespace(&head.id)),
-            22 => (TableName::Variables, in_namespace(&head.path)),
-            23 => (TableName::VariablesQuotas, global(&head.namespace)),
-            24 | 30 => (TableName::RootKeys, global(&head.key_id)),
-            25 => (TableName::AclRoles, global(&head.id)),
-            26 => (TableName::AclAuthMethods, named),
-            27 => (TableName::AclBindingRules, global(&head.id)),
-            28 => (TableName::NodePools, named),
-            29 => (TableName::JobSubmissions, in_namespace(&head.job_id)),
-            31 => (TableName::HostVolumes, in_namespace(&head.id)),
-            _ => (TableName::Namespaces, named),
-        };
-        let key = table.row_key(&key.namespace, &key.id);
+        let key = key_of_record(table, &head);
         let row = match table {
             TableName::AclRoles => self.role_row(&read(value)?),
             TableName::AclAuthMethods => self.auth_method_row(&read(value)?),
             TableName::AclBindingRules => self.binding_rule_row(&read(value)?),
             TableName::ServiceRegistrations => self.service_row(&read(value)?),
             TableName::Variables => self.variable_row(&read(value)?),
-            _ => self.made(head.at, self.restored_detail(table, &key, value)?),
+            _ => self.new_row(head.at, self.restored_detail(table, &key, value)?),
         };
         self.put_row(table, &key, TableRow { indexes: indexes_of(&head), ..row });
         Ok(())
@@ -285,7 +266,7 @@ impl Txn<'_> {
                 let job_modify_index = Index(body.job_modify_index);
                 let origin = self.origin(body.at);
                 rows.push(Submission { version: body.version, job_modify_index, origin });
-                rows.sort_by_key(|s| Reverse((s.job_modify_index, s.version)));
+                rows.sort_by_key(|submission| Reverse((submission.job_modify_index, submission.version)));
                 Detail::Submissions(rows)
             }
             TableName::HostVolumes => Detail::HostVolume(host_volume_of(&read(value)?)),
@@ -303,7 +284,7 @@ impl Txn<'_> {
             updated_at: last.updated_at,
             status: Word::new(&last.status),
             accessor_id: (*last.accessor_id).into(),
-            meta: last.meta.0.map(|at| self.origin(at)),
+            meta: last.meta.offset().map(|at| self.origin(at)),
         });
         let row = Node { indexes, events: events.collect(), last_drain, ..self.new_node_row(body) };
         self.state.put_node(&row.id.clone(), Some(Arc::new(row)));
@@ -317,7 +298,7 @@ impl Txn<'_> {
 
     fn restored_plugin(&self, body: &CsiPluginBody<'_>) -> Plugin {
         let infos = |infos: &Pairs<WireText<'_>, CsiInfoBody<'_>>| {
-            infos.0.iter().map(|(node, info)| (Id::new(node), self.csi_info(info))).collect()
+            infos.iter().map(|(node, info)| (Id::new(node), self.csi_info(info))).collect()
         };
         Plugin {
             id: (*body.id).into(),
@@ -341,6 +322,59 @@ impl Txn<'_> {
     }
 }
 
+/// Returns the table that a type of record belongs to, for the tables whose rows are [`TableRow`]s.
+fn table_of_record(kind: u8) -> Option<TableName> {
+    Some(match kind {
+        record_type::PERIODIC_LAUNCH => TableName::PeriodicLaunches,
+        record_type::VAULT_ACCESSOR => TableName::VaultAccessors,
+        record_type::ACL_POLICY => TableName::AclPolicies,
+        record_type::ACL_TOKEN => TableName::AclTokens,
+        record_type::SCHEDULER_CONFIG => TableName::SchedulerConfig,
+        record_type::CLUSTER_METADATA => TableName::ClusterMetadata,
+        record_type::SI_TOKEN_ACCESSOR => TableName::SiTokenAccessors,
+        record_type::SCALING_POLICY => TableName::ScalingPolicies,
+        record_type::CSI_PLUGIN => TableName::CsiPlugins,
+        record_type::CSI_VOLUME => TableName::CsiVolumes,
+        record_type::SCALING_EVENTS => TableName::ScalingEvents,
+        record_type::SERVICE_REGISTRATION => TableName::ServiceRegistrations,
+        record_type::VARIABLE => TableName::Variables,
+        record_type::VARIABLES_QUOTA => TableName::VariablesQuotas,
+        record_type::ROOT_KEY_META | record_type::ROOT_KEY => TableName::RootKeys,
+        record_type::ACL_ROLE => TableName::AclRoles,
+        record_type::ACL_AUTH_METHOD => TableName::AclAuthMethods,
+        record_type::ACL_BINDING_RULE => TableName::AclBindingRules,
+        record_type::NODE_POOL => TableName::NodePools,
+        record_type::JOB_SUBMISSION => TableName::JobSubmissions,
+        record_type::HOST_VOLUME => TableName::HostVolumes,
+        record_type::NAMESPACE => TableName::Namespaces,
+        _ => return None,
+    })
+}
+
+/// Returns the key of a record in a table that [`table_of_record`] has returned.
+fn key_of_record(table: TableName, head: &RecordBody<'_>) -> RowKey {
+    let in_namespace = |id: &str| table.row_key(&head.namespace, id);
+    let global = |id: &str| table.row_key("", id);
+    match table {
+        TableName::PeriodicLaunches
+        | TableName::CsiVolumes
+        | TableName::ServiceRegistrations
+        | TableName::HostVolumes => in_namespace(&head.id),
+        TableName::ScalingEvents | TableName::JobSubmissions => in_namespace(&head.job_id),
+        TableName::Variables => in_namespace(&head.path),
+        TableName::ScalingPolicies | TableName::CsiPlugins | TableName::AclRoles | TableName::AclBindingRules => {
+            global(&head.id)
+        }
+        TableName::VaultAccessors => global(&head.accessor),
+        TableName::AclTokens | TableName::SiTokenAccessors => global(&head.accessor_id),
+        TableName::VariablesQuotas => global(&head.namespace),
+        TableName::RootKeys => global(&head.key_id),
+        TableName::SchedulerConfig | TableName::ClusterMetadata => global(""),
+        // Policies, auth methods, node pools and namespaces are known by their names.
+        _ => global(&head.name),
+    }
+}
+
 fn indexes_of(head: &RecordBody<'_>) -> Indexes {
     stored_indexes(head.create_index, head.modify_index)
 }
@@ -350,9 +384,10 @@ fn stored_indexes(create: u64, modify: u64) -> Indexes {
     Indexes { create: Index(create), modify: Index(modify.max(create)) }
 }
 
+/// The jobs of one namespace that run a plugin, by their IDs.
 type Shares<'a> = Pairs<WireText<'a>, JobDescriptionBody<'a>>;
 
 fn shares(jobs: &Pairs<WireText<'_>, Shares<'_>>) -> JobShares {
-    let inner = |jobs: &Shares<'_>| jobs.0.iter().map(|(id, share)| ((**id).into(), share.expected)).collect();
-    jobs.0.iter().map(|(namespace, jobs)| ((**namespace).into(), inner(jobs))).collect()
+    let of_namespace = |jobs: &Shares<'_>| jobs.iter().map(|(id, share)| ((**id).into(), share.expected)).collect();
+    jobs.iter().map(|(namespace, jobs)| ((**namespace).into(), of_namespace(jobs))).collect()
 }

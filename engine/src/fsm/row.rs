@@ -1,5 +1,5 @@
-//! The rows of the state. What decides statuses, counts and lookups is here as typed values; everything else stays in
-//! the log or snapshot, and the row keeps the [`Origin`] of its JSON.
+//! Defines the rows of the state. A row holds only the values that decide statuses, counts and lookups. Everything else
+//! stays in the log or the snapshot, and the row keeps the [`Origin`] from which it can be read.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::types::{Index, JobKey};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Origin {
     pub source: Source,
-    /// In bytes, from the start of the entry's payload or of the snapshot's stream.
+    /// The offset in bytes from the start of the entry's payload, or of the snapshot's stream.
     pub offset: u64,
 }
 
@@ -36,21 +36,22 @@ pub struct Indexes {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Job {
     pub key: JobKey,
-    /// A job in the same namespace, or empty. Nomad never derives it from the ID (docs/nomad/fsm.md 2.1).
+    /// The ID of a job in the same namespace, or empty. Nomad never derives it from the job's ID (docs/nomad/fsm.md
+    /// 2.1).
     pub parent_id: Arc<str>,
-    /// `service`, `batch`, `system`, `sysbatch`.
+    /// `service`, `batch`, `system` or `sysbatch`.
     pub kind: Word,
     pub stop: bool,
-    /// An instance of a parameterized job.
+    /// True for a job that was dispatched from a parameterized job.
     pub dispatched: bool,
-    /// Whether the periodic block is enabled; `None` without one.
+    /// Whether the periodic block is enabled, or `None` if the job has no such block.
     pub periodic: Option<bool>,
     pub parameterized_block: bool,
-    /// `pending`, `running`, `dead`; anything else only in an entry that is refused.
+    /// `pending`, `running` or `dead`. Any other status occurs only in an entry that is refused.
     pub status: Word,
     pub stable: bool,
     pub version: u64,
-    /// Since 1.9.
+    /// Versions can have tags since 1.9.
     pub tag: Option<Tag>,
     pub node_pool: Arc<str>,
     /// A digest, because the idempotency token of a dispatch is a secret.
@@ -59,12 +60,13 @@ pub struct Job {
     pub indexes: Indexes,
     /// The last entry that changed the specification.
     pub job_modify_index: Index,
-    /// Unix nanoseconds if a stop set it; otherwise the body's.
+    /// The time in Unix nanoseconds if a stop has set it. `None` means that the time in the job's body applies.
     pub submit_time: Option<i64>,
-    /// The job whose task resources it took over (PreserveResources, since 1.11.0).
+    /// The earlier version whose task resources this one took over (PreserveResources, since 1.11.0).
     pub resources_from: Option<Arc<Job>>,
     pub origin: Origin,
-    /// The defaults that the state machine filled in, as it does for registers and snapshots, not for deployments.
+    /// The defaults that the state machine filled in. It does so for registrations and snapshots, but not for a job
+    /// that a deployment's message carries.
     pub defaults: Option<JobDefaults>,
 }
 
@@ -73,7 +75,7 @@ pub struct Job {
 pub struct JobDefaults {
     /// Each task gets the identity `default`.
     pub identity: bool,
-    /// The groups of a system job get a Count of 1 for 0.
+    /// A group of a system job gets a Count of 1 in place of 0.
     pub system_count: bool,
 }
 
@@ -88,7 +90,7 @@ impl Job {
         self.parameterized_block && !self.dispatched
     }
 
-    /// Also if the block is disabled.
+    /// Returns true if the job has a periodic block, even a disabled one.
     pub(crate) fn is_periodic(&self) -> bool {
         self.periodic.is_some()
     }
@@ -97,13 +99,16 @@ impl Job {
         self.periodic == Some(true) && !self.stop && !self.is_parameterized()
     }
 
-    /// Whether its summary counts children.
+    /// Returns true if the job launches children, which its summary counts.
     pub fn is_parent(&self) -> bool {
         self.is_parameterized() || self.is_periodic()
     }
 
     pub fn parent(&self) -> Option<JobKey> {
-        (!self.parent_id.is_empty()).then(|| JobKey::new(self.key.namespace.clone(), self.parent_id.clone()))
+        if self.parent_id.is_empty() {
+            return None;
+        }
+        Some(JobKey::new(self.key.namespace.clone(), self.parent_id.clone()))
     }
 }
 
@@ -117,7 +122,7 @@ pub struct Tag {
 pub struct TaskGroup {
     pub name: Arc<str>,
     pub count: i64,
-    /// Failed allocations can be replaced: the policy is unlimited or has attempts.
+    /// True if failed allocations can be replaced, because the reschedule policy is unlimited or has attempts.
     pub reschedules: bool,
     pub scaling: Option<Arc<Scaling>>,
     pub csi_tasks: Vec<PluginTask>,
@@ -139,21 +144,21 @@ pub struct Scaling {
     pub kind: Arc<str>,
     pub job: JobKey,
     pub group: Arc<str>,
-    /// Empty in the community edition.
+    /// The task is always empty in the community edition.
     pub task: Arc<str>,
     pub policy: Digest,
     pub min: i64,
     pub max: i64,
     pub enabled: bool,
-    /// In a job's copy these can be the ones that the entry carried.
+    /// In a job's copy of the policy, these can still be the indexes that the entry carried.
     pub indexes: Indexes,
     pub origin: Origin,
 }
 
 impl Scaling {
-    /// Equal but for IDs and indexes.
-    pub(crate) fn says_the_same(&self, other: &Scaling) -> bool {
-        let settings = |s: &Scaling| (s.min, s.max, s.enabled, s.policy);
+    /// Returns true if two policies are equal apart from their IDs and indexes.
+    pub(crate) fn has_same_settings(&self, other: &Scaling) -> bool {
+        let settings = |scaling: &Scaling| (scaling.min, scaling.max, scaling.enabled, scaling.policy);
         settings(self) == settings(other) && self.has_target_of(other)
     }
 
@@ -164,9 +169,9 @@ impl Scaling {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Summary {
-    /// Sorted by name.
+    /// The counts of each task group, sorted by the group's name.
     pub groups: Vec<(Arc<str>, GroupSummary)>,
-    /// `None` after a reconcile of a job that is no parent (docs/nomad/fsm.md 2.12).
+    /// This is `None` after a reconcile, unless the job is a parent (docs/nomad/fsm.md 2.12).
     pub children: Option<Children>,
     pub indexes: Indexes,
 }
@@ -174,27 +179,29 @@ pub struct Summary {
 impl Summary {
     pub fn group(&self, name: &str) -> Option<&GroupSummary> {
         // The state machine keeps the groups sorted, but a user of the library can give them any order.
-        let sorted = self.groups.binary_search_by(|(own, _)| (**own).cmp(name)).ok();
-        let position = sorted.or_else(|| self.groups.iter().position(|(own, _)| **own == *name))?;
+        let position = match self.groups.binary_search_by(|(group_name, _)| (**group_name).cmp(name)) {
+            Ok(position) => position,
+            Err(_) => self.groups.iter().position(|(group_name, _)| **group_name == *name)?,
+        };
         self.groups.get(position).map(|(_, group)| group)
     }
 
     pub(crate) fn group_mut(&mut self, name: &str) -> Option<&mut GroupSummary> {
-        self.groups.iter_mut().find(|(n, _)| &**n == name).map(|(_, g)| g)
+        self.groups.iter_mut().find(|(group_name, _)| &**group_name == name).map(|(_, group)| group)
     }
 
-    /// Adds a group of zeros if it is missing; returns whether it was.
+    /// Adds a group with counts of zero unless it exists. Returns true if it was added.
     pub(crate) fn ensure_group(&mut self, name: &Arc<str>) -> bool {
-        let place = self.groups.binary_search_by(|(n, _)| n.cmp(name));
-        if let Err(at) = place {
+        let position = self.groups.binary_search_by(|(group_name, _)| group_name.cmp(name));
+        if let Err(at) = position {
             self.groups.insert(at, (name.clone(), GroupSummary::default()));
         }
-        place.is_err()
+        position.is_err()
     }
 }
 
 impl Children {
-    /// `None` if the word is not a job status.
+    /// Returns the counter for a status, or `None` if the word is not a job's status.
     pub(crate) fn counter_mut(&mut self, status: &Word) -> Option<&mut i64> {
         match status.as_str() {
             "pending" => Some(&mut self.pending),
@@ -204,7 +211,7 @@ impl Children {
         }
     }
 
-    /// `[pending, running, dead]`.
+    /// Returns `[pending, running, dead]`.
     pub fn as_array(self) -> [i64; 3] {
         [self.pending, self.running, self.dead]
     }
@@ -219,7 +226,7 @@ impl Default for GroupSummary {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Eval {
     pub id: Id,
-    /// The namespace exactly as the entry has it: an empty one stays empty.
+    /// The job's key has the namespace exactly as the entry has it, so an empty one stays empty.
     pub job: JobKey,
     pub kind: Word,
     pub triggered_by: Word,
@@ -227,10 +234,11 @@ pub struct Eval {
     pub priority: i64,
     pub node_id: Id,
     pub deployment_id: Id,
-    /// If the state machine wrote one; otherwise the body's. So too the next two.
+    /// The description, if the state machine wrote one. `None` means that the one in the evaluation's body applies.
     pub description: Option<Arc<str>>,
+    /// The JobModifyIndex, if the state machine set it. `None` means that the one in the body applies.
     pub job_modify_index: Option<Index>,
-    /// Unix nanoseconds.
+    /// The time in Unix nanoseconds, if the state machine set it. `None` means that the one in the body applies.
     pub modify_time: Option<i64>,
     pub indexes: Indexes,
     pub origin: Origin,
@@ -246,16 +254,16 @@ impl Eval {
 pub struct Alloc {
     pub id: Id,
     pub job_key: JobKey,
-    /// The job as the scheduler saw it; `None` only in rows of old snapshots.
+    /// The job as the scheduler saw it. It is `None` only in the rows of old snapshots.
     pub job: Option<AllocJob>,
     pub eval_id: Id,
     pub node_id: Id,
     pub task_group: Arc<str>,
-    /// `run`, `stop`, `evict`.
+    /// `run`, `stop` or `evict`.
     pub desired_status: Word,
     pub desired_description: Arc<str>,
     pub transition: Transition,
-    /// `pending`, `running`, `complete`, `failed`, `lost`, `unknown`.
+    /// `pending`, `running`, `complete`, `failed`, `lost` or `unknown`.
     pub client_status: Word,
     pub client_description: Arc<str>,
     pub deployment_id: Id,
@@ -264,20 +272,20 @@ pub struct Alloc {
     pub next: Id,
     pub followup_eval: Id,
     pub preempted_by: Id,
-    /// Of its job, if a snapshot's restore filled them in.
+    /// The defaults of the allocation's job, if they were filled in when a snapshot was restored.
     pub job_defaults: Option<JobDefaults>,
-    /// `AllocStates`.
+    /// The origin of the list `AllocStates`.
     pub states: Option<Origin>,
-    /// The last client status in `AllocStates` is `unknown`.
+    /// True if the last client status in `AllocStates` is `unknown`.
     pub disconnected: bool,
-    /// The allocation value whose `TaskStates` it has; `None` until a client reports.
+    /// The origin of the allocation body that has the current `TaskStates`. It is `None` until a client reports.
     pub task_states: Option<Origin>,
-    /// The allocation value whose `NetworkStatus` it has.
+    /// The origin of the allocation body that has the current `NetworkStatus`.
     pub network_status: Origin,
     pub indexes: Indexes,
-    /// The last change by a server; client updates do not count.
+    /// The index of the last change by a server. Client updates do not count.
     pub alloc_modify_index: Index,
-    /// Unix nanoseconds, by the clock of the server or client that wrote the entry.
+    /// The time in Unix nanoseconds, by the clock of the server or client that wrote the entry.
     pub modify_time: i64,
     pub origin: Origin,
 }
@@ -287,7 +295,8 @@ impl Alloc {
         matches!(self.desired_status.as_str(), "stop" | "evict")
     }
 
-    /// `unknown` is not terminal: the client may come back.
+    /// Returns true if the allocation has ended on its client. `unknown` does not count, because the client may come
+    /// back.
     pub fn is_client_terminal(&self) -> bool {
         Alloc::is_terminal_client_status(self.client_status.as_str())
     }
@@ -301,7 +310,7 @@ impl Alloc {
         self.is_server_terminal() || self.is_client_terminal()
     }
 
-    /// Its task group, if that runs CSI plugins or asks for host volumes.
+    /// Returns the allocation's task group, but only if that group runs CSI plugins or asks for host volumes.
     pub(crate) fn group_with_volumes(&self) -> Option<&TaskGroup> {
         self.job.as_ref()?.groups.iter().find(|group| group.name == self.task_group)
     }
@@ -310,15 +319,17 @@ impl Alloc {
 /// The copy of the job inside an allocation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AllocJob {
-    /// Ties the allocation to a job summary.
+    /// The allocation is counted only in a summary that has this CreateIndex.
     pub create_index: Index,
     pub version: u64,
     pub origin: Origin,
+    /// True if the job's type is `system`.
     pub system: bool,
+    /// True if this copy of the job has the status `dead`.
     pub dead: bool,
-    /// The job has no group of the allocation's name: Nomad crashes where it looks for it (docs/nomad/fsm.md 8).
+    /// True if the job lacks the allocation's group. Nomad crashes when it looks for that group (docs/nomad/fsm.md 8).
     pub lacks_own_group: bool,
-    /// Only the groups that run CSI plugins or ask for host volumes, as few do.
+    /// Only the few groups that run CSI plugins or ask for host volumes are kept.
     pub groups: Vec<TaskGroup>,
 }
 
@@ -332,9 +343,9 @@ pub struct Deployment {
     pub job_spec_modify_index: u64,
     pub status: Word,
     pub description: Arc<str>,
-    /// Sorted by name.
+    /// The groups are sorted by name.
     pub groups: Vec<(Arc<str>, DeploymentGroup)>,
-    /// Unix nanoseconds.
+    /// The time in Unix nanoseconds.
     pub modify_time: i64,
     pub indexes: Indexes,
     pub origin: Origin,
@@ -345,7 +356,7 @@ impl Deployment {
         matches!(self.status.as_str(), "cancelled" | "failed" | "successful")
     }
 
-    /// Not the opposite of terminal: a status that Nomad does not know is neither.
+    /// Returns true if the deployment has not ended. A status that Nomad does not know is neither active nor terminal.
     pub fn is_active(&self) -> bool {
         matches!(self.status.as_str(), "running" | "paused" | "blocked" | "unblocking" | "initializing" | "pending")
     }
@@ -353,9 +364,9 @@ impl Deployment {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct DeploymentGroup {
-    /// Nanoseconds without progress until it fails; 0 for never.
+    /// The nanoseconds without progress after which the deployment fails, or 0 if there is no limit.
     pub progress_deadline: i64,
-    /// `None` if the server took it from its own clock (docs/nomad/state-rows.md 9).
+    /// The current deadline, or `None` if the server took it from its own clock (docs/nomad/state-rows.md 9).
     pub require_progress_by: Option<GoTime>,
     pub promoted: bool,
     /// `None` prints as null, an empty list as `[]`.
@@ -375,18 +386,18 @@ pub struct Node {
     /// `eligible` or `ineligible`.
     pub eligibility: Word,
     pub drain: Option<Drain>,
-    /// Since 1.1.0.
+    /// Nomad keeps the last drain since 1.1.0.
     pub last_drain: Option<LastDrain>,
-    /// Unix seconds, but nanoseconds if a plan wrote it (docs/nomad/state-rows.md 5.6).
+    /// The time in Unix seconds, but in nanoseconds if a plan wrote it (docs/nomad/state-rows.md 5.6).
     pub status_updated_at: i64,
     pub identity_signing_key_id: Arc<str>,
-    /// The last ten.
+    /// The last ten events, oldest first.
     pub events: Vec<NodeEvent>,
     pub last_missed_heartbeat_index: u64,
     pub last_alloc_update_index: u64,
     pub csi_controllers: Arc<[Arc<Info>]>,
     pub csi_nodes: Arc<[Arc<Info>]>,
-    /// Name and, for a dynamic volume, ID; sorted by name.
+    /// The name and the ID of each host volume, sorted by name. Only a dynamic volume has an ID.
     pub host_volumes: Arc<[(Arc<str>, Arc<str>)]>,
     pub indexes: Indexes,
     pub origin: Origin,
@@ -402,13 +413,14 @@ pub struct Drain {
 pub struct LastDrain {
     pub started_at: GoTime,
     pub updated_at: GoTime,
-    /// `draining`, `complete`, `canceled`.
+    /// `draining`, `complete` or `canceled`.
     pub status: Word,
     pub accessor_id: Arc<str>,
     pub meta: Option<Origin>,
 }
 
-/// Carried by an entry, or made by the state machine: without a timestamp if the server took its own clock's.
+/// An event that an entry carried, or that the state machine made. The latter has no timestamp if the server took the
+/// time from its own clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeEvent {
     Carried { origin: Origin, create_index: Index },

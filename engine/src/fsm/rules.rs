@@ -1,11 +1,16 @@
-//! What differs between Nomad versions. Behaviour that changed is a named switch in one table, with the releases and
-//! pull requests that brought it; the rest of the program asks only for switches, never for versions.
+//! Lists what differs between Nomad's versions. Each change of behaviour is a named switch in one table, with the
+//! releases and pull requests that brought it. The rest of the program asks only for switches, and never compares
+//! versions.
+//!
+//! The comment above each switch is printed by `raftscope rules`.
 
 use std::borrow::Cow;
 
 use serde::Serialize;
 
 use crate::entry::message::{KNOWN, Message, MessageType};
+use crate::entry::message_type::numbers;
+use crate::entry::record_type;
 use crate::entry::split;
 use crate::evidence::msgpack::Result as Decoded;
 use crate::evidence::{LogType, Record};
@@ -17,11 +22,11 @@ pub const RESET_CHILD_STATUS: &str = "reset-child-status";
 /// One change of behaviour.
 #[derive(Clone, Copy, Debug)]
 pub struct Switch {
-    /// As in [`Rules`].
+    /// The name of the switch's field or method in [`Rules`].
     pub name: &'static str,
-    /// The first release, then patch releases of older lines.
+    /// The first release with the change, followed by the patch releases of older lines to which it was backported.
     pub since: &'static [Version],
-    /// Empty if unknown.
+    /// The pull requests that made the change. The text is empty if they are unknown.
     pub pull_requests: &'static str,
     /// What the newer versions do.
     pub summary: &'static str,
@@ -29,7 +34,7 @@ pub struct Switch {
 
 impl Switch {
     pub(crate) fn is_on(&self, version: Version) -> bool {
-        has_come(version, self.since)
+        has_change(version, self.since)
     }
 }
 
@@ -48,6 +53,8 @@ macro_rules! switch {
     };
 }
 
+/// Declares [`Rules`] and [`SWITCHES`] from one table. Each row is `name: [releases], "pull requests";`, as in
+/// [`Switch`].
 macro_rules! switches {
     (
         $(#[doc = $doc:literal] $name:ident: $since:tt, $prs:literal;)*
@@ -59,22 +66,25 @@ macro_rules! switches {
             pub version: Version,
             /// The message type that is read as a job restart (`--message-type NUMBER=JobRestartRequestType`).
             pub restart_type: Option<u8>,
-            /// Ignore the status that a new job arrives with. No release does so (docs/counts.md).
+            /// True if the status that a new job arrives with is ignored. No release does so (docs/counts.md).
             pub reset_child_status: bool,
             $(#[doc = $doc] pub $name: bool,)*
         }
 
         impl Rules {
             pub fn for_version(version: Version) -> Self {
-                let mut switches = SWITCHES.iter();
-                let mut next = || switches.next().is_some_and(|s| s.is_on(version));
-                Rules { version, restart_type: None, reset_child_status: false, $($name: next(),)* }
+                Rules {
+                    version,
+                    restart_type: None,
+                    reset_child_status: false,
+                    $($name: has_change(version, releases!($since)),)*
+                }
             }
 
             $(
                 #[doc = $method_doc]
                 pub(crate) fn $method(&self) -> bool {
-                    has_come(self.version, releases!($method_since))
+                    has_change(self.version, releases!($method_since))
                 }
             )*
         }
@@ -241,7 +251,8 @@ switches! {
 }
 
 impl Rules {
-    /// As `--rules` takes it. Store and print this, not the version: not all rules are those of a release.
+    /// Returns the name that `--rules` takes. Store and print this instead of the version, because not all rules are
+    /// those of a release.
     pub fn name(&self) -> String {
         if self.reset_child_status { RESET_CHILD_STATUS.to_owned() } else { self.version.to_string() }
     }
@@ -252,7 +263,8 @@ impl Rules {
         self.services_end_with_allocs && !self.services_outlast_node()
     }
 
-    /// From 1.9.6 to 1.11.2 and in their backports, Nomad takes evaluations of "web-2" for those of "web" as well.
+    /// Returns true if a job's evaluations are looked up by prefix, so that those of "web-2" also count for "web".
+    /// Nomad does that from 1.9.6 to 1.11.2, and in the backports of that change.
     pub(super) fn finds_evals_by_prefix(&self) -> bool {
         self.stop_is_dead && !self.exact_job_evals
     }
@@ -261,32 +273,38 @@ impl Rules {
         self.system_count_filled && !self.system_count_kept
     }
 
-    /// Whether servers know a message type. They crash on one that they do not know, unless the entry has the ignore
-    /// flag (docs/nomad/fsm.md 1).
+    /// Returns true if servers know a message type. They crash on one that they do not know, unless the entry has the
+    /// ignore flag (docs/nomad/fsm.md 1).
     pub(crate) fn knows_type(&self, number: u8) -> bool {
         let known = KNOWN.iter().any(|known| known.number == number && self.version >= known.since);
         known || self.restart_type == Some(number)
     }
 
-    /// Whether servers know a message type, but ignore it without decoding it.
+    /// Returns true if servers know a message type, but ignore it without decoding it.
     pub(crate) fn ignores_type(&self, number: u8) -> bool {
         match number {
-            8 => self.alloc_update_ignored,
-            11 | 12 | 33 | 34 => self.accessors_ignored,
-            41..=43 => true,
+            numbers::ALLOC_UPDATE => self.alloc_update_ignored,
+            numbers::VAULT_ACCESSOR_REGISTER
+            | numbers::VAULT_ACCESSOR_DEREGISTER
+            | numbers::SI_ACCESSOR_REGISTER
+            | numbers::SI_ACCESSOR_DEREGISTER => self.accessors_ignored,
+            numbers::EVENT_SINK_UPSERT | numbers::EVENT_SINK_DELETE | numbers::EVENT_SINK_PROGRESS => true,
             _ => false,
         }
     }
 
-    /// Whether servers know a type of snapshot record. They refuse a snapshot with one that they do not know.
+    /// Returns true if servers know a type of snapshot record. They refuse a snapshot with a type that they do not
+    /// know.
     pub(crate) fn knows_record(&self, kind: u8) -> bool {
-        RECORDS.iter().any(|(kinds, since)| kinds.contains(&kind) && has_come(self.version, since))
+        RECORDS.iter().any(|(kinds, since)| kinds.contains(&kind) && has_change(self.version, since))
     }
 
-    /// Decodes the message of an entry; `None` for raft's own entries and for a command without data.
+    /// Decodes the message of an entry. Returns `None` for raft's own entries, and for a command without data.
     pub fn decode<'a>(&self, record: &Record<'a>) -> Option<Decoded<Message<'a>>> {
+        if record.kind != LogType::Command {
+            return None;
+        }
         match split(record.data) {
-            _ if record.kind != LogType::Command => None,
             Some(command) if Some(command.kind) == self.restart_type => Message::read_restart(record.data),
             _ => Message::read(record.data),
         }
@@ -295,78 +313,104 @@ impl Rules {
 
 /// The types of snapshot records, with the releases that brought them as in [`Switch`] (docs/nomad/fsm.md 5). Event
 /// sinks (20) are missing, because no version can restore one.
-const RECORDS: &[(&[u8], &[Version])] = &[
-    (&[0, 1, 2, 3, 4, 5, 6], &[Version::new(0, 1, 0)]),
-    (&[7], &[Version::new(0, 4, 1)]),
-    (&[8], &[Version::new(0, 5, 0)]),
-    (&[9, 10], &[Version::new(0, 6, 0)]),
-    (&[11, 12], &[Version::new(0, 7, 0)]),
-    (&[13], &[Version::new(0, 9, 0)]),
-    (&[14, 15], &[Version::new(0, 10, 4)]),
-    (&[16, 17, 18, 19], &[Version::new(0, 11, 0)]),
-    (&[64], &[Version::new(1, 0, 0)]),
-    (&[21], &[Version::new(1, 3, 0)]),
-    (&[22, 23, 24, 25], &[Version::new(1, 4, 0)]),
-    (&[26, 27], &[Version::new(1, 5, 0)]),
-    (&[28], &[Version::new(1, 6, 0)]),
-    (&[29], &[Version::new(1, 8, 0), Version::new(1, 7, 3), Version::new(1, 6, 6)]),
-    (&[30], &[Version::new(1, 9, 0)]),
-    (&[31], &[Version::new(1, 10, 0)]),
-];
+const RECORDS: &[(&[u8], &[Version])] = {
+    use record_type::*;
+    &[
+        (&[NODE, JOB, INDEX, EVAL, ALLOC, TIME_TABLE, PERIODIC_LAUNCH], &[Version::new(0, 1, 0)]),
+        (&[JOB_SUMMARY], &[Version::new(0, 4, 1)]),
+        (&[VAULT_ACCESSOR], &[Version::new(0, 5, 0)]),
+        (&[JOB_VERSION, DEPLOYMENT], &[Version::new(0, 6, 0)]),
+        (&[ACL_POLICY, ACL_TOKEN], &[Version::new(0, 7, 0)]),
+        (&[SCHEDULER_CONFIG], &[Version::new(0, 9, 0)]),
+        (&[CLUSTER_METADATA, SI_TOKEN_ACCESSOR], &[Version::new(0, 10, 4)]),
+        (&[SCALING_POLICY, CSI_PLUGIN, CSI_VOLUME, SCALING_EVENTS], &[Version::new(0, 11, 0)]),
+        (&[NAMESPACE], &[Version::new(1, 0, 0)]),
+        (&[SERVICE_REGISTRATION], &[Version::new(1, 3, 0)]),
+        (&[VARIABLE, VARIABLES_QUOTA, ROOT_KEY_META, ACL_ROLE], &[Version::new(1, 4, 0)]),
+        (&[ACL_AUTH_METHOD, ACL_BINDING_RULE], &[Version::new(1, 5, 0)]),
+        (&[NODE_POOL], &[Version::new(1, 6, 0)]),
+        (&[JOB_SUBMISSION], &[Version::new(1, 8, 0), Version::new(1, 7, 3), Version::new(1, 6, 6)]),
+        (&[ROOT_KEY], &[Version::new(1, 9, 0)]),
+        (&[HOST_VOLUME], &[Version::new(1, 10, 0)]),
+    ]
+};
 
-/// A backport counts only for its own line: 1.7.3 says nothing about 1.8.
-fn has_come(version: Version, since: &[Version]) -> bool {
-    let is_own_line = |since: &Version| (version.major, version.minor) == (since.major, since.minor);
-    since.iter().enumerate().any(|(i, since)| version >= *since && (i == 0 || is_own_line(since)))
+/// Returns true if a version has a change that came with the releases `since`, as in [`Switch::since`]. A backport
+/// counts only for its own line, so one in 1.7.3 says nothing about 1.8.
+fn has_change(version: Version, since: &[Version]) -> bool {
+    let Some((first, backports)) = since.split_first() else { return false };
+    let is_in_line = |backport: &Version| (version.major, version.minor) == (backport.major, backport.minor);
+    version >= *first || backports.iter().any(|backport| is_in_line(backport) && version >= *backport)
 }
 
-/// A switch or a message type, as people read it.
+/// A switch or a message type, as `raftscope rules` prints it.
 #[derive(Clone, Debug, Serialize)]
 pub struct RuleRow {
-    /// For a message type `message_type_N`.
+    /// The name of the switch, or `message_type_N` for a message type.
     pub switch: Cow<'static, str>,
-    /// Whether the first of the rules that were asked for has it.
+    /// Whether the switch is on in the first of the compared rules.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub a: Option<bool>,
+    /// Whether the switch is on in the second of the compared rules.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub b: Option<bool>,
-    /// As in [`Switch`].
+    /// The releases that brought the switch, as in [`Switch::since`].
     pub since: Vec<String>,
     pub pull_requests: Vec<&'static str>,
     pub summary: Cow<'static, str>,
 }
 
-/// The switches, and whether the rules have them. Of two rules, all that differs, also message types.
+/// Lists the switches, and says whether each is on in the given rules. For two sets of rules, it lists only what
+/// differs between them, and includes message types.
 pub fn compare(rules: &[Rules]) -> Vec<RuleRow> {
-    let row = |(switch, summary), since: &[Version], prs: &'static str, has: &dyn Fn(&Rules) -> bool| RuleRow {
-        switch,
-        a: rules.first().map(has),
-        b: rules.get(1).map(has),
-        since: since.iter().map(Version::to_string).collect(),
-        pull_requests: prs.split(", ").filter(|pr| !pr.is_empty()).collect(),
-        summary,
-    };
-    let switch = |switch: &Switch| {
-        let words = (switch.name.into(), switch.summary.into());
-        row(words, switch.since, switch.pull_requests, &|rules| switch.is_on(rules.version))
-    };
     let mut switches = SWITCHES.to_vec();
     switches.sort_by_key(|switch| switch.since.first());
-    let mut rows: Vec<RuleRow> = switches.iter().map(switch).collect();
+    let mut rows: Vec<RuleRow> = switches.iter().map(|switch| switch_row(switch, rules)).collect();
     if rules.iter().any(|rules| rules.reset_child_status) {
-        let words =
-            ("reset_child_status".into(), "A new job always starts without a status. No release does so.".into());
-        rows.push(row(words, &[], "#10145", &|rules| rules.reset_child_status));
+        rows.push(reset_child_status_row(rules));
     }
     if rules.len() > 1 {
-        rows.extend(KNOWN.iter().map(|MessageType { number, name, since, .. }| {
-            let summary = format!("{name} is known; a server that lacks it crashes on one without the ignore flag.");
-            let words = (format!("message_type_{number}").into(), summary.into());
-            row(words, &[*since], "", &|rules| rules.knows_type(*number))
-        }));
+        rows.extend(KNOWN.iter().map(|message_type| message_type_row(message_type, rules)));
         rows.retain(|row| row.a != row.b);
     }
     rows
+}
+
+fn switch_row(switch: &Switch, rules: &[Rules]) -> RuleRow {
+    let is_on = |rules: &Rules| switch.is_on(rules.version);
+    RuleRow {
+        switch: switch.name.into(),
+        a: rules.first().map(is_on),
+        b: rules.get(1).map(is_on),
+        since: switch.since.iter().map(Version::to_string).collect(),
+        pull_requests: switch.pull_requests.split(", ").filter(|number| !number.is_empty()).collect(),
+        summary: switch.summary.into(),
+    }
+}
+
+fn reset_child_status_row(rules: &[Rules]) -> RuleRow {
+    let is_on = |rules: &Rules| rules.reset_child_status;
+    RuleRow {
+        switch: "reset_child_status".into(),
+        a: rules.first().map(is_on),
+        b: rules.get(1).map(is_on),
+        since: Vec::new(),
+        pull_requests: vec!["#10145"],
+        summary: "A new job always starts without a status. No release does so.".into(),
+    }
+}
+
+fn message_type_row(message_type: &MessageType, rules: &[Rules]) -> RuleRow {
+    let MessageType { number, name, since, .. } = message_type;
+    let is_known = |rules: &Rules| rules.knows_type(*number);
+    RuleRow {
+        switch: format!("message_type_{number}").into(),
+        a: rules.first().map(is_known),
+        b: rules.get(1).map(is_known),
+        since: vec![since.to_string()],
+        pull_requests: Vec::new(),
+        summary: format!("{name} is known; a server that lacks it crashes on one without the ignore flag.").into(),
+    }
 }
 
 #[cfg(test)]
@@ -407,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn every_switch_names_a_release_first_and_older_lines_behind_it() {
+    fn every_switch_lists_its_releases_newest_first() {
         for switch in SWITCHES {
             assert!(switch.since.windows(2).all(|w| w[0] > w[1]), "{}", switch.name);
             assert!(!switch.since.is_empty() && !switch.summary.is_empty(), "{}", switch.name);

@@ -1,48 +1,82 @@
-//! Job statuses: which one a job has, and what changes with it (docs/nomad/fsm.md 2.2, 2.3).
+//! Computes the status of a job, and writes what changes with it (docs/nomad/fsm.md 2.2, 2.3).
 
 use std::sync::Arc;
 
 use super::Txn;
 use super::id::Word;
-use super::outcome::Done;
-use super::row::Job;
+use super::outcome::TxnResult;
+use super::row::{Alloc, Job};
 use super::rules::Rules;
-use super::state::JobSlot;
+use super::state::{JobSlot, Referrers};
 use crate::types::JobKey;
 
-/// Jobs whose status is to be updated, each with the status to force on it, if any. Of two for one job the last counts.
-pub(super) type Due = Vec<(JobKey, Option<Word>)>;
+/// A job whose status is to be updated.
+pub(super) struct StatusUpdate {
+    job: JobKey,
+    /// The status that the job gets, or `None` if its status is computed.
+    forced: Option<Word>,
+}
+
+impl StatusUpdate {
+    pub(super) fn recompute(job: &JobKey) -> Self {
+        StatusUpdate { job: job.clone(), forced: None }
+    }
+
+    /// Returns the update for the job of an allocation. An allocation that is not terminal forces its job to be
+    /// running.
+    pub(super) fn after_write_of(alloc: &Alloc) -> Self {
+        let forced = if alloc.is_terminal() { None } else { Some(Word::RUNNING) };
+        StatusUpdate { job: alloc.job_key.clone(), forced }
+    }
+}
 
 impl Txn<'_> {
-    /// With `eval_delete`, the caller deletes evaluations, and a job without live ones is dead.
+    /// Computes a job's status. `eval_delete` is true while evaluations are being deleted, and makes a job dead unless
+    /// it has live rows.
     pub(super) fn job_status(&self, job: &Job, eval_delete: bool) -> Word {
         if job.kind == "system" || job.is_parent() {
             return if job.stop { Word::DEAD } else { Word::RUNNING };
         }
-        let own = self.state.slot(&job.key);
-        let is_deploying = |own: &JobSlot| own.deployments.live > 0 && self.switch(|r| r.deployment_keeps_running);
-        if own.is_some_and(|own| own.allocs.live > 0 || is_deploying(own)) {
+        let slot = self.state.slot(&job.key);
+        if slot.is_some_and(|slot| slot.allocs.live > 0) {
             return Word::RUNNING;
         }
-        let has = |what: fn(&JobSlot) -> bool| {
-            let by_prefix = || self.state.names_by_prefix(&job.key).filter_map(|name| self.state.slot(name)).any(what);
-            own.is_some_and(what) || self.switch_and(Rules::finds_evals_by_prefix, by_prefix)
-        };
-        if has(|slot| slot.evals.live > 0) {
+        if slot.is_some_and(|slot| slot.deployments.live > 0) && self.switch(|rules| rules.deployment_keeps_running) {
+            return Word::RUNNING;
+        }
+        if self.has_evals(&job.key, slot, |evals| evals.live > 0) {
             return Word::PENDING;
         }
-        let has_allocs = own.is_some_and(|own| !own.allocs.ids.is_empty());
-        let has_ended = || self.switch(|r| if r.stop_is_dead { job.stop } else { has_allocs });
-        if eval_delete || has(|slot| !slot.evals.ids.is_empty()) || has_ended() { Word::DEAD } else { Word::PENDING }
+        if eval_delete || self.has_evals(&job.key, slot, |evals| !evals.ids.is_empty()) {
+            return Word::DEAD;
+        }
+        let has_allocs = slot.is_some_and(|slot| !slot.allocs.ids.is_empty());
+        let has_ended = self.switch(|rules| if rules.stop_is_dead { job.stop } else { has_allocs });
+        if has_ended { Word::DEAD } else { Word::PENDING }
     }
 
-    pub(super) fn set_job_statuses(&mut self, mut due: Due, eval_delete: bool) -> Done {
-        due.reverse();
-        due.sort_by(|(a, _), (b, _)| a.cmp(b));
-        due.dedup_by(|(a, _), (b, _)| a == b);
-        for (key, force) in due {
-            if let Some(job) = self.state.job(&key).cloned() {
-                self.set_job_status(&job, eval_delete, force)?;
+    /// Returns true if the evaluations in the job's `slot` pass a test. Some releases also test the evaluations of each
+    /// job whose ID begins with this job's ID.
+    fn has_evals(&self, job: &JobKey, slot: Option<&JobSlot>, test: fn(&Referrers) -> bool) -> bool {
+        if slot.is_some_and(|slot| test(&slot.evals)) {
+            return true;
+        }
+        self.switch_and(Rules::finds_evals_by_prefix, || {
+            let mut slots = self.state.names_by_prefix(job).filter_map(|name| self.state.slot(name));
+            slots.any(|slot| test(&slot.evals))
+        })
+    }
+
+    /// Updates the statuses of jobs, in the order of their keys. If a job has several updates, only the last one
+    /// counts.
+    pub(super) fn set_job_statuses(&mut self, mut updates: Vec<StatusUpdate>, eval_delete: bool) -> TxnResult {
+        // The sort is stable, and `dedup_by` keeps the first of equal items.
+        updates.reverse();
+        updates.sort_by(|a, b| a.job.cmp(&b.job));
+        updates.dedup_by(|a, b| a.job == b.job);
+        for update in updates {
+            if let Some(job) = self.state.job(&update.job).cloned() {
+                self.set_job_status(&job, eval_delete, update.forced)?;
             }
         }
         Ok(())
@@ -53,11 +87,12 @@ impl Txn<'_> {
         &mut self,
         job: &Arc<Job>,
         eval_delete: bool,
-        force: Option<Word>,
-    ) -> Done<Option<Arc<Job>>> {
-        let forget = job.indexes.create == self.index && !self.switch(|r| r.new_job_status_kept);
-        let old = if forget { Word::EMPTY } else { job.status.clone() };
-        let new = force.unwrap_or_else(|| self.job_status(job, eval_delete));
+        forced: Option<Word>,
+    ) -> TxnResult<Option<Arc<Job>>> {
+        // Before 1.0.4, a job that this entry has created counts as having had no status.
+        let ignores_old_status = job.indexes.create == self.index && !self.switch(|rules| rules.new_job_status_kept);
+        let old = if ignores_old_status { Word::EMPTY } else { job.status.clone() };
+        let new = forced.unwrap_or_else(|| self.job_status(job, eval_delete));
         if old == new {
             return Ok(None);
         }
@@ -66,9 +101,9 @@ impl Txn<'_> {
         row.indexes.modify = self.index;
         let row = Arc::new(row);
         self.state.put_job(&row.key, Some(row.clone()));
-        self.bump("jobs");
+        self.bump_index("jobs");
         self.move_child(&row, &old, &new)?;
-        if self.switch(|r| r.version_row_follows_status) {
+        if self.switch(|rules| rules.version_row_follows_status) {
             self.put_version(&row);
         }
         Ok(Some(row))

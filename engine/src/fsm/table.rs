@@ -14,10 +14,10 @@ use crate::evidence::time::GoTime;
 pub use crate::types::table::{Printed, TableName};
 use crate::types::{Index, JobKey};
 
-/// The key of a row: its namespace, empty in a table that has none, and its ID or name within it.
+/// The key of a row, which is its namespace and its ID or name. The namespace is empty in a table that has none.
 pub type RowKey = JobKey;
 
-/// The key of a row in a table without namespaces.
+/// Returns the key of a row in a table without namespaces.
 pub fn global(id: &str) -> RowKey {
     RowKey::new(Arc::default(), id)
 }
@@ -40,7 +40,7 @@ impl TableName {
         }
     }
 
-    /// What other tables call this one's `ID`.
+    /// Returns the name of the field by which other tables refer to this table's `ID`, or an empty text if none does.
     pub fn id_elsewhere(self) -> &'static str {
         match self {
             TableName::Jobs | TableName::JobVersions | TableName::PeriodicLaunches => "JobID",
@@ -52,7 +52,7 @@ impl TableName {
         }
     }
 
-    /// Which fields of its rows are secret.
+    /// Returns which fields of the table's rows are secret.
     pub fn secrecy(self) -> Secrecy {
         Secrecy::Fields(match self {
             TableName::SiTokenAccessors | TableName::VaultAccessors => Owner::Accessor,
@@ -66,6 +66,7 @@ impl TableName {
     }
 }
 
+/// Declares [`Detail`], and a getter on [`TableRow`] for each of its variants. Each row is `Variant getter(Type)`.
 macro_rules! details {
     ($($(#[$about:meta])* $variant:ident $get:ident($detail:ty),)*) => {
         /// What the state machine looks at in a row, apart from its indexes.
@@ -90,31 +91,31 @@ macro_rules! details {
 }
 
 details! {
-    /// Its name.
+    /// The name of an ACL role.
     Role role(Arc<str>),
     AuthMethod auth_method(AuthMethod),
-    /// When it ends.
+    /// The time at which a one-time token expires.
     OneTimeToken one_time_token(GoTime),
     /// The cluster's ID.
     Cluster cluster(Arc<str>),
-    /// While it is set, evaluations may be deleted by hand (1.3.2 and newer).
+    /// True while the eval broker is paused, which lets operators delete evaluations (1.3.2 and newer).
     Scheduler pause_eval_broker(bool),
-    /// `active`, `inactive`, `rekeying`, `prepublished`, `deprecated`.
+    /// The state of a root key: `active`, `inactive`, `rekeying`, `prepublished` or `deprecated`.
     RootKey root_key(Word),
     Variable variable(Variable),
-    /// The bytes of all variables of a namespace.
+    /// The total size of a namespace's variables, in bytes.
     Quota quota(i64),
     Service service(Service),
-    /// A job's scaling events by group, newest first; sorted by group (docs/nomad/state-rows.md 6.1).
+    /// A job's scaling events, sorted by group (docs/nomad/state-rows.md 6.1).
     ScalingEvents scaling_events(Vec<GroupEvents>),
-    /// Has indexes of its own.
+    /// A scaling policy, which has indexes of its own.
     ScalingPolicy scaling_policy(Arc<Scaling>),
     Plugin plugin(Plugin),
     Volume volume(Volume),
     HostVolume host_volume(HostVolume),
     VolumeClaim volume_claim(VolumeClaim),
     Submissions submissions(Vec<Submission>),
-    /// When a periodic job was last launched; `None` if the server took it from its own clock.
+    /// When a periodic job was last launched, or `None` if the server took the time from its own clock.
     Launch launch(Option<GoTime>),
 }
 
@@ -122,11 +123,11 @@ details! {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TableRow {
     pub indexes: Indexes,
-    /// The value of its last write; `None` if the state machine made the row by itself.
+    /// The origin of the value that was last written, or `None` if the state machine made the row by itself.
     pub origin: Option<Origin>,
-    /// The value of its first write, whose CreateTime and SecretID stay.
+    /// The origin of the value that was first written. The row keeps that value's CreateTime and SecretID.
     pub first: Option<Origin>,
-    /// In tables where writing the same again has no effect.
+    /// A digest of the row's content. It is set only in the tables where writing the same content again has no effect.
     pub content: Digest,
     pub detail: Detail,
 }
@@ -135,16 +136,16 @@ pub struct TableRow {
 pub struct AuthMethod {
     /// `OIDC` or `JWT`.
     pub kind: Arc<str>,
-    /// The one that logins use when they name none.
+    /// True for the method that a login uses if it names none.
     pub default: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Variable {
     pub size: i64,
-    /// The ID of the lock on it; empty without one.
+    /// The ID of the lock on the variable. It is empty if there is no lock.
     pub lock_id: Arc<str>,
-    /// The variable value whose Lock it has; `None` without one.
+    /// The origin of the variable body that has the current `Lock`, or `None` if there is no lock.
     pub lock: Option<Origin>,
 }
 
@@ -160,19 +161,20 @@ pub struct ScalingEvent {
     pub create_index: Index,
 }
 
-/// The events of a task group, newest first.
+/// The name of a task group with its events, newest first.
 pub type GroupEvents = (Arc<str>, Vec<ScalingEvent>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostVolume {
-    /// Its name, which nodes and jobs use.
+    /// The name by which nodes and jobs refer to the volume.
     pub name: Arc<str>,
     pub node_id: Id,
     pub node_pool: Arc<str>,
-    /// `pending`, `ready`, `unavailable`.
+    /// `pending`, `ready` or `unavailable`.
     pub state: Word,
 }
 
+/// A task group's claim on a sticky host volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VolumeClaim {
     pub job_id: Arc<str>,
@@ -182,6 +184,7 @@ pub struct VolumeClaim {
     pub volume_name: Arc<str>,
 }
 
+/// The submitted source of one version of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Submission {
     pub version: u64,

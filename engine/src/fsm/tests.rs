@@ -1,4 +1,5 @@
-//! What the recorded answers of real servers do not cover: tables without a recording, damaged messages, and filters.
+//! Tests what the recorded answers of real servers do not cover: tables without a recording, damaged messages, and
+//! filters.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +10,14 @@ use super::outcome::Outcome;
 use super::rules::Rules;
 use super::table::{RowKey, TableName, TableRow, global};
 use super::*;
+use crate::entry::message_type::{number_of, numbers};
+use crate::entry::record_type;
 use crate::evidence::json::encode::encoded;
 use crate::rows::bodies::Body;
 use crate::rows::{self, Bodies, RowError};
 use crate::types::{JobKey, Term};
 
-/// A server that applies entries, numbered from 10 on.
+/// A server that applies entries. Its first entry has the index 10.
 struct Server {
     fsm: Fsm,
     index: u64,
@@ -33,10 +36,10 @@ impl Server {
         Server { fsm: Fsm::new(Rules::for_version(version.parse().unwrap())), index: 9, payloads: BTreeMap::new() }
     }
 
-    /// Applies a message and says in a word what became of it.
-    fn apply(&mut self, kind: u8, body: Value) -> &'static str {
+    /// Applies a message of the type with this name, and returns its outcome as a word.
+    fn apply(&mut self, message_type: &str, body: Value) -> &'static str {
         self.index += 1;
-        let data = [vec![kind], encoded(&body)].concat();
+        let data = [vec![number_of(message_type).unwrap()], encoded(&body)].concat();
         let record = record(self.index, &data);
         let before = self.fsm.state().table_indexes().clone();
         let step = self.fsm.apply(&record, Message::read(&data).as_ref());
@@ -54,15 +57,15 @@ impl Server {
     }
 
     fn register(&mut self, job: &Value) -> &'static str {
-        self.apply(4, json!({"Job": job, "Namespace": "default"}))
+        self.apply("JobRegister", json!({"Job": job, "Namespace": "default"}))
     }
 
     /// Applies a plan's new and changed allocations.
     fn place(&mut self, job: &Value, allocs: &[Value]) -> &'static str {
-        self.apply(13, json!({"AllocsUpdated": allocs, "Job": job}))
+        self.apply("ApplyPlanResults", json!({"AllocsUpdated": allocs, "Job": job}))
     }
 
-    /// The rows of a table as `state` prints them.
+    /// Returns the rows of a table as `state` prints them.
     fn printed(&self, table: TableName) -> Vec<Value> {
         rows::all(table, self.fsm.state())
             .into_iter()
@@ -70,7 +73,7 @@ impl Server {
             .collect()
     }
 
-    /// A row that has to exist.
+    /// Returns a row that must exist.
     fn row(&self, table: TableName, key: &RowKey) -> &TableRow {
         self.fsm.state().row(table, key).unwrap()
     }
@@ -79,7 +82,7 @@ impl Server {
         self.fsm.state().rows(table).count()
     }
 
-    /// The last index of a table; 0 for one that was never written.
+    /// Returns the index of a table, or 0 if the table was never written.
     fn table(&self, name: &str) -> u64 {
         self.fsm.state().table_indexes().get(name).map_or(0, |index| index.0)
     }
@@ -93,12 +96,12 @@ fn time(seconds: i64) -> String {
     jiff::Timestamp::from_second(seconds).unwrap().to_string()
 }
 
-/// The job `shop`, with one group.
+/// Returns the job `shop` with one group.
 fn job(group: Value) -> Value {
     json!({"ID": "shop", "Namespace": "default", "Type": "service", "TaskGroups": [group]})
 }
 
-/// A running allocation of the job and group.
+/// Returns a running allocation of the job and group.
 fn alloc(id: &str, job: &str, group: &str) -> Value {
     json!({"ID": id, "Namespace": "default", "JobID": job, "TaskGroup": group, "EvalID": "e", "NodeID": "node-1",
         "DesiredStatus": "run", "ClientStatus": "running", "AllocatedResources": {}})
@@ -119,7 +122,7 @@ fn scaled_job(max: i64) -> Value {
 }
 
 #[test]
-fn a_scaling_policy_moves_only_when_it_says_something_else() {
+fn a_scaling_policy_is_written_only_when_it_changes() {
     let mut server = Server::new("2.0.5");
     let policy =
         |server: &Server| server.row(TableName::ScalingPolicies, &global("pol-1")).scaling_policy().unwrap().clone();
@@ -137,9 +140,9 @@ fn a_scaling_policy_moves_only_when_it_says_something_else() {
     server.register(&scaled_job(8));
     assert_eq!(indexes(&server), [(10, 12); 2]);
 
-    server.apply(5, deregister(false));
+    server.apply("JobDeregister", deregister(false));
     assert_eq!((policy(&server).enabled, indexes(&server)[0]), (false, (10, 13)));
-    server.apply(5, deregister(true));
+    server.apply("JobDeregister", deregister(true));
     assert_eq!((server.count(TableName::ScalingPolicies), server.table("scaling_policy")), (0, 14));
 }
 
@@ -147,7 +150,7 @@ fn a_scaling_policy_moves_only_when_it_says_something_else() {
 fn before_1_10_2_a_stop_leaves_scaling_policies_alone() {
     let mut server = Server::new("1.9.5");
     server.register(&scaled_job(5));
-    server.apply(5, deregister(false));
+    server.apply("JobDeregister", deregister(false));
     assert_eq!(server.printed(TableName::ScalingPolicies)[0]["Enabled"], true);
     assert_eq!(server.table("scaling_policy"), 10);
     server.register(&job(json!({"Name": "web", "Count": 2})));
@@ -158,7 +161,7 @@ fn before_1_10_2_a_stop_leaves_scaling_policies_alone() {
 fn a_scaling_policy_is_printed_alike_in_its_table_and_its_job() {
     let mut server = Server::new("2.0.5");
     server.register(&scaled_job(5));
-    server.apply(5, deregister(false));
+    server.apply("JobDeregister", deregister(false));
     let policy = json!({"ID": "pol-1", "Type": "horizontal", "Min": 1, "Max": 5, "Enabled": false,
         "Target": {"Group": "web", "Job": "shop", "Namespace": "default"}, "Policy": {"cooldown": "1m"},
         "CreateIndex": 10, "ModifyIndex": 11});
@@ -174,7 +177,7 @@ fn twenty_scaling_events_of_a_group_are_kept_newest_first() {
     let mut server = Server::new("2.0.5");
     for _ in 0..25 {
         let event = json!({"Namespace": "default", "JobID": "shop", "TaskGroup": "web", "ScalingEvent": {"Count": 3}});
-        assert_eq!(server.apply(38, event), "applied");
+        assert_eq!(server.apply("ScalingEventRegister", event), "applied");
     }
     let events = &server.row(TableName::ScalingEvents, &shop()).scaling_events().unwrap()[0].1;
     let indexes: Vec<u64> = events.iter().map(|event| event.create_index.0).collect();
@@ -192,18 +195,18 @@ fn node(healthy: bool, plugins: &[&str]) -> Value {
         "HostVolumes": {"data": {"Name": "data", "ID": "vol-1"}}}})
 }
 
-/// `shop` running a plugin.
+/// Returns the job `shop`, whose only group runs the node plugin `ceph0`.
 fn plugin_job(count: i64) -> Value {
     let task = json!({"Name": "plugin", "CSIPluginConfig": {"ID": "ceph0", "Type": "node"}});
     job(json!({"Name": "nodes", "Count": count, "Tasks": [task]}))
 }
 
 #[test]
-fn a_plugin_grows_out_of_nodes_and_jobs_and_goes_with_the_last() {
+fn a_plugin_exists_while_a_node_or_a_job_runs_it() {
     let mut server = Server::new("2.0.5");
-    server.apply(0, node(false, &["ceph0"]));
+    server.apply("NodeRegister", node(false, &["ceph0"]));
     assert_eq!(server.count(TableName::CsiPlugins), 0, "an unhealthy one makes no row");
-    server.apply(0, node(true, &["ceph0"]));
+    server.apply("NodeRegister", node(true, &["ceph0"]));
     server.register(&plugin_job(3));
     let numbers = |server: &Server| {
         let row = server.row(TableName::CsiPlugins, &global("ceph0"));
@@ -213,14 +216,14 @@ fn a_plugin_grows_out_of_nodes_and_jobs_and_goes_with_the_last() {
     assert_eq!(numbers(&server), (1, 3, 11, 12));
     server.register(&plugin_job(2));
     assert_eq!(numbers(&server), (1, 2, 11, 13));
-    server.apply(0, node(false, &["ceph0"]));
+    server.apply("NodeRegister", node(false, &["ceph0"]));
     assert_eq!(numbers(&server), (0, 2, 11, 14), "a node that was there stays, unhealthy");
-    assert_eq!(server.apply(40, json!({"ID": "ceph0"})), "refused");
-    server.apply(0, node(true, &[]));
+    assert_eq!(server.apply("CSIPluginDelete", json!({"ID": "ceph0"})), "refused");
+    server.apply("NodeRegister", node(true, &[]));
     assert_eq!(numbers(&server).0, 0);
-    server.apply(5, deregister(true));
+    server.apply("JobDeregister", deregister(true));
     assert_eq!((server.count(TableName::CsiPlugins), server.table("csi_plugins")), (0, 17));
-    assert_eq!(server.apply(40, json!({"ID": "ceph0"})), "no_effect");
+    assert_eq!(server.apply("CSIPluginDelete", json!({"ID": "ceph0"})), "no_effect");
 }
 
 fn volume(id: &str) -> Value {
@@ -233,11 +236,11 @@ fn claim(alloc: &str, mode: i64, state: i64) -> Value {
         "AccessMode": "single-node-writer", "AttachmentMode": "file-system", "Timestamp": 77})
 }
 
-/// A server with a plugin, the volume `v`, and the running allocations `a` and `b`.
+/// Returns a server with a plugin, the volume `v`, and the running allocations `a` and `b`.
 fn with_volume() -> Server {
     let mut server = Server::new("2.0.5");
-    server.apply(0, node(true, &["ceph0"]));
-    assert_eq!(server.apply(35, json!({"Volumes": [volume("v")]})), "applied");
+    server.apply("NodeRegister", node(true, &["ceph0"]));
+    assert_eq!(server.apply("CSIVolumeRegister", json!({"Volumes": [volume("v")]})), "applied");
     server.register(&plugin_job(1));
     server.place(&plugin_job(1), &["a", "b"].map(|id| alloc(id, "shop", "nodes")));
     server
@@ -248,42 +251,48 @@ fn a_volume_is_claimed_by_as_many_as_its_access_mode_allows() {
     let mut server = with_volume();
     let volume =
         |server: &Server| server.row(TableName::CsiVolumes, &JobKey::new("default", "v")).volume().unwrap().clone();
-    assert_eq!(server.apply(37, claim("nobody", 1, 0)), "refused");
-    assert_eq!(server.apply(37, claim("a", 1, 0)), "applied");
+    assert_eq!(server.apply("CSIVolumeClaim", claim("nobody", 1, 0)), "refused");
+    assert_eq!(server.apply("CSIVolumeClaim", claim("a", 1, 0)), "applied");
     let taken = volume(&server);
     assert_eq!((&*taken.access_mode, taken.write_allocs.len(), taken.modify_time), ("single-node-writer", 1, 77));
     assert!(taken.plugin.schedulable);
-    assert_eq!(server.apply(37, claim("a", 1, 0)), "applied", "the same claim again");
-    assert_eq!(server.apply(37, claim("b", 1, 0)), "refused");
-    assert_eq!(server.apply(36, json!({"VolumeIDs": ["v"], "Namespace": "default", "Force": true})), "refused");
-    assert_eq!(server.apply(37, claim("a", 2, 1)), "applied");
+    assert_eq!(server.apply("CSIVolumeClaim", claim("a", 1, 0)), "applied", "the same claim again");
+    assert_eq!(server.apply("CSIVolumeClaim", claim("b", 1, 0)), "refused");
+    assert_eq!(
+        server.apply("CSIVolumeDeregister", json!({"VolumeIDs": ["v"], "Namespace": "default", "Force": true})),
+        "refused"
+    );
+    assert_eq!(server.apply("CSIVolumeClaim", claim("a", 2, 1)), "applied");
     assert_eq!(volume(&server).past_claims.len(), 1);
-    assert_eq!(server.apply(39, json!({"Claims": [claim("a", 2, 3), claim("x", 1, 0)]})), "partially_applied");
+    assert_eq!(
+        server.apply("CSIVolumeClaimBatch", json!({"Claims": [claim("a", 2, 3), claim("x", 1, 0)]})),
+        "partially_applied"
+    );
     let free = volume(&server);
     assert!(!free.is_in_use() && free.access_mode.is_empty() && free.past_claims.is_empty());
-    assert_eq!(server.apply(36, json!({"VolumeIDs": ["v"], "Namespace": "default"})), "applied");
+    assert_eq!(server.apply("CSIVolumeDeregister", json!({"VolumeIDs": ["v"], "Namespace": "default"})), "applied");
     assert_eq!(server.table("csi_volumes"), 21);
 }
 
 #[test]
-fn a_volume_update_is_refused_where_it_would_become_another() {
+fn a_volume_update_cannot_change_its_identity() {
     let mut server = with_volume();
-    let mut other = volume("v");
-    other["ExternalID"] = json!("another");
-    assert_eq!(server.apply(35, json!({"Volumes": [volume("w"), other]})), "refused");
+    let mut changed = volume("v");
+    changed["ExternalID"] = json!("another");
+    assert_eq!(server.apply("CSIVolumeRegister", json!({"Volumes": [volume("w"), changed]})), "refused");
     assert_eq!(server.count(TableName::CsiVolumes), 1);
     let mut foreign = volume("w");
     foreign["Namespace"] = json!("nowhere");
-    assert_eq!(server.apply(35, json!({"Volumes": [foreign]})), "refused");
-    assert_eq!(server.apply(65, json!({"Namespaces": ["default"]})), "refused");
+    assert_eq!(server.apply("CSIVolumeRegister", json!({"Volumes": [foreign]})), "refused");
+    assert_eq!(server.apply("NamespaceDelete", json!({"Namespaces": ["default"]})), "refused");
 }
 
 #[test]
-fn a_claim_of_an_ended_allocation_is_put_on_its_way_out() {
+fn the_claim_of_an_ended_allocation_becomes_a_past_claim() {
     let mut server = with_volume();
-    server.apply(37, claim("a", 1, 0));
-    server.apply(9, json!({"Alloc": [{"ID": "a", "ClientStatus": "complete", "NodeID": "node-1"}]}));
-    server.apply(37, claim("", 2, 4));
+    server.apply("CSIVolumeClaim", claim("a", 1, 0));
+    server.apply("AllocClientUpdate", json!({"Alloc": [{"ID": "a", "ClientStatus": "complete", "NodeID": "node-1"}]}));
+    server.apply("CSIVolumeClaim", claim("", 2, 4));
     let volume = server.row(TableName::CsiVolumes, &JobKey::new("default", "v")).volume().unwrap();
     assert!(volume.past_claims.contains(&Id::new("a")) && volume.is_in_use());
 }
@@ -292,7 +301,7 @@ fn a_claim_of_an_ended_allocation_is_put_on_its_way_out() {
 fn a_claimed_volume_and_its_plugin_are_printed() {
     let mut server = with_volume();
     assert_eq!(server.printed(TableName::CsiVolumes)[0]["ReadAllocs"], Value::Null);
-    server.apply(37, claim("a", 1, 0));
+    server.apply("CSIVolumeClaim", claim("a", 1, 0));
     let row = &server.printed(TableName::CsiVolumes)[0];
     assert_eq!((&row["WriteAllocs"], &row["ReadAllocs"]), (&json!({"a": null}), &json!({})));
     assert_eq!((&row["Topologies"], &row["Secrets"]), (&json!([]), &json!({})));
@@ -309,13 +318,13 @@ fn a_claimed_volume_and_its_plugin_are_printed() {
 fn a_token_keeps_the_secret_and_time_of_its_first_write() {
     let mut server = Server::new("2.0.5");
     let tokens = json!({"Tokens": [{"AccessorID": "t", "SecretID": "s"}]});
-    server.apply(21, tokens.clone());
-    server.apply(21, tokens);
+    server.apply("ACLTokenUpsert", tokens.clone());
+    server.apply("ACLTokenUpsert", tokens);
     let token = server.row(TableName::AclTokens, &global("t"));
     let sources = [token.first, token.origin].map(|origin| origin.unwrap().source);
     assert_eq!(sources, [Source::Entry(Index(10)), Source::Entry(Index(11))]);
     assert_eq!((token.indexes.create.0, token.indexes.modify.0), (10, 11));
-    assert_eq!(server.apply(22, json!({"AccessorIDs": ["unknown"]})), "no_effect");
+    assert_eq!(server.apply("ACLTokenDelete", json!({"AccessorIDs": ["unknown"]})), "no_effect");
     assert_eq!(server.table("acl_token"), 12, "moves even when nothing matched");
 }
 
@@ -323,50 +332,53 @@ fn a_token_keeps_the_secret_and_time_of_its_first_write() {
 fn a_bootstrap_needs_the_index_of_the_one_before() {
     let mut server = Server::new("2.0.5");
     let bootstrap = |reset: u64| json!({"Token": {"AccessorID": "t"}, "ResetIndex": reset});
-    let outcomes: Vec<_> = [0, 0, 9, 10].map(|reset| server.apply(23, bootstrap(reset))).into();
+    let outcomes: Vec<_> = [0, 0, 9, 10].map(|reset| server.apply("ACLTokenBootstrap", bootstrap(reset))).into();
     assert_eq!(outcomes, ["applied", "refused", "refused", "applied"]);
     assert_eq!(server.table("acl_token_bootstrap"), 13);
 }
 
 #[test]
-fn acl_rows_that_say_the_same_are_not_written_again() {
+fn unchanged_acl_rows_are_not_written_again() {
     let mut server = Server::new("2.0.5");
     let role = |name: &str, id: &str| json!({"ACLRoles": [{"ID": id, "Name": name, "Policies": [{"Name": "p"}]}]});
-    assert_eq!(server.apply(53, role("r", "1")), "refused");
-    server.apply(19, json!({"Policies": [{"Name": "p"}]}));
-    assert_eq!(server.apply(53, role("r", "1")), "applied");
-    assert_eq!(server.apply(53, role("r", "1")), "no_effect");
+    assert_eq!(server.apply("ACLRolesUpsert", role("r", "1")), "refused");
+    server.apply("ACLPolicyUpsert", json!({"Policies": [{"Name": "p"}]}));
+    assert_eq!(server.apply("ACLRolesUpsert", role("r", "1")), "applied");
+    assert_eq!(server.apply("ACLRolesUpsert", role("r", "1")), "no_effect");
     assert_eq!((server.table("acl_policy"), server.table("acl_roles")), (11, 12));
-    assert_eq!(server.apply(53, role("r", "2")), "refused", "the name is taken");
-    assert_eq!(server.apply(53, role("q", "1")), "applied");
+    assert_eq!(server.apply("ACLRolesUpsert", role("r", "2")), "refused", "the name is taken");
+    assert_eq!(server.apply("ACLRolesUpsert", role("q", "1")), "applied");
 
     let method = |name: &str| json!({"AuthMethods": [{"Name": name, "Type": "OIDC", "Default": true}]});
-    let outcomes: Vec<_> = ["m", "m", "n"].map(|name| server.apply(55, method(name))).into();
+    let outcomes: Vec<_> = ["m", "m", "n"].map(|name| server.apply("ACLAuthMethodsUpsert", method(name))).into();
     assert_eq!(outcomes, ["applied", "no_effect", "refused"]);
     let rule = |method: &str| json!({"ACLBindingRules": [{"ID": "b", "AuthMethod": method}]});
-    assert_eq!([server.apply(57, rule("x")), server.apply(57, rule("m"))], ["refused", "applied"]);
-    assert_eq!(server.apply(58, json!({"ACLBindingRuleIDs": ["b", "c"]})), "refused");
-    assert_eq!(server.apply(58, json!({"ACLBindingRuleIDs": ["b"]})), "applied");
-    assert_eq!(server.apply(56, json!({"Names": ["m"]})), "applied");
-    assert_eq!(server.apply(54, json!({"ACLRoleIDs": ["1"]})), "applied");
+    assert_eq!(
+        [server.apply("ACLBindingRulesUpsert", rule("x")), server.apply("ACLBindingRulesUpsert", rule("m"))],
+        ["refused", "applied"]
+    );
+    assert_eq!(server.apply("ACLBindingRulesDelete", json!({"ACLBindingRuleIDs": ["b", "c"]})), "refused");
+    assert_eq!(server.apply("ACLBindingRulesDelete", json!({"ACLBindingRuleIDs": ["b"]})), "applied");
+    assert_eq!(server.apply("ACLAuthMethodsDelete", json!({"Names": ["m"]})), "applied");
+    assert_eq!(server.apply("ACLRolesDeleteByID", json!({"ACLRoleIDs": ["1"]})), "applied");
 }
 
 #[test]
-fn one_time_tokens_go_when_they_are_used_or_over() {
+fn one_time_tokens_are_deleted_when_used_or_expired() {
     let mut server = Server::new("2.0.5");
     for (id, ends) in [("a", 100), ("b", 200), ("c", 300)] {
-        assert_eq!(server.apply(44, json!({"AccessorID": id, "ExpiresAt": time(ends)})), "applied");
+        assert_eq!(server.apply("OneTimeTokenUpsert", json!({"AccessorID": id, "ExpiresAt": time(ends)})), "applied");
     }
-    assert_eq!(server.apply(44, json!({"AccessorID": "d"})), "refused");
-    assert_eq!(server.apply(46, json!({"Timestamp": time(200)})), "applied");
+    assert_eq!(server.apply("OneTimeTokenUpsert", json!({"AccessorID": "d"})), "refused");
+    assert_eq!(server.apply("OneTimeTokenExpire", json!({"Timestamp": time(200)})), "applied");
     assert_eq!((server.count(TableName::OneTimeTokens), server.table("one_time_token")), (1, 14));
-    assert_eq!(server.apply(45, json!({"AccessorIDs": ["a"]})), "no_effect");
-    assert_eq!(server.apply(45, json!({"AccessorIDs": ["c"]})), "applied");
+    assert_eq!(server.apply("OneTimeTokenDelete", json!({"AccessorIDs": ["a"]})), "no_effect");
+    assert_eq!(server.apply("OneTimeTokenDelete", json!({"AccessorIDs": ["c"]})), "applied");
     assert_eq!((server.count(TableName::OneTimeTokens), server.table("one_time_token")), (0, 16));
 }
 
 #[test]
-fn a_key_that_becomes_active_moves_the_others_on() {
+fn a_key_that_becomes_active_deactivates_the_others() {
     let mut server = Server::new("2.0.5");
     let key =
         |id: &str, state: &str, rekey: bool| json!({"WrappedRootKeys": {"KeyID": id, "State": state}, "Rekey": rekey});
@@ -374,20 +386,20 @@ fn a_key_that_becomes_active_moves_the_others_on() {
         let row = server.row(TableName::RootKeys, &global(id));
         (row.root_key().unwrap().to_string(), row.indexes.modify.0)
     };
-    server.apply(62, key("one", "active", false));
-    server.apply(62, key("two", "prepublished", false));
-    server.apply(62, key("three", "active", false));
+    server.apply("WrappedRootKeysUpsert", key("one", "active", false));
+    server.apply("WrappedRootKeysUpsert", key("two", "prepublished", false));
+    server.apply("WrappedRootKeysUpsert", key("three", "active", false));
     assert_eq!([state(&server, "one"), state(&server, "two")], [("inactive".into(), 12), ("prepublished".into(), 11)]);
-    assert_eq!(server.apply(62, key("four", "inactive", true)), "refused");
-    server.apply(62, key("four", "active", true));
+    assert_eq!(server.apply("WrappedRootKeysUpsert", key("four", "inactive", true)), "refused");
+    server.apply("WrappedRootKeysUpsert", key("four", "active", true));
     assert_eq!([state(&server, "one"), state(&server, "three")], [("rekeying".into(), 14), ("rekeying".into(), 14)]);
-    assert_eq!(server.apply(52, json!({"KeyID": "none"})), "no_effect");
-    assert_eq!(Server::new("1.9.7").apply(52, json!({"KeyID": "none"})), "no_effect");
-    assert_eq!(Server::new("1.8.4").apply(52, json!({"KeyID": "none"})), "refused");
-    assert_eq!(server.apply(52, json!({"KeyID": "ONE"})), "applied");
+    assert_eq!(server.apply("WrappedRootKeysDelete", json!({"KeyID": "none"})), "no_effect");
+    assert_eq!(Server::new("1.9.7").apply("WrappedRootKeysDelete", json!({"KeyID": "none"})), "no_effect");
+    assert_eq!(Server::new("1.8.4").apply("WrappedRootKeysDelete", json!({"KeyID": "none"})), "refused");
+    assert_eq!(server.apply("WrappedRootKeysDelete", json!({"KeyID": "ONE"})), "applied");
     assert_eq!(server.table("root_keys"), 16);
     let mut old = Server::new("1.6.2");
-    old.apply(51, json!({"RootKeyMeta": {"KeyID": "one", "State": "active"}}));
+    old.apply("RootKeyMetaUpsert", json!({"RootKeyMeta": {"KeyID": "one", "State": "active"}}));
     assert_eq!((old.table("root_key_meta"), old.table("root_keys")), (10, 0));
 }
 
@@ -396,7 +408,8 @@ fn a_variable_is_written_only_where_its_index_and_lock_allow() {
     let mut server = Server::new("2.0.5");
     let var = |op: &str, index: u64, data: &str, lock: Value| json!({"Op": op, "Var": {"Namespace": "default", "Path": "p", "ModifyIndex": index, "Data": data, "Lock": lock}});
     let lock = json!({"ID": "mine"});
-    let mut run = |op: &str, index, data: &str, lock: &Value| server.apply(50, var(op, index, data, lock.clone()));
+    let mut run =
+        |op: &str, index, data: &str, lock: &Value| server.apply("VarApplyState", var(op, index, data, lock.clone()));
     assert_eq!(run("cas", 5, "four", &Value::Null), "no_effect");
     assert_eq!(run("cas", 0, "four", &Value::Null), "applied");
     assert_eq!(run("lock-acquire", 0, "", &lock), "applied");
@@ -407,10 +420,10 @@ fn a_variable_is_written_only_where_its_index_and_lock_allow() {
     assert_eq!(run("lock-release", 0, "", &lock), "refused");
     let quota = |server: &Server| *server.row(TableName::VariablesQuotas, &global("default")).quota().unwrap();
     assert_eq!((quota(&server), server.table("variables")), (6, 16));
-    assert_eq!(server.apply(50, var("delete-cas", 1, "", Value::Null)), "no_effect");
-    assert_eq!(server.apply(50, var("delete", 0, "", Value::Null)), "applied");
+    assert_eq!(server.apply("VarApplyState", var("delete-cas", 1, "", Value::Null)), "no_effect");
+    assert_eq!(server.apply("VarApplyState", var("delete", 0, "", Value::Null)), "applied");
     assert_eq!((server.count(TableName::Variables), quota(&server)), (0, 0));
-    assert_eq!(server.apply(50, var("other", 0, "", Value::Null)), "refused");
+    assert_eq!(server.apply("VarApplyState", var("other", 0, "", Value::Null)), "refused");
 }
 
 #[test]
@@ -435,7 +448,7 @@ fn before_1_8_a_purge_moves_the_index_of_allocations_only_if_it_deletes_some() {
         let job = job(json!({"Name": "g", "Count": 1}));
         server.register(&job);
         server.place(&job, &allocs);
-        server.apply(5, deregister(true));
+        server.apply("JobDeregister", deregister(true));
         assert_eq!(server.table("allocs"), index);
     }
 }
@@ -444,47 +457,54 @@ fn before_1_8_a_purge_moves_the_index_of_allocations_only_if_it_deletes_some() {
 fn service_registrations_end_with_their_allocation() {
     let mut server = with_volume();
     let services = json!({"Services": [{"ID": "s", "Namespace": "default", "AllocID": "a", "NodeID": "node-1"}]});
-    assert_eq!(server.apply(47, services.clone()), "applied");
-    assert_eq!(server.apply(47, services.clone()), "no_effect");
-    assert_eq!(server.apply(47, json!({"Job": {}})), "no_effect", "a body of another type says nothing");
+    assert_eq!(server.apply("ServiceRegistrationUpsert", services.clone()), "applied");
+    assert_eq!(server.apply("ServiceRegistrationUpsert", services.clone()), "no_effect");
+    assert_eq!(
+        server.apply("ServiceRegistrationUpsert", json!({"Job": {}})),
+        "no_effect",
+        "a body of another type says nothing"
+    );
     assert_eq!(server.table("service_registrations"), 14);
-    server.apply(9, json!({"Alloc": [{"ID": "a", "ClientStatus": "failed", "NodeID": "node-1"}]}));
+    server.apply("AllocClientUpdate", json!({"Alloc": [{"ID": "a", "ClientStatus": "failed", "NodeID": "node-1"}]}));
     assert_eq!((server.count(TableName::ServiceRegistrations), server.table("service_registrations")), (0, 17));
-    server.apply(47, services.clone());
-    assert_eq!(server.apply(48, json!({"ID": "other", "Namespace": "default"})), "refused");
-    assert_eq!(server.apply(49, json!({"NodeID": "node-1"})), "applied");
-    assert_eq!(server.apply(49, json!({"NodeID": "node-1"})), "no_effect");
+    server.apply("ServiceRegistrationUpsert", services.clone());
+    assert_eq!(
+        server.apply("ServiceRegistrationDeleteByID", json!({"ID": "other", "Namespace": "default"})),
+        "refused"
+    );
+    assert_eq!(server.apply("ServiceRegistrationDeleteByNodeID", json!({"NodeID": "node-1"})), "applied");
+    assert_eq!(server.apply("ServiceRegistrationDeleteByNodeID", json!({"NodeID": "node-1"})), "no_effect");
 }
 
 #[test]
 fn a_node_makes_its_host_volumes_ready_and_takes_them_along_on_request() {
     let mut server = Server::new("2.0.5");
     let volume = json!({"Volume": {"ID": "vol-1", "Namespace": "default", "Name": "data", "NodeID": "node-1", "State": "pending"}});
-    assert_eq!(server.apply(75, volume.clone()), "refused", "no such node");
+    assert_eq!(server.apply("HostVolumeRegister", volume.clone()), "refused", "no such node");
     let mut bare = node(true, &[]);
     bare["Node"]["HostVolumes"] = Value::Null;
-    server.apply(0, bare);
-    assert_eq!(server.apply(75, volume), "applied");
+    server.apply("NodeRegister", bare);
+    assert_eq!(server.apply("HostVolumeRegister", volume), "applied");
     let state = |server: &Server| {
         let row = server.row(TableName::HostVolumes, &JobKey::new("default", "vol-1"));
         row.host_volume().unwrap().state.as_str().to_owned()
     };
     assert_eq!(state(&server), "pending");
-    server.apply(0, node(true, &[]));
+    server.apply("NodeRegister", node(true, &[]));
     assert_eq!((state(&server), server.table("host_volumes")), ("ready".into(), 13));
-    server.apply(1, json!({"NodeID": "node-1"}));
+    server.apply("NodeDeregister", json!({"NodeID": "node-1"}));
     assert_eq!((server.count(TableName::HostVolumes), server.table("host_volumes")), (1, 13));
     let mut asking = node(true, &[]);
     asking["Node"]["GCVolumesOnNodeGC"] = true.into();
-    server.apply(0, asking);
-    server.apply(1, json!({"NodeID": "node-1"}));
+    server.apply("NodeRegister", asking);
+    server.apply("NodeDeregister", json!({"NodeID": "node-1"}));
     assert_eq!((server.count(TableName::HostVolumes), server.table("host_volumes")), (0, 16));
 }
 
 #[test]
 fn a_sticky_group_claims_its_volume_and_hands_the_claim_on() {
     let mut server = Server::new("2.0.5");
-    server.apply(0, node(true, &[]));
+    server.apply("NodeRegister", node(true, &[]));
     let volume = json!({"Name": "v", "Type": "host", "Source": "data", "Sticky": true});
     let job = job(json!({"Name": "g", "Count": 1, "Volumes": {"v": volume}}));
     server.register(&job);
@@ -493,13 +513,13 @@ fn a_sticky_group_claims_its_volume_and_hands_the_claim_on() {
         assert_eq!(server.table("task_volume"), bumped);
     }
     assert_eq!(server.count(TableName::TaskGroupHostVolumeClaims), 1);
-    assert_eq!(server.apply(76, json!({"VolumeID": "vol-1", "Namespace": "default"})), "applied");
+    assert_eq!(server.apply("HostVolumeDelete", json!({"VolumeID": "vol-1", "Namespace": "default"})), "applied");
 }
 
 #[test]
 fn before_1_11_3_a_sticky_claim_stays_with_the_last_allocation_of_its_first_plan() {
     let mut server = Server::new("1.11.2");
-    server.apply(0, node(true, &[]));
+    server.apply("NodeRegister", node(true, &[]));
     let job = job(json!({"Name": "g", "Volumes": {"v": {"Type": "host", "Source": "data", "Sticky": true}}}));
     server.register(&job);
     server.place(&job, &["a", "b"].map(|id| alloc(id, "shop", "g")));
@@ -510,7 +530,7 @@ fn before_1_11_3_a_sticky_claim_stays_with_the_last_allocation_of_its_first_plan
 #[test]
 fn a_compare_and_set_of_a_configuration_needs_the_stored_index() {
     let mut server = Server::new("2.0.5");
-    for kind in [24, 30] {
+    for kind in ["Autopilot", "SchedulerConfig"] {
         let config =
             |cas: bool, index: u64| json!({"CAS": cas, "Config": {"ModifyIndex": index, "PauseEvalBroker": true}});
         assert_eq!(server.apply(kind, config(true, 0)), "no_effect");
@@ -521,52 +541,67 @@ fn a_compare_and_set_of_a_configuration_needs_the_stored_index() {
     }
     assert!(server.fsm.state().pause_eval_broker());
     let cluster = |id: &str| json!({"ClusterID": id});
-    assert_eq!([server.apply(32, cluster("c")), server.apply(32, cluster("d"))], ["applied", "refused"]);
+    assert_eq!(
+        [server.apply("ClusterMetadata", cluster("c")), server.apply("ClusterMetadata", cluster("d"))],
+        ["applied", "refused"]
+    );
 }
 
 #[test]
 fn accessors_are_rows_up_to_1_9() {
     let accessors = json!({"Accessors": [{"Accessor": "x", "AccessorID": "y"}]});
     let mut old = Server::new("1.9.5");
-    assert_eq!([old.apply(11, accessors.clone()), old.apply(33, accessors.clone())], ["applied"; 2]);
+    assert_eq!(
+        [
+            old.apply("VaultAccessorRegister", accessors.clone()),
+            old.apply("ServiceIdentityAccessorRegister", accessors.clone())
+        ],
+        ["applied"; 2]
+    );
     assert_eq!([old.count(TableName::VaultAccessors), old.count(TableName::SiTokenAccessors)], [1, 1]);
-    assert_eq!([old.apply(12, accessors.clone()), old.apply(12, accessors.clone())], ["applied", "refused"]);
+    assert_eq!(
+        [
+            old.apply("VaultAccessorDeregister", accessors.clone()),
+            old.apply("VaultAccessorDeregister", accessors.clone())
+        ],
+        ["applied", "refused"]
+    );
     assert_eq!((old.table("vault_accessors"), old.table("si_token_accessors")), (12, 11));
-    assert_eq!(Server::new("2.0.5").apply(11, accessors), "no_effect");
+    assert_eq!(Server::new("2.0.5").apply("VaultAccessorRegister", accessors), "no_effect");
 }
 
 #[test]
-fn a_job_that_goes_back_takes_the_source_of_that_version() {
+fn a_reverted_job_gets_the_submission_of_that_version() {
     let mut server = Server::new("2.0.5");
     let job = |version: u64, source: Value| {
         json!({"Job": {"ID": "shop", "Namespace": "default", "Type": "service", "Version": version},
             "Namespace": "default", "Submission": source})
     };
-    server.apply(4, job(0, json!({"Source": "first"})));
+    server.apply("JobRegister", job(0, json!({"Source": "first"})));
     for _ in 0..7 {
-        server.apply(4, job(0, json!({"Source": "next"})));
+        server.apply("JobRegister", job(0, json!({"Source": "next"})));
     }
     let kept = |server: &Server| {
         let row = server.row(TableName::JobSubmissions, &shop());
         row.submissions().unwrap().iter().map(|s| (s.version, s.origin.source)).collect::<Vec<_>>()
     };
     assert_eq!(kept(&server).iter().map(|(version, _)| *version).collect::<Vec<_>>(), [7, 6, 5, 4, 3, 2]);
-    server.apply(4, job(3, Value::Null));
+    server.apply("JobRegister", job(3, Value::Null));
     assert_eq!(kept(&server)[0], (8, Source::Entry(Index(13))));
-    server.apply(5, deregister(true));
+    server.apply("JobDeregister", deregister(true));
     assert_eq!(server.count(TableName::JobSubmissions), 0);
 }
 
 #[test]
 fn a_policy_and_a_token_without_a_hash_are_printed_with_theirs() {
     let mut server = Server::new("2.0.5");
-    server.apply(19, json!({"Policies": [{"Name": "p", "Description": "d", "Rules": "namespace {}"}]}));
+    server.apply("ACLPolicyUpsert", json!({"Policies": [{"Name": "p", "Description": "d", "Rules": "namespace {}"}]}));
     let token = |secret: &str| {
         json!({"Tokens": [{"AccessorID": "t", "SecretID": secret, "Name": "n", "Type": "client", "Policies": ["p"],
             "Roles": [{"ID": "r1"}], "ExpirationTTL": 90_000_000_000_i64}]})
     };
-    server.apply(21, token("first"));
-    server.apply(21, token("second"));
+    server.apply("ACLTokenUpsert", token("first"));
+    server.apply("ACLTokenUpsert", token("second"));
     assert_eq!(server.printed(TableName::AclPolicies)[0]["Hash"], "rW8W/J/i3dpESlcMEJABsWR1DRX/iATMgtYl6WIF+zI=");
     let row = &server.printed(TableName::AclTokens)[0];
     assert_eq!(
@@ -580,18 +615,27 @@ fn a_policy_and_a_token_without_a_hash_are_printed_with_theirs() {
 fn a_restore_takes_records_as_they_are_and_counts_what_it_leaves_out() {
     let rules = Rules::for_version("1.2.0".parse().unwrap());
     let mut restore = restore::Restore::new(&rules, Index(50));
-    let mut take = |kind: u8, value: Value| {
+    let mut restore_record = |kind: u8, value: Value| {
         restore.record(kind, 100, &encoded(&value));
     };
-    take(5, json!([{"Index": 1}]));
-    take(2, json!({"Key": "deployment", "Value": 40}));
-    take(7, json!({"JobID": "p", "Namespace": "default", "Children": {"Running": -3}, "Summary": {"g": {"Lost": 2}}}));
-    take(7, json!({"JobID": "q", "Namespace": "default", "Children": null, "CreateIndex": 4, "ModifyIndex": 9}));
-    take(10, json!({"ID": "d", "Namespace": "default", "JobID": "gone", "Status": "running", "ModifyIndex": 30}));
-    take(8, json!({"Accessor": "x", "CreateIndex": 3}));
-    take(28, json!({"Name": "gpu"}));
-    take(70, json!({"Name": "quota"}));
-    take(3, json!({"ID": 7}));
+    restore_record(record_type::TIME_TABLE, json!([{"Index": 1}]));
+    restore_record(record_type::INDEX, json!({"Key": "deployment", "Value": 40}));
+    restore_record(
+        record_type::JOB_SUMMARY,
+        json!({"JobID": "p", "Namespace": "default", "Children": {"Running": -3}, "Summary": {"g": {"Lost": 2}}}),
+    );
+    restore_record(
+        record_type::JOB_SUMMARY,
+        json!({"JobID": "q", "Namespace": "default", "Children": null, "CreateIndex": 4, "ModifyIndex": 9}),
+    );
+    restore_record(
+        record_type::DEPLOYMENT,
+        json!({"ID": "d", "Namespace": "default", "JobID": "gone", "Status": "running", "ModifyIndex": 30}),
+    );
+    restore_record(record_type::VAULT_ACCESSOR, json!({"Accessor": "x", "CreateIndex": 3}));
+    restore_record(record_type::NODE_POOL, json!({"Name": "gpu"}));
+    restore_record(70, json!({"Name": "quota"}));
+    restore_record(record_type::EVAL, json!({"ID": 7}));
     let restored = restore.finish();
     assert_eq!((&restored.unknown, &restored.too_new), (&BTreeMap::from([(70, 1)]), &BTreeMap::from([(28, 1)])));
     assert_eq!(restored.undecodable.iter().map(|(kind, at, _)| (*kind, *at)).collect::<Vec<_>>(), [(3, 100)]);
@@ -609,14 +653,14 @@ fn a_restore_takes_records_as_they_are_and_counts_what_it_leaves_out() {
 }
 
 #[test]
-fn half_a_body_troubles_no_server_that_does_not_look_at_it() {
+fn a_damaged_body_is_harmless_if_servers_ignore_its_type() {
     let cases = [
-        ("2.0.5", 8, "no_effect"),
-        ("1.4.2", 8, "undecodable"),
-        ("1.10.0", 11, "no_effect"),
-        ("1.9.7", 11, "undecodable"),
-        ("1.0.3", 42, "no_effect"),
-        ("2.0.5", 4, "undecodable"),
+        ("2.0.5", numbers::ALLOC_UPDATE, "no_effect"),
+        ("1.4.2", numbers::ALLOC_UPDATE, "undecodable"),
+        ("1.10.0", numbers::VAULT_ACCESSOR_REGISTER, "no_effect"),
+        ("1.9.7", numbers::VAULT_ACCESSOR_REGISTER, "undecodable"),
+        ("1.0.3", numbers::EVENT_SINK_DELETE, "no_effect"),
+        ("2.0.5", numbers::JOB_REGISTER, "undecodable"),
     ];
     for (version, kind, outcome) in cases {
         let mut fsm = Server::new(version).fsm;
@@ -632,14 +676,17 @@ fn an_evaluation_that_a_running_allocation_names_is_not_deleted_by_filter() {
     let job = |id: &str| json!({"ID": id, "Namespace": "default", "Type": "batch", "TaskGroups": [{"Name": "g"}]});
     let eval = |id: &str, job: &str| json!({"ID": id, "Namespace": "default", "JobID": job, "Status": "pending"});
     for id in ["a", "b"] {
-        server.apply(4, json!({"Job": job(id), "Namespace": "default", "Eval": eval(&format!("eval-{id}"), id)}));
+        server.apply(
+            "JobRegister",
+            json!({"Job": job(id), "Namespace": "default", "Eval": eval(&format!("eval-{id}"), id)}),
+        );
     }
     // The allocation is of b and names the evaluation of a.
     let mut alloc = alloc("alloc", "b", "g");
     alloc["EvalID"] = json!("eval-a");
     server.place(&job("b"), &[alloc]);
-    server.apply(30, json!({"Config": {"PauseEvalBroker": true}}));
-    server.apply(7, json!({"Filter": "Namespace == default", "PerPage": 10}));
+    server.apply("SchedulerConfig", json!({"Config": {"PauseEvalBroker": true}}));
+    server.apply("EvalDelete", json!({"Filter": "Namespace == default", "PerPage": 10}));
     let left: Vec<_> = server.fsm.state().evals().map(|eval| eval.id.to_string()).collect();
     assert_eq!(left, ["eval-a"]);
 }
@@ -650,9 +697,9 @@ fn a_filter_says_which_evaluations_are_deleted() {
         let mut server = Server::new("2.0.5");
         let evals = [("a", "web", "complete"), ("b", "web/periodic-1", "failed"), ("c", "api", "complete")]
             .map(|(id, job, status)| json!({"ID": id, "Namespace": "default", "JobID": job, "Status": status}));
-        server.apply(6, json!({"Evals": evals}));
-        server.apply(30, json!({"Config": {"PauseEvalBroker": true}}));
-        server.apply(7, json!({"Filter": filter, "PerPage": 10}));
+        server.apply("EvalUpdate", json!({"Evals": evals}));
+        server.apply("SchedulerConfig", json!({"Config": {"PauseEvalBroker": true}}));
+        server.apply("EvalDelete", json!({"Filter": filter, "PerPage": 10}));
         let mut left: Vec<_> = server.fsm.state().evals().map(|eval| eval.id.to_string()).collect();
         left.sort();
         left.concat()
@@ -679,8 +726,8 @@ fn a_tag_belongs_to_one_version_and_an_untag_takes_it_from_the_newest() {
         server.register(&json!({"ID": "a", "Namespace": "default", "Type": "batch", "VersionTag": tag}));
     }
     let request = |tag: &Value| json!({"JobID": "a", "Namespace": "default", "Name": "kept", "Tag": tag, "Version": 0});
-    assert_eq!(server.apply(61, request(&tag)), "refused", "another version has it too");
-    assert_eq!(server.apply(61, request(&Value::Null)), "applied");
+    assert_eq!(server.apply("JobVersionTag", request(&tag)), "refused", "another version has it too");
+    assert_eq!(server.apply("JobVersionTag", request(&Value::Null)), "applied");
     let tags: Vec<_> = server.printed(TableName::JobVersions).iter().map(|row| row["VersionTag"].is_null()).collect();
     assert_eq!(tags, [false, true]);
 }
@@ -707,12 +754,12 @@ fn a_job_gets_the_defaults_of_its_version() {
 }
 
 #[test]
-fn resources_that_a_job_took_over_are_handed_on() {
+fn preserved_resources_pass_through_several_versions() {
     let mut server = Server::new("2.0.5");
     for (cpu, preserve) in [(100, false), (200, true), (300, true)] {
         let group = json!({"Name": "g", "Tasks": [{"Name": "t", "Resources": {"CPU": cpu}}]});
         let job = json!({"ID": "a", "Namespace": "default", "Type": "service", "TaskGroups": [group]});
-        server.apply(4, json!({"Job": job, "Namespace": "default", "PreserveResources": preserve}));
+        server.apply("JobRegister", json!({"Job": job, "Namespace": "default", "PreserveResources": preserve}));
     }
     assert_eq!(server.printed(TableName::Jobs)[0]["TaskGroups"][0]["Tasks"][0]["Resources"]["CPU"], 100);
 }
@@ -722,7 +769,10 @@ fn a_canceled_evaluation_names_itself_up_to_1_2() {
     for (version, named) in [("1.2.16", "blocked"), ("1.3.16", "done")] {
         let mut server = Server::new(version);
         for (id, status) in [("blocked", "blocked"), ("done", "complete")] {
-            server.apply(6, json!({"Evals": [{"ID": id, "Namespace": "default", "JobID": "a", "Status": status}]}));
+            server.apply(
+                "EvalUpdate",
+                json!({"Evals": [{"ID": id, "Namespace": "default", "JobID": "a", "Status": status}]}),
+            );
         }
         let row = &server.printed(TableName::Evals)[0];
         assert_eq!(row["StatusDescription"], format!("evaluation \"{named}\" successful"), "{version}");
@@ -730,11 +780,11 @@ fn a_canceled_evaluation_names_itself_up_to_1_2() {
 }
 
 #[test]
-fn a_purge_moves_the_indexes_that_it_moves_in_its_version() {
+fn the_table_indexes_that_a_purge_moves_depend_on_the_version() {
     for (version, allocs, plugins) in [("1.1.12", 0, 11), ("1.1.18", 0, 10), ("1.6.10", 0, 10), ("1.8.4", 11, 10)] {
         let mut server = Server::new(version);
         server.register(&json!({"ID": "shop", "Namespace": "default", "Type": "batch"}));
-        server.apply(5, deregister(true));
+        server.apply("JobDeregister", deregister(true));
         assert_eq!((server.table("allocs"), server.table("csi_plugins")), (allocs, plugins), "{version}");
     }
 }
@@ -748,10 +798,13 @@ fn an_allocation_that_turns_unhealthy_moves_the_deadline_too() {
         "TaskGroups": {"g": {"ProgressDeadline": 1_000_000_000, "DesiredTotal": 1}}});
     let mut alloc = alloc("x", "shop", "g");
     alloc["DeploymentID"] = json!("d");
-    server.apply(13, json!({"AllocsUpdated": [alloc], "Job": job, "Deployment": deployment}));
+    server.apply("ApplyPlanResults", json!({"AllocsUpdated": [alloc], "Job": job, "Deployment": deployment}));
     for (healthy, at, deadline) in [(true, 100, "1970-01-01T00:01:41Z"), (false, 200, "1970-01-01T00:03:21Z")] {
         let status = json!({"Healthy": healthy, "Timestamp": time(at)});
-        server.apply(9, json!({"Alloc": [{"ID": "x", "ClientStatus": "running", "DeploymentStatus": status}]}));
+        server.apply(
+            "AllocClientUpdate",
+            json!({"Alloc": [{"ID": "x", "ClientStatus": "running", "DeploymentStatus": status}]}),
+        );
         let row = &server.printed(TableName::Deployments)[0]["TaskGroups"]["g"];
         assert_eq!(row["RequireProgressBy"], deadline);
     }
@@ -765,7 +818,7 @@ fn a_purge_crashes_the_server_where_an_allocations_job_has_lost_its_group() {
         server.register(&job);
         assert_eq!(server.place(&job, &[alloc("x", "shop", "web")]), "applied");
     }
-    assert_eq!(server.apply(5, deregister(true)), "crashed");
+    assert_eq!(server.apply("JobDeregister", deregister(true)), "crashed");
     assert!(server.fsm.state().job(&shop()).is_some());
 }
 
@@ -777,9 +830,9 @@ fn a_filter_is_in_doubt_unless_it_matches_as_many_as_the_leader_counted() {
         (3, Some(ReplayDoubt::FewerMatches { deleted: 2, limit: 3 })),
     ] {
         let mut server = Server::new("2.0.5");
-        server.apply(6, json!({"Evals": [{"ID": "a", "JobID": "web"}, {"ID": "b", "JobID": "web"}]}));
-        server.apply(30, json!({"Config": {"PauseEvalBroker": true}}));
-        assert_eq!(server.apply(7, json!({"Filter": "JobID == web", "PerPage": limit})), "applied");
+        server.apply("EvalUpdate", json!({"Evals": [{"ID": "a", "JobID": "web"}, {"ID": "b", "JobID": "web"}]}));
+        server.apply("SchedulerConfig", json!({"Config": {"PauseEvalBroker": true}}));
+        assert_eq!(server.apply("EvalDelete", json!({"Filter": "JobID == web", "PerPage": limit})), "applied");
         assert_eq!(server.doubt(), doubt.as_ref());
     }
 }
@@ -790,14 +843,14 @@ fn matches_that_a_page_token_skips_raise_no_doubt() {
         let mut server = Server::new("2.0.5");
         let evals: Vec<_> = (0..2 * 728 + 2).map(|i| json!({"ID": format!("{i:04}"), "JobID": "web"})).collect();
         let page = |limit: i64, token: &str| json!({"Filter": "JobID == web", "PerPage": limit, "NextToken": token});
-        server.apply(6, json!({"Evals": evals}));
-        server.apply(30, json!({"Config": {"PauseEvalBroker": true}}));
+        server.apply("EvalUpdate", json!({"Evals": evals}));
+        server.apply("SchedulerConfig", json!({"Config": {"PauseEvalBroker": true}}));
         for token in ["", "1000"] {
-            server.apply(7, page(728, token));
+            server.apply("EvalDelete", page(728, token));
             assert_eq!(server.doubt(), None);
         }
         assert_eq!(server.fsm.state().evals().count(), 1000 - 728);
-        server.apply(7, page(last_limit, "0900"));
+        server.apply("EvalDelete", page(last_limit, "0900"));
         assert_eq!(server.doubt(), doubt.as_ref());
     }
 }
@@ -816,22 +869,22 @@ fn only_a_tag_of_a_pruned_version_is_in_doubt() {
     let mut server = with_nine_versions("2.0.5");
     let tag = |version: u64| json!({"JobID": "shop", "Name": "t", "Tag": {"Name": "t"}, "Version": version});
     let untag = json!({"JobID": "shop", "Name": "t"});
-    assert_eq!(server.apply(61, tag(99)), "refused");
+    assert_eq!(server.apply("JobVersionTag", tag(99)), "refused");
     for request in [tag(1), untag.clone()] {
-        assert_eq!(server.apply(61, request), "applied");
+        assert_eq!(server.apply("JobVersionTag", request), "applied");
         assert_eq!(server.doubt(), Some(&ReplayDoubt::TagOfPrunedVersion { job: shop(), version: 1 }));
     }
-    assert_eq!(server.apply(61, untag), "refused");
-    assert_eq!((server.apply(61, tag(8)), server.doubt()), ("applied", None));
-    server.apply(5, deregister(true));
-    assert_eq!(server.apply(61, tag(1)), "refused");
+    assert_eq!(server.apply("JobVersionTag", untag), "refused");
+    assert_eq!((server.apply("JobVersionTag", tag(8)), server.doubt()), ("applied", None));
+    server.apply("JobDeregister", deregister(true));
+    assert_eq!(server.apply("JobVersionTag", tag(1)), "refused");
 }
 
 #[test]
 fn the_stability_of_a_pruned_version_is_in_doubt_since_the_limit_can_be_set() {
     for (release, is_in_doubt) in [("1.6.1", false), ("1.6.2", true)] {
         let mut server = with_nine_versions(release);
-        server.apply(18, json!({"JobID": "shop", "Namespace": "default", "JobVersion": 1, "Stable": true}));
+        server.apply("JobStability", json!({"JobID": "shop", "Namespace": "default", "JobVersion": 1, "Stable": true}));
         assert_eq!(server.doubt().is_some(), is_in_doubt, "{release}");
     }
 }
@@ -841,9 +894,9 @@ fn a_snapshot_with_more_versions_raises_the_limit() {
     let mut server = Server::new("2.0.5");
     let mut restore = restore::Restore::new(server.fsm.rules(), Index(9));
     let version = |number: u64| encoded(&json!({"ID": "shop", "Namespace": "default", "Version": number}));
-    restore.record(1, 0, &version(8));
+    restore.record(record_type::JOB, 0, &version(8));
     for number in 0..9 {
-        restore.record(9, 0, &version(number));
+        restore.record(record_type::JOB_VERSION, 0, &version(number));
     }
     server.fsm.go_on_from(restore.finish().state);
     server.register(&job(json!({"Name": "g"})));
@@ -856,12 +909,12 @@ fn deleting_a_sticky_claim_is_refused_if_none_can_be_meant() {
     for (release, in_other_namespace) in [("2.0.3", "applied"), ("2.0.4", "refused")] {
         let mut server = Server::new(release);
         let delete = |namespace: &str| json!({"ClaimID": "c", "Namespace": namespace});
-        server.apply(0, node(true, &[]));
+        server.apply("NodeRegister", node(true, &[]));
         let job = job(json!({"Name": "g", "Volumes": {"v": {"Type": "host", "Source": "data", "Sticky": true}}}));
         server.register(&job);
         server.place(&job, &[alloc("a", "shop", "g")]);
-        assert_eq!(server.apply(77, delete("other")), in_other_namespace);
-        server.apply(5, deregister(true));
-        assert_eq!(server.apply(77, delete("default")), "refused");
+        assert_eq!(server.apply("TaskGroupHostVolumeClaimDelete", delete("other")), in_other_namespace);
+        server.apply("JobDeregister", deregister(true));
+        assert_eq!(server.apply("TaskGroupHostVolumeClaimDelete", delete("default")), "refused");
     }
 }

@@ -17,7 +17,8 @@ const DEFAULT_LIMIT: usize = 6;
 /// The numbers of a job's pruned versions, each with the tag that a later request has tried to give it.
 type PrunedVersions = BTreeMap<u64, Option<Arc<str>>>;
 
-/// These facts are outside the journal. They matter only for a version that the state lacks.
+/// What the replay knows about pruned versions. These facts are outside the journal, and matter only for a version that
+/// the state lacks.
 #[derive(Clone, Debug, Default)]
 pub(super) struct VersionPruning {
     /// The highest number of untagged versions that one job has in the snapshot.
@@ -34,17 +35,19 @@ impl VersionPruning {
         self.pruned.remove(job);
     }
 
+    /// Notes a pruned version, with the tag that it would have if the server had kept it.
     pub fn note(&mut self, job: &JobKey, version: u64, tag: Option<Arc<str>>) {
         self.pruned.entry(job.clone()).or_default().insert(version, tag);
     }
 
-    /// Returns the pruned version that has this tag, if the server has kept that version.
+    /// Returns the pruned version that would have this tag if the server had kept it.
     pub fn tagged(&self, job: &JobKey, name: &str) -> Option<u64> {
         self.pruned.get(job)?.iter().rfind(|(_, tag)| tag.as_deref() == Some(name)).map(|(version, _)| *version)
     }
 }
 
 impl State {
+    /// Notes how many untagged versions one job has at most, in a state that was just restored from a snapshot.
     pub(super) fn learn_version_limit(&mut self) {
         let mut most = 0;
         for job in self.jobs().filter(|job| job.version >= DEFAULT_LIMIT as u64) {
@@ -60,16 +63,16 @@ impl Txn<'_> {
     pub(super) fn put_version(&mut self, job: &Arc<Job>) {
         let folded = fold(&job.key);
         self.state.put_version(&folded, job.version, Some(job.clone()));
-        self.bump("job_version");
-        let tags_count = self.switch(|r| r.version_tags);
-        let versions = self.state.versions(&folded).iter().rev();
-        let mut rows: Vec<&Arc<Job>> =
-            versions.filter(|row| row.key.id == job.key.id && !(tags_count && row.tag.is_some())).collect();
+        self.bump_index("job_version");
+        let keeps_tagged = self.switch(|rules| rules.version_tags);
+        let newest_first = self.state.versions(&folded).iter().rev();
+        let can_be_pruned = |row: &&Arc<Job>| row.key.id == job.key.id && !(keeps_tagged && row.tag.is_some());
+        let mut rows: Vec<&Arc<Job>> = newest_first.filter(can_be_pruned).collect();
         let limit = self.version_limit();
         if rows.len() <= limit {
             return;
         }
-        // If the newest stable version is the one to go, the one before it goes instead.
+        // If the newest stable version would be pruned, the next newer version is pruned instead.
         if rows.iter().position(|row| row.stable) == Some(limit) {
             rows.swap(limit - 1, limit);
         }
@@ -79,8 +82,12 @@ impl Txn<'_> {
     }
 
     fn version_limit(&self) -> usize {
-        let seen = self.state.pruning.most_in_snapshot;
-        if seen > DEFAULT_LIMIT && self.switch(Rules::tracked_versions_configurable) { seen } else { DEFAULT_LIMIT }
+        let in_snapshot = self.state.pruning.most_in_snapshot;
+        if in_snapshot > DEFAULT_LIMIT && self.switch(Rules::tracked_versions_configurable) {
+            in_snapshot
+        } else {
+            DEFAULT_LIMIT
+        }
     }
 
     /// Returns true if the replay has pruned a version that the server may have kept.

@@ -1,4 +1,7 @@
-//! CSI plugins. No message registers them: they grow out of nodes, jobs and allocations (docs/nomad/state-rows.md 6.6).
+//! Maintains the rows of CSI plugins. No message registers a plugin: Nomad derives them from nodes, jobs and
+//! allocations (docs/nomad/state-rows.md 6.6).
+//!
+//! A job's "share" in a plugin is the number of the plugin's instances that the job is expected to run.
 
 use super::*;
 use crate::entry::body::misc::IdBody;
@@ -16,8 +19,8 @@ impl Txn<'_> {
             provider: (*body.provider).into(),
             provider_version: (*body.provider_version).into(),
             requires_controller: body.requires_controller,
-            controller: body.controller_info.0.is_some(),
-            node: body.node_info.0.is_some(),
+            controller: body.controller_info.is_present(),
+            node: body.node_info.is_present(),
             origin: self.origin(body.at),
         })
     }
@@ -31,7 +34,7 @@ impl Txn<'_> {
     }
 
     fn put_plugin(&mut self, plugin: Plugin) {
-        self.upsert_row(TABLE, &global(&plugin.id), self.made(None, Detail::Plugin(plugin)));
+        self.upsert_row(TABLE, &global(&plugin.id), self.new_row(None, Detail::Plugin(plugin)));
     }
 
     fn put_or_drop_plugin(&mut self, plugin: Plugin) {
@@ -42,7 +45,7 @@ impl Txn<'_> {
         }
     }
 
-    /// When a node registers: updates the plugins that it reports, and removes it from the others.
+    /// Updates the plugins that a registering node reports, and removes the node from all other plugins.
     pub(super) fn update_plugins_of_node(&mut self, node: &Node) {
         for info in node.csi_controllers.iter().chain(node.csi_nodes.iter()) {
             if info.healthy || self.plugin(&info.plugin_id).is_some() {
@@ -51,18 +54,20 @@ impl Txn<'_> {
                 self.put_plugin(plugin);
             }
         }
-        let names = |infos: &[Arc<Info>], id: &str| infos.iter().any(|info| *info.plugin_id == *id);
+        let reports = |infos: &[Arc<Info>], id: &str| infos.iter().any(|info| *info.plugin_id == *id);
         let ids: Vec<Arc<str>> = self.state.rows(TABLE).map(|(key, _)| key.id.clone()).collect();
         for id in ids {
             let Some(mut plugin) = self.plugin(&id) else { continue };
-            if plugin.remove_node(&node.id, names(&node.csi_controllers, &id), names(&node.csi_nodes, &id)) {
+            let runs_controller = reports(&node.csi_controllers, &id);
+            let runs_node_plugin = reports(&node.csi_nodes, &id);
+            if plugin.remove_node(&node.id, runs_controller, runs_node_plugin) {
                 self.put_or_drop_plugin(plugin);
             }
         }
-        self.bump("csi_plugins");
+        self.bump_index("csi_plugins");
     }
 
-    /// When a node is deleted.
+    /// Removes a deleted node from the plugins that it reported.
     pub(super) fn remove_node_from_plugins(&mut self, node: &Node) {
         let infos = node.csi_controllers.iter().chain(node.csi_nodes.iter());
         let ids: BTreeSet<Arc<str>> = infos.map(|info| info.plugin_id.clone()).collect();
@@ -75,32 +80,39 @@ impl Txn<'_> {
                 self.put_or_drop_plugin(plugin);
             }
         }
-        self.bump("csi_plugins");
+        self.bump_index("csi_plugins");
     }
 
-    /// When a job is written: replaces the shares of the old row. Those of a system job depend on its summary, so they
-    /// follow in [`Txn::update_plugins_of_summary`].
+    /// Replaces the shares of a job's old row with those of its new one. The shares of a system job depend on its
+    /// summary, so [`Txn::update_plugins_of_summary`] sets them later.
     pub(super) fn update_plugins_of_job(&mut self, job: &Job, before: Option<&Job>) {
         let mut plugins: BTreeMap<Arc<str>, Plugin> = BTreeMap::new();
-        for (job, present) in before.map(|b| (b, false)).into_iter().chain([(job, true)]) {
-            for group in job.groups.iter() {
-                for task in &group.csi_tasks {
-                    let id = &task.plugin_id;
-                    let plugin = plugins.entry(id.clone()).or_insert_with(|| self.plugin_or_new(id));
-                    if job.kind != "system" {
-                        plugin.set_share(&job.key, task, present.then_some(group.count));
-                    }
+        if let Some(before) = before {
+            self.set_shares(&mut plugins, before, |_| None);
+        }
+        self.set_shares(&mut plugins, job, |group| Some(group.count));
+        for (_, mut plugin) in plugins {
+            plugin.update_expected();
+            self.put_plugin(plugin);
+        }
+        self.bump_index("csi_plugins");
+    }
+
+    /// Adds each plugin that a job runs to `plugins`. Unless it is a system job, its share in that plugin becomes what
+    /// `share_of` returns for the group, where `None` removes the share.
+    fn set_shares(&self, plugins: &mut BTreeMap<Arc<str>, Plugin>, job: &Job, share_of: fn(&TaskGroup) -> Option<i64>) {
+        for group in job.groups.iter() {
+            for task in &group.csi_tasks {
+                let id = &task.plugin_id;
+                let plugin = plugins.entry(id.clone()).or_insert_with(|| self.plugin_or_new(id));
+                if job.kind != "system" {
+                    plugin.set_share(&job.key, task, share_of(group));
                 }
             }
         }
-        for (_, mut plugin) in plugins {
-            plugin.sum_up();
-            self.put_plugin(plugin);
-        }
-        self.bump("csi_plugins");
     }
 
-    /// When an allocation changes its job's summary. The table's index does not move.
+    /// Updates a job's shares after one of its allocations has changed its summary. The table's index does not move.
     pub(in crate::fsm) fn update_plugins_of_summary(&mut self, alloc: &Alloc, summary: &Summary) {
         let Some(job) = &alloc.job else { return };
         for task in plugin_tasks(alloc) {
@@ -113,21 +125,22 @@ impl Txn<'_> {
                 } else {
                     group.count
                 };
-                for other in group.csi_tasks.iter().filter(|other| other.plugin_id == task.plugin_id) {
-                    plugin.set_share(&alloc.job_key, other, (!job.dead).then_some(expected));
+                let share = if job.dead { None } else { Some(expected) };
+                for group_task in group.csi_tasks.iter().filter(|group_task| group_task.plugin_id == task.plugin_id) {
+                    plugin.set_share(&alloc.job_key, group_task, share);
                 }
             }
-            plugin.sum_up();
+            plugin.update_expected();
             self.put_or_drop_plugin(plugin);
         }
     }
 
-    /// When an allocation is to stop. The table's index does not move.
-    pub(super) fn remove_alloc_from_plugins(&mut self, alloc: &Alloc) -> Done {
+    /// Removes an allocation from its plugins if the servers have told it to stop. The table's index does not move.
+    pub(super) fn remove_alloc_from_plugins(&mut self, alloc: &Alloc) -> TxnResult {
         if !alloc.is_server_terminal() {
             return Ok(());
         }
-        self.needs_own_group(alloc)?;
+        self.crash_without_group(alloc)?;
         for task in plugin_tasks(alloc) {
             // Nomad stops at the first plugin that does not exist.
             let Some(mut plugin) = self.plugin(&task.plugin_id) else { break };
@@ -137,7 +150,8 @@ impl Txn<'_> {
         Ok(())
     }
 
-    fn needs_own_group(&mut self, alloc: &Alloc) -> Done {
+    /// Crashes as Nomad does if the allocation's copy of its job lacks the allocation's group.
+    fn crash_without_group(&mut self, alloc: &Alloc) -> TxnResult {
         match &alloc.job {
             Some(job) if job.lacks_own_group => {
                 self.crash(format!("the job of allocation {} has no group {:?}", alloc.id, alloc.task_group))
@@ -146,18 +160,18 @@ impl Txn<'_> {
         }
     }
 
-    /// When a job is purged: its allocations leave their plugins too.
-    pub(super) fn remove_job_from_plugins(&mut self, job: &Job) -> Done {
+    /// Removes a purged job and its allocations from their plugins.
+    pub(super) fn remove_job_from_plugins(&mut self, job: &Job) -> TxnResult {
         let allocs: Vec<Arc<Alloc>> = self.state.allocs_of(&job.key).cloned().collect();
         for alloc in &allocs {
-            self.needs_own_group(alloc)?;
+            self.crash_without_group(alloc)?;
         }
         let of_job = job.groups.iter().flat_map(|group| &group.csi_tasks).map(|task| task.plugin_id.clone());
         let of_allocs = allocs.iter().flat_map(|alloc| plugin_tasks(alloc)).map(|task| task.plugin_id.clone());
         let ids: BTreeSet<Arc<str>> = of_job.chain(of_allocs).collect();
         let plugins: Vec<Plugin> = ids.iter().filter_map(|id| self.plugin(id)).collect();
         if !plugins.is_empty() || !self.rules.purge_keeps_csi_index {
-            self.bump("csi_plugins");
+            self.bump_index("csi_plugins");
         }
         for mut plugin in plugins {
             for alloc in &allocs {
@@ -165,29 +179,30 @@ impl Txn<'_> {
                     plugin.remove_alloc(&alloc.node_id, &alloc.id);
                 }
             }
-            // What the allocations of an older version added for another plugin or role stays.
+            // A share stays if only the allocations of an older version added it, for another plugin or in another
+            // role.
             let id = plugin.id.clone();
             for task in job.groups.iter().flat_map(|group| &group.csi_tasks).filter(|task| task.plugin_id == id) {
                 plugin.set_share(&job.key, task, None);
             }
-            plugin.sum_up();
+            plugin.update_expected();
             self.put_or_drop_plugin(plugin);
         }
         Ok(())
     }
 
-    /// CSIPluginDelete (40): refused while an allocation or an existing job runs it.
-    pub(super) fn csi_plugin_delete(&mut self, request: &IdBody<'_>) -> Applied {
+    /// Applies CSIPluginDelete (40). It is refused while an allocation or an existing job runs the plugin.
+    pub(super) fn csi_plugin_delete(&mut self, request: &IdBody<'_>) -> ApplyResult {
         let Some(mut plugin) = self.plugin(&request.id) else {
             return Ok(Outcome::NoEffect(format!("plugin {:?} does not exist", request.id)));
         };
-        let runs_it = |key: &JobKey| {
+        let runs_plugin = |key: &JobKey| {
             self.state.job(key).is_some_and(|job| {
                 job.groups.iter().flat_map(|group| &group.csi_tasks).any(|task| task.plugin_id == plugin.id)
             })
         };
-        let gone: Vec<JobKey> = plugin.jobs().into_iter().filter(|key| !runs_it(key)).collect();
-        for key in &gone {
+        let former_jobs: Vec<JobKey> = plugin.jobs().into_iter().filter(|key| !runs_plugin(key)).collect();
+        for key in &former_jobs {
             plugin.remove_job(key);
         }
         if !plugin.is_empty() {

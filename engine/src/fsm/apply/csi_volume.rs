@@ -1,4 +1,4 @@
-//! CSI volumes and their claims (docs/nomad/state-rows.md 6.7).
+//! Applies the messages about CSI volumes and their claims (docs/nomad/state-rows.md 6.7).
 
 use super::*;
 use crate::entry::body::volume::{
@@ -13,72 +13,73 @@ impl Txn<'_> {
         self.state.row(TABLE, key)?.volume()
     }
 
-    pub(super) fn csi_volume_register(&mut self, request: &CsiVolumeRegister<'_>) -> Applied {
-        self.atomically(|t| {
+    pub(super) fn csi_volume_register(&mut self, request: &CsiVolumeRegister<'_>) -> ApplyResult {
+        self.atomically(|txn| {
             for body in &request.volumes {
-                t.register_volume(body)?;
+                txn.register_volume(body)?;
             }
-            t.applied("csi_volumes")
+            txn.applied_to("csi_volumes")
         })
     }
 
-    fn register_volume(&mut self, body: &CsiVolumeBody<'_>) -> Done {
-        if self.lacks(TableName::Namespaces, &body.namespace) {
+    fn register_volume(&mut self, body: &CsiVolumeBody<'_>) -> TxnResult {
+        if self.lacks_row(TableName::Namespaces, &body.namespace) {
             refuse!("volume {} is in nonexistent namespace {:?}", body.id, body.namespace);
         }
         let key = RowKey::new(&*body.namespace, &*body.id);
         let volume = volume_of(body);
         let old = self.volume(&key);
-        let identity = |v: &Volume| [v.external_id.clone(), v.plugin_id.clone(), v.plugin.provider.clone()];
+        let identity =
+            |volume: &Volume| [volume.external_id.clone(), volume.plugin_id.clone(), volume.plugin.provider.clone()];
         if old.is_some_and(|old| identity(old) != identity(&volume)) {
             refuse!("volume {key} is another one: its identity cannot be changed");
         }
         if old.is_some_and(Volume::is_in_use) && !self.switch(Rules::claimed_volume_updated) {
             refuse!("volume cannot be updated while in use ({key})");
         }
-        // An update carries its CreateIndex.
-        let indexes = self.written(old.map(|_| Index(body.create_index)));
-        let row = TableRow { indexes, ..self.made(body.at, Detail::Volume(volume)) };
+        // An update keeps the CreateIndex that the request carries, and not the stored one.
+        let indexes = self.new_indexes(if old.is_some() { Some(Index(body.create_index)) } else { None });
+        let row = TableRow { indexes, ..self.new_row(body.at, Detail::Volume(volume)) };
         self.put_row(TABLE, &key, row);
         Ok(())
     }
 
-    pub(super) fn csi_volume_deregister(&mut self, request: &CsiVolumeDeregister<'_>) -> Applied {
-        self.atomically(|t| {
+    pub(super) fn csi_volume_deregister(&mut self, request: &CsiVolumeDeregister<'_>) -> ApplyResult {
+        self.atomically(|txn| {
             for id in &request.ids {
                 let key = RowKey::new(or_default(&request.namespace), &**id);
-                let Some(volume) = t.volume(&key) else {
-                    if t.blind {
+                let Some(volume) = txn.volume(&key) else {
+                    if txn.may_lack_rows {
                         continue;
                     }
                     refuse!("volume not found: {}", key.id);
                 };
-                if volume.is_in_use() && !(request.force && t.only_ended_allocs_have(volume)) {
+                if volume.is_in_use() && !(request.force && txn.is_claimed_only_by_ended_allocs(volume)) {
                     refuse!("volume {key} is in use");
                 }
-                t.delete_row(TABLE, &key);
+                txn.delete_row(TABLE, &key);
             }
-            t.applied("csi_volumes")
+            txn.applied_to("csi_volumes")
         })
     }
 
-    fn only_ended_allocs_have(&self, volume: &Volume) -> bool {
+    fn is_claimed_only_by_ended_allocs(&self, volume: &Volume) -> bool {
         let mut allocs = volume.read_allocs.iter().chain(&volume.write_allocs);
         allocs.all(|id| self.state.alloc(id).is_none_or(|alloc| alloc.is_terminal()))
     }
 
-    /// CSIVolumeClaimBatch (39). Each claim is a transaction; the first that is refused ends the batch.
-    pub(super) fn csi_volume_claim_batch(&mut self, request: &CsiVolumeClaimBatch<'_>) -> Applied {
+    /// Applies CSIVolumeClaimBatch (39). Each claim is a transaction, and the first refused claim ends the batch.
+    pub(super) fn csi_volume_claim_batch(&mut self, request: &CsiVolumeClaimBatch<'_>) -> ApplyResult {
         if request.claims.is_empty() {
             return Ok(Outcome::NoEffect("it has no claim".into()));
         }
         for claim in &request.claims {
-            self.atomically(|t| t.claim_volume(claim))?;
+            self.atomically(|txn| txn.claim_volume(claim))?;
         }
         Ok(Outcome::Applied)
     }
 
-    pub(super) fn claim_volume(&mut self, request: &CsiVolumeClaim<'_>) -> Done {
+    pub(super) fn claim_volume(&mut self, request: &CsiVolumeClaim<'_>) -> TxnResult {
         let key = RowKey::new(or_default(&request.namespace), &*request.volume_id);
         let Some(volume) = self.volume(&key) else {
             refuse!("volume not found: {}", key.id);
@@ -91,21 +92,22 @@ impl Txn<'_> {
         if alloc.is_empty() && request.state == TAKEN && self.switch(Rules::claim_needs_alloc) {
             refuse!("Unknown allocation: the claim on volume {key} names none");
         }
-        // Without an allocation the write only wakes those that watch the volume.
+        // A claim without an allocation still writes the row, which wakes the volume's watchers.
         if !alloc.is_empty() {
-            let exists = self.state.alloc(&alloc).is_some() || self.blind;
+            let exists = self.state.alloc(&alloc).is_some() || self.may_lack_rows;
             let claimed = volume.claim(&alloc, exists, request);
             claimed.map_err(|why| Refusal(format!("allocation {alloc} cannot claim volume {key}: {why}")))?;
         }
         volume.modify_time = request.timestamp;
         self.change_row(TABLE, &key, Detail::Volume(volume));
-        self.bump("csi_volumes");
+        self.bump_index("csi_volumes");
         Ok(())
     }
 
+    /// Copies the provider and the health of a volume's plugin into the volume.
     fn refresh_from_plugin(&self, volume: &mut Volume) {
         let row = self.state.row(TableName::CsiPlugins, &global(&volume.plugin_id));
-        let Some(plugin) = row.and_then(|r| r.plugin()) else {
+        let Some(plugin) = row.and_then(|row| row.plugin()) else {
             volume.plugin.controllers_healthy = 0;
             volume.plugin.nodes_healthy = 0;
             volume.plugin.schedulable = false;
@@ -123,7 +125,8 @@ impl Txn<'_> {
         };
     }
 
-    /// Adds a past claim for each allocation that has ended or is gone. Before 1.11, being told to stop is enough.
+    /// Adds a past claim for each allocation that has ended or is gone. Before 1.11, an allocation also counts as ended
+    /// once it is told to stop.
     fn release_ended(&self, volume: &mut Volume) {
         let allocs = volume.read_allocs.iter().chain(&volume.write_allocs);
         let has_ended = |alloc: &Alloc| {
@@ -135,7 +138,10 @@ impl Txn<'_> {
 }
 
 pub(in crate::fsm) fn volume_of(body: &CsiVolumeBody<'_>) -> Volume {
-    let capabilities = body.capabilities.iter().map(|c| ((*c.attachment_mode).into(), (*c.access_mode).into()));
+    let capabilities = body
+        .capabilities
+        .iter()
+        .map(|capability| ((*capability.attachment_mode).into(), (*capability.access_mode).into()));
     Volume {
         external_id: (*body.external_id).into(),
         plugin_id: (*body.plugin_id).into(),
@@ -162,5 +168,5 @@ pub(in crate::fsm) fn volume_of(body: &CsiVolumeBody<'_>) -> Volume {
 }
 
 fn ids(allocs: &Pairs<WireText<'_>, WireOffset>) -> BTreeSet<Id> {
-    allocs.0.iter().map(|(id, _)| Id::new(id)).collect()
+    allocs.iter().map(|(id, _)| Id::new(id)).collect()
 }

@@ -1,4 +1,5 @@
-//! Deployments (docs/nomad/fsm.md 2.13, docs/nomad/state-rows.md 4.7 to 4.10).
+//! Applies the messages about deployments, and counts allocations in them (docs/nomad/fsm.md 2.13,
+//! docs/nomad/state-rows.md 4.7 to 4.10).
 
 use super::*;
 use crate::entry::body::deployment::{
@@ -21,7 +22,7 @@ impl Txn<'_> {
             description: (*body.status_description).into(),
             groups: by_name(&body.groups, |group| self.deployment_group(group)),
             modify_time: body.modify_time,
-            indexes: self.written(None),
+            indexes: self.new_indexes(None),
             origin: self.origin(body.at),
         }
     }
@@ -40,16 +41,17 @@ impl Txn<'_> {
         }
     }
 
-    /// Since 1.11.3 a plan's deployment keeps its old groups and counters, but only the canaries that it lists itself.
+    /// Merges a plan's deployment with the stored one. Since 1.11.3, the stored groups and counters are kept, but the
+    /// canaries are only those that the plan lists.
     pub(super) fn merge_deployment(&self, mut row: Deployment) -> Deployment {
-        let Some(before) = self.state.deployment(&row.id).filter(|_| self.switch(|r| r.deployment_counters_merged))
-        else {
+        let Some(before) = self.state.deployment(&row.id) else { return row };
+        if !self.switch(|rules| rules.deployment_counters_merged) {
             return row;
-        };
+        }
         for (name, old) in &before.groups {
-            match row.groups.binary_search_by(|(n, _)| n.cmp(name)) {
+            match row.groups.binary_search_by(|(new_name, _)| new_name.cmp(name)) {
                 Ok(at) => {
-                    let new = &mut row.groups[at].1;
+                    let (_, new) = &mut row.groups[at];
                     new.placed = old.placed;
                     new.healthy = old.healthy;
                     new.unhealthy = old.unhealthy;
@@ -61,14 +63,14 @@ impl Txn<'_> {
         row
     }
 
-    pub(super) fn upsert_deployment(&mut self, mut row: Deployment) -> Done {
+    pub(super) fn upsert_deployment(&mut self, mut row: Deployment) -> TxnResult {
         if let Some(before) = self.state.deployment(&row.id) {
             row.indexes.create = before.indexes.create;
             let is_demoted = |(name, old): &&(Arc<str>, DeploymentGroup)| {
-                old.promoted && row.groups.iter().any(|(n, new)| n == name && !new.promoted)
+                old.promoted && row.groups.iter().any(|(new_name, new)| new_name == name && !new.promoted)
             };
             if let Some((name, _)) = before.groups.iter().find(is_demoted)
-                && self.switch(|r| r.deployment_counters_merged)
+                && self.switch(|rules| rules.deployment_counters_merged)
             {
                 refuse!("deployment promotion cannot be undone (group {name:?} of deployment {})", row.id);
             }
@@ -76,12 +78,12 @@ impl Txn<'_> {
         self.write_deployment(row)
     }
 
-    /// A successful deployment marks its version of the job as stable.
-    fn write_deployment(&mut self, mut row: Deployment) -> Done {
+    /// Writes a deployment. A successful one also marks its version of the job as stable.
+    fn write_deployment(&mut self, mut row: Deployment) -> TxnResult {
         row.indexes.modify = self.index;
         let row = Arc::new(row);
         self.state.put_deployment(&row.id, Some(row.clone()));
-        self.bump("deployment");
+        self.bump_index("deployment");
         if row.status == "successful" {
             self.set_stability(&row.job, row.job_version, true)?;
         }
@@ -89,16 +91,16 @@ impl Txn<'_> {
     }
 
     /// Counts an allocation's placement or health in its deployment (docs/nomad/state-rows.md 4.9).
-    pub(super) fn count_in_deployment(&mut self, row: &mut Alloc, before: Option<&Alloc>) -> Done {
-        let Some(deployment) = self.state.deployment(&row.deployment_id).filter(|_| !row.deployment_id.is_empty())
-        else {
+    pub(super) fn count_in_deployment(&mut self, row: &mut Alloc, before: Option<&Alloc>) -> TxnResult {
+        if row.deployment_id.is_empty() {
             return Ok(());
-        };
+        }
+        let Some(deployment) = self.state.deployment(&row.deployment_id) else { return Ok(()) };
         let Some(at) = deployment.groups.iter().position(|(name, _)| *name == row.task_group) else { return Ok(()) };
-        let placed = before.is_none_or(|b| b.deployment_id != row.deployment_id);
-        let was = before.and_then(|b| b.health).and_then(|h| h.healthy);
-        let is = row.health.and_then(|h| h.healthy);
-        let (healthy, unhealthy) = match (was, is) {
+        let placed = before.is_none_or(|before| before.deployment_id != row.deployment_id);
+        let was_healthy = before.and_then(|before| before.health?.healthy);
+        let is_healthy = row.health.and_then(|health| health.healthy);
+        let (healthy_change, unhealthy_change) = match (was_healthy, is_healthy) {
             _ if placed => (0, 0),
             (None, Some(true)) => (1, 0),
             (None, Some(false)) => (0, 1),
@@ -106,32 +108,33 @@ impl Txn<'_> {
             _ => return Ok(()),
         };
         let mut deployment = Deployment::clone(deployment);
-        let group = &mut deployment.groups[at].1;
+        let (_, group) = &mut deployment.groups[at];
         group.placed += i64::from(placed);
-        group.healthy += healthy;
-        group.unhealthy += unhealthy;
+        group.healthy += healthy_change;
+        group.unhealthy += unhealthy_change;
         if !placed && let Some(health) = &mut row.health {
             health.modify_index = self.index;
         }
-        if row.health.is_some_and(|h| h.canary) {
+        if row.health.is_some_and(|health| health.canary) {
             let canaries = group.placed_canaries.get_or_insert_default();
             if !canaries.contains(&row.id) {
                 canaries.push(row.id.clone());
             }
         }
-        set_progress(group, row, placed, healthy != 0);
+        move_progress_deadline(group, row, placed, healthy_change != 0);
         if self.rules.deployment_modify_time {
             deployment.modify_time = row.modify_time;
         }
         self.upsert_deployment(deployment)
     }
 
-    /// `plan_time` is the plan's clock, for updates inside a plan.
+    /// Changes the status of an active deployment. `plan_time` is the time of the plan that carries the update, if it
+    /// replaces the update's own time.
     pub(super) fn update_deployment_status(
         &mut self,
         update: &DeploymentUpdateBody<'_>,
         plan_time: Option<i64>,
-    ) -> Done {
+    ) -> TxnResult {
         let mut row = Deployment::clone(self.active_deployment(&update.deployment_id)?);
         let updated_at = plan_time.unwrap_or(update.updated_at);
         row.status = Word::new(&update.status);
@@ -141,14 +144,14 @@ impl Txn<'_> {
         }
         let unfinished = matches!(&*update.status, "running" | "paused");
         if self.rules.status_update_resets_deadline && (unfinished || !self.rules.deadline_reset_when_unfinished) {
-            for (_, group) in row.groups.iter_mut().filter(|(_, g)| g.progress_deadline != 0) {
+            for (_, group) in row.groups.iter_mut().filter(|(_, group)| group.progress_deadline != 0) {
                 group.require_progress_by = Some(GoTime::from_unix_nanos(updated_at).plus(group.progress_deadline));
             }
         }
         self.write_deployment(row)
     }
 
-    fn active_deployment(&self, id: &str) -> Done<&Arc<Deployment>> {
+    fn active_deployment(&self, id: &str) -> TxnResult<&Arc<Deployment>> {
         match self.state.deployment(&Id::new(id)) {
             None => refuse!("Deployment ID {id:?} couldn't be updated as it does not exist"),
             Some(row) if !row.is_active() => {
@@ -158,30 +161,30 @@ impl Txn<'_> {
         }
     }
 
-    /// Writes what a message carries beside the deployment: the job to go back to, and an evaluation.
-    fn deployment_job_and_eval(&mut self, job: Option<&JobBody<'_>>, eval: Option<&EvalBody<'_>>) -> Done {
+    /// Writes what a message carries beside its deployment: the job to revert to, and an evaluation.
+    fn write_job_and_eval(&mut self, job: Option<&JobBody<'_>>, eval: Option<&EvalBody<'_>>) -> TxnResult {
         if let Some(body) = job {
             let job = self.upsert_job(self.job_row(body, false), false, None)?;
             self.state.note_reschedule_policies(&job, body);
         }
-        self.nest_evals(eval);
+        self.store_evals(eval);
         Ok(())
     }
 
-    pub(super) fn deployment_status_update(&mut self, request: &DeploymentStatusUpdate<'_>) -> Applied {
-        self.all_or_nothing(|t| {
-            t.update_deployment_status(&request.update, None)?;
-            t.deployment_job_and_eval(request.job.as_ref(), request.eval.as_ref())
+    pub(super) fn deployment_status_update(&mut self, request: &DeploymentStatusUpdate<'_>) -> ApplyResult {
+        self.all_or_nothing(|txn| {
+            txn.update_deployment_status(&request.update, None)?;
+            txn.write_job_and_eval(request.job.as_ref(), request.eval.as_ref())
         })
     }
 
-    pub(super) fn promote(&mut self, request: &DeploymentPromote<'_>) -> Done {
+    pub(super) fn promote(&mut self, request: &DeploymentPromote<'_>) -> TxnResult {
         let mut row = Deployment::clone(self.active_deployment(&request.deployment_id)?);
-        let chosen = |group: &str| request.all || request.groups.iter().any(|g| *g == group);
-        let canaries = self.healthy_canaries(&row, &chosen);
+        let is_promoted = |name: &str| request.all || request.groups.iter().any(|group| *group == name);
+        let canaries = self.healthy_canaries(&row, &is_promoted);
         let mut unhealthy = Vec::new();
-        for (name, group) in row.groups.iter().filter(|(name, _)| chosen(name)) {
-            let healthy = canaries.iter().filter(|a| a.task_group == *name).count() as i64;
+        for (name, group) in row.groups.iter().filter(|(name, _)| is_promoted(name)) {
+            let healthy = canaries.iter().filter(|alloc| alloc.task_group == *name).count() as i64;
             if group.desired_canaries > 0 && healthy < group.desired_canaries {
                 let desired = group.desired_canaries;
                 unhealthy.push(format!("* Task group {name:?} has {healthy}/{desired} healthy allocations"));
@@ -189,23 +192,25 @@ impl Txn<'_> {
         }
         match unhealthy.as_slice() {
             [] => {}
-            [one] => refuse!("1 error occurred: {one}"),
-            all => refuse!("{} errors occurred: {}", all.len(), all.join(" ")),
+            [error] => refuse!("1 error occurred: {error}"),
+            errors => refuse!("{} errors occurred: {}", errors.len(), errors.join(" ")),
         }
-        for (_, group) in row.groups.iter_mut().filter(|(name, _)| chosen(name)) {
+        for (_, group) in row.groups.iter_mut().filter(|(name, _)| is_promoted(name)) {
             group.promoted = true;
-            if group.progress_deadline > 0 && group.require_progress_by.is_none_or(|t| !t.is_zero()) {
+            // Nomad restarts a running deadline by its own clock, so the new deadline is unknown.
+            if group.progress_deadline > 0 && group.require_progress_by.is_none_or(|deadline| !deadline.is_zero()) {
                 group.require_progress_by = None;
             }
         }
-        if row.status == "running" && row.groups.iter().all(|(_, g)| g.desired_canaries == 0 || g.promoted) {
+        if row.status == "running" && row.groups.iter().all(|(_, group)| group.desired_canaries == 0 || group.promoted)
+        {
             row.description = "Deployment is running".into();
         }
         if self.rules.deployment_modify_time {
             row.modify_time = request.promoted_at;
         }
         self.upsert_deployment(row)?;
-        self.nest_evals(request.eval.as_ref());
+        self.store_evals(request.eval.as_ref());
         for canary in canaries {
             let mut row = Alloc { alloc_modify_index: self.index, ..Alloc::clone(&canary) };
             if let Some(health) = &mut row.health {
@@ -214,37 +219,39 @@ impl Txn<'_> {
             }
             self.write_alloc(row);
         }
-        self.bump("allocs");
+        self.bump_index("allocs");
         Ok(())
     }
 
-    fn healthy_canaries(&self, deployment: &Deployment, chosen: &dyn Fn(&str) -> bool) -> Vec<Arc<Alloc>> {
+    fn healthy_canaries(&self, deployment: &Deployment, is_promoted: &dyn Fn(&str) -> bool) -> Vec<Arc<Alloc>> {
         let ids: BTreeSet<&Id> =
-            deployment.groups.iter().flat_map(|(_, g)| g.placed_canaries.iter().flatten()).collect();
+            deployment.groups.iter().flat_map(|(_, group)| group.placed_canaries.iter().flatten()).collect();
         ids.into_iter()
             .filter_map(|id| self.state.alloc(id))
-            .filter(|a| a.deployment_id == deployment.id && chosen(&a.task_group) && !a.is_terminal())
-            .filter(|a| a.health.is_some_and(|h| h.healthy == Some(true)))
+            .filter(|alloc| {
+                alloc.deployment_id == deployment.id && is_promoted(&alloc.task_group) && !alloc.is_terminal()
+            })
+            .filter(|alloc| alloc.health.is_some_and(|health| health.healthy == Some(true)))
             .cloned()
             .collect()
     }
 
-    pub(super) fn deployment_alloc_health(&mut self, request: &DeploymentAllocHealth<'_>) -> Applied {
-        self.all_or_nothing(|t| {
-            let deployment = t.active_deployment(&request.deployment_id)?.id.clone();
+    pub(super) fn deployment_alloc_health(&mut self, request: &DeploymentAllocHealth<'_>) -> ApplyResult {
+        self.all_or_nothing(|txn| {
+            let deployment = txn.active_deployment(&request.deployment_id)?.id.clone();
             for (ids, healthy) in [(&request.healthy, true), (&request.unhealthy, false)] {
                 for id in ids {
-                    t.set_health(&deployment, id, healthy, request.timestamp)?;
+                    txn.set_health(&deployment, id, healthy, request.timestamp)?;
                 }
             }
             if let Some(update) = &request.update {
-                t.update_deployment_status(update, None)?;
+                txn.update_deployment_status(update, None)?;
             }
-            t.deployment_job_and_eval(request.job.as_ref(), request.eval.as_ref())
+            txn.write_job_and_eval(request.job.as_ref(), request.eval.as_ref())
         })
     }
 
-    fn set_health(&mut self, deployment: &Id, id: &str, healthy: bool, timestamp: GoTime) -> Done {
+    fn set_health(&mut self, deployment: &Id, id: &str, healthy: bool, timestamp: GoTime) -> TxnResult {
         let Some(before) = self.state.alloc(&Id::new(id)).cloned() else {
             refuse!("unknown alloc {id:?}");
         };
@@ -252,7 +259,7 @@ impl Txn<'_> {
             refuse!("allocation {id} is not part of deployment {deployment}");
         }
         let mut row = Alloc::clone(&before);
-        let canary = row.health.is_some_and(|h| h.canary);
+        let canary = row.health.is_some_and(|health| health.canary);
         row.health = Some(Health { healthy: Some(healthy), timestamp, canary, modify_index: self.index });
         if self.rules.deployment_modify_time {
             row.modify_time = timestamp.unix_nanos();
@@ -262,28 +269,29 @@ impl Txn<'_> {
         Ok(())
     }
 
-    pub(super) fn deployment_delete(&mut self, request: &DeploymentDelete<'_>) -> Applied {
-        self.atomically(|t| {
+    pub(super) fn deployment_delete(&mut self, request: &DeploymentDelete<'_>) -> ApplyResult {
+        self.atomically(|txn| {
             let mut deleted = 0;
             for text in &request.deployments {
                 let id = Id::new(text);
-                if t.state.deployment(&id).is_some() {
-                    t.state.put_deployment(&id, None);
+                if txn.state.deployment(&id).is_some() {
+                    txn.state.put_deployment(&id, None);
                     deleted += 1;
-                } else if !t.switch(|r| r.deployment_delete_skips_missing) && !t.blind {
+                } else if !txn.switch(|rules| rules.deployment_delete_skips_missing) && !txn.may_lack_rows {
                     refuse!("deployment not found ({text})");
                 }
             }
             if !request.deployments.is_empty() {
-                t.bump("deployment");
+                txn.bump_index("deployment");
             }
             Ok(Outcome::applied_if(deleted > 0, "none of its deployments exists"))
         })
     }
 }
 
-/// Moves a group's progress deadline (docs/nomad/state-rows.md 4.9).
-fn set_progress(group: &mut DeploymentGroup, row: &Alloc, placed: bool, healthy_changed: bool) {
+/// Moves a group's progress deadline after an allocation was placed or changed its health (docs/nomad/state-rows.md
+/// 4.9).
+fn move_progress_deadline(group: &mut DeploymentGroup, row: &Alloc, placed: bool, healthy_changed: bool) {
     if group.progress_deadline == 0 {
         return;
     }
@@ -292,8 +300,8 @@ fn set_progress(group: &mut DeploymentGroup, row: &Alloc, placed: bool, healthy_
             group.require_progress_by = Some(GoTime::from_unix_nanos(row.modify_time).plus(group.progress_deadline));
         }
     } else if healthy_changed {
-        let reported = row.health.map(|h| h.timestamp).unwrap_or_default().plus(group.progress_deadline);
-        // Unknown stays unknown: either of the two could be later.
+        let reported = row.health.map(|health| health.timestamp).unwrap_or_default().plus(group.progress_deadline);
+        // An unknown deadline stays unknown, because it could be earlier or later than the new one.
         group.require_progress_by = group.require_progress_by.map(|old| old.max(reported));
     }
 }

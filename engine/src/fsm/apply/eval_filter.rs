@@ -1,5 +1,9 @@
 //! Deletes evaluations by a filter (docs/nomad/fsm.md 2.9). The leader has checked the filter, so it is never a reason
 //! to refuse the entry.
+//!
+//! The leader splits one request into "pages", and writes an entry for each. An entry has the filter, the number of
+//! matches that the leader has counted, and the ID at which the page begins. The replay evaluates the filter itself,
+//! and reports a doubt if its own count does not fit the leader's.
 
 use serde_json::Value;
 
@@ -8,14 +12,15 @@ use crate::entry::body::eval::EvalDelete;
 use crate::filter_expression::FilterExpression;
 use crate::types::shapes;
 
-const STRUCT: &str = "Evaluation";
+const STRUCT_NAME: &str = "Evaluation";
 
 /// The leader writes another entry after this many matches.
 const FULL_PAGE: i64 = 728;
 
+/// The name of a field, and a function that reads it from a row.
 type KeptField = (&'static str, fn(&Eval) -> Value);
 
-/// The fields that a row keeps. The usual filters need no others, and so read no evidence.
+/// The fields that a row keeps in memory. The usual filters need no others, and so read no evidence.
 const KEPT_FIELDS: &[KeptField] = &[
     ("ID", |eval| eval.id.to_string().into()),
     ("Namespace", |eval| (*eval.job.namespace).into()),
@@ -30,13 +35,13 @@ const KEPT_FIELDS: &[KeptField] = &[
 
 /// Returns the fields that a filter reads, or `None` if a row lacks one of them.
 fn kept_fields(filter: &FilterExpression) -> Option<Vec<&'static KeptField>> {
-    let read = shapes::named(STRUCT)?.fields.iter().filter(|field| filter.reads(field.name));
+    let read = shapes::named(STRUCT_NAME)?.fields.iter().filter(|field| filter.reads(field.name));
     read.map(|field| KEPT_FIELDS.iter().find(|(name, _)| *name == field.name)).collect()
 }
 
 impl Txn<'_> {
-    /// Deletes a page of unneeded evaluations, oldest first. Job statuses and the table's index stay as they are.
-    pub(super) fn delete_evals_by_filter(&mut self, request: &EvalDelete<'_>) -> Applied {
+    /// Deletes one page of evaluations, oldest first. The statuses of jobs and the table's index stay as they are.
+    pub(super) fn delete_evals_by_filter(&mut self, request: &EvalDelete<'_>) -> ApplyResult {
         // The limit is the number of matches that the leader has counted, so it is a check on our own count.
         let limit = request.per_page;
         let Ok(filter) = FilterExpression::parse(&request.filter) else {
@@ -45,7 +50,7 @@ impl Txn<'_> {
         let kept = kept_fields(&filter);
         let mut rows: Vec<Arc<Eval>> = self.state.evals().cloned().collect();
         rows.sort_by(|a, b| (a.indexes.create, &a.id).cmp(&(b.indexes.create, &b.id)));
-        let from = Id::new(&request.next_token);
+        let first_id = Id::new(&request.next_token);
         // An allocation counts for the evaluation that it names, even if that is about another job.
         let mut allocs_of: HashMap<Id, Vec<Arc<Alloc>>> = HashMap::new();
         for alloc in self.state.allocs() {
@@ -65,7 +70,7 @@ impl Txn<'_> {
                 continue;
             }
             matching += 1;
-            if eval.id >= from && deleted < limit {
+            if eval.id >= first_id && deleted < limit {
                 self.state.put_eval(&eval.id, None);
                 deleted += 1;
             }
@@ -88,30 +93,38 @@ impl Txn<'_> {
         earlier.fold(request.per_page, |sum, (_, left)| sum.saturating_add(*left))
     }
 
-    /// An error, such as an unknown field, spares the evaluation.
+    /// Returns true if the filter matches an evaluation. An error, such as an unknown field, counts as no match. `kept`
+    /// has the fields that the filter reads, or is `None` if the evaluation must be read from the evidence.
     fn matches(&self, eval: &Eval, filter: &FilterExpression, kept: Option<&[&KeptField]>) -> bool {
         let row = match kept {
             Some(fields) => Some(fields.iter().map(|(name, value)| (*name, value(eval))).collect()),
             None => self.lookup.whole_eval(eval),
         };
         let Some(row) = row else { return false };
-        filter.matches_struct(STRUCT, &row, &|| self.switch(Rules::filter_allows_missing_key)) == Ok(true)
+        filter.matches_struct(STRUCT_NAME, &row, &|| self.switch(Rules::filter_allows_missing_key)) == Ok(true)
     }
 
-    /// The job is gone or dead, or none of the evaluation's allocations runs or counts towards a reschedule policy.
+    /// Returns true if an evaluation is no longer needed. That is so if its job is gone, stopped or dead, or if none of
+    /// its allocations runs or counts towards a reschedule policy.
     fn may_be_deleted(&self, eval: &Eval, allocs: &[Arc<Alloc>]) -> bool {
-        let Some(job) = self.state.job(&eval.job).filter(|job| !job.stop && job.status != "dead") else {
+        let Some(job) = self.state.job(&eval.job) else { return true };
+        if job.stop || job.status == "dead" {
             return true;
-        };
+        }
         allocs.iter().all(|alloc| match alloc.client_status.as_str() {
             "running" | "unknown" => false,
-            "failed" => {
-                let group = job.groups.iter().find(|g| g.name == alloc.task_group);
-                let is_replaced = !alloc.next.is_empty() && self.state.was_rescheduled(alloc);
-                !group.is_some_and(|g| g.reschedules)
-                    || (is_replaced && !self.state.reschedules_without_limit(job, &alloc.task_group))
-            }
+            "failed" => !self.is_needed_for_rescheduling(job, alloc),
             _ => true,
         })
+    }
+
+    /// Returns true if a failed allocation still counts towards the reschedule policy of its group.
+    fn is_needed_for_rescheduling(&self, job: &Job, alloc: &Alloc) -> bool {
+        let group = job.groups.iter().find(|group| group.name == alloc.task_group);
+        if !group.is_some_and(|group| group.reschedules) {
+            return false;
+        }
+        let is_replaced = !alloc.next.is_empty() && self.state.was_rescheduled(alloc);
+        !is_replaced || self.state.reschedules_without_limit(job, &alloc.task_group)
     }
 }

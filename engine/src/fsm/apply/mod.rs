@@ -3,6 +3,9 @@
 //! `Txn::message` dispatches each message to the function for its type, and returns the outcome. The functions are
 //! grouped into one file for each family, such as jobs, nodes or deployments. Most of those files share the imports of
 //! this one.
+//!
+//! Each function changes the state through the helpers of [`Txn`]. It ends with `refuse!` where Nomad returns an error,
+//! and `atomically` marks Nomad's transactions, which such an error undoes.
 
 mod acl;
 mod alloc;
@@ -22,17 +25,17 @@ mod service;
 mod upsert_job;
 mod variable;
 
-// What most files of this folder use, which import all that is here.
+// Most files of this folder import all of these with `use super::*`.
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use super::doubt::ReplayDoubt;
 use super::id::{Id, Word};
-use super::outcome::{Done, Outcome, Refusal};
+use super::outcome::{Outcome, Refusal, TxnResult};
 use super::row::*;
 use super::rules::Rules;
 use super::state::fold;
-use super::status::Due;
+use super::status::StatusUpdate;
 use super::table::*;
 use super::{Txn, by_name};
 use crate::entry::message::Message;
@@ -42,89 +45,91 @@ use crate::types::{Index, JobKey};
 pub(super) use csi_volume::volume_of;
 pub(super) use host_volume::host_volume_of;
 
-type Applied = Done<Outcome>;
+/// The outcome of a whole message, or the reason why Nomad refuses it.
+type ApplyResult = TxnResult<Outcome>;
 
 impl Txn<'_> {
-    /// After an error, what earlier transactions of the entry wrote stays: the entry is partially applied.
+    /// Applies a message. If it fails after an earlier transaction of it has written rows, those rows stay, and the
+    /// entry is partially applied.
     pub(super) fn message(&mut self, message: &Message<'_>) -> Outcome {
         let start = self.state.mark();
         let result = match message {
-            Message::NodeRegister(m) => self.node_register(m),
-            Message::NodeDeregister(m) => self.node_deregister(&[&m.node_id]),
-            Message::NodeBatchDeregister(m) => self.node_deregister(&m.node_ids.iter().collect::<Vec<_>>()),
-            Message::NodeUpdateStatus(m) => self.node_update_status(m),
-            Message::NodeUpdateDrain(m) => self.drain_node(m, "canceled").map(|()| Outcome::Applied),
-            Message::BatchNodeUpdateDrain(m) => self.batch_node_update_drain(m),
-            Message::NodeUpdateEligibility(m) => self.node_update_eligibility(m),
-            Message::UpsertNodeEvents(m) => self.upsert_node_events(m),
-            Message::JobRegister(m) => self.job_register(m),
-            Message::JobDeregister(m) => self.job_deregister(m),
-            Message::JobBatchDeregister(m) => self.job_batch_deregister(m),
-            Message::JobStability(m) => self.job_stability(m),
-            Message::JobVersionTag(m) => self.job_version_tag(m),
-            Message::EvalUpdate(m) => self.eval_update(m),
-            Message::EvalDelete(m) => self.eval_delete(m),
-            Message::AllocUpdate(m) => self.alloc_update(m),
-            Message::AllocClientUpdate(m) => self.alloc_client_update(m),
-            Message::AllocUpdateDesiredTransition(m) => self.desired_transitions(m),
-            Message::ApplyPlanResults(m) => self.all_or_nothing(|t| t.plan(m)),
-            Message::DeploymentStatusUpdate(m) => self.deployment_status_update(m),
-            Message::DeploymentPromote(m) => self.all_or_nothing(|t| t.promote(m)),
-            Message::DeploymentAllocHealth(m) => self.deployment_alloc_health(m),
-            Message::DeploymentDelete(m) => self.deployment_delete(m),
+            Message::NodeRegister(body) => self.node_register(body),
+            Message::NodeDeregister(body) => self.node_deregister(&[&body.node_id]),
+            Message::NodeBatchDeregister(body) => self.node_deregister(&body.node_ids.iter().collect::<Vec<_>>()),
+            Message::NodeUpdateStatus(body) => self.node_update_status(body),
+            Message::NodeUpdateDrain(body) => self.drain_node(body, "canceled").map(|()| Outcome::Applied),
+            Message::BatchNodeUpdateDrain(body) => self.batch_node_update_drain(body),
+            Message::NodeUpdateEligibility(body) => self.node_update_eligibility(body),
+            Message::UpsertNodeEvents(body) => self.upsert_node_events(body),
+            Message::JobRegister(body) => self.job_register(body),
+            Message::JobDeregister(body) => self.job_deregister(body),
+            Message::JobBatchDeregister(body) => self.job_batch_deregister(body),
+            Message::JobStability(body) => self.job_stability(body),
+            Message::JobVersionTag(body) => self.job_version_tag(body),
+            Message::EvalUpdate(body) => self.eval_update(body),
+            Message::EvalDelete(body) => self.eval_delete(body),
+            Message::AllocUpdate(body) => self.alloc_update(body),
+            Message::AllocClientUpdate(body) => self.alloc_client_update(body),
+            Message::AllocUpdateDesiredTransition(body) => self.desired_transitions(body),
+            Message::ApplyPlanResults(body) => self.all_or_nothing(|txn| txn.plan(body)),
+            Message::DeploymentStatusUpdate(body) => self.deployment_status_update(body),
+            Message::DeploymentPromote(body) => self.all_or_nothing(|txn| txn.promote(body)),
+            Message::DeploymentAllocHealth(body) => self.deployment_alloc_health(body),
+            Message::DeploymentDelete(body) => self.deployment_delete(body),
             Message::ReconcileJobSummaries(_) => self.reconcile_job_summaries(),
-            Message::NamespaceUpsert(m) => self.namespace_upsert(&m.namespaces),
-            Message::NamespaceDelete(m) => self.namespace_delete(m),
-            Message::NodePoolUpsert(m) => self.named_upsert(TableName::NodePools, "node_pools", &m.pools),
-            Message::NodePoolDelete(m) => self.node_pool_delete(m),
-            Message::SchedulerConfig(m) => {
-                self.set_config(TableName::SchedulerConfig, m, Detail::Scheduler(m.config.pause_eval_broker))
+            Message::NamespaceUpsert(body) => self.namespace_upsert(&body.namespaces),
+            Message::NamespaceDelete(body) => self.namespace_delete(body),
+            Message::NodePoolUpsert(body) => self.named_upsert(TableName::NodePools, "node_pools", &body.pools),
+            Message::NodePoolDelete(body) => self.node_pool_delete(body),
+            Message::SchedulerConfig(body) => {
+                self.set_config(TableName::SchedulerConfig, body, Detail::Scheduler(body.config.pause_eval_broker))
             }
-            Message::VaultAccessorRegister(m) => self.accessors(TableName::VaultAccessors, m, true),
-            Message::VaultAccessorDeregister(m) => self.accessors(TableName::VaultAccessors, m, false),
-            Message::SiAccessorRegister(m) => self.accessors(TableName::SiTokenAccessors, m, true),
-            Message::SiAccessorDeregister(m) => self.accessors(TableName::SiTokenAccessors, m, false),
-            Message::AclPolicyUpsert(m) => self.acl_policy_upsert(m),
-            Message::AclPolicyDelete(m) => self.acl_delete(TableName::AclPolicies, "acl_policy", &keys(&m.names)),
-            Message::AclTokenUpsert(m) => self.acl_token_upsert(m),
-            Message::AclTokenDelete(m) => self.acl_token_delete(&m.accessor_ids),
-            Message::AclTokenBootstrap(m) => self.acl_bootstrap(m),
-            Message::AclRoleUpsert(m) => self.acl_role_upsert(m),
-            Message::AclRoleDelete(m) => self.delete_known(TableName::AclRoles, "acl_roles", &keys(&m.ids)),
-            Message::AclAuthMethodUpsert(m) => self.acl_auth_method_upsert(m),
-            Message::AclAuthMethodDelete(m) => {
-                self.delete_known(TableName::AclAuthMethods, "acl_auth_methods", &keys(&m.names))
+            Message::VaultAccessorRegister(body) => self.accessors(TableName::VaultAccessors, body, true),
+            Message::VaultAccessorDeregister(body) => self.accessors(TableName::VaultAccessors, body, false),
+            Message::SiAccessorRegister(body) => self.accessors(TableName::SiTokenAccessors, body, true),
+            Message::SiAccessorDeregister(body) => self.accessors(TableName::SiTokenAccessors, body, false),
+            Message::AclPolicyUpsert(body) => self.acl_policy_upsert(body),
+            Message::AclPolicyDelete(body) => self.acl_delete(TableName::AclPolicies, "acl_policy", &keys(&body.names)),
+            Message::AclTokenUpsert(body) => self.acl_token_upsert(body),
+            Message::AclTokenDelete(body) => self.acl_token_delete(&body.accessor_ids),
+            Message::AclTokenBootstrap(body) => self.acl_bootstrap(body),
+            Message::AclRoleUpsert(body) => self.acl_role_upsert(body),
+            Message::AclRoleDelete(body) => self.delete_existing(TableName::AclRoles, "acl_roles", &keys(&body.ids)),
+            Message::AclAuthMethodUpsert(body) => self.acl_auth_method_upsert(body),
+            Message::AclAuthMethodDelete(body) => {
+                self.delete_existing(TableName::AclAuthMethods, "acl_auth_methods", &keys(&body.names))
             }
-            Message::AclBindingRuleUpsert(m) => self.acl_binding_rule_upsert(m),
-            Message::AclBindingRuleDelete(m) => {
-                self.delete_known(TableName::AclBindingRules, "acl_binding_rules", &keys(&m.ids))
+            Message::AclBindingRuleUpsert(body) => self.acl_binding_rule_upsert(body),
+            Message::AclBindingRuleDelete(body) => {
+                self.delete_existing(TableName::AclBindingRules, "acl_binding_rules", &keys(&body.ids))
             }
-            Message::OneTimeTokenUpsert(m) => self.one_time_token_upsert(m),
-            Message::OneTimeTokenDelete(m) => self.one_time_token_delete(&m.accessor_ids),
-            Message::OneTimeTokenExpire(m) => self.one_time_token_expire(m),
-            Message::Autopilot(m) => self.set_config(TableName::AutopilotConfig, m, Detail::Nothing),
-            Message::ClusterMetadata(m) => self.cluster_metadata(m),
-            Message::RootKeyMetaUpsert(m) => self.root_key_upsert(m.key.as_ref(), m.rekey),
-            Message::WrappedRootKeyUpsert(m) => self.root_key_upsert(m.key.as_ref(), m.rekey),
-            Message::RootKeyDelete(m) => self.root_key_delete(m),
-            Message::VarApplyState(m) => self.var_apply_state(m),
-            Message::ScalingEventRegister(m) => self.scaling_event(m),
-            Message::ServiceUpsert(m) => self.service_upsert(m),
-            Message::ServiceDeleteById(m) => self.service_delete(m),
-            Message::ServiceDeleteByNode(m) => self.services_of_node_delete(m),
-            Message::CsiVolumeRegister(m) => self.csi_volume_register(m),
-            Message::CsiVolumeDeregister(m) => self.csi_volume_deregister(m),
-            Message::CsiVolumeClaim(m) => self.all_or_nothing(|t| t.claim_volume(m)),
-            Message::CsiVolumeClaimBatch(m) => self.csi_volume_claim_batch(m),
-            Message::CsiPluginDelete(m) => self.csi_plugin_delete(m),
-            Message::HostVolumeRegister(m) => self.host_volume_register(m),
-            Message::HostVolumeDelete(m) => self.host_volume_delete(m),
-            Message::VolumeClaimDelete(m) => self.volume_claim_delete(m),
+            Message::OneTimeTokenUpsert(body) => self.one_time_token_upsert(body),
+            Message::OneTimeTokenDelete(body) => self.one_time_token_delete(&body.accessor_ids),
+            Message::OneTimeTokenExpire(body) => self.one_time_token_expire(body),
+            Message::Autopilot(body) => self.set_config(TableName::AutopilotConfig, body, Detail::Nothing),
+            Message::ClusterMetadata(body) => self.cluster_metadata(body),
+            Message::RootKeyMetaUpsert(body) => self.root_key_upsert(body.key.as_ref(), body.rekey),
+            Message::WrappedRootKeyUpsert(body) => self.root_key_upsert(body.key.as_ref(), body.rekey),
+            Message::RootKeyDelete(body) => self.root_key_delete(body),
+            Message::VarApplyState(body) => self.var_apply_state(body),
+            Message::ScalingEventRegister(body) => self.scaling_event(body),
+            Message::ServiceUpsert(body) => self.service_upsert(body),
+            Message::ServiceDeleteById(body) => self.service_delete(body),
+            Message::ServiceDeleteByNode(body) => self.services_of_node_delete(body),
+            Message::CsiVolumeRegister(body) => self.csi_volume_register(body),
+            Message::CsiVolumeDeregister(body) => self.csi_volume_deregister(body),
+            Message::CsiVolumeClaim(body) => self.all_or_nothing(|txn| txn.claim_volume(body)),
+            Message::CsiVolumeClaimBatch(body) => self.csi_volume_claim_batch(body),
+            Message::CsiPluginDelete(body) => self.csi_plugin_delete(body),
+            Message::HostVolumeRegister(body) => self.host_volume_register(body),
+            Message::HostVolumeDelete(body) => self.host_volume_delete(body),
+            Message::VolumeClaimDelete(body) => self.volume_claim_delete(body),
             Message::EventSinkUpsert(_) | Message::EventSinkDelete(_) | Message::EventSinkProgress(_) => {
                 Ok(Outcome::NoEffect("servers ignore this type".into()))
             }
-            Message::JobRestart(m) => self.job_restart(m),
-            // Never reached in a replay: no rules know a type that this program does not know.
+            Message::JobRestart(body) => self.job_restart(body),
+            // A replay never gets here, because the rules know no type that this program does not know.
             Message::Other(number) => Err(Refusal(format!("type {number} is not known"))),
         };
         if let Some(why) = self.crash.take() {
@@ -139,18 +144,19 @@ impl Txn<'_> {
         }
     }
 
-    /// Ends a message that wrote to a table, whose last index it moves.
-    fn applied(&mut self, table: &'static str) -> Applied {
-        self.bump(table);
+    /// Ends a message that has written to a table, and moves the table's index.
+    fn applied_to(&mut self, table: &'static str) -> ApplyResult {
+        self.bump_index(table);
         Ok(Outcome::Applied)
     }
 
     /// Runs the whole message in one transaction.
-    fn all_or_nothing(&mut self, work: impl FnOnce(&mut Self) -> Done) -> Applied {
+    fn all_or_nothing(&mut self, work: impl FnOnce(&mut Self) -> TxnResult) -> ApplyResult {
         self.atomically(work).map(|()| Outcome::Applied)
     }
 }
 
+/// Returns the keys of rows in a table without namespaces.
 fn keys(ids: &[WireText<'_>]) -> Vec<RowKey> {
     ids.iter().map(|id| global(id)).collect()
 }

@@ -1,4 +1,5 @@
-//! Nodes (docs/nomad/fsm.md 2.14, docs/nomad/state-rows.md 5). None of these messages changes an allocation or a job.
+//! Applies the messages about nodes (docs/nomad/fsm.md 2.14, docs/nomad/state-rows.md 5). None of them changes an
+//! allocation or a job.
 
 use super::*;
 use crate::entry::body::node::{
@@ -10,12 +11,12 @@ use crate::entry::wire::NotEmpty;
 
 const EVENTS_KEPT: usize = 10;
 
-fn is_silent(status: &Word) -> bool {
+fn misses_heartbeats(status: &Word) -> bool {
     matches!(status.as_str(), "down" | "disconnected")
 }
 
 impl Txn<'_> {
-    pub(super) fn node_register(&mut self, request: &NodeRegister<'_>) -> Applied {
+    pub(super) fn node_register(&mut self, request: &NodeRegister<'_>) -> ApplyResult {
         let Some(body) = &request.node else { return Ok(Outcome::NoEffect("it has no node".into())) };
         self.make_pool_of(request, body);
         let id = Id::new(&body.id);
@@ -23,7 +24,7 @@ impl Txn<'_> {
         let row = Arc::new(self.node_row(body, before.as_deref()));
         self.state.put_node(&id, Some(row.clone()));
         self.note_volume_gc(body);
-        self.bump("nodes");
+        self.bump_index("nodes");
         self.update_plugins_of_node(&row);
         self.update_host_volumes_of(&row);
         Ok(Outcome::Applied)
@@ -34,21 +35,21 @@ impl Txn<'_> {
         if self.rules.node_pools && request.create_node_pool && !body.node_pool.is_empty() {
             let key = global(&body.node_pool);
             if self.state.row(TableName::NodePools, &key).is_none() {
-                self.put_row(TableName::NodePools, &key, self.made(None, Detail::Nothing));
+                self.put_row(TableName::NodePools, &key, self.new_row(None, Detail::Nothing));
             }
         }
     }
 
     pub(in crate::fsm) fn new_node_row(&self, body: &NodeBody<'_>) -> Node {
-        let drain = body.drain.as_ref().map(|d| Drain { started_at: d.started_at, origin: self.origin(d.at) });
+        let drain =
+            body.drain.as_ref().map(|drain| Drain { started_at: drain.started_at, origin: self.origin(drain.at) });
         let eligibility = match (&drain, &*body.eligibility) {
             (Some(_), _) => "ineligible",
             (None, "") => "eligible",
-            (None, other) => other,
+            (None, eligibility) => eligibility,
         };
-        let infos = |infos: &Pairs<WireText<'_>, CsiInfoBody<'_>>| {
-            infos.0.iter().map(|(_, info)| self.csi_info(info)).collect()
-        };
+        let infos =
+            |infos: &Pairs<WireText<'_>, CsiInfoBody<'_>>| infos.iter().map(|(_, info)| self.csi_info(info)).collect();
         Node {
             id: Id::new(&body.id),
             node_pool: if body.node_pool.is_empty() { "default" } else { &body.node_pool }.into(),
@@ -64,16 +65,17 @@ impl Txn<'_> {
             csi_controllers: infos(&body.csi_controllers),
             csi_nodes: infos(&body.csi_nodes),
             host_volumes: by_name(&body.host_volumes, |volume| (*volume.id).into()).into(),
-            indexes: self.written(None),
+            indexes: self.new_indexes(None),
             origin: self.origin(body.at),
         }
     }
 
+    /// Makes the row of a registering node. If it was registered before, it keeps its events, eligibility and drain.
     fn node_row(&self, body: &NodeBody<'_>, before: Option<&Node>) -> Node {
-        let at = GoTime::from_unix_seconds(body.status_updated_at);
+        let time = GoTime::from_unix_seconds(body.status_updated_at);
         let mut row = self.new_node_row(body);
         let Some(before) = before else {
-            row.events = vec![made_event("Node registered", "Cluster", Some(at), Index(0))];
+            row.events = vec![made_event("Node registered", "Cluster", Some(time), Index(0))];
             return row;
         };
         row.indexes.create = before.indexes.create;
@@ -84,52 +86,57 @@ impl Txn<'_> {
         row.last_missed_heartbeat_index = row.last_missed_heartbeat_index.max(before.last_missed_heartbeat_index);
         row.last_alloc_update_index = row.last_alloc_update_index.max(before.last_alloc_update_index);
         if before.status == "down" && row.status != "down" {
-            push_event(&mut row, made_event("Node re-registered", "Cluster", Some(at), self.index));
+            push_event(&mut row, made_event("Node re-registered", "Cluster", Some(time), self.index));
         }
-        if self.rules.node_tracks_reports && is_silent(&row.status) && !is_silent(&before.status) {
+        if self.rules.node_tracks_reports && misses_heartbeats(&row.status) && !misses_heartbeats(&before.status) {
             row.last_missed_heartbeat_index = self.index.0;
         }
         row
     }
 
-    /// NodeDeregister (1) and NodeBatchDeregister (31). If one node cannot be deleted, none is; since 1.0 without an
-    /// error.
-    pub(super) fn node_deregister(&mut self, ids: &[&WireText<'_>]) -> Applied {
+    /// Applies NodeDeregister (1) or NodeBatchDeregister (31). If one node cannot be deleted, none is deleted. Since
+    /// 1.0, Nomad returns no error for that.
+    pub(super) fn node_deregister(&mut self, ids: &[&WireText<'_>]) -> ApplyResult {
         if ids.is_empty() {
             return Ok(Outcome::NoEffect("it names no node".into()));
         }
-        match self.atomically(|t| ids.iter().try_for_each(|id| t.delete_node(id))) {
-            Ok(()) => self.applied("nodes"),
-            Err(Refusal(why)) if self.switch(|r| r.node_delete_errors_dropped) => Ok(Outcome::NoEffect(why)),
+        match self.atomically(|txn| txn.delete_nodes(ids)) {
+            Ok(()) => self.applied_to("nodes"),
+            Err(Refusal(why)) if self.switch(|rules| rules.node_delete_errors_dropped) => Ok(Outcome::NoEffect(why)),
             Err(refusal) => Err(refusal),
         }
     }
 
-    fn delete_node(&mut self, id: &str) -> Done {
-        let node = self.known_node(id)?;
-        self.state.put_node(&node.id, None);
-        self.remove_node_from_plugins(&node);
-        self.delete_host_volumes_of(&node.id)
+    fn delete_nodes(&mut self, ids: &[&WireText<'_>]) -> TxnResult {
+        for id in ids {
+            let node = self.existing_node(id)?;
+            self.state.put_node(&node.id, None);
+            self.remove_node_from_plugins(&node);
+            self.delete_host_volumes_of(&node.id)?;
+        }
+        Ok(())
     }
 
-    fn known_node(&self, id: &str) -> Done<Node> {
+    /// Returns a copy of a node's row, and refuses the entry if the node does not exist.
+    fn existing_node(&self, id: &str) -> TxnResult<Node> {
         match self.state.node(&Id::new(id)) {
             Some(node) => Ok(Node::clone(node)),
             None => refuse!("node not found ({id})"),
         }
     }
 
-    fn carry_event(&self, row: &mut Node, event: WireOffset) {
-        if let Some(at) = event.0 {
+    /// Adds the event that the request carries, if it has one.
+    fn add_carried_event(&self, row: &mut Node, event: WireOffset) {
+        if let Some(at) = event.offset() {
             push_event(row, NodeEvent::Carried { origin: self.origin(at), create_index: self.index });
         }
     }
 
-    pub(super) fn node_update_status(&mut self, request: &NodeUpdateStatus<'_>) -> Applied {
-        let mut row = self.known_node(&request.node_id)?;
+    pub(super) fn node_update_status(&mut self, request: &NodeUpdateStatus<'_>) -> ApplyResult {
+        let mut row = self.existing_node(&request.node_id)?;
         let status = Word::new(&request.status);
         if self.rules.node_tracks_reports {
-            if is_silent(&status) && !is_silent(&row.status) {
+            if misses_heartbeats(&status) && !misses_heartbeats(&row.status) {
                 row.last_missed_heartbeat_index = self.index.0;
             } else if status == "ready" && row.status != "ready" {
                 row.last_missed_heartbeat_index = 0;
@@ -143,39 +150,40 @@ impl Txn<'_> {
         if self.rules.node_identity && !request.identity_signing_key_id.is_empty() {
             row.identity_signing_key_id = (*request.identity_signing_key_id).into();
         }
-        self.carry_event(&mut row, request.event);
+        self.add_carried_event(&mut row, request.event);
         self.write_node(row);
         Ok(Outcome::Applied)
     }
 
-    pub(super) fn batch_node_update_drain(&mut self, request: &BatchNodeUpdateDrain<'_>) -> Applied {
-        if request.updates.0.is_empty() {
+    pub(super) fn batch_node_update_drain(&mut self, request: &BatchNodeUpdateDrain<'_>) -> ApplyResult {
+        if request.updates.is_empty() {
             return Ok(Outcome::NoEffect("it names no node".into()));
         }
-        self.atomically(|t| {
-            for (id, update) in &request.updates.0 {
-                let event = request.events.0.iter().find(|(n, _)| n == id).map(|(_, event)| *event);
+        self.atomically(|txn| {
+            for (id, update) in request.updates.iter() {
+                let event = request.events.iter().find(|(node_id, _)| node_id == id).map(|(_, event)| *event);
                 let update = NodeUpdateDrain {
                     node_id: id.clone(),
                     event: event.unwrap_or_default(),
                     updated_at: request.updated_at,
                     ..update.clone()
                 };
-                t.drain_node(&update, "complete")?;
+                txn.drain_node(&update, "complete")?;
             }
             Ok(Outcome::Applied)
         })
     }
 
-    /// `end` is the status of a drain that ends.
-    pub(super) fn drain_node(&mut self, change: &NodeUpdateDrain<'_>, end: &'static str) -> Done {
-        let mut row = self.known_node(&change.node_id)?;
+    /// Starts, changes or ends a node's drain. If the drain ends, it gets the status `end_status`.
+    pub(super) fn drain_node(&mut self, change: &NodeUpdateDrain<'_>, end_status: &'static str) -> TxnResult {
+        let mut row = self.existing_node(&change.node_id)?;
         row.status_updated_at = change.updated_at;
-        self.carry_event(&mut row, change.event);
+        self.add_carried_event(&mut row, change.event);
         if self.rules.last_drain {
-            self.note_last_drain(&mut row, change, end);
+            self.note_last_drain(&mut row, change, end_status);
         }
-        row.drain = change.drain.as_ref().map(|d| Drain { started_at: d.started_at, origin: self.origin(d.at) });
+        row.drain =
+            change.drain.as_ref().map(|drain| Drain { started_at: drain.started_at, origin: self.origin(drain.at) });
         if row.drain.is_some() {
             row.eligibility = Word::new("ineligible");
         } else if change.mark_eligible {
@@ -185,63 +193,65 @@ impl Txn<'_> {
         Ok(())
     }
 
-    /// `row.drain` is still the old one (docs/nomad/state-rows.md 5.4).
-    fn note_last_drain(&self, row: &mut Node, change: &NodeUpdateDrain<'_>, end: &'static str) {
+    /// Updates a node's `LastDrain` (docs/nomad/state-rows.md 5.4). `row.drain` must still be the drain before the
+    /// change.
+    fn note_last_drain(&self, row: &mut Node, change: &NodeUpdateDrain<'_>, end_status: &'static str) {
         if row.drain.is_none() && change.drain.is_none() {
             return;
         }
         let now = GoTime::from_unix_seconds(change.updated_at);
-        let meta = change.meta.0.map(|at| self.origin(at));
-        let fresh =
+        let meta = change.meta.offset().map(|at| self.origin(at));
+        let started =
             |started_at| LastDrain { started_at, updated_at: now, status: Word::EMPTY, accessor_id: "".into(), meta };
         let mut last = match (&row.drain, row.last_drain.take()) {
-            (None, _) => fresh(now),
-            (Some(old), None) => fresh(GoTime { nanos: 0, ..old.started_at }),
+            (None, _) => started(now),
+            (Some(old), None) => started(GoTime { nanos: 0, ..old.started_at }),
             (Some(_), Some(last)) => last,
         };
         last.updated_at = now;
-        if change.meta.0.is_some_and(|at| self.read_at::<NotEmpty>(at).0) {
+        if change.meta.offset().is_some_and(|at| self.read_at::<NotEmpty>(at).has_items()) {
             last.meta = meta;
         }
         if !change.updated_by.is_empty() {
             last.accessor_id = (*change.updated_by).into();
         }
-        last.status = Word::new(if change.drain.is_some() { "draining" } else { end });
+        last.status = Word::new(if change.drain.is_some() { "draining" } else { end_status });
         row.last_drain = Some(last);
     }
 
-    pub(super) fn node_update_eligibility(&mut self, request: &NodeUpdateEligibility<'_>) -> Applied {
-        let mut row = self.known_node(&request.node_id)?;
+    pub(super) fn node_update_eligibility(&mut self, request: &NodeUpdateEligibility<'_>) -> ApplyResult {
+        let mut row = self.existing_node(&request.node_id)?;
         if request.eligibility == "eligible" && row.drain.is_some() {
             refuse!("can not set node's scheduling eligibility to eligible while it is draining ({})", row.id);
         }
         row.status_updated_at = request.updated_at;
         row.eligibility = Word::new(&request.eligibility);
-        self.carry_event(&mut row, request.event);
+        self.add_carried_event(&mut row, request.event);
         self.write_node(row);
         Ok(Outcome::Applied)
     }
 
-    /// UpsertNodeEvents (25). The nodes' ModifyIndex stays.
-    pub(super) fn upsert_node_events(&mut self, request: &UpsertNodeEvents<'_>) -> Applied {
-        if request.events.0.is_empty() {
+    /// Applies UpsertNodeEvents (25). The nodes' ModifyIndex stays.
+    pub(super) fn upsert_node_events(&mut self, request: &UpsertNodeEvents<'_>) -> ApplyResult {
+        if request.events.is_empty() {
             return Ok(Outcome::NoEffect("it names no node".into()));
         }
-        self.atomically(|t| {
-            for (id, events) in &request.events.0 {
-                let mut row = t.known_node(id)?;
+        self.atomically(|txn| {
+            for (id, events) in request.events.iter() {
+                let mut row = txn.existing_node(id)?;
                 for event in events {
-                    t.carry_event(&mut row, *event);
+                    txn.add_carried_event(&mut row, *event);
                 }
-                t.state.put_node(&row.id.clone(), Some(Arc::new(row)));
+                txn.state.put_node(&row.id.clone(), Some(Arc::new(row)));
             }
-            t.applied("nodes")
+            txn.applied_to("nodes")
         })
     }
 
-    /// For a node that rejected too many plans. Only here is `updated_at` in nanoseconds (docs/nomad/state-rows.md 5.6)
-    pub(super) fn mark_ineligible(&mut self, id: &str, updated_at: i64) -> Done {
-        let mut row = self.known_node(id)?;
+    /// Marks a node that rejected too many plans as ineligible. Only here is a node's `updated_at` in nanoseconds
+    /// (docs/nomad/state-rows.md 5.6).
+    pub(super) fn mark_ineligible(&mut self, id: &str, updated_at: i64) -> TxnResult {
+        let mut row = self.existing_node(id)?;
         row.status_updated_at = updated_at;
         row.eligibility = Word::new("ineligible");
         let new_site = self.rules.rejection_links_to_developer_site;
@@ -256,6 +266,7 @@ impl Txn<'_> {
     }
 }
 
+/// Returns an event that the state machine creates by itself.
 fn made_event(message: &str, subsystem: &str, timestamp: Option<GoTime>, create: Index) -> NodeEvent {
     let message = Word::new(message);
     let subsystem = Word::new(subsystem);

@@ -1,22 +1,29 @@
-//! Namespaces and node pools.
+//! Applies the messages that write and delete namespaces and node pools.
 
 use super::*;
 use crate::entry::body::misc::{NamedBody, NamesBody, NamespaceDelete, NamespaceQuota};
 
 impl Txn<'_> {
-    pub(super) fn named_upsert(&mut self, table: TableName, index: &'static str, bodies: &[NamedBody<'_>]) -> Applied {
+    /// Writes rows whose key is their name.
+    pub(super) fn named_upsert(
+        &mut self,
+        table: TableName,
+        index: &'static str,
+        bodies: &[NamedBody<'_>],
+    ) -> ApplyResult {
         for body in bodies {
-            self.upsert_row(table, &global(&body.name), self.made(body.at, Detail::Nothing));
-            self.bump(index);
+            self.upsert_row(table, &global(&body.name), self.new_row(body.at, Detail::Nothing));
+            self.bump_index(index);
         }
         Ok(Outcome::Applied)
     }
 
-    /// Only Nomad Enterprise has quotas. The replay does not know them, so there it takes each one to exist.
-    pub(super) fn namespace_upsert(&mut self, bodies: &[NamedBody<'_>]) -> Applied {
+    /// Writes namespaces, and refuses one with a quota, because only Nomad Enterprise has quotas. If the evidence may
+    /// come from Enterprise, every quota is assumed to exist.
+    pub(super) fn namespace_upsert(&mut self, bodies: &[NamedBody<'_>]) -> ApplyResult {
         for body in bodies {
             let NamespaceQuota { quota, .. } = self.read_at(body.at);
-            if !quota.is_empty() && !self.blind && !self.may_be_enterprise() {
+            if !quota.is_empty() && !self.may_lack_rows && !self.may_be_enterprise() {
                 refuse!("namespace {:?} using non-existent quota {quota:?}", body.name);
             }
         }
@@ -27,23 +34,23 @@ impl Txn<'_> {
         *self.state.may_be_enterprise.get_or_insert_with(|| self.lookup.may_be_enterprise())
     }
 
-    /// NamespaceDelete (65). Before #19609, Nomad returned no error.
-    pub(super) fn namespace_delete(&mut self, request: &NamespaceDelete<'_>) -> Applied {
-        let result = self.atomically(|t| {
+    /// Applies NamespaceDelete (65). Before #19609, Nomad returned no error if that failed.
+    pub(super) fn namespace_delete(&mut self, request: &NamespaceDelete<'_>) -> ApplyResult {
+        let result = self.atomically(|txn| {
             for name in &request.namespaces {
-                t.delete_namespace(name)?;
+                txn.delete_namespace(name)?;
             }
-            t.applied("namespaces")
+            txn.applied_to("namespaces")
         });
         match result {
-            Err(Refusal(why)) if !self.switch(|r| r.namespace_delete_errors) => Ok(Outcome::NoEffect(why)),
-            other => other,
+            Err(Refusal(why)) if !self.switch(|rules| rules.namespace_delete_errors) => Ok(Outcome::NoEffect(why)),
+            result => result,
         }
     }
 
-    fn delete_namespace(&mut self, name: &str) -> Done {
+    fn delete_namespace(&mut self, name: &str) -> TxnResult {
         if self.state.row(TableName::Namespaces, &global(name)).is_none() {
-            if self.blind {
+            if self.may_lack_rows {
                 return Ok(());
             }
             refuse!("namespace not found ({name})");
@@ -51,19 +58,19 @@ impl Txn<'_> {
         if name == "default" {
             refuse!("default namespace can not be deleted");
         }
-        let busy = self.state.jobs().filter(|j| *j.key.namespace == *name && j.status != "dead").map(|j| &j.key).min();
-        if let Some(job) = busy {
+        let live_jobs = self.state.jobs().filter(|job| *job.key.namespace == *name && job.status != "dead");
+        if let Some(job) = live_jobs.map(|job| &job.key).min() {
             refuse!(
                 "namespace {name:?} contains at least one non-terminal job {:?}. \
                  All jobs must be terminal in namespace before it can be deleted",
                 job.id
             );
         }
-        let holds = |table| self.state.rows(table).any(|(key, _)| *key.namespace == *name);
-        if holds(TableName::CsiVolumes) {
+        let has_rows_in = |table| self.state.rows(table).any(|(key, _)| *key.namespace == *name);
+        if has_rows_in(TableName::CsiVolumes) {
             refuse!("namespace {name:?} contains at least one CSI volume");
         }
-        if holds(TableName::Variables) {
+        if has_rows_in(TableName::Variables) {
             refuse!(
                 "namespace {name:?} contains at least one variable. \
                  All variables in namespace must be deleted before it can be deleted"
@@ -73,18 +80,18 @@ impl Txn<'_> {
         Ok(())
     }
 
-    /// NodePoolDelete (60). It does not check whether the pool has jobs or nodes.
-    pub(super) fn node_pool_delete(&mut self, request: &NamesBody<'_>) -> Applied {
-        self.atomically(|t| {
+    /// Applies NodePoolDelete (60). It does not check whether the pool has jobs or nodes.
+    pub(super) fn node_pool_delete(&mut self, request: &NamesBody<'_>) -> ApplyResult {
+        self.atomically(|txn| {
             for name in &request.names {
                 if matches!(&**name, "default" | "all") {
                     refuse!("deleting node pool {name:?} is not allowed");
                 }
-                if !t.delete_row(TableName::NodePools, &global(name)) {
+                if !txn.delete_row(TableName::NodePools, &global(name)) {
                     refuse!("node pool {name} not found");
                 }
             }
-            t.applied("node_pools")
+            txn.applied_to("node_pools")
         })
     }
 }

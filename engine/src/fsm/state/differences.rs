@@ -1,35 +1,51 @@
-//! Compares states in what job statuses and counts depend on, and in nothing that a clock or scheduler decided.
+//! Compares two states in the values that job statuses and counts depend on. It ignores everything that a clock or a
+//! scheduler decided.
 
-use std::fmt::Display;
 use std::hash::Hash;
 use std::sync::Arc;
 
 use super::{Map, State};
 use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
-use crate::fsm::row::{Alloc, GroupSummary, Job, Summary};
+use crate::fsm::row::{Alloc, Children, GroupSummary, Summary};
 use crate::types::JobKey;
 
-/// The rows in which two states differ, in words, jobs and summaries first.
+/// Describes each row in which two states differ, beginning with jobs and summaries.
 pub fn differences(ours: &State, theirs: &State) -> Vec<String> {
     describe_all(&theirs.changes_since(ours), ours, theirs)
 }
 
 fn describe_all(changes: &[RowChange], ours: &State, theirs: &State) -> Vec<String> {
-    let line = |table: &str, row: &dyn Display, text: &dyn Fn(&State) -> Option<String>| {
-        let [ours, theirs] = [ours, theirs].map(|state| text(state).unwrap_or_else(|| "no row".into()));
-        Some(format!("{table} {row}: {ours} here, {theirs} there"))
-    };
-    let job = |job: &Job| format!("version {} {}{}", job.version, job.status, if job.stop { ", stopped" } else { "" });
-    let alloc = |alloc: &Alloc| format!("{}/{}", alloc.desired_status, alloc.client_status);
-    let describe = |change: &RowChange| match change {
-        RowChange::Job { key, .. } => line("Jobs", key, &|state| Some(job(state.job(key)?))),
-        RowChange::Summary { key, .. } => line("JobSummaries", key, &|state| Some(summary_text(state.summary(key)?))),
-        RowChange::Eval { id, .. } => line("Evals", id, &|state| Some(state.eval(id)?.status.to_string())),
-        RowChange::Alloc { id, .. } => line("Allocs", id, &|state| Some(alloc(state.alloc(id)?))),
+    let mut lines = Vec::new();
+    for change in changes {
+        let row = match change {
+            RowChange::Job { key, .. } => format!("Jobs {key}"),
+            RowChange::Summary { key, .. } => format!("JobSummaries {key}"),
+            RowChange::Eval { id, .. } => format!("Evals {id}"),
+            RowChange::Alloc { id, .. } => format!("Allocs {id}"),
+            _ => continue,
+        };
+        let [here, there] = [ours, theirs].map(|state| row_text(state, change).unwrap_or_else(|| "no row".into()));
+        lines.push(format!("{row}: {here} here, {there} there"));
+    }
+    lines
+}
+
+/// Describes the compared values of the row that a change names, or returns `None` if the state lacks that row.
+fn row_text(state: &State, change: &RowChange) -> Option<String> {
+    match change {
+        RowChange::Job { key, .. } => {
+            let job = state.job(key)?;
+            Some(format!("version {} {}{}", job.version, job.status, if job.stop { ", stopped" } else { "" }))
+        }
+        RowChange::Summary { key, .. } => Some(summary_text(state.summary(key)?)),
+        RowChange::Eval { id, .. } => Some(state.eval(id)?.status.to_string()),
+        RowChange::Alloc { id, .. } => {
+            let alloc = state.alloc(id)?;
+            Some(format!("{}/{}", alloc.desired_status, alloc.client_status))
+        }
         _ => None,
-    };
-    changes.iter().filter_map(describe).collect()
+    }
 }
 
 impl State {
@@ -40,7 +56,7 @@ impl State {
         describe_all(&changes, self, saved)
     }
 
-    /// Whether another state agrees on the row that a change names.
+    /// Returns true if another state agrees on the row that a change names.
     pub(crate) fn agrees_on(&self, change: &RowChange, other: &State) -> bool {
         match change {
             RowChange::Job { key, .. } => self.has_same_job(other, key),
@@ -54,54 +70,63 @@ impl State {
     /// Does what [`State::agrees_on`] does, but lets the status of a job differ.
     pub(crate) fn agrees_apart_from_job_status(&self, change: &RowChange, other: &State) -> bool {
         let RowChange::Job { key, .. } = change else { return self.agrees_on(change, other) };
-        same(self.job(key), other.job(key), |a, b| (a.version, a.stop) == (b.version, b.stop))
+        rows_agree(self.job(key), other.job(key), |a, b| (a.version, a.stop) == (b.version, b.stop))
     }
 
+    /// Replaces the journal with the differences from an older state, as if one entry had written them.
     pub(in crate::fsm) fn journal_changes_since(&mut self, old: &State) {
         self.journal = self.changes_since(old);
     }
 
+    /// Returns a change for each compared row that differs, with the row that `old` has.
     fn changes_since(&self, old: &State) -> Vec<RowChange> {
         let mut changes = Vec::new();
         let is_same = |key: &JobKey| self.has_same_job(old, key) && self.has_same_summary(old, key);
-        for key in differing(&self.jobs, &old.jobs, is_same) {
+        for key in differing_keys(&self.jobs, &old.jobs, is_same) {
             let job = RowChange::Job { key: key.clone(), before: old.job(&key).cloned() };
             let summary = RowChange::Summary { before: old.summary(&key).cloned(), key };
             changes.extend([job, summary].into_iter().filter(|change| !self.agrees_on(change, old)));
         }
-        for id in differing(&self.evals, &old.evals, |id| self.has_same_eval(old, id)) {
+        for id in differing_keys(&self.evals, &old.evals, |id| self.has_same_eval(old, id)) {
             changes.push(RowChange::Eval { before: old.eval(&id).cloned(), id });
         }
-        for id in differing(&self.allocs, &old.allocs, |id| self.has_same_alloc(old, id)) {
+        for id in differing_keys(&self.allocs, &old.allocs, |id| self.has_same_alloc(old, id)) {
             changes.push(RowChange::Alloc { before: old.alloc(&id).cloned(), id });
         }
         changes
     }
 
     fn has_same_job(&self, other: &State, key: &JobKey) -> bool {
-        same(self.job(key), other.job(key), |a, b| (a.version, &a.status, a.stop) == (b.version, &b.status, b.stop))
+        rows_agree(self.job(key), other.job(key), |a, b| {
+            (a.version, &a.status, a.stop) == (b.version, &b.status, b.stop)
+        })
     }
 
     fn has_same_summary(&self, other: &State, key: &JobKey) -> bool {
-        same(self.summary(key), other.summary(key), is_same_summary)
+        rows_agree(self.summary(key), other.summary(key), is_same_summary)
     }
 
     fn has_same_eval(&self, other: &State, id: &Id) -> bool {
-        same(self.eval(id), other.eval(id), |a, b| a.status == b.status)
+        rows_agree(self.eval(id), other.eval(id), |a, b| a.status == b.status)
     }
 
     fn has_same_alloc(&self, other: &State, id: &Id) -> bool {
         let is_same = |a: &Alloc, b: &Alloc| a.desired_status == b.desired_status && a.client_status == b.client_status;
-        same(self.alloc(id), other.alloc(id), is_same)
+        rows_agree(self.alloc(id), other.alloc(id), is_same)
     }
 }
 
-pub(super) fn same<R>(a: Option<&Arc<R>>, b: Option<&Arc<R>>, is_same: impl Fn(&R, &R) -> bool) -> bool {
-    a.zip(b).map_or(a.is_none() && b.is_none(), |(a, b)| is_same(a, b))
+/// Returns true if both rows are missing, or if both exist and `is_same` holds for them.
+pub(super) fn rows_agree<R>(a: Option<&Arc<R>>, b: Option<&Arc<R>>, is_same: impl Fn(&R, &R) -> bool) -> bool {
+    match (a, b) {
+        (Some(a), Some(b)) => is_same(a, b),
+        (None, None) => true,
+        _ => false,
+    }
 }
 
-/// The keys of either table whose rows differ, sorted.
-pub(super) fn differing<K: Clone + Hash + Ord, V>(
+/// Returns the sorted keys of both maps for which `is_same` is false.
+pub(super) fn differing_keys<K: Clone + Hash + Ord, V>(
     a: &Map<K, V>,
     b: &Map<K, V>,
     is_same: impl Fn(&K) -> bool,
@@ -112,7 +137,8 @@ pub(super) fn differing<K: Clone + Hash + Ord, V>(
     keys
 }
 
-/// After a reconcile no replay knows `Queued`, so there it equals any number.
+/// Compares the counts of two summaries. After a reconcile, the replay does not know `Queued`, which then equals any
+/// number.
 pub(super) fn is_same_summary(a: &Summary, b: &Summary) -> bool {
     let is_same_group = |a: &GroupSummary, b: &GroupSummary| match (a.queued, b.queued) {
         (Some(_), Some(_)) => a == b,
@@ -120,17 +146,19 @@ pub(super) fn is_same_summary(a: &Summary, b: &Summary) -> bool {
     };
     a.children == b.children
         && a.groups.len() == b.groups.len()
-        && a.groups.iter().zip(&b.groups).all(|((n, a), (m, b))| n == m && is_same_group(a, b))
+        && a.groups.iter().zip(&b.groups).all(|((a_name, a), (b_name, b))| a_name == b_name && is_same_group(a, b))
 }
 
 fn summary_text(summary: &Summary) -> String {
-    let children =
-        summary.children.map_or("no children".into(), |c| format!("{{{},{},{}}}", c.pending, c.running, c.dead));
-    let groups = summary.groups.iter().map(|(name, g)| {
-        let queued = g.queued.map_or("?".into(), |n| n.to_string());
+    let children = match summary.children {
+        Some(Children { pending, running, dead }) => format!("{{{pending},{running},{dead}}}"),
+        None => "no children".into(),
+    };
+    let groups = summary.groups.iter().map(|(name, group)| {
+        let queued = group.queued.map_or("?".into(), |n| n.to_string());
         format!(
             " {name}[queued {queued} starting {} running {} complete {} failed {} lost {} unknown {}]",
-            g.starting, g.running, g.complete, g.failed, g.lost, g.unknown
+            group.starting, group.running, group.complete, group.failed, group.lost, group.unknown
         )
     });
     std::iter::once(children).chain(groups).collect()

@@ -5,7 +5,9 @@ use std::fmt;
 use std::hash::Hash;
 use std::sync::Arc;
 
+use super::differences::{differing_keys, rows_agree};
 use super::{Map, State};
+use crate::entry::record_type;
 use crate::fsm::row::{Alloc, Deployment, Eval, Job, Node, Summary};
 use crate::fsm::rules::Rules;
 use crate::fsm::table::{Detail, RowKey, TableName, TableRow};
@@ -19,10 +21,9 @@ const UNSAVED: [TableName; 4] = [
     TableName::TaskGroupHostVolumeClaims,
 ];
 
-/// The indexes of those tables. They move or stay depending on rows that a replay from a snapshot lacks.
+/// The table indexes of the tables in [`UNSAVED`]. Whether they move depends on rows that a replay from a snapshot
+/// lacks.
 const UNSAVED_INDEXES: [&str; 3] = ["one_time_token", "restart", "task_volume"];
-
-const SUBMISSION_RECORD: u8 = 29;
 
 /// The tables in which a snapshot differs from the replay.
 #[derive(Clone, Debug)]
@@ -34,6 +35,7 @@ pub struct StateMismatch {
 #[derive(Clone, Debug)]
 struct TableMismatch {
     table: TableName,
+    /// The number of rows that differ.
     rows: usize,
     first_row: String,
 }
@@ -52,20 +54,27 @@ impl fmt::Display for StateMismatch {
 }
 
 impl Rules {
+    /// Returns true if a server with these rules writes the table into its snapshots.
     fn saves(&self, table: TableName) -> bool {
-        !UNSAVED.contains(&table) && (table != TableName::JobSubmissions || self.knows_record(SUBMISSION_RECORD))
+        if table == TableName::JobSubmissions {
+            return self.knows_record(record_type::JOB_SUBMISSION);
+        }
+        !UNSAVED.contains(&table)
     }
 }
 
 impl State {
-    /// How this replayed state differs from `saved`, which comes from the snapshot at `snapshot`.
+    /// Returns how this replayed state differs from `saved`, which comes from the snapshot at the index `snapshot`.
     pub(crate) fn mismatch(&self, saved: &State, snapshot: Index, rules: &Rules) -> Option<StateMismatch> {
-        let compare = |&table: &TableName| {
-            let rows = self.differing_rows(saved, table);
-            Some(TableMismatch { table, rows: rows.len(), first_row: rows.into_iter().min()? })
-        };
-        let tables: Vec<_> = TableName::ALL.iter().filter(|table| rules.saves(**table)).filter_map(compare).collect();
-        (!tables.is_empty()).then_some(StateMismatch { snapshot, tables })
+        let mut tables = Vec::new();
+        for &table in TableName::ALL.iter().filter(|table| rules.saves(**table)) {
+            let names = self.differing_rows(saved, table);
+            let rows = names.len();
+            if let Some(first_row) = names.into_iter().min() {
+                tables.push(TableMismatch { table, rows, first_row });
+            }
+        }
+        if tables.is_empty() { None } else { Some(StateMismatch { snapshot, tables }) }
     }
 
     /// Returns true if two replays from the same base agree in every field of every row, and in their doubts.
@@ -82,31 +91,34 @@ impl State {
             && self.doubts == other.doubts
     }
 
-    /// Copies the tables that snapshots lack. A server that takes a snapshot keeps them.
+    /// Copies the tables that snapshots lack from the replayed state. A server keeps them when it takes a snapshot.
     pub(crate) fn keep_unsaved_tables(&mut self, replayed: &State, rules: &Rules) {
         let unsaved = replayed.rows.iter().filter(|(table, _)| !rules.saves(**table));
         self.rows.extend(unsaved.map(|(table, rows)| (*table, rows.clone())));
         self.may_lack_claims = replayed.may_lack_claims;
     }
 
+    /// Returns the names of the rows of a table that differ between the two states.
     fn differing_rows(&self, saved: &State, table: TableName) -> Vec<String> {
         match table {
-            TableName::Allocs => differing(&self.allocs, &saved.allocs, |a, b| is_same_alloc(a, b)),
-            TableName::Evals => differing(&self.evals, &saved.evals, |a, b| is_same_eval(a, b)),
-            TableName::Nodes => differing(&self.nodes, &saved.nodes, |a, b| is_same_node(a, b)),
+            TableName::Allocs => differing_names(&self.allocs, &saved.allocs, |a, b| is_same_alloc(a, b)),
+            TableName::Evals => differing_names(&self.evals, &saved.evals, |a, b| is_same_eval(a, b)),
+            TableName::Nodes => differing_names(&self.nodes, &saved.nodes, |a, b| is_same_node(a, b)),
             // Reading a snapshot cancels the deployments of missing jobs.
-            TableName::Deployments => differing(&self.deployments, &saved.deployments, |a, b| {
+            TableName::Deployments => differing_names(&self.deployments, &saved.deployments, |a, b| {
                 is_same_deployment(a, b) || (a.is_active() && saved.job(&a.job).is_none())
             }),
             TableName::Jobs => self.differing_slots(saved, State::job, is_same_job),
             TableName::JobSummaries => self.differing_slots(saved, State::summary, is_same_summary),
-            TableName::JobVersions => differing(&self.versions, &saved.versions, |a, b| {
+            TableName::JobVersions => differing_names(&self.versions, &saved.versions, |a, b| {
                 a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_same_job(a, b))
             }),
             TableName::Indexes => {
-                let mut keys = differing(&self.table_indexes, &saved.table_indexes, |a, b| a == b);
+                let mut keys = differing_names(&self.table_indexes, &saved.table_indexes, |a, b| a == b);
                 keys.retain(|key| !UNSAVED_INDEXES.contains(&key.as_str()));
-                keys.retain(|key| key != "job_summary" || !self.summaries().any(|(_, row)| is_reconciled(row)));
+                if self.summaries().any(|(_, row)| is_reconciled(row)) {
+                    keys.retain(|key| key != "job_summary");
+                }
                 keys
             }
             _ => {
@@ -118,29 +130,35 @@ impl State {
         }
     }
 
+    /// Returns the names of the jobs whose rows differ. `row` selects the job's row or its summary.
     fn differing_slots<R>(
         &self,
         saved: &State,
         row: for<'s> fn(&'s State, &JobKey) -> Option<&'s Arc<R>>,
         is_same: fn(&R, &R) -> bool,
     ) -> Vec<String> {
-        let is_same = |key: &JobKey| super::differences::same(row(self, key), row(saved, key), is_same);
-        super::differences::differing(&self.jobs, &saved.jobs, is_same).iter().map(ToString::to_string).collect()
+        let is_same = |key: &JobKey| rows_agree(row(self, key), row(saved, key), is_same);
+        differing_keys(&self.jobs, &saved.jobs, is_same).iter().map(ToString::to_string).collect()
     }
 }
 
-fn differing<K, V>(ours: &Map<K, V>, saved: &Map<K, V>, is_same: impl Fn(&V, &V) -> bool) -> Vec<String>
+fn differing_names<K, V>(ours: &Map<K, V>, saved: &Map<K, V>, is_same: impl Fn(&V, &V) -> bool) -> Vec<String>
 where
     K: Clone + fmt::Display + Hash + Ord,
 {
-    let is_same = |key: &K| ours.get(key).zip(saved.get(key)).is_some_and(|(a, b)| is_same(a, b));
-    super::differences::differing(ours, saved, is_same).iter().map(ToString::to_string).collect()
+    let is_same = |key: &K| match (ours.get(key), saved.get(key)) {
+        (Some(a), Some(b)) => is_same(a, b),
+        _ => false,
+    };
+    differing_keys(ours, saved, is_same).iter().map(ToString::to_string).collect()
 }
 
 fn row_name(table: TableName, key: &RowKey) -> String {
+    // The keys of accessors are secret.
+    if matches!(table, TableName::SiTokenAccessors | TableName::VaultAccessors) {
+        return "an accessor".into();
+    }
     match (&*key.namespace, &*key.id) {
-        // Their keys are secret.
-        _ if matches!(table, TableName::SiTokenAccessors | TableName::VaultAccessors) => "an accessor".into(),
         (_, "") => "its only row".into(),
         ("", id) => id.into(),
         _ => key.to_string(),
@@ -152,7 +170,8 @@ fn is_same_job(a: &Job, b: &Job) -> bool {
         == (b.indexes, b.job_modify_index, b.version, b.stop, b.stable, &b.status)
 }
 
-/// A reconcile hides `Queued` from the replay, and with it whether a later evaluation changes the row.
+/// Returns true if a reconcile has written the summary. The replay then knows neither `Queued`, nor whether a later
+/// evaluation changes the row.
 fn is_reconciled(summary: &Summary) -> bool {
     summary.children.is_none()
 }
@@ -183,9 +202,9 @@ fn is_same_node(a: &Node, b: &Node) -> bool {
 
 fn is_same_row(a: &TableRow, b: &TableRow) -> bool {
     match (&a.detail, &b.detail) {
-        // These keep their indexes elsewhere, or have only some.
+        // These rows keep their indexes elsewhere, or have only one of the two.
         (Detail::Cluster(a), Detail::Cluster(b)) => a == b,
-        (Detail::ScalingPolicy(a), Detail::ScalingPolicy(b)) => a.indexes == b.indexes && a.says_the_same(b),
+        (Detail::ScalingPolicy(a), Detail::ScalingPolicy(b)) => a.indexes == b.indexes && a.has_same_settings(b),
         (Detail::ScalingEvents(_), Detail::ScalingEvents(_)) => a.indexes.modify == b.indexes.modify,
         (Detail::Submissions(a), Detail::Submissions(b)) => {
             a.iter().map(|a| (a.version, a.job_modify_index)).eq(b.iter().map(|b| (b.version, b.job_modify_index)))
@@ -197,8 +216,10 @@ fn is_same_row(a: &TableRow, b: &TableRow) -> bool {
 fn is_same_detail(a: &Detail, b: &Detail) -> bool {
     match (a, b) {
         (Detail::Variable(a), Detail::Variable(b)) => (a.size, &a.lock_id) == (b.size, &b.lock_id),
-        (Detail::Launch(a), Detail::Launch(b)) => a.is_none_or(|a| Some(a.seconds) == b.map(|b| b.seconds)),
-        // These hold positions in the evidence, which differ between a log and a snapshot.
+        // The replay does not know a launch time that the server took from its own clock.
+        (Detail::Launch(None), Detail::Launch(_)) => true,
+        (Detail::Launch(Some(a)), Detail::Launch(b)) => b.is_some_and(|b| a.seconds == b.seconds),
+        // These details hold positions in the evidence, which differ between a log and a snapshot.
         (Detail::Plugin(_), Detail::Plugin(_)) | (Detail::Volume(_), Detail::Volume(_)) => true,
         _ => a == b,
     }

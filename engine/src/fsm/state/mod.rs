@@ -4,8 +4,8 @@
 //! is used to undo refused transactions, and to tell subscribers what an entry changed.
 //!
 //! `write` has the functions that change rows. `differences` and `mismatch` compare two states, and `rescheduling`
-//! keeps the facts about rescheduling that lie outside the journal. `references` finds the tables of a print that were
-//! filtered.
+//! keeps the facts about rescheduling that lie outside the journal. `references` finds out which tables of partial
+//! evidence were filtered.
 
 mod differences;
 mod mismatch;
@@ -37,7 +37,8 @@ pub use mismatch::StateMismatch;
 type Map<K, V> = HashMap<K, V, RandomState>;
 type Set<K> = HashSet<K, RandomState>;
 
-/// What the state has under one job name, even if there is no such job: also the rows that refer to it.
+/// Everything that the state has under one job name: the job, its summary, and the rows that refer to it. A slot can
+/// exist without its job.
 #[derive(Clone, Debug, Default)]
 pub(super) struct JobSlot {
     job: Option<Arc<Job>>,
@@ -62,7 +63,7 @@ impl JobSlot {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Referrers {
     pub(super) ids: Set<Id>,
-    /// How many of them are not terminal.
+    /// The number of these rows that are not terminal.
     pub(super) live: usize,
 }
 
@@ -72,16 +73,17 @@ pub(super) struct Referrers {
 /// versions of jobs `A` and `a` share one table (docs/nomad/fsm.md 2.0).
 #[derive(Clone, Debug, Default)]
 pub struct State {
-    /// Boxed, since a table moves what it holds when it grows, and half of it is empty.
+    /// The slots are boxed, because a hash table moves its items when it grows, and about half of it is empty.
     jobs: Map<JobKey, Box<JobSlot>>,
-    /// The name of each slot, after its folded name. The first look-up by prefix builds it, as few rules need one.
+    /// The folded name and the real name of each slot. The first lookup by prefix builds the set, because few rules
+    /// need it.
     names: OnceLock<BTreeSet<(JobKey, JobKey)>>,
     /// The namespace of the newest slot.
     last_namespace: Option<Arc<str>>,
-    /// By folded name; the versions of each are sorted by number.
+    /// The versions of each job by its folded name, sorted by their numbers.
     versions: Map<JobKey, Vec<Arc<Job>>>,
     evals: Map<Id, Arc<Eval>>,
-    /// By folded name.
+    /// The IDs of each job's blocked evaluations, by the job's folded name.
     blocked: Map<JobKey, Vec<Id>>,
     allocs: Map<Id, Arc<Alloc>>,
     deployments: Map<Id, Arc<Deployment>>,
@@ -93,8 +95,8 @@ pub struct State {
     pub(super) jobs_of_tokens: Map<Digest, Vec<JobKey>>,
     #[doc(hidden)]
     pub job_copies: JobCopies,
-    /// The nodes that last registered with `GCVolumesOnNodeGC`. It is outside the journal, so a deleted node stays: its
-    /// deletion can be undone.
+    /// The nodes that last registered with `GCVolumesOnNodeGC`. The set is outside the journal, so a deleted node stays
+    /// in it, in case its deletion is undone.
     pub(super) nodes_with_volume_gc: Set<Id>,
     rescheduling: rescheduling::Rescheduling,
     pub(super) pruning: VersionPruning,
@@ -103,24 +105,24 @@ pub struct State {
     pub(super) evals_left_by_page: BTreeMap<Index, i64>,
     /// True if the server may have claims on sticky volumes from before the snapshot.
     pub(super) may_lack_claims: bool,
-    /// It is `None` until an entry depends on Nomad's edition, or shows it.
+    /// Whether the log may come from Nomad Enterprise. It is `None` until an entry depends on that, or shows it.
     pub(super) may_be_enterprise: Option<bool>,
     /// The entries so far whose effect the replay could not decide, in order.
     pub(crate) doubts: Vec<DoubtfulEntry>,
     /// The last entry that could not be decoded, with the place of the mistake if the log is in JSON.
     pub(crate) explained_error: Option<(Index, String)>,
     table_indexes: Map<Cow<'static, str>, Index>,
-    /// `None` if every table is whole.
+    /// What partial evidence holds of each table. It is `None` if every table is whole.
     coverage: Option<Arc<StateCoverage>>,
     journal: Vec<RowChange>,
     pub(super) moves: Vec<CountMove>,
 }
 
-/// The folded name; it shares the text if that is lower case already.
+/// Returns a job's name with the ID in lower case. It shares the text with `key` if that has no upper case.
 pub fn fold(key: &JobKey) -> JobKey {
     // Without an early exit, the compiler tests many bytes at once.
-    let is_plain = key.id.bytes().fold(true, |is_plain, byte| is_plain & byte.is_ascii() & !byte.is_ascii_uppercase());
-    if !is_plain && key.id.chars().any(char::is_uppercase) {
+    let is_lower_ascii = key.id.bytes().fold(true, |all, byte| all & byte.is_ascii() & !byte.is_ascii_uppercase());
+    if !is_lower_ascii && key.id.chars().any(char::is_uppercase) {
         JobKey::new(key.namespace.clone(), key.id.to_lowercase())
     } else {
         key.clone()
@@ -138,7 +140,8 @@ pub struct JobRows<'s> {
 impl<'s> JobRows<'s> {
     /// Returns the evaluations that are pending or blocked. That takes no time if all have ended.
     pub fn unfinished_evals(self) -> impl Iterator<Item = &'s Arc<Eval>> {
-        self.evals_of().filter(|eval| !eval.is_terminal()).take(self.slot.map_or(0, |slot| slot.evals.live))
+        let unfinished = self.slot.map_or(0, |slot| slot.evals.live);
+        self.evals_of().filter(|eval| !eval.is_terminal()).take(unfinished)
     }
 
     pub fn children(self) -> impl Iterator<Item = &'s Arc<Job>> {
@@ -147,11 +150,12 @@ impl<'s> JobRows<'s> {
     }
 }
 
-/// The look-ups of a table whose rows have IDs: one row, all rows, and those that refer to a job.
+/// Declares the lookups for each table whose rows have IDs: of one row, of all rows, and of the rows that refer to a
+/// job.
 macro_rules! rows_with_ids {
-    ($($one:ident $all:ident $($of_job:ident)?: $Row:ty,)*) => {
+    ($($by_id:ident $all:ident $($of_job:ident)?: $Row:ty,)*) => {
         impl State {$(
-            pub fn $one(&self, id: &Id) -> Option<&Arc<$Row>> {
+            pub fn $by_id(&self, id: &Id) -> Option<&Arc<$Row>> {
                 self.$all.get(id)
             }
 
@@ -182,7 +186,8 @@ rows_with_ids! {
 }
 
 impl State {
-    /// The state before the first entry: a namespace `default` and, since 1.6, the node pools `default` and `all`.
+    /// Returns the state before the first entry. It has the namespace `default` and, with `node_pools` (since 1.6), the
+    /// pools `default` and `all`.
     pub fn new(node_pools: bool) -> Self {
         let mut state = State::default();
         state.add_built_ins(node_pools);
@@ -190,16 +195,21 @@ impl State {
     }
 
     pub(super) fn add_built_ins(&mut self, node_pools: bool) {
-        let pools = [(TableName::NodePools, "node_pools", "default"), (TableName::NodePools, "node_pools", "all")];
-        let pools = pools.into_iter().filter(|_| node_pools);
-        for (table, index, name) in pools.chain([(TableName::Namespaces, "namespaces", "default")]) {
-            let row = TableRow { indexes: Indexes { create: Index(1), modify: Index(1) }, ..TableRow::default() };
-            self.rows.entry(table).or_default().entry(global(name)).or_insert(Arc::new(row));
-            self.table_indexes.entry(index.into()).or_insert(Index(1));
+        if node_pools {
+            self.add_built_in(TableName::NodePools, "node_pools", "default");
+            self.add_built_in(TableName::NodePools, "node_pools", "all");
         }
+        self.add_built_in(TableName::Namespaces, "namespaces", "default");
     }
 
-    /// The name of a job, in the texts that the state has of it already: those are seen to be equal at once.
+    /// Adds a row and its table's index, both with the index 1, unless they exist.
+    fn add_built_in(&mut self, table: TableName, table_index: &'static str, name: &str) {
+        let row = TableRow { indexes: Indexes { create: Index(1), modify: Index(1) }, ..TableRow::default() };
+        self.rows.entry(table).or_default().entry(global(name)).or_insert(Arc::new(row));
+        self.table_indexes.entry(table_index.into()).or_insert(Index(1));
+    }
+
+    /// Returns the key of a job. It shares its text with the state's key if there is one, so that the two compare fast.
     pub(super) fn job_key(&self, namespace: &str, id: &str) -> JobKey {
         // Keys that share the text of their namespace take less memory, and compare faster.
         let namespace = match self.last_namespace.as_ref() {
@@ -207,7 +217,7 @@ impl State {
             _ => namespace.into(),
         };
         let key = JobKey::new(namespace, id);
-        self.jobs.get_key_value(&key).map_or(key, |(known, _)| known.clone())
+        self.jobs.get_key_value(&key).map_or(key, |(stored, _)| stored.clone())
     }
 
     pub fn job(&self, key: &JobKey) -> Option<&Arc<Job>> {
@@ -226,7 +236,7 @@ impl State {
         self.jobs.iter().filter_map(|(key, slot)| Some((key, slot.summary.as_ref()?)))
     }
 
-    /// The existing jobs in the same namespace whose ParentID is this job.
+    /// Returns the existing jobs in the same namespace whose ParentID is this job.
     pub fn children(&self, parent: &JobKey) -> impl Iterator<Item = &Arc<Job>> {
         self.rows_of_job(parent).children()
     }
@@ -236,7 +246,7 @@ impl State {
         JobRows { state: self, slot: self.jobs.get(key).map(|slot| &**slot) }
     }
 
-    /// Sorted by version number.
+    /// Returns the versions under a folded name, sorted by their numbers.
     pub fn versions(&self, folded: &JobKey) -> &[Arc<Job>] {
         self.versions.get(folded).map(Vec::as_slice).unwrap_or_default()
     }
@@ -245,17 +255,17 @@ impl State {
         self.versions(folded).iter().find(|row| row.version == version)
     }
 
-    /// With the folded name of each.
+    /// Returns the versions of all jobs, each with its folded name.
     pub fn all_versions(&self) -> impl Iterator<Item = (&JobKey, &Arc<Job>)> {
         self.versions.iter().flat_map(|(key, rows)| rows.iter().map(move |job| (key, job)))
     }
 
-    /// Sorted.
+    /// Returns the sorted IDs of the blocked evaluations under a folded name.
     pub(crate) fn blocked_evals(&self, folded: &JobKey) -> Vec<Id> {
         self.blocked.get(folded).into_iter().flatten().cloned().collect()
     }
 
-    /// What a state from a print or a debug bundle holds of each table. It is `None` if every table is whole.
+    /// Returns what a state from a print or a debug bundle holds of each table, or `None` if every table is whole.
     #[doc(hidden)]
     pub fn coverage(&self) -> Option<&StateCoverage> {
         self.coverage.as_deref()
@@ -270,7 +280,7 @@ impl State {
         row.and_then(|row| row.pause_eval_broker()) == Some(&true)
     }
 
-    /// The ID that the cluster gave itself, which it keeps for life.
+    /// Returns the ID that the cluster gave itself, which never changes.
     pub fn cluster_id(&self) -> Option<&Arc<str>> {
         self.row(TableName::ClusterMetadata, &global(""))?.cluster()
     }
@@ -279,12 +289,12 @@ impl State {
         self.rows.get(&table)?.get(key)
     }
 
-    /// Sorted by key.
+    /// Returns the rows of a table, sorted by key.
     pub fn rows(&self, table: TableName) -> impl Iterator<Item = (&RowKey, &Arc<TableRow>)> {
         self.rows.get(&table).map(BTreeMap::iter).unwrap_or_default()
     }
 
-    /// The keys of the allocation's service registrations.
+    /// Returns the keys of the allocation's service registrations.
     pub fn services_of(&self, alloc: &Id) -> impl Iterator<Item = &RowKey> {
         self.services_of_allocs.get(alloc).into_iter().flatten()
     }
@@ -298,7 +308,7 @@ impl State {
         self.jobs.get(key).map(Box::as_ref)
     }
 
-    /// The names whose ID begins with that of `key`, whatever the case, as Nomad's `job_prefix` index finds them.
+    /// Returns the job names whose ID begins with that of `key`, ignoring case, as Nomad's `job_prefix` index does.
     pub(super) fn names_by_prefix(&self, key: &JobKey) -> impl Iterator<Item = &JobKey> {
         let prefix = fold(key);
         let names = self.names.get_or_init(|| self.jobs.keys().map(|key| (fold(key), key.clone())).collect());

@@ -1,12 +1,12 @@
-//! What the state knows of rescheduling, which decides whether a filter can delete an evaluation (docs/nomad/fsm.md 2.9).
+//! Keeps the facts about rescheduling that decide whether a filter can delete an evaluation (docs/nomad/fsm.md 2.9).
 //!
-//! These facts are outside the journal. They are noted when their row is written, and go when it is deleted.
+//! These facts are outside the journal. They are noted when their row is written, and removed when it is deleted.
 
 use std::sync::Arc;
 
 use super::{Map, Set, State, fold};
 use crate::entry::body::alloc::AllocBody;
-use crate::entry::body::job::JobBody;
+use crate::entry::body::job::{GroupBody, JobBody};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job, Origin};
 use crate::types::JobKey;
@@ -15,28 +15,29 @@ use crate::types::JobKey;
 pub(super) struct Rescheduling {
     /// The allocations that have events in their RescheduleTracker.
     pub(super) allocs: Set<Id>,
-    /// For all versions of a job.
+    /// The groups with an unlimited policy, from all versions of each job.
     pub(super) unlimited: Map<JobKey, Vec<UnlimitedGroup>>,
 }
 
 /// A task group whose reschedule policy has no limit.
 #[derive(Clone, Debug)]
 pub(super) struct UnlimitedGroup {
+    /// The origin identifies the version of the job.
     job: Origin,
     name: Arc<str>,
 }
 
 impl State {
     pub(in crate::fsm) fn note_reschedule_tracker(&mut self, body: &AllocBody<'_>) {
-        if body.reschedule_tracker.events.0 && self.allocs.contains_key(&Id::new(&body.id)) {
+        if body.reschedule_tracker.events.has_items() && self.allocs.contains_key(&Id::new(&body.id)) {
             self.rescheduling.allocs.insert(Id::new(&body.id));
         }
     }
 
+    /// Notes which groups of a job's version have an unlimited policy, and forgets those of versions that are gone.
     pub(in crate::fsm) fn note_reschedule_policies(&mut self, job: &Job, body: &JobBody<'_>) {
-        let is_unlimited =
-            body.groups.iter().map(|group| group.reschedule.as_ref().is_some_and(|policy| policy.unlimited));
-        let mut new = job.groups.iter().zip(is_unlimited).filter(|(_, is_unlimited)| *is_unlimited).peekable();
+        let is_unlimited = |group: &&GroupBody<'_>| group.reschedule.as_ref().is_some_and(|policy| policy.unlimited);
+        let mut new = job.groups.iter().zip(&body.groups).filter(|(_, body)| is_unlimited(body)).peekable();
         if new.peek().is_none() {
             return;
         }
@@ -53,6 +54,6 @@ impl State {
 
     pub(in crate::fsm) fn reschedules_without_limit(&self, job: &Job, group: &str) -> bool {
         let mut groups = self.rescheduling.unlimited.get(&job.key).into_iter().flatten();
-        groups.any(|known| known.job == job.origin && *known.name == *group)
+        groups.any(|unlimited| unlimited.job == job.origin && *unlimited.name == *group)
     }
 }

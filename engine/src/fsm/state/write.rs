@@ -1,4 +1,7 @@
-//! Writing. Each `put` replaces or deletes a row, keeps the indexes right and notes the old row in the journal.
+//! Changes the rows of the state, and undoes changes.
+//!
+//! Each `put_` function replaces a row, or deletes it if given `None`. It also updates the maps that find rows by other
+//! keys, and notes the old row in the journal.
 
 use std::borrow::Cow;
 use std::hash::Hash;
@@ -12,6 +15,21 @@ use crate::fsm::row::{Alloc, Deployment, Eval, Job, Node, Summary};
 use crate::fsm::table::{Detail, RowKey, TableName, TableRow};
 use crate::types::{Index, JobKey};
 
+/// A point in the journal to which [`State::undo_to`] can go back.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::fsm) struct JournalMark {
+    changes: usize,
+    moves: usize,
+}
+
+/// A reference from an evaluation, an allocation or a deployment to its job.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct JobReference<'r> {
+    job: &'r JobKey,
+    /// True if the referring row is not terminal.
+    is_live: bool,
+}
+
 impl State {
     fn slot_mut(&mut self, key: &JobKey) -> &mut JobSlot {
         self.jobs.entry(key.clone()).or_insert_with(|| {
@@ -23,7 +41,7 @@ impl State {
         })
     }
 
-    fn drop_empty(&mut self, key: &JobKey) {
+    fn remove_slot_if_empty(&mut self, key: &JobKey) {
         if self.jobs.get(key).is_some_and(|slot| slot.is_empty()) {
             self.jobs.remove(key);
             if let Some(names) = self.names.get_mut() {
@@ -45,20 +63,20 @@ impl State {
         if parent_id(&before) != parent_id(&after) {
             if let Some(old) = before.as_ref().and_then(|job| job.parent()) {
                 self.slot_mut(&old).children.remove(key);
-                self.drop_empty(&old);
+                self.remove_slot_if_empty(&old);
             }
             if let Some(new) = after.as_ref().and_then(|job| job.parent()) {
                 self.slot_mut(&new).children.insert(key.clone());
             }
         }
-        for (job, exists) in [(&before, false), (&after, true)] {
+        for (job, is_member) in [(&before, false), (&after, true)] {
             if let Some(job) = job.as_ref().filter(|job| job.dispatch_token != Digest::default()) {
-                link(&mut self.jobs_of_tokens, &job.dispatch_token, key, exists);
+                set_member(&mut self.jobs_of_tokens, &job.dispatch_token, key, is_member);
             }
         }
         if after.is_none() {
             self.rescheduling.unlimited.remove(key);
-            self.drop_empty(key);
+            self.remove_slot_if_empty(key);
         }
         self.journal.push(RowChange::Job { key: key.clone(), before });
     }
@@ -84,20 +102,21 @@ impl State {
         let is_gone = row.is_none();
         let before = std::mem::replace(&mut self.slot_mut(key).summary, row);
         if is_gone {
-            self.drop_empty(key);
+            self.remove_slot_if_empty(key);
         }
         self.journal.push(RowChange::Summary { key: key.clone(), before });
     }
 
     pub(in crate::fsm) fn put_eval(&mut self, id: &Id, row: Option<Arc<Eval>>) {
         let before = replace(&mut self.evals, id, row.clone());
-        for (row, exists) in [(&before, false), (&row, true)] {
+        for (row, is_member) in [(&before, false), (&row, true)] {
             if let Some(row) = row.as_ref().filter(|row| row.status == "blocked") {
-                link(&mut self.blocked, &fold(&row.job), id, exists);
+                set_member(&mut self.blocked, &fold(&row.job), id, is_member);
             }
         }
-        let jobs = [&before, &row].map(|row| row.as_ref().map(|row| (&row.job, !row.is_terminal())));
-        self.refer(|slot| &mut slot.evals, id, jobs);
+        let [old, new] = [&before, &row]
+            .map(|row| row.as_ref().map(|row| JobReference { job: &row.job, is_live: !row.is_terminal() }));
+        self.update_referrers(|slot| &mut slot.evals, id, old, new);
         self.journal.push(RowChange::Eval { id: id.clone(), before });
     }
 
@@ -106,41 +125,44 @@ impl State {
         if row.is_none() {
             self.rescheduling.allocs.remove(id);
         }
-        let jobs = [&before, &row].map(|row| row.as_ref().map(|row| (&row.job_key, !row.is_terminal())));
-        self.refer(|slot| &mut slot.allocs, id, jobs);
+        let [old, new] = [&before, &row]
+            .map(|row| row.as_ref().map(|row| JobReference { job: &row.job_key, is_live: !row.is_terminal() }));
+        self.update_referrers(|slot| &mut slot.allocs, id, old, new);
         self.journal.push(RowChange::Alloc { id: id.clone(), before });
     }
 
     pub(in crate::fsm) fn put_deployment(&mut self, id: &Id, row: Option<Arc<Deployment>>) {
         let before = replace(&mut self.deployments, id, row.clone());
-        let jobs = [&before, &row].map(|row| row.as_ref().map(|row| (&row.job, !row.is_terminal())));
-        self.refer(|slot| &mut slot.deployments, id, jobs);
+        let [old, new] = [&before, &row]
+            .map(|row| row.as_ref().map(|row| JobReference { job: &row.job, is_live: !row.is_terminal() }));
+        self.update_referrers(|slot| &mut slot.deployments, id, old, new);
         self.journal.push(RowChange::Deployment { id: id.clone(), before });
     }
 
-    /// Notes in the slots of jobs that a row refers to them: before and after a write, its job and whether it is live.
-    fn refer(
+    /// Replaces a row's `old` reference to a job with its `new` one. `referrers_in` selects the row's table in a slot.
+    fn update_referrers(
         &mut self,
-        rows: fn(&mut JobSlot) -> &mut Referrers,
+        referrers_in: fn(&mut JobSlot) -> &mut Referrers,
         id: &Id,
-        [before, after]: [Option<(&JobKey, bool)>; 2],
+        old: Option<JobReference<'_>>,
+        new: Option<JobReference<'_>>,
     ) {
-        // Nearly every write.
-        if before == after {
+        // Nearly every write leaves the reference as it is.
+        if old == new {
             return;
         }
-        if let Some((job, live)) = before {
-            let rows = rows(self.slot_mut(job));
-            rows.ids.remove(id);
-            rows.live -= usize::from(live);
+        if let Some(old) = old {
+            let referrers = referrers_in(self.slot_mut(old.job));
+            referrers.ids.remove(id);
+            referrers.live -= usize::from(old.is_live);
         }
-        if let Some((job, live)) = after {
-            let rows = rows(self.slot_mut(job));
-            rows.ids.insert(id.clone());
-            rows.live += usize::from(live);
+        if let Some(new) = new {
+            let referrers = referrers_in(self.slot_mut(new.job));
+            referrers.ids.insert(id.clone());
+            referrers.live += usize::from(new.is_live);
         }
-        if let Some((job, _)) = before {
-            self.drop_empty(job);
+        if let Some(old) = old {
+            self.remove_slot_if_empty(old.job);
         }
     }
 
@@ -156,10 +178,14 @@ impl State {
             Some(row) => rows.insert(key.clone(), row),
             None => rows.remove(key),
         };
-        for (row, exists) in [(&before, false), (&after, true)] {
+        for (row, is_member) in [(&before, false), (&after, true)] {
             match row.as_ref().map(|row| &row.detail) {
-                Some(Detail::Service(service)) => link(&mut self.services_of_allocs, &service.alloc_id, key, exists),
-                Some(Detail::ScalingPolicy(policy)) => link(&mut self.policies_of_jobs, &policy.job, key, exists),
+                Some(Detail::Service(service)) => {
+                    set_member(&mut self.services_of_allocs, &service.alloc_id, key, is_member);
+                }
+                Some(Detail::ScalingPolicy(policy)) => {
+                    set_member(&mut self.policies_of_jobs, &policy.job, key, is_member);
+                }
                 _ => {}
             }
         }
@@ -173,24 +199,24 @@ impl State {
         }
     }
 
-    /// A point in the journal that [`State::undo_to`] can go back to.
-    pub(in crate::fsm) fn mark(&self) -> (usize, usize) {
-        (self.journal.len(), self.moves.len())
+    pub(in crate::fsm) fn mark(&self) -> JournalMark {
+        JournalMark { changes: self.journal.len(), moves: self.moves.len() }
     }
 
-    pub(in crate::fsm) fn undo_to(&mut self, (mark, moves): (usize, usize)) {
-        self.moves.truncate(moves);
-        let undone = self.journal.split_off(mark);
+    pub(in crate::fsm) fn undo_to(&mut self, mark: JournalMark) {
+        self.moves.truncate(mark.moves);
+        let undone = self.journal.split_off(mark.changes);
         for change in undone.into_iter().rev() {
             self.restore(change);
         }
-        self.journal.truncate(mark);
+        // Restoring the old rows has added those writes to the journal too.
+        self.journal.truncate(mark.changes);
     }
 
-    /// A copy in which the latest `changes` are undone.
+    /// Returns a copy of the state in which `changes`, which must be the latest ones, are undone.
     pub(in crate::fsm) fn before(&self, changes: &[RowChange]) -> State {
         let mut state = State { journal: changes.to_vec(), ..self.clone() };
-        state.undo_to((0, 0));
+        state.undo_to(JournalMark::default());
         state
     }
 
@@ -208,26 +234,30 @@ impl State {
         }
     }
 
-    /// What was written since the last call.
+    /// Returns and forgets what was written since the last call.
     pub(in crate::fsm) fn take_journal(&mut self) -> (Vec<RowChange>, Vec<CountMove>) {
         // The journal keeps its capacity, so that it need not grow again for each entry.
         (self.journal.drain(..).collect::<Vec<_>>(), std::mem::take(&mut self.moves))
     }
 }
 
-/// Adds a key to those of `of`, which are sorted and few, or removes it.
-fn link<K: Clone + Eq + Hash, V: Clone + Ord>(index: &mut Map<K, Vec<V>>, of: &K, key: &V, exists: bool) {
-    let keys = index.entry(of.clone()).or_default();
-    match keys.binary_search(key) {
-        Ok(at) if !exists => drop(keys.remove(at)),
-        Err(at) if exists => keys.insert(at, key.clone()),
+/// Adds `member` to the list under `key`, or removes it if `is_member` is false. Each list is short, sorted and never
+/// empty.
+fn set_member<K: Clone + Eq + Hash, V: Clone + Ord>(lists: &mut Map<K, Vec<V>>, key: &K, member: &V, is_member: bool) {
+    let members = lists.entry(key.clone()).or_default();
+    match members.binary_search(member) {
+        Ok(at) if !is_member => {
+            members.remove(at);
+        }
+        Err(at) if is_member => members.insert(at, member.clone()),
         _ => {}
     }
-    if keys.is_empty() {
-        index.remove(of);
+    if members.is_empty() {
+        lists.remove(key);
     }
 }
 
+/// Inserts or removes a row, and returns the old one.
 fn replace<K: Clone + Eq + Hash, V>(map: &mut Map<K, V>, key: &K, row: Option<V>) -> Option<V> {
     match row {
         Some(row) => map.insert(key.clone(), row),
