@@ -1,4 +1,4 @@
-//! What a bolt file says of itself and of its server.
+//! The facts that a bolt file records about its own layout and about its server.
 
 use serde::Serialize;
 
@@ -6,20 +6,22 @@ use super::meta::{Meta, Metas};
 use super::page::ByteOrder;
 use crate::types::Term;
 
-/// The stable store: what a server must not forget across a restart besides its log (storage.md 3.2).
+/// Raft's stable store, which holds the term and the vote that a server must remember across a restart
+/// (storage.md 3.2).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Stable {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub current_term: Option<Term>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_vote_term: Option<Term>,
-    /// The address of the server that it voted for.
+    /// The address of the candidate that this server last voted for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_vote_candidate: Option<String>,
 }
 
 impl Stable {
-    /// Takes a key of the bucket. Numbers are big endian in `raft.db`, little endian beside a write-ahead log.
+    /// Reads one key of the stable store. `number` decodes a term, which is big endian in `raft.db` and little endian
+    /// beside a write-ahead log.
     pub fn take(&mut self, key: &[u8], value: &[u8], number: fn([u8; 8]) -> u64) {
         let term = || value.try_into().ok().map(|raw| Term(number(raw)));
         match key {
@@ -31,20 +33,22 @@ impl Stable {
     }
 }
 
-/// The geometry of a bolt file (storage.md 2.3).
+/// The layout of a bolt file (storage.md 2.3).
 #[derive(Clone, Debug, Serialize)]
 pub struct BoltFacts {
     pub page_size: u32,
     /// `little` or `big`.
     pub byte_order: &'static str,
+    /// The number of the meta page that is in use, 0 or 1.
     pub active_meta: usize,
     pub txid: u64,
+    /// The ID of the first page that was never used.
     pub high_water: u64,
     pub freelist_stored: bool,
     pub metas: [MetaState; 2],
 }
 
-/// The transaction of a meta page, or what is wrong with it.
+/// The transaction ID of a meta page, or the reason why the page is invalid.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MetaState {

@@ -1,4 +1,4 @@
-//! The two meta pages, which say where the tree begins (storage.md 2.1, 2.3).
+//! Reads the two meta pages of a bolt file, which say where its tree begins (storage.md 2.1, 2.3).
 //!
 //! ```text
 //! meta page body, 64 bytes, after the page header
@@ -9,8 +9,8 @@
 //!  16  u64  root bucket: page id      56  u64  FNV-1a of the 56 bytes before
 //! ```
 //!
-//! Transaction T writes page T % 2, so a torn write leaves the other one. A copy that bolt makes has T on page 0,
-//! whatever T is. The valid one with the higher transaction id is the active one.
+//! Transaction T writes page T % 2, so a torn write leaves the other page intact. A copy that bolt makes has T on page
+//! 0, whatever T is. The active page is the valid page with the higher transaction ID.
 
 use super::super::file::File;
 use super::page::{ByteOrder, HEADER_SIZE};
@@ -32,20 +32,22 @@ const CHECKSUM_AT: usize = TXID_AT + 8;
 
 const NO_FREELIST: u64 = u64::MAX;
 
-/// Page sizes at which the second meta page is looked for where the first is bad.
-const PROBED: std::ops::Range<u32> = 10..25;
+/// If the first meta page is invalid, the page size is unknown. The second meta page is then looked for at these powers
+/// of two.
+const PROBED_SIZE_BITS: std::ops::Range<u32> = 10..25;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Meta {
     pub page_size: u32,
     pub root: u64,
-    /// Page id of the list of free pages; `None` where the writer keeps none.
+    /// The ID of the page with the list of free pages, or `None` if the writer keeps no such list.
     pub freelist: Option<u64>,
+    /// The ID of the first page that was never used.
     pub high_water: u64,
     pub txid: u64,
 }
 
-/// Both meta pages; of one that is not valid, what is wrong with it.
+/// Both meta pages. An invalid page is replaced by the reason why it is invalid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Metas {
     pub order: ByteOrder,
@@ -53,16 +55,16 @@ pub struct Metas {
 }
 
 impl Metas {
-    /// Reads both; where neither is valid, says what is wrong with the first.
+    /// Reads both meta pages. If neither is valid, the error says what is wrong with the first.
     pub fn read(file: &File) -> Result<Metas, String> {
-        // Every look-up of an entry comes here. With pages of the usual size, one read has both.
+        // This runs for every lookup of an entry. With pages of the usual size, a single read covers both meta pages.
         let mut front = [0; USUAL_PAGE_SIZE + HEADER_SIZE as usize + BODY_SIZE];
         let front = if file.read_at(0, &mut front).is_ok() { &front[..] } else { &[] };
         let file = &MetaReader { file, front };
         let orders = [ByteOrder::Little, ByteOrder::Big];
         let mut head = [0; HEADER_SIZE as usize + 4];
         let _ = file.read_at(0, &mut head);
-        let order = orders.into_iter().find(|order| begins_in(*order, &head)).unwrap_or(ByteOrder::Little);
+        let order = orders.into_iter().find(|order| has_magic_in(*order, &head)).unwrap_or(ByteOrder::Little);
         let first = parse_at(file, 0, order);
         if let Ok(meta) = first {
             let second = parse_at(file, u64::from(meta.page_size), order).and_then(|second| match second.page_size {
@@ -71,36 +73,39 @@ impl Metas {
             });
             return Ok(Metas { order, pages: [first, second] });
         }
-        for (order, size) in orders.into_iter().flat_map(|order| PROBED.map(move |bits| (order, 1_u32 << bits))) {
-            if let Ok(meta) = parse_at(file, u64::from(size), order)
-                && meta.page_size == size
-            {
-                return Ok(Metas { order, pages: [first, Ok(meta)] });
+        for order in orders {
+            for bits in PROBED_SIZE_BITS {
+                let size = 1_u32 << bits;
+                if let Ok(meta) = parse_at(file, u64::from(size), order)
+                    && meta.page_size == size
+                {
+                    return Ok(Metas { order, pages: [first, Ok(meta)] });
+                }
             }
         }
         Err(first.err().unwrap_or_default())
     }
 
-    /// Of the valid pages the one with the higher transaction id.
+    /// Returns the number of the valid page with the higher transaction ID.
     pub fn active(&self) -> usize {
         match &self.pages {
-            [Ok(a), Ok(b)] => usize::from(b.txid > a.txid),
+            [Ok(first), Ok(second)] => usize::from(second.txid > first.txid),
             [Err(_), Ok(_)] => 1,
             _ => 0,
         }
     }
 }
 
-/// True where the bytes begin like a bolt file, in either byte order, valid or not.
+/// Returns true if the bytes begin with bolt's magic number in either byte order, even if the rest is invalid.
 pub fn has_magic(head: &[u8]) -> bool {
-    begins_in(ByteOrder::Little, head) || begins_in(ByteOrder::Big, head)
+    has_magic_in(ByteOrder::Little, head) || has_magic_in(ByteOrder::Big, head)
 }
 
-fn begins_in(order: ByteOrder, head: &[u8]) -> bool {
+fn has_magic_in(order: ByteOrder, head: &[u8]) -> bool {
     order.u32(head, HEADER_SIZE as usize) == Some(MAGIC)
 }
 
-/// A file whose first bytes have been read already.
+/// Reads from `front`, the first bytes of the file, if they cover the request, and otherwise from the file.
 struct MetaReader<'f> {
     file: &'f File,
     front: &'f [u8],
@@ -108,9 +113,9 @@ struct MetaReader<'f> {
 
 impl MetaReader<'_> {
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> std::io::Result<()> {
-        let held = usize::try_from(offset).ok().and_then(|at| self.front.get(at..)?.get(..buf.len()));
-        let Some(held) = held else { return self.file.read_at(offset, buf) };
-        buf.copy_from_slice(held);
+        let buffered = usize::try_from(offset).ok().and_then(|at| self.front.get(at..)?.get(..buf.len()));
+        let Some(buffered) = buffered else { return self.file.read_at(offset, buf) };
+        buf.copy_from_slice(buffered);
         Ok(())
     }
 }
@@ -121,27 +126,29 @@ fn parse_at(file: &MetaReader<'_>, page_offset: u64, order: ByteOrder) -> Result
     file.read_at(page_offset + HEADER_SIZE, &mut body)
         .and_then(|()| file.read_at(page_offset, &mut page_id))
         .map_err(|_| "it cannot be read")?;
-    let number = u64::from(page_offset > 0);
+    let page_number = u64::from(page_offset > 0);
     let u32_at = |at| order.u32(&body, at).unwrap_or_default();
     let u64_at = |at| order.u64(&body, at).unwrap_or_default();
     let version = u32_at(VERSION_AT);
-    let sum = u64_at(CHECKSUM_AT);
+    let checksum = u64_at(CHECKSUM_AT);
     let page_size = u32_at(PAGE_SIZE_AT);
+    let freelist = u64_at(FREELIST_AT);
     let meta = Meta {
         page_size,
         root: u64_at(ROOT_AT),
-        freelist: Some(u64_at(FREELIST_AT)).filter(|page| *page != NO_FREELIST),
+        freelist: (freelist != NO_FREELIST).then_some(freelist),
         high_water: u64_at(HIGH_WATER_AT),
         txid: u64_at(TXID_AT),
     };
+    // Files from the first releases of bolt have no checksum.
+    let has_checksum = checksum != 0;
     if u32_at(MAGIC_AT) != MAGIC {
         Err("its magic number is wrong".into())
     } else if version != VERSION {
         Err(format!("its version is {version} and not {VERSION}"))
-    // Files of the first bolt releases have no sum.
-    } else if sum != 0 && sum != fnv1a(&body[..CHECKSUM_AT]) {
+    } else if has_checksum && checksum != fnv1a(&body[..CHECKSUM_AT]) {
         Err("its checksum does not fit".into())
-    } else if order.u64(&page_id, 0) == Some(1 - number) {
+    } else if order.u64(&page_id, 0) == Some(1 - page_number) {
         Err("it is a copy of the other one".into())
     } else if !page_size.is_power_of_two() || !(512..=1 << 24).contains(&page_size) {
         Err(format!("its page size of {page_size} bytes cannot be"))
@@ -152,7 +159,7 @@ fn parse_at(file: &MetaReader<'_>, page_offset: u64, order: ByteOrder) -> Result
     }
 }
 
-/// The transaction that a meta page names, valid or not.
+/// Returns the transaction ID in a meta page, even if the page is invalid.
 pub fn claimed_txid(file: &File, page_offset: u64, order: ByteOrder) -> Option<u64> {
     let mut raw = [0; 8];
     file.read_at(page_offset + HEADER_SIZE + TXID_AT as u64, &mut raw).ok()?;

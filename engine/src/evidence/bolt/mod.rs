@@ -22,17 +22,18 @@ use meta::{Meta, Metas};
 use page::{HEADER_SIZE, KnownPages, PageSet, Pager, Root};
 use tree::{TreeEvent, WalkError};
 
-/// How often a read beside a writing server is begun again before it is given up.
+/// The maximum number of attempts to read a file that a server is writing to.
 pub const ATTEMPTS: u32 = 1000;
 
-/// The pause before that; a commit takes a server some milliseconds.
+/// The pause between two attempts. A commit takes a server a few milliseconds.
 pub const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(1);
 
+/// An open bolt file, with its meta pages as they were when it was opened.
 #[derive(Clone, Debug)]
 pub struct Bolt {
     file: File,
     metas: Metas,
-    /// Right while the meta pages do not change.
+    /// This cache is valid for as long as the meta pages do not change.
     known: Arc<Mutex<KnownPages>>,
 }
 
@@ -43,10 +44,11 @@ pub struct Bucket {
     pub root: Root,
 }
 
-/// The buckets of a file, and why some may be missing.
+/// The top-level buckets of a file.
 #[derive(Clone, Debug, Default)]
 pub struct Buckets {
     pub found: Vec<Bucket>,
+    /// The reasons why further buckets may be missing.
     pub lost: Vec<String>,
 }
 
@@ -61,12 +63,12 @@ impl Buckets {
     }
 }
 
-/// Makes an attempt until it gives a result, for up to a second or two: a server may be writing.
+/// Repeats `attempt` until it returns a value, for up to a second or two, because a server may be writing to the file.
 pub fn patiently<T>(mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
     for _ in 0..ATTEMPTS {
-        let done = attempt();
-        if done.is_some() {
-            return done;
+        let result = attempt();
+        if result.is_some() {
+            return result;
         }
         std::thread::sleep(BETWEEN_ATTEMPTS);
     }
@@ -87,20 +89,20 @@ impl Bolt {
         &self.metas
     }
 
-    /// True while both meta pages are as they were when the file was opened. What was read before
-    /// that is whole: a server overwrites nothing of its newest state (storage.md 2.8).
+    /// Returns true if both meta pages are as they were when the file was opened. Everything that was read so far is
+    /// then consistent, because a server never overwrites the pages of its newest state (storage.md 2.8).
     pub fn is_unchanged(&self) -> bool {
         Metas::read(&self.file).is_ok_and(|now| now == self.metas)
     }
 
-    /// Makes something of the newest state of the file, again where a server writes meanwhile; `None` where it never
-    /// pauses for as long.
-    pub fn newest<T>(&self, make: impl Fn(&Bolt) -> T) -> Option<T> {
+    /// Calls `read` with the newest state of the file, and tries again if a server wrote to the file during the call.
+    /// Returns `None` if the server never pauses for long enough.
+    pub fn newest<T>(&self, read: impl Fn(&Bolt) -> T) -> Option<T> {
         patiently(|| {
-            // A meta page that is being written has no valid sum for a moment.
+            // While a meta page is being written, its checksum is briefly invalid.
             let bolt = Bolt::open(self.file.again()).ok()?;
-            let made = make(&bolt);
-            bolt.is_unchanged().then_some(made)
+            let result = read(&bolt);
+            bolt.is_unchanged().then_some(result)
         })
     }
 
@@ -124,8 +126,8 @@ impl Bolt {
 
     pub fn buckets(&self, meta: &Meta) -> Result<Buckets, WalkError> {
         let mut buckets = Buckets::default();
-        self.walk(meta, Root::Page(meta.root), None, &mut |met| {
-            match met {
+        self.walk(meta, Root::Page(meta.root), None, &mut |event| {
+            match event {
                 TreeEvent::Item(item) if item.is_bucket => match bucket_root(&item, self.metas.order) {
                     Some(root) => buckets.found.push(Bucket { name: item.key.to_vec(), root }),
                     None => buckets.lost.push(format!("page {}: the value of a bucket is too short", item.page)),
@@ -141,9 +143,9 @@ impl Bolt {
         Ok(buckets)
     }
 
-    /// Why entries may be missing though every page that is met is whole: each page is either in use or free, and
-    /// these are neither, or both. `None` where the file keeps no list of free pages, and where a walk tells what is
-    /// damaged.
+    /// Checks that each page is either in use or free. If a page is neither or both, entries may be missing although
+    /// every reachable page is intact, and the result says so. Returns `None` if the file keeps no list of free pages,
+    /// and for damage that a walk reports anyway.
     pub fn unaccounted(&self, meta: &Meta, roots: &[Root]) -> Option<String> {
         let why = self.miscounted_page(meta, roots)?;
         self.is_unchanged().then(|| format!("{why}: entries may be missing"))
@@ -151,47 +153,49 @@ impl Bolt {
 
     fn miscounted_page(&self, meta: &Meta, roots: &[Root]) -> Option<String> {
         let pager = self.pager(meta);
-        let end = self.file.len().div_ceil(pager.page_size);
-        let list = meta.freelist?;
-        let (free, own) = pager.free_pages(list)?;
-        let mut used: PageSet = (list..list + own).collect();
+        let pages_in_file = self.file.len().div_ceil(pager.page_size);
+        let freelist = meta.freelist?;
+        let (free, freelist_pages) = pager.free_pages(freelist)?;
+        let mut used: PageSet = (freelist..freelist + freelist_pages).collect();
         let roots = roots.iter().filter_map(|root| match root {
             Root::Page(id) => Some(*id),
             Root::Inline { .. } => None,
         });
-        let mut due: Vec<u64> = roots.chain([meta.root]).collect();
-        while let Some(id) = due.pop() {
+        let mut to_visit: Vec<u64> = roots.chain([meta.root]).collect();
+        while let Some(id) = to_visit.pop() {
             if !used.insert(id) {
                 return None;
             }
             let (pages, children) = pager.outline(id).ok()?;
-            // A damaged page can claim billions of others.
-            if let Some(page) = (id + 1..id + pages).find(|page| *page >= end || !used.insert(*page)) {
+            // The header of a damaged page can claim billions of overflow pages, so stop at the first bad one.
+            if let Some(page) = (id + 1..id + pages).find(|page| *page >= pages_in_file || !used.insert(*page)) {
                 return Some(format!("page {page} of the file is in use twice or cut off"));
             }
-            due.extend(children);
+            to_visit.extend(children);
         }
         if let Some(id) = free.iter().find(|id| used.contains(**id)) {
             return Some(format!("page {id} of the file is in use and listed as free"));
         }
         used.extend(free);
         let first = (2..meta.high_water).find(|id| !used.contains(*id))?;
+        // The count leaves out the two meta pages and `first`.
         let others = (meta.high_water - 3).saturating_sub(used.len());
         Some(format!("page {first} of the file and {others} others are neither in use nor free"))
     }
 
-    /// True for a meta page that is not valid and names the transaction before that of the other one.
+    /// Returns true if meta page `n`, which may be invalid, has the transaction just before that of the other meta
+    /// page.
     pub fn is_older(&self, n: usize) -> bool {
         let Some(Ok(other)) = self.metas.pages.get(1 - n) else { return false };
         let claimed = meta::claimed_txid(&self.file, n as u64 * u64::from(other.page_size), self.metas.order);
         claimed.is_some_and(|txid| txid.checked_add(1) == Some(other.txid))
     }
 
-    /// Calls `sink` for each key and value of a small bucket; the result says what of it cannot be read.
+    /// Calls `sink` for each key and value of a small bucket. Returns a reason for each part that cannot be read.
     pub fn pairs(&self, meta: &Meta, root: Root, sink: &mut dyn FnMut(&[u8], &[u8])) -> Result<Vec<String>, WalkError> {
         let mut lost = Vec::new();
-        self.walk(meta, root, None, &mut |met| {
-            match met {
+        self.walk(meta, root, None, &mut |event| {
+            match event {
                 TreeEvent::Item(item) => sink(item.key, item.value),
                 TreeEvent::Lost(keys) => lost.push(keys.reason),
             }
@@ -201,7 +205,8 @@ impl Bolt {
     }
 }
 
-/// A bucket's value: root page id and sequence, each of 8 bytes; with root 0 a leaf page follows.
+/// Decodes the value of a bucket, which begins with the ID of its root page and a sequence number, each of 8 bytes. If
+/// the ID is 0, the bucket is inline, and its leaf page follows.
 fn bucket_root(item: &tree::Item<'_>, order: page::ByteOrder) -> Option<Root> {
     match order.u64(item.value, 0)? {
         0 => {
