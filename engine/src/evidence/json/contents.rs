@@ -1,4 +1,4 @@
-//! Goes through a JSON log once, notes where each entry is, and accounts for every object that is not used.
+//! Reads through a JSON log once, records where each entry is, and accounts for every object that is not used.
 
 use std::io;
 use std::sync::Arc;
@@ -14,11 +14,11 @@ use crate::evidence::file::File;
 use crate::evidence::log::{Damage, Remarks};
 use crate::types::Index;
 
-/// More places that cannot be read are not told apart.
-const MOST_LOST: usize = 1000;
+/// At most this many unreadable texts are recorded.
+const MAX_LOST_TEXTS: usize = 1000;
 
-/// At most this many remarks of one kind name their place.
-const MOST_NAMED: usize = 3;
+/// At most this many remarks of one kind give a position in the file.
+const MAX_DETAILED_REMARKS: usize = 3;
 
 /// Text that cannot be read, and may have been an entry.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(super) struct LostText {
 pub(super) struct JsonContents {
     pub places: Arc<EntryPlaces>,
     pub facts: JsonFacts,
-    /// In the order of the file.
+    /// The unreadable texts, in the order of the file.
     pub lost: Vec<LostText>,
     pub remarks: Remarks,
 }
@@ -48,23 +48,30 @@ pub(super) fn read(file: &File) -> io::Result<Option<JsonContents>> {
     if !reader.entries.is_empty() {
         return reader.finish(end).map(Some);
     }
-    let first_entry = reader.lost.into_iter().find(|lost| lost.is_entry).map(|lost| lost.damage.detail);
-    match first_entry.or(reader.at_index_zero.into_iter().next()).or(reader.first_too_long) {
+    let unreadable_entry = reader.lost.into_iter().find(|lost| lost.is_entry).map(|lost| lost.damage.detail);
+    match unreadable_entry.or(reader.at_index_zero.into_iter().next()).or(reader.first_too_long) {
         Some(why) => Err(io::Error::new(io::ErrorKind::InvalidData, format!("no entry can be read: {why}"))),
         None => Ok(None),
     }
 }
 
+/// The objects of a file that are valid JSON, but are not log entries.
+#[derive(Clone, Copy)]
+struct NonEntries {
+    count: u64,
+    first_offset: u64,
+}
+
 struct ContentsReader<'f> {
     file: &'f File,
     lines: FileLines,
-    /// In the order of the file, until `finish` sorts them.
+    /// The entries are in the order of the file until `finish` sorts them.
     entries: Vec<EntryText>,
     lost: Vec<LostText>,
-    /// The number of objects that are not entries, and the offset of the first.
-    strangers: Option<(u64, u64)>,
+    non_entries: Option<NonEntries>,
     /// A sentence for each of the first entries with the index 0.
     at_index_zero: Vec<String>,
+    /// The message about the first object that was too long to read.
     first_too_long: Option<String>,
     has_times: bool,
     begins_with_command: bool,
@@ -78,7 +85,7 @@ impl<'f> ContentsReader<'f> {
             lines: FileLines::new(file.clone()),
             entries: Vec::new(),
             lost: Vec::new(),
-            strangers: None,
+            non_entries: None,
             at_index_zero: Vec::new(),
             first_too_long: None,
             has_times: false,
@@ -92,17 +99,16 @@ impl<'f> ContentsReader<'f> {
             Ok(head) if head.index > Index(0) => self.add_entry(offset, text, &head),
             Ok(_) => {
                 let advice = match self.at_index_zero.len() {
-                    ..MOST_NAMED => "Index is 0, so that entry is left out; number the entries from 1",
-                    MOST_NAMED => "Index is 0, so that entry and all later ones with that index are left out",
+                    ..MAX_DETAILED_REMARKS => "Index is 0, so that entry is left out; number the entries from 1",
+                    MAX_DETAILED_REMARKS => "Index is 0, so that entry and all later ones with that index are left out",
                     _ => return,
                 };
                 self.at_index_zero.push(format!("{}: {advice}", self.lines.place(offset)));
             }
             Err(error) if error.is_data() && !is_like_entry(text) => {
-                let (count, _) = self.strangers.get_or_insert((0, offset));
-                *count += 1;
+                self.non_entries.get_or_insert(NonEntries { count: 0, first_offset: offset }).count += 1;
             }
-            Err(_) if self.lost.len() >= MOST_LOST => {}
+            Err(_) if self.lost.len() >= MAX_LOST_TEXTS => {}
             Err(error) if error.is_data() => {
                 let why = head::wrong_key(text).unwrap_or_else(|| head::without_position(&error));
                 self.add_lost(offset, format!("{}: {why}", self.lines.place(offset)), true);
@@ -131,10 +137,10 @@ impl<'f> ContentsReader<'f> {
     }
 
     fn add_broken(&mut self, offset: u64, fault: ObjectFault) {
-        if self.lost.len() >= MOST_LOST {
+        if self.lost.len() >= MAX_LOST_TEXTS {
             return;
         }
-        let detail = format!("line {}: {}", self.lines.number(offset), fault.words(offset));
+        let detail = format!("line {}: {}", self.lines.number(offset), fault.describe(offset));
         if fault == ObjectFault::TooLong {
             self.first_too_long.get_or_insert_with(|| detail.clone());
         }
@@ -153,13 +159,13 @@ impl<'f> ContentsReader<'f> {
         if !begins_with_bracket(&self.file.read_up_to(0, 4096)?) {
             self.remarks.notes.push("ignoring the text before the first entry".into());
         }
-        match self.strangers {
-            Some((1, offset)) => {
-                let place = self.lines.place(offset);
+        match self.non_entries {
+            Some(NonEntries { count: 1, first_offset }) => {
+                let place = self.lines.place(first_offset);
                 self.remarks.notes.push(format!("{place}: ignoring an object without Index, CommandType or LogType"));
             }
-            Some((count, offset)) => {
-                let place = self.lines.place(offset);
+            Some(NonEntries { count, first_offset }) => {
+                let place = self.lines.place(first_offset);
                 self.remarks
                     .notes
                     .push(format!("ignoring {count} objects that are not log entries; the first is in {place}"));
@@ -191,11 +197,11 @@ impl<'f> ContentsReader<'f> {
         let mut conflicts = Vec::new();
         for same_index in self.entries.chunk_by(|a, b| a.index == b.index) {
             let [first, later @ ..] = same_index else { continue };
-            for other in later {
-                if self.have_same_content(first, other)? {
+            for repeat in later {
+                if self.have_same_content(first, repeat)? {
                     repeated += 1;
                 } else {
-                    conflicts.push((*first, *other));
+                    conflicts.push((*first, *repeat));
                 }
             }
         }
@@ -207,15 +213,15 @@ impl<'f> ContentsReader<'f> {
                 .notes
                 .push(format!("{repeated} entries are copies of earlier ones, and are read only once")),
         }
-        for (first, other) in conflicts.iter().take(MOST_NAMED) {
+        for (first, repeat) in conflicts.iter().take(MAX_DETAILED_REMARKS) {
             let kept = self.lines.place(first.offset);
-            let dropped = self.lines.place(other.offset);
+            let dropped = self.lines.place(repeat.offset);
             self.remarks.doubts.push(format!(
                 "{dropped}: index {} already belongs to another entry, in {kept}; only the first is read",
                 first.index
             ));
         }
-        if conflicts.len() > MOST_NAMED {
+        if conflicts.len() > MAX_DETAILED_REMARKS {
             self.remarks.doubts.push(format!("in all, {} entries have the index of another one", conflicts.len()));
         }
         self.entries.dedup_by_key(|entry| entry.index);
@@ -223,30 +229,30 @@ impl<'f> ContentsReader<'f> {
     }
 
     /// Returns true if two entries differ at most in white space and in the order of their keys.
-    fn have_same_content(&self, one: &EntryText, other: &EntryText) -> io::Result<bool> {
+    fn have_same_content(&self, first: &EntryText, second: &EntryText) -> io::Result<bool> {
         /// Parsing takes many times the size of the text, and no real entry is this large.
-        const LARGEST_PARSED: usize = 4 << 20;
-        let one = self.file.read_up_to(one.offset, one.len as usize)?;
-        let other = self.file.read_up_to(other.offset, other.len as usize)?;
-        if one == other || one.len().max(other.len()) > LARGEST_PARSED {
-            return Ok(one == other);
+        const MAX_PARSED_LEN: usize = 4 << 20;
+        let first = self.file.read_up_to(first.offset, first.len as usize)?;
+        let second = self.file.read_up_to(second.offset, second.len as usize)?;
+        if first == second || first.len().max(second.len()) > MAX_PARSED_LEN {
+            return Ok(first == second);
         }
-        match (serde_json::from_slice::<Value>(&one), serde_json::from_slice::<Value>(&other)) {
-            (Ok(one), Ok(other)) => Ok(one == other),
+        match (serde_json::from_slice::<Value>(&first), serde_json::from_slice::<Value>(&second)) {
+            (Ok(first), Ok(second)) => Ok(first == second),
             _ => Ok(false),
         }
     }
 
-    /// A scan reports lost text together with the indexes that are missing after it. This remarks on the text that a
-    /// scan can pass over, because it precedes the first entry, or because no index is missing there.
+    /// Adds remarks about the unreadable texts that a scan would not report. A scan reports such a text together with
+    /// the indexes that are missing after it, so it skips a text before the first entry, or where no index is missing.
     fn account_for_lost(&mut self) {
         let has_index = |index: Index| self.entries.binary_search_by_key(&index, |entry| entry.index).is_ok();
         let unreported = self.lost.iter().filter(|lost| lost.after == Index(0) || has_index(lost.after.next()));
         let (entries, others): (Vec<&LostText>, Vec<&LostText>) = unreported.partition(|lost| lost.is_entry);
-        for lost in entries.iter().take(MOST_NAMED) {
+        for lost in entries.iter().take(MAX_DETAILED_REMARKS) {
             self.remarks.notes.push(format!("{}; that entry is left out", lost.damage.detail));
         }
-        for lost in others.iter().take(MOST_NAMED) {
+        for lost in others.iter().take(MAX_DETAILED_REMARKS) {
             self.remarks.notes.push(format!("{}; ignoring that text", lost.damage.detail));
         }
         match entries.iter().filter(|lost| has_index(lost.after.next())).count() {
@@ -257,7 +263,8 @@ impl<'f> ContentsReader<'f> {
     }
 }
 
-/// Returns true if an object has any key that only entries have, in upper or lower case. Another of its keys may be damaged.
+/// Returns true if an object has any key that only entries have, in upper or lower case. One such key is enough,
+/// because the others may be damaged.
 fn is_like_entry(text: &[u8]) -> bool {
     let text = text.to_ascii_lowercase();
     let keys = ["\"index\"", "\"term\"", "\"logtype\"", "\"commandtype\""];

@@ -1,7 +1,8 @@
 //! Turns JSON back into the msgpack that Nomad writes, so that all later code reads both alike (storage.md 3.3, 4.2).
 //!
-//! JSON has neither times nor bytes, so the table of Nomad's structs says what each string stands for. Bytes that
-//! `nomad operator raft logs` has printed as text stay lost. The order of keys does not matter.
+//! JSON has no types for times and bytes, so the table of Nomad's structs in `types/shapes.txt` says what each string
+//! stands for. Bytes that `nomad operator raft logs` has printed as text cannot be recovered. The order of keys does
+//! not matter.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -14,71 +15,73 @@ use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visi
 use crate::evidence::time::GoTime;
 use crate::types::shapes::{self, FieldKind};
 
-/// Where a value stands, as far as its encoding depends on that.
+/// The type that a JSON value is expected to have, which decides how it is encoded.
 #[derive(Clone, Copy)]
-enum Place<'k> {
+enum Expected<'k> {
     /// The body of a batch deregister.
     BatchBody,
     /// The `Jobs` of a batch deregister, whose keys are maps on the wire and `namespace.id` in JSON.
     BatchJobs,
     Known(&'k FieldKind),
-    /// The table lacks the value's struct, so the names of its fields decide.
+    /// The value's struct is not in the table, so the type of each field is guessed from its name.
     Unknown,
 }
 
-impl<'k> Place<'k> {
+impl<'k> Expected<'k> {
     fn of(kind: &'k FieldKind) -> Self {
-        if let FieldKind::Nullable(inner) = kind { Place::Known(inner) } else { Place::Known(kind) }
+        if let FieldKind::Nullable(inner) = kind { Expected::Known(inner) } else { Expected::Known(kind) }
     }
 
+    /// Returns the expected type of an item of this list.
     fn of_item(self) -> Self {
         match self {
-            Place::Known(FieldKind::List(inner)) => Place::of(inner),
-            Place::Known(FieldKind::Any) => self,
-            _ => Place::Unknown,
+            Expected::Known(FieldKind::List(inner)) => Expected::of(inner),
+            Expected::Known(FieldKind::Any) => self,
+            _ => Expected::Unknown,
         }
     }
 
+    /// Returns the expected type of the value under `key` in this map or struct.
     fn of_field(self, key: &str) -> Self {
         let declared = match self {
-            Place::BatchBody if key == "Jobs" => return Place::BatchJobs,
-            Place::Known(FieldKind::Any) => return self,
-            Place::Known(FieldKind::Map(inner)) => return Place::of(inner),
-            Place::Known(FieldKind::Struct(position)) => {
+            Expected::BatchBody if key == "Jobs" => return Expected::BatchJobs,
+            Expected::Known(FieldKind::Any) => return self,
+            Expected::Known(FieldKind::Map(inner)) => return Expected::of(inner),
+            Expected::Known(FieldKind::Struct(position)) => {
                 shapes::at(*position).and_then(|shape| shape.fields.get(shape.position(key.as_bytes())?))
             }
             _ => None,
         };
         match declared {
-            Some(field) => Place::of(&field.kind),
-            None => shapes::kind_by_field_name(key).map_or(Place::Unknown, Place::of),
+            Some(field) => Expected::of(&field.kind),
+            None => shapes::kind_by_field_name(key).map_or(Expected::Unknown, Expected::of),
         }
     }
 }
 
 /// Appends the msgpack of the body of a log entry. `batch_deregister` marks the body whose job map has maps as keys.
 pub fn encode(json: &[u8], batch_deregister: bool, out: &mut Vec<u8>) -> serde_json::Result<()> {
-    let place = if batch_deregister { Place::BatchBody } else { Place::Unknown };
+    let expected = if batch_deregister { Expected::BatchBody } else { Expected::Unknown };
     let mut json = serde_json::Deserializer::from_slice(json);
-    Encoder { out, place }.deserialize(&mut json)?;
+    Encoder { out, expected }.deserialize(&mut json)?;
     json.end()
 }
 
 /// Appends the msgpack of a row. `shape` is the name of its struct, or empty if the table of structs lacks it.
 pub(crate) fn encode_row<'de, D: Deserializer<'de>>(row: D, shape: &str, out: &mut Vec<u8>) -> Result<(), D::Error> {
     let kind = shapes::kind_of(shape);
-    let place = if kind == FieldKind::Any { Place::Unknown } else { Place::Known(&kind) };
-    Encoder { out, place }.deserialize(row)
+    let expected = if kind == FieldKind::Any { Expected::Unknown } else { Expected::Known(&kind) };
+    Encoder { out, expected }.deserialize(row)
 }
 
 struct Encoder<'o, 'k> {
     out: &'o mut Vec<u8>,
-    place: Place<'k>,
+    expected: Expected<'k>,
 }
 
-/// Appends a head and the big-endian number that belongs to it.
-pub(crate) fn number<const N: usize>(head: u8, number: [u8; N], out: &mut Vec<u8>) {
-    out.push(head);
+/// Appends a msgpack marker byte, and the big-endian number that follows it.
+pub(crate) fn number<const N: usize>(marker: u8, number: [u8; N], out: &mut Vec<u8>) {
+    out.push(marker);
     out.extend_from_slice(&number);
 }
 
@@ -111,19 +114,20 @@ pub(crate) fn float(x: f64, out: &mut Vec<u8>) {
     number(0xcb, x.to_be_bytes(), out);
 }
 
-/// Appends a head whose count is not known yet; [`set_count`] writes it.
-fn open(head: u8, out: &mut Vec<u8>) -> usize {
-    out.extend_from_slice(&[head, 0, 0, 0, 0]);
+/// Appends the marker of an array or a map, and four bytes for its count, which [`set_count`] fills in later. Returns
+/// the offset at which this header ends.
+fn begin_container(marker: u8, out: &mut Vec<u8>) -> usize {
+    out.extend_from_slice(&[marker, 0, 0, 0, 0]);
     out.len()
 }
 
-fn set_count(behind: usize, count: u32, out: &mut [u8]) {
-    if let Some(place) = out.get_mut(behind - 4..behind) {
-        place.copy_from_slice(&count.to_be_bytes());
+fn set_count(header_end: usize, count: u32, out: &mut [u8]) {
+    if let Some(count_bytes) = out.get_mut(header_end - 4..header_end) {
+        count_bytes.copy_from_slice(&count.to_be_bytes());
     }
 }
 
-/// `namespace.id` as the map that is the key on the wire. No namespace has a dot in it.
+/// Appends `namespace.id` as the map that Nomad uses as a key on the wire. A namespace never contains a dot.
 pub(crate) fn job_key(key: &str, out: &mut Vec<u8>) {
     let (namespace, id) = key.split_once('.').unwrap_or(("default", key));
     out.push(0x82);
@@ -173,15 +177,15 @@ impl<'de> Visitor<'de> for Encoder<'_, '_> {
     }
 
     fn visit_str<E: Error>(self, value: &str) -> Result<(), E> {
-        match self.place {
-            Place::Known(FieldKind::Time) => match GoTime::parse(value) {
+        match self.expected {
+            Expected::Known(FieldKind::Time) => match GoTime::parse(value) {
                 Some(time) => raw(&time.to_binary(), self.out),
                 None => raw(value.as_bytes(), self.out),
             },
-            Place::Known(FieldKind::Bytes) => {
+            Expected::Known(FieldKind::Bytes) => {
                 raw(STANDARD.decode(value).as_deref().unwrap_or(value.as_bytes()), self.out);
             }
-            Place::Known(FieldKind::Duration) => {
+            Expected::Known(FieldKind::Duration) => {
                 let duration = value.parse::<SignedDuration>().unwrap_or_default();
                 int(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX), self.out);
             }
@@ -191,29 +195,29 @@ impl<'de> Visitor<'de> for Encoder<'_, '_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
-        let place = self.place.of_item();
-        let behind = open(0xdd, self.out);
+        let expected = self.expected.of_item();
+        let header_end = begin_container(0xdd, self.out);
         let mut count = 0;
-        while items.next_element_seed(Encoder { out: self.out, place })?.is_some() {
+        while items.next_element_seed(Encoder { out: self.out, expected })?.is_some() {
             count += 1;
         }
-        set_count(behind, count, self.out);
+        set_count(header_end, count, self.out);
         Ok(())
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut pairs: A) -> Result<(), A::Error> {
-        let behind = open(0xdf, self.out);
+        let header_end = begin_container(0xdf, self.out);
         let mut count = 0;
         while let Some(key) = pairs.next_key::<Cow<'_, str>>()? {
-            if matches!(self.place, Place::BatchJobs) {
+            if matches!(self.expected, Expected::BatchJobs) {
                 job_key(&key, self.out);
             } else {
                 raw(key.as_bytes(), self.out);
             }
-            pairs.next_value_seed(Encoder { out: self.out, place: self.place.of_field(&key) })?;
+            pairs.next_value_seed(Encoder { out: self.out, expected: self.expected.of_field(&key) })?;
             count += 1;
         }
-        set_count(behind, count, self.out);
+        set_count(header_end, count, self.out);
         Ok(())
     }
 }
@@ -231,20 +235,20 @@ mod tests {
 
     #[test]
     fn the_keys_of_jobs_become_maps_and_only_fields_that_hold_times_turn_text_into_times() {
-        let holds = |json: &str, want: &[u8]| {
+        let contains_bytes = |json: &str, want: &[u8]| {
             let mut out = Vec::new();
             encode(json.as_bytes(), true, &mut out).unwrap();
             out.windows(want.len()).any(|window| window == want)
         };
         let key = b"\x82\xa2ID\xa7web.old\xa9Namespace\xa7default";
-        assert!(holds(r#"{"Jobs":{"default.web.old":{"Purge":true}}}"#, key));
+        assert!(contains_bytes(r#"{"Jobs":{"default.web.old":{"Purge":true}}}"#, key));
         let time = "2021-01-18T14:05:00.000000123+01:00";
         let binary = GoTime::parse(time).unwrap().to_binary();
         for field in ["StartedAt", "WaitUntil", "ExpiresAt"] {
-            assert!(holds(&format!(r#"{{"Evals":[{{"{field}":"{time}"}}]}}"#), &binary), "{field}");
+            assert!(contains_bytes(&format!(r#"{{"Evals":[{{"{field}":"{time}"}}]}}"#), &binary), "{field}");
         }
         for map in ["Meta", "Env", "Config", "VariableFlags"] {
-            assert!(!holds(&format!(r#"{{"{map}":{{"StartedAt":"{time}"}}}}"#), &binary), "{map}");
+            assert!(!contains_bytes(&format!(r#"{{"{map}":{{"StartedAt":"{time}"}}}}"#), &binary), "{map}");
         }
     }
 
@@ -252,7 +256,7 @@ mod tests {
     fn bytes_and_durations_of_a_row_become_what_nomad_writes() {
         let mut out = Vec::new();
         encode_row(serde_json::json!({"ExpirationTTL": "1.5µs", "Hash": "//8="}), "ACLToken", &mut out).unwrap();
-        let holds = |part: &[u8]| out.windows(part.len()).any(|window| window == part);
-        assert!(holds(&1500_i64.to_be_bytes()) && holds(b"\xa2\xff\xff"), "{out:?}");
+        let contains_bytes = |part: &[u8]| out.windows(part.len()).any(|window| window == part);
+        assert!(contains_bytes(&1500_i64.to_be_bytes()) && contains_bytes(b"\xa2\xff\xff"), "{out:?}");
     }
 }

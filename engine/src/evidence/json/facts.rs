@@ -1,4 +1,5 @@
-//! What only a log in JSON has: a line for each entry, and keys that somebody may have typed.
+//! The facts that only a log in JSON has, such as the line of each entry. They serve to explain mistakes in a file that
+//! somebody may have written by hand.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -9,13 +10,13 @@ use crate::evidence::msgpack::{DecodeError, Reader, Token};
 use crate::types::{Index, text};
 
 /// A message quotes at most this many characters of a key.
-const LONGEST_KEY: usize = 40;
+const MAX_KEY_CHARS: usize = 40;
 
-/// Where the entries of one file are.
+/// The position of each entry in one file.
 #[derive(Debug)]
 pub(super) struct EntryPlaces {
     pub lines: FileLines,
-    /// By index.
+    /// The entries, sorted by index.
     pub entries: Vec<EntryText>,
 }
 
@@ -38,6 +39,7 @@ impl EntryPlaces {
     }
 }
 
+/// What is known about a log that was read from one or more JSON files.
 #[derive(Clone, Debug)]
 pub struct JsonFacts {
     /// An entry that several files have is read from the first of them.
@@ -46,16 +48,18 @@ pub struct JsonFacts {
     pub(super) gaps: Vec<RangeInclusive<Index>>,
     /// A sentence for each text that was meant as an entry and is not used, although no index is missing for it.
     pub(super) doubts: Vec<String>,
+    /// True if the entries have the key `AppendedAt`.
     pub(super) has_times: bool,
     /// True if entry 1 is a command. A server's first entry is the configuration of its cluster.
     pub begins_with_command: bool,
 }
 
 impl JsonFacts {
-    /// Returns the facts of a log whose gaps the `other` log has `filled`. Each filled range ends where its gap ends.
+    /// Returns the facts of a log after the `other` log has `filled` its gaps. Each filled range ends where its gap
+    /// ends. A log that was not read from JSON has no facts, and is passed as `None`.
     pub(crate) fn of_join(log: Option<&Self>, other: Option<&Self>, filled: &[RangeInclusive<Index>]) -> Option<Self> {
         let Some(log) = log else {
-            // The remaining gaps are those of a server's own log.
+            // Only `other` is JSON. The remaining gaps are in a server's store, so they are not gaps of the JSON.
             return Some(JsonFacts { gaps: Vec::new(), ..other?.clone() });
         };
         let mut joined = log.clone();
@@ -94,17 +98,19 @@ impl JsonFacts {
         self.gaps.last().map(|gap| *gap.end())
     }
 
+    /// Returns the last missing index, unless the only gap is the one before the first entry.
     pub fn last_missing_between_entries(&self) -> Option<Index> {
         let gap = self.gaps.last()?;
         (*gap.start() > Index(1)).then_some(*gap.end())
     }
 
-    /// Returns the place of an entry in its file, as in `line 3`.
+    /// Returns the position of an entry in its file, such as `line 3`.
     pub(crate) fn place(&self, index: Index) -> Option<String> {
         self.files.iter().find_map(|file| Some(file.lines.place(file.entry(index)?.offset)))
     }
 
-    /// Says which key of an entry is wrong. The offset in `error` is in the `payload`, which is not in the file.
+    /// Says which key of an entry has caused a decoding `error`. The error's offset refers to the msgpack `payload`, so
+    /// it would not help the user to find the mistake in the file.
     pub(crate) fn explain(&self, index: Index, payload: &[u8], error: DecodeError) -> Option<String> {
         let why = match error {
             DecodeError::Eof { .. } if payload.len() == 1 => "the entry has no Body".to_owned(),
@@ -121,6 +127,7 @@ impl JsonFacts {
 fn key_path(payload: &[u8], offset: usize) -> Option<String> {
     let mut path = String::from("Body");
     let mut reader = Reader::at(payload, 1);
+    // The reader starts after the type byte. Each round descends into the item that contains the offset.
     while reader.position() < offset {
         let (count, has_keys) = match reader.token().ok()? {
             Token::Map(count) => (count, true),
@@ -136,7 +143,7 @@ fn key_path(payload: &[u8], offset: usize) -> Option<String> {
                 continue;
             }
             path += &match key {
-                Some(key) => format!(".{}", text::cut(&String::from_utf8_lossy(key), LONGEST_KEY)),
+                Some(key) => format!(".{}", text::cut(&String::from_utf8_lossy(key), MAX_KEY_CHARS)),
                 None => format!("[{position}]"),
             };
             break;

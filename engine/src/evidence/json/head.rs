@@ -1,4 +1,4 @@
-//! Reads the keys of one entry, and says which of them is wrong.
+//! Reads the top-level keys of one entry in a JSON log, and says which of them is wrong.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +14,13 @@ use crate::types::{Index, Term, text};
 /// The message type whose body has maps as keys.
 const BATCH_DEREGISTER: u8 = 26;
 
-/// A message quotes at most this many characters of an unknown name.
-const LONGEST_NAME: usize = 60;
+/// This bit of the message type tells a server to ignore the entry if it does not know the type.
+const IGNORE_UNKNOWN_TYPE: u8 = 0x80;
 
-/// The head of an entry. A number stands where Nomad knows no name.
+/// A message quotes at most this many characters of an unknown name.
+const MAX_NAME_CHARS: usize = 60;
+
+/// The top-level keys of an entry. Its types are given by name, or by number if Nomad knows no name for them.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct Head<'a> {
@@ -67,7 +70,8 @@ impl<'a> Head<'a> {
                 return Err(format!("unknown CommandType {}; use a name that `logs --json` prints", command.quoted()));
             };
             is_batch = number == BATCH_DEREGISTER;
-            data.push(number | if self.ignore_unknown_type_flag == Some(true) { 0x80 } else { 0 });
+            let flag = if self.ignore_unknown_type_flag == Some(true) { IGNORE_UNKNOWN_TYPE } else { 0 };
+            data.push(number | flag);
         } else if self.command_type.is_some() {
             return Err(format!(
                 "the entry has a CommandType, so its LogType must be LogCommand and not {}",
@@ -93,10 +97,10 @@ impl NameOrNumber {
     fn log_type(&self) -> Option<LogType> {
         match self {
             NameOrNumber::Number(n) => Some(LogType::from_number(*n)),
-            NameOrNumber::Name(name) => {
-                let known = LogType::NAMED.iter().find(|(_, known)| known == name).map(|(kind, _)| *kind);
-                known.or_else(|| name.parse().ok().map(LogType::from_number))
-            }
+            NameOrNumber::Name(name) => match LogType::NAMED.iter().find(|(_, type_name)| type_name == name) {
+                Some((kind, _)) => Some(*kind),
+                None => name.parse().ok().map(LogType::from_number),
+            },
         }
     }
 
@@ -105,21 +109,21 @@ impl NameOrNumber {
             NameOrNumber::Number(n) => u8::try_from(*n).ok(),
             NameOrNumber::Name(name) => numbers(name),
         };
-        number.filter(|n| *n < 128)
+        number.filter(|number| *number < IGNORE_UNKNOWN_TYPE)
     }
 
     fn quoted(&self) -> String {
         match self {
             NameOrNumber::Number(number) => number.to_string(),
-            NameOrNumber::Name(name) => format!("{:?}", text::cut(name, LONGEST_NAME)),
+            NameOrNumber::Name(name) => format!("{:?}", text::cut(name, MAX_NAME_CHARS)),
         }
     }
 }
 
-/// A key, the test of its value, and the words for a right value.
+/// A key, a function that accepts its valid values, and a description of those values.
 type KeyCheck = (&'static str, fn(&RawValue) -> bool, &'static str);
 
-/// Names the key for which [`Head::parse`] has refused an object. The parser's message has only the value.
+/// Says which key made [`Head::parse`] refuse an object. The parser's own message quotes only the value.
 pub(super) fn wrong_key(text: &[u8]) -> Option<String> {
     let keys: BTreeMap<String, &RawValue> = serde_json::from_slice(text).ok()?;
     if !keys.contains_key("Index") {

@@ -7,10 +7,12 @@ use crate::evidence::file::{File, Pieces};
 /// The number of line breaks is kept only for each block of this many bytes, so that a large file takes little memory.
 const BLOCK: u64 = 4096;
 
-/// An object that begins later in its line than this needs its offset too, because the line may have many.
-const DEEPEST_INDENT: u64 = 16;
+/// If an object begins more than this many bytes into its line, its position includes the byte offset, because the line
+/// may have many objects.
+const MAX_INDENT: u64 = 16;
 
-/// The lines are counted when the first message needs one, so a sound log never pays for them.
+/// Finds the line for an offset. The lines are counted when the first message needs one, so a valid log never pays for
+/// the count.
 #[derive(Debug)]
 pub(super) struct FileLines {
     file: File,
@@ -33,7 +35,7 @@ impl FileLines {
     /// Returns a phrase such as `line 3`, or `line 1, byte 5120`.
     pub fn place(&self, offset: u64) -> String {
         let line = self.number(offset);
-        if offset <= DEEPEST_INDENT || self.number(offset - DEEPEST_INDENT) < line {
+        if offset <= MAX_INDENT || self.number(offset - MAX_INDENT) < line {
             return format!("line {line}");
         }
         format!("line {line}, byte {offset}")

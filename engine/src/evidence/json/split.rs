@@ -1,15 +1,17 @@
-//! Finds the entries of a JSON text that is too large to be held, past what is damaged.
+//! Splits a JSON log into its top-level objects, without loading the whole file, and continues after damage.
 //!
-//! An object ends where its braces are closed. Where one is not closed, the next entry still shows: it begins with the
-//! key `LogType`, which nothing inside of an entry has, or a line.
+//! An object ends where its braces are closed. If they are never closed, two signs still show where the next entry
+//! begins: a brace that is followed by the key `LogType`, which no object inside an entry has, and a brace at the start
+//! of a line.
 
 use std::io;
 
 use super::super::file::{File, Pieces};
 
-/// An object longer than this is not held, and so is no entry: a raft log takes none of the size.
-const LARGEST: usize = 32 << 20;
+/// A longer object is not loaded, and so is not read as an entry. No real log has an entry of this size.
+const MAX_OBJECT_LEN: usize = 32 << 20;
 
+/// The first key of every entry that Nomad or raftscope has printed.
 pub const FIRST_KEY: &[u8] = b"\"LogType\"";
 
 /// Why the text at an offset is not an object that can be read.
@@ -21,27 +23,30 @@ pub enum ObjectFault {
 }
 
 impl ObjectFault {
-    pub fn words(self, at: u64) -> String {
+    pub fn describe(self, at: u64) -> String {
         match self {
             ObjectFault::LacksBeginning => format!("the object around byte {at} does not begin"),
             ObjectFault::TooLong => {
-                format!("the object at byte {at} is longer than {} MiB, which is the limit for an entry", LARGEST >> 20)
+                format!(
+                    "the object at byte {at} is longer than {} MiB, which is the limit for an entry",
+                    MAX_OBJECT_LEN >> 20
+                )
             }
             ObjectFault::BreaksOff => format!("the JSON breaks off at byte {at}"),
         }
     }
 }
 
-/// Calls `found` with the offset of each object that is not inside another, and its text or what is wrong with it. What
-/// stands between them (an array's brackets, commas, line ends) is passed over. Returns how the file ends.
-pub fn objects(file: &File, mut found: impl FnMut(u64, Result<&[u8], ObjectFault>)) -> io::Result<FileEnd> {
+/// Calls `visit` for each top-level object, with its offset and either its text or its fault. The text between the
+/// objects, such as an array's brackets and commas, is skipped. Returns how the file ends.
+pub fn objects(file: &File, mut visit: impl FnMut(u64, Result<&[u8], ObjectFault>)) -> io::Result<FileEnd> {
     let mut pieces = Pieces::new(file.clone());
     let mut at = 0;
-    let mut least = 1;
+    let mut min_len = 1;
     let mut punctuation = Punctuation::default();
     let mut is_last_whole = false;
     while at < file.len() {
-        let text = pieces.ahead(at, least)?;
+        let text = pieces.ahead(at, min_len)?;
         let Some(b'{') = text.first() else {
             let between = text.split(|byte| *byte == b'{').next().unwrap_or_default();
             punctuation.read(between);
@@ -52,37 +57,38 @@ pub fn objects(file: &File, mut found: impl FnMut(u64, Result<&[u8], ObjectFault
         let is_entry = || text.get(1..).is_some_and(|fields| fields.trim_ascii_start().starts_with(FIRST_KEY));
         // An object after a colon is a field of an object whose own brace is damaged.
         if punctuation.begin_object() == Some(b':') && !is_entry() {
-            found(at, Err(ObjectFault::LacksBeginning));
+            visit(at, Err(ObjectFault::LacksBeginning));
         }
-        let is_all = text.len() as u64 == file.len() - at;
+        let reaches_file_end = text.len() as u64 == file.len() - at;
         let object_end = end_of(text);
         is_last_whole = matches!(object_end, ObjectEnd::Here(_));
         let end = match object_end {
             ObjectEnd::Here(end) => {
-                found(at, Ok(text.get(..end).unwrap_or_default()));
+                visit(at, Ok(text.get(..end).unwrap_or_default()));
                 end
             }
-            ObjectEnd::Beyond if !is_all && text.len() < LARGEST => {
-                least = (2 * text.len()).min(LARGEST);
+            ObjectEnd::Beyond if !reaches_file_end && text.len() < MAX_OBJECT_LEN => {
+                // Read twice as much, and try this object again.
+                min_len = (2 * text.len()).min(MAX_OBJECT_LEN);
                 continue;
             }
-            ObjectEnd::Beyond if !is_all => {
-                found(at, Err(ObjectFault::TooLong));
+            ObjectEnd::Beyond if !reaches_file_end => {
+                visit(at, Err(ObjectFault::TooLong));
                 text.len()
             }
             ObjectEnd::Beyond => {
-                found(at, Err(ObjectFault::BreaksOff));
+                visit(at, Err(ObjectFault::BreaksOff));
                 text.len()
             }
             ObjectEnd::Missing(next) => {
-                found(at, Err(ObjectFault::BreaksOff));
+                visit(at, Err(ObjectFault::BreaksOff));
                 next
             }
         };
         at += end as u64;
-        least = 1;
+        min_len = 1;
     }
-    // An object that breaks off has been reported, and can have swallowed the end of its array.
+    // An object that breaks off has already been reported, and its text may include the end of its array.
     Ok(if is_last_whole && punctuation.open_brackets > 0 { FileEnd::InsideArray } else { FileEnd::Closed })
 }
 
@@ -93,7 +99,7 @@ pub enum FileEnd {
     InsideArray,
 }
 
-/// Follows the text between the objects.
+/// Tracks the text between the objects, to find out whether they are inside an array.
 #[derive(Default)]
 struct Punctuation {
     /// The last byte since the previous object, apart from white space.
@@ -114,7 +120,7 @@ impl Punctuation {
         }
     }
 
-    /// Returns the last byte before the object.
+    /// Notes that an object begins, and returns the last byte before it.
     fn begin_object(&mut self) -> Option<u8> {
         if self.last == Some(b'[') {
             self.open_brackets = 1;
@@ -124,14 +130,15 @@ impl Punctuation {
 }
 
 enum ObjectEnd {
+    /// The object ends at this offset.
     Here(usize),
-    /// The text ends first.
+    /// The text ends before the object does.
     Beyond,
-    /// The next entry begins first.
+    /// The object is not closed, and the next entry begins at this offset.
     Missing(usize),
 }
 
-/// Where the object ends that a text begins with.
+/// Finds the end of the object with which `text` begins.
 fn end_of(text: &[u8]) -> ObjectEnd {
     let mut at = 0;
     let mut depth = 0;
@@ -146,7 +153,7 @@ fn end_of(text: &[u8]) -> ObjectEnd {
             }
             b'\\' if in_string => at += 1,
             _ if in_string => {}
-            // Inside of an object nobody begins a line so.
+            // No formatter puts the brace of a nested object at the start of a line.
             b'{' if depth > 0 && text.get(at - 1) == Some(&b'\n') => return ObjectEnd::Missing(at),
             b'{' | b'[' => depth += 1,
             b'}' | b']' => depth -= 1,
@@ -160,7 +167,8 @@ fn end_of(text: &[u8]) -> ObjectEnd {
     ObjectEnd::Beyond
 }
 
-/// The start of the entry whose first key begins at `at`, if it is another one. In a text its quotes would be escaped.
+/// If `at` is the first key of an entry other than the one that `text` begins with, returns the offset of that entry's
+/// brace. The key cannot be part of a string, because its quotes would then be escaped.
 fn next_entry(text: &[u8], at: usize) -> Option<usize> {
     if !text.get(at..)?.starts_with(FIRST_KEY) {
         return None;
@@ -173,29 +181,30 @@ fn next_entry(text: &[u8], at: usize) -> Option<usize> {
 mod tests {
     use super::*;
 
-    /// The whole objects, and where one does not end or is too long. Spaces before the text let pieces end elsewhere.
-    fn found(text: &str, before: usize) -> (Vec<String>, Vec<u64>) {
+    /// Returns the whole objects, and the offsets of those with a fault. `before` spaces are put before the text, to
+    /// move the ends of the pieces in which the file is read.
+    fn split(text: &str, before: usize) -> (Vec<String>, Vec<u64>) {
         let mut all = Vec::new();
-        let mut rest = Vec::new();
+        let mut faults = Vec::new();
         let file = File::from_memory("logs.json", [" ".repeat(before).as_bytes(), text.as_bytes()].concat());
         objects(&file, |at, object| match object {
             Ok(text) => all.push(String::from_utf8(text.to_vec()).unwrap()),
-            Err(_) => rest.push(at - before as u64),
+            Err(_) => faults.push(at - before as u64),
         })
         .unwrap();
-        (all, rest)
+        (all, faults)
     }
 
     #[test]
     fn objects_are_split_at_their_braces_and_where_the_next_entry_begins() {
         let whole = r#"{"LogType":"LogNoop","Body":{"a":"{\"LogType\""}}"#;
-        assert_eq!(found(&format!("[ \"LogType\":\"LogNoop\",\"Body\": {{}}}},{whole}]"), 0).1, [30]);
+        assert_eq!(split(&format!("[ \"LogType\":\"LogNoop\",\"Body\": {{}}}},{whole}]"), 0).1, [30]);
         let broken = |object: &str, between: &str| {
             let text = [whole, object, whole, whole].join(between);
             (text, vec![whole; 3], vec![(whole.len() + between.len()) as u64])
         };
         let two = || vec![r#"{"a":1}"#, r#"{"b":[{}]}"#];
-        for (text, objects, rest) in [
+        for (text, objects, faults) in [
             ("[{\"a\":1},\n {\"b\":[{}]}]\n".into(), two(), vec![]),
             ("{\"a\":1}\n{\"b\":[{}]}\n".into(), two(), vec![]),
             ("{\"a\":1}{\"b\":[{}]}".into(), two(), vec![]),
@@ -206,8 +215,12 @@ mod tests {
             broken(r#"{"Index":7,"Body":{"a":1}"#, "\n"),
         ] {
             for before in (0..150).map(|n| (32 << 10) - n) {
-                let (all, others) = found(&text, before);
-                assert_eq!((all.iter().map(String::as_str).collect(), &others), (objects.clone(), &rest), "{text}");
+                let (all, found_faults) = split(&text, before);
+                assert_eq!(
+                    (all.iter().map(String::as_str).collect(), &found_faults),
+                    (objects.clone(), &faults),
+                    "{text}"
+                );
             }
         }
     }
@@ -224,9 +237,9 @@ mod tests {
     }
 
     #[test]
-    fn an_object_too_long_to_be_held_is_passed_over() {
-        let long = format!(r#"{{"a":"{}"}}"#, "x".repeat(LARGEST));
-        let got = found(&format!("[{{}},{long},{{\"b\":1}}]"), 0);
+    fn an_object_that_is_too_long_is_skipped() {
+        let long = format!(r#"{{"a":"{}"}}"#, "x".repeat(MAX_OBJECT_LEN));
+        let got = split(&format!("[{{}},{long},{{\"b\":1}}]"), 0);
         assert_eq!(got, (vec!["{}".into(), r#"{"b":1}"#.into()], vec![4]));
     }
 }
