@@ -1,4 +1,4 @@
-//! Makes evidence from rows that somebody else has read from Nomad's API. The engine itself contacts no cluster.
+//! Builds evidence from rows that the caller has read from Nomad's API. The engine itself contacts no cluster.
 
 use std::io;
 
@@ -15,8 +15,9 @@ use crate::evidence::store::Store;
 use crate::evidence::{Evidence, Remarks};
 use crate::types::table::TableName;
 
-/// The length of the header that the encoder gives every map: a marker, and the number of fields in four bytes.
-const MAP_HEADER: usize = 5;
+/// The encoder begins every map with this msgpack marker, which is followed by the number of fields in four bytes.
+const MAP_32: u8 = 0xdf;
+const MAP_HEADER_LEN: usize = 5;
 
 /// Some fields of a row, which are encoded once and can then be added to many rows.
 pub struct EncodedFields {
@@ -25,12 +26,12 @@ pub struct EncodedFields {
 }
 
 impl EncodedFields {
-    /// `object` is JSON that has fields of a row of `table`.
+    /// Encodes a JSON `object` that has some fields of a row of `table`.
     pub fn new<'de>(table: TableName, object: impl Deserializer<'de>) -> io::Result<Self> {
         let mut map = Vec::new();
         encode_row(object, format_of(table)?.shape, &mut map).map_err(|_| io::ErrorKind::InvalidData)?;
-        match map.split_first_chunk::<MAP_HEADER>() {
-            Some(([0xdf, count @ ..], pairs)) => {
+        match map.split_first_chunk::<MAP_HEADER_LEN>() {
+            Some(([MAP_32, count @ ..], pairs)) => {
                 Ok(EncodedFields { count: u32::from_be_bytes(*count), pairs: pairs.into() })
             }
             _ => Err(io::ErrorKind::InvalidData.into()),
@@ -46,6 +47,7 @@ fn format_of(table: TableName) -> io::Result<RecordFormat> {
     RecordFormat::of(table).ok_or_else(|| io::ErrorKind::Unsupported.into())
 }
 
+/// Collects the rows of a running cluster, and turns them into a snapshot.
 pub struct AnsweredState {
     records: RecordWriter,
     /// Every table is missing until the caller says otherwise.
@@ -62,7 +64,7 @@ impl AnsweredState {
     /// Adds one row that has the fields of all these parts. A malformed row gives [`io::ErrorKind::InvalidData`].
     pub fn add_parts(&mut self, table: TableName, parts: &[&EncodedFields]) -> io::Result<()> {
         let write = |record: &mut Vec<u8>| {
-            record.push(0xdf);
+            record.push(MAP_32);
             record.extend(parts.iter().map(|part| part.count).sum::<u32>().to_be_bytes());
             for part in parts {
                 record.extend(&part.pairs);
@@ -84,15 +86,17 @@ impl AnsweredState {
         self.add_parts(table, &[&EncodedFields::of_text(table, row)?])
     }
 
-    /// Adds a job of which only the stub is known, without its summary. `more` has fields that follow from other rows.
-    pub fn add_job_stub(&mut self, mut job: Map<String, Value>, more: Map<String, Value>) -> io::Result<()> {
+    /// Adds a job of which only the stub is known, and leaves out its summary. `derived` has further fields, which
+    /// follow from other rows.
+    pub fn add_job_stub(&mut self, mut job: Map<String, Value>, derived: Map<String, Value>) -> io::Result<()> {
         job.remove("JobSummary");
         super::bundle::restore_blocks(&mut job);
-        job.extend(more);
+        job.extend(derived);
         self.add(TableName::Jobs, &Value::Object(job))
     }
 
-    /// `address` takes the place of a path. The state is that of `time`, and has the highest index of any row.
+    /// Returns the evidence, with the cluster's `address` in place of a path. Its snapshot is dated `time`, and has the
+    /// highest index of any row.
     pub fn finish(self, address: &str, time: jiff::Timestamp) -> io::Result<Evidence> {
         let meta = Meta::taken_at(self.records.highest_index, time);
         let snapshot = self.records.finish(address, Some(meta), self.coverage)?;

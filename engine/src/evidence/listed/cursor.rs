@@ -7,9 +7,9 @@ use serde::de::IgnoredAny;
 use crate::evidence::file::{File, Pieces};
 
 /// The longest row that is read, in bytes. A record of a snapshot has the same limit.
-pub(super) const LARGEST_ROW: usize = 32 << 20;
+pub(super) const MAX_ROW_LEN: usize = 32 << 20;
 
-/// If a row reaches beyond the bytes at hand, at least this many are read.
+/// If a row reaches beyond the bytes that have been read, at least this many are read for the next attempt.
 const READ_AHEAD: usize = 1 << 20;
 
 /// Why the rows cannot be read. No message quotes the JSON, because it holds secrets.
@@ -64,7 +64,7 @@ impl JsonCursor {
         }
     }
 
-    /// Takes the next byte if it is this one.
+    /// Skips the next byte and returns true if it is `byte`.
     pub fn take(&mut self, byte: u8) -> Result<bool, ListError> {
         let is_next = self.peek()?.ok_or(ListError::Truncated(self.at))? == byte;
         self.at += u64::from(is_next);
@@ -75,13 +75,15 @@ impl JsonCursor {
         if self.take(byte)? { Ok(()) } else { Err(ListError::Invalid(self.at)) }
     }
 
+    /// Returns the text of the next value, and moves past it.
     pub fn value(&mut self) -> Result<JsonText<'_>, ListError> {
         self.peek()?;
         let at = self.at;
         let end = self.pieces.file().len();
-        let mut least = 1;
+        let mut min_len = 1;
+        // Read more and more of the file, until the value is complete.
         let len = loop {
-            let text = self.pieces.ahead(at, least)?;
+            let text = self.pieces.ahead(at, min_len)?;
             let mut values = serde_json::Deserializer::from_slice(text).into_iter::<IgnoredAny>();
             let is_cut = match values.next() {
                 Some(Ok(_)) => break values.byte_offset(),
@@ -93,16 +95,16 @@ impl JsonCursor {
                 return Err(ListError::Invalid(at));
             } else if at + text.len() as u64 == end {
                 return Err(ListError::Truncated(end));
-            } else if text.len() >= LARGEST_ROW {
-                return Err(ListError::TooLarge { at, limit: LARGEST_ROW });
+            } else if text.len() >= MAX_ROW_LEN {
+                return Err(ListError::TooLarge { at, limit: MAX_ROW_LEN });
             }
-            least = (2 * text.len()).clamp(READ_AHEAD, LARGEST_ROW);
+            min_len = (2 * text.len()).clamp(READ_AHEAD, MAX_ROW_LEN);
         };
         self.at += len as u64;
         Ok(JsonText { text: self.pieces.read(at, len)?, at })
     }
 
-    /// Hands each item of the next value to `take`. That value must be a list, or `null` for an empty one.
+    /// Calls `take` for each item of the next value, which must be a list, or `null` for an empty list.
     pub fn items(&mut self, take: &mut dyn FnMut(JsonText<'_>) -> Result<(), ListError>) -> Result<(), ListError> {
         if !self.take(b'[')? {
             return self.value()?.parse::<()>();
@@ -124,12 +126,12 @@ mod tests {
     use super::*;
 
     fn items(text: &str) -> Result<Vec<String>, ListError> {
-        let mut found = Vec::new();
+        let mut items = Vec::new();
         JsonCursor::new(File::from_memory("list.json", text.into()), 0).items(&mut |item| {
-            found.push(String::from_utf8(item.text.to_vec()).unwrap());
+            items.push(String::from_utf8(item.text.to_vec()).unwrap());
             Ok(())
         })?;
-        Ok(found)
+        Ok(items)
     }
 
     #[test]
@@ -153,7 +155,7 @@ mod tests {
 
     #[test]
     fn a_row_beyond_the_limit_is_refused() {
-        let text = format!(r#"[{{"a":"{}"}}]"#, "x".repeat(LARGEST_ROW));
+        let text = format!(r#"[{{"a":"{}"}}]"#, "x".repeat(MAX_ROW_LEN));
         assert!(matches!(items(&text), Err(ListError::TooLarge { at: 1, .. })));
     }
 }

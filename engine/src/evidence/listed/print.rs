@@ -1,7 +1,8 @@
-//! Reads what `nomad operator snapshot state`, `nomad operator raft state` and `raftscope state --json` print.
+//! Reads a printed state, or print: the output of `nomad operator snapshot state`, `nomad operator raft state` or
+//! `raftscope state --json`.
 //!
-//! A print is one object with a list of rows for each table. A table that it has counts as whole, unless the list
-//! `Coverage` says otherwise or the rows lack fields. The restored state can show that a table was filtered.
+//! A print is one object with a list of rows for each table. Each of its tables counts as whole, unless the list
+//! `Coverage` says otherwise or the rows lack fields. The restored state can later show that a table was filtered.
 
 use std::collections::BTreeMap;
 
@@ -31,23 +32,28 @@ pub(in crate::evidence) fn start_in(head: &[u8]) -> Option<u64> {
     let text = head.strip_prefix(BYTE_ORDER_MARK).unwrap_or(head).trim_ascii_start();
     let line_starts = memchr::memchr_iter(b'\n', text).map(|end| end + 1);
     let start = [0].into_iter().chain(line_starts).find(|start| text.get(*start..).is_some_and(begins_print))?;
-    // The entries of a JSON log have fields with the names of tables.
+    // The entries of a JSON log also have fields with the names of tables, so no entry may come before the print.
     let before = text.get(..start)?;
-    (!before.contains(&0) && !json::has_entry(before)).then_some((head.len() - text.len() + start) as u64)
+    let is_print = !before.contains(&0) && !json::has_entry(before);
+    is_print.then_some((head.len() - text.len() + start) as u64)
 }
 
 fn begins_print(text: &[u8]) -> bool {
-    const LONGEST_KEY: usize = 40;
-    let first_list = || {
-        let key_and_rest = text.strip_prefix(b"{")?.trim_ascii_start().strip_prefix(b"\"")?;
-        let (key, rest) = key_and_rest.split_at(key_and_rest.iter().take(LONGEST_KEY).position(|byte| *byte == b'"')?);
-        let value = rest.get(1..)?.trim_ascii_start().strip_prefix(b":")?.trim_ascii_start();
-        let is_list = value.starts_with(b"[") || value.starts_with(b"null");
-        if is_list { std::str::from_utf8(key).ok() } else { None }
-    };
-    first_list().is_some_and(|key| table_named(key).is_some() || key == META || key == CoverageRow::LIST)
+    first_list_key(text).is_some_and(|key| table_named(key).is_some() || key == META || key == CoverageRow::LIST)
 }
 
+/// Returns the first key of the object with which `text` begins, if its value is a list or null.
+fn first_list_key(text: &[u8]) -> Option<&str> {
+    const MAX_KEY_LEN: usize = 40;
+    let key_and_rest = text.strip_prefix(b"{")?.trim_ascii_start().strip_prefix(b"\"")?;
+    let key_len = key_and_rest.iter().take(MAX_KEY_LEN).position(|byte| *byte == b'"')?;
+    let (key, rest) = key_and_rest.split_at(key_len);
+    let value = rest.get(1..)?.trim_ascii_start().strip_prefix(b":")?.trim_ascii_start();
+    let is_list = value.starts_with(b"[") || value.starts_with(b"null");
+    if is_list { std::str::from_utf8(key).ok() } else { None }
+}
+
+/// Turns the print that begins at offset `start` into a snapshot.
 pub(in crate::evidence) fn read(file: File, start: u64, remarks: &mut Remarks) -> Result<Snapshot, EvidenceError> {
     let path = file.path().to_owned();
     let mut reader = PrintReader {
@@ -71,6 +77,7 @@ pub(in crate::evidence) fn read(file: File, start: u64, remarks: &mut Remarks) -
         remarks.notes.push(format!("{path}: ignoring the text after the printed state, from byte {end}"));
     }
     let PrintReader { records, mut coverage, declared, meta, .. } = reader;
+    // The list `Coverage` can only limit a table that seemed to have all its rows.
     for (table, limit) in declared {
         if coverage.of(table).has_all_rows() {
             coverage.set(table, TableCoverage { stubs: limit.stubs || coverage.of(table).stubs, ..limit });
@@ -83,7 +90,7 @@ struct PrintReader {
     cursor: JsonCursor,
     records: RecordWriter,
     coverage: StateCoverage,
-    /// What the list `Coverage` says.
+    /// The coverage that the print's list `Coverage` declares for each table.
     declared: BTreeMap<TableName, TableCoverage>,
     meta: Option<Meta>,
 }
@@ -106,7 +113,9 @@ impl PrintReader {
         if self.cursor.peek()? == Some(b'n') {
             return self.cursor.value().map(drop);
         }
-        if let Some((table, format)) = table_named(key).and_then(|table| Some((table, RecordFormat::of(table)?))) {
+        if let Some(table) = table_named(key)
+            && let Some(format) = RecordFormat::of(table)
+        {
             return self.read_table(table, format);
         }
         if self.cursor.peek()? != Some(b'[') {
@@ -117,7 +126,9 @@ impl PrintReader {
                 self.meta = row.parse()?;
             } else if key == CoverageRow::LIST {
                 let CoverageRow { table, coverage } = row.parse()?;
-                self.declared.extend(table_named(&table).map(|table| (table, coverage)));
+                if let Some(table) = table_named(&table) {
+                    self.declared.insert(table, coverage);
+                }
             }
             Ok(())
         })
@@ -141,18 +152,21 @@ impl PrintReader {
 
 /// Returns true if the record has a field at each of these paths.
 fn has_fields(mut record: Reader<'_>, paths: &[&str]) -> bool {
-    let mut found = 0;
+    let mut matched = 0;
     let read = record.fields(|key, value| {
         for path in paths {
             let (name, rest) = path.split_once('.').unwrap_or((path, ""));
-            found += usize::from(name.as_bytes() == key && has_field(value.clone(), rest));
+            if name.as_bytes() == key && has_field(value.clone(), rest) {
+                matched += 1;
+            }
         }
         value.skip()
     });
-    read.is_ok() && found >= paths.len()
+    read.is_ok() && matched >= paths.len()
 }
 
-/// The first item of a list stands for all, and `*` stands for any key.
+/// Returns true if `value` has a field at the dotted `path`, in which `*` matches any key. In a list, only the first
+/// item is checked.
 fn has_field(mut value: Reader<'_>, path: &str) -> bool {
     if path.is_empty() {
         return true;
@@ -166,12 +180,13 @@ fn has_field(mut value: Reader<'_>, path: &str) -> bool {
     }
 }
 
-/// Fields that every release prints. Somebody who shortens a print with `jq` may remove them, and they would read as zero.
+/// The fields that every release prints. Somebody who shortens a print with `jq` may remove them, and they would then
+/// be read as zero.
 #[derive(Default)]
 struct NeededFields {
-    /// A row without one of these is as good as missing.
+    /// A row without one of these fields counts as missing.
     for_counts: &'static [&'static str],
-    /// A row without one of these is a stub.
+    /// A row without one of these fields counts as a stub.
     for_checks: &'static [&'static str],
 }
 

@@ -21,6 +21,7 @@ const BATCH: usize = 256 << 10;
 /// How the rows of a table are stored in a snapshot.
 #[derive(Clone, Copy)]
 pub(in crate::evidence) struct RecordFormat {
+    /// The type byte that precedes each record of the table.
     kind: u8,
     /// The name of the struct in `shapes.txt`. It is empty if that file lacks the struct.
     pub shape: &'static str,
@@ -67,10 +68,11 @@ impl RecordFormat {
     }
 }
 
+/// Builds the state file of a snapshot, row by row.
 pub(super) struct RecordWriter {
     written: Spill,
     batch: Vec<u8>,
-    /// The highest index that any row names as that of its last change.
+    /// The highest `ModifyIndex` of any row so far.
     pub highest_index: u64,
 }
 
@@ -102,14 +104,14 @@ impl RecordWriter {
         let start = self.batch.len();
         self.batch.push(format.kind);
         let is_encoded = encode(&mut self.batch);
-        let fields = Reader::at(&self.batch, start + 1).fields(|key, value| {
+        let is_map = Reader::at(&self.batch, start + 1).fields(|key, value| {
             // `Value` is the index in a row of the table Indexes.
             if matches!(key, b"ModifyIndex" | b"Value") {
                 self.highest_index = self.highest_index.max(value.clone().uint().unwrap_or(0));
             }
             value.skip()
         });
-        if is_encoded && fields == Ok(true) {
+        if is_encoded && is_map == Ok(true) {
             return Ok(Reader::at(&self.batch, start + 1));
         }
         self.batch.truncate(start);

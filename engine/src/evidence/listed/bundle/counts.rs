@@ -1,14 +1,15 @@
 //! Finds the jobs whose summary and allocations may be from different moments.
 //!
-//! A bundle reads the jobs with their summaries in one request, and the allocations in another. If a job changes between
-//! the two, its summary disagrees with its allocations although nothing is wrong. A disagreement therefore counts only
-//! if the lists prove that it was there at one moment. There are two such proofs:
+//! A debug bundle has several captures, each of which reads the lists of Nomad's API once. A capture reads the jobs
+//! with their summaries in one request, and the allocations in another. If a job changes between the two, its summary
+//! disagrees with its allocations although nothing is wrong. A disagreement therefore counts only if the lists prove
+//! that it existed at one moment. There are two such proofs:
 //!
-//! - An earlier capture has the same summary and the same counts of allocations. One of the two lists of allocations was
-//!   then read between the two lists of jobs, while the summary did not change.
-//! - Each list has a row that is at least as new as the job's rows in the other list, so both reads saw those rows. That
-//!   does not rule out that an allocation was deleted in between, which would leave the summary too high. A summary that
-//!   is too high therefore also needs a capture in which no list has a row that is newer than the jobs.
+//! - An earlier capture has the same summary and the same counts of allocations. One of the two lists of allocations
+//!   was then read between the two lists of jobs, while the summary did not change.
+//! - Each list has a row that is at least as new as the job's rows in the other list, so both reads saw those rows.
+//!   That does not rule out that an allocation was deleted in between, which would leave the summary too high. A
+//!   summary that is too high therefore also needs a capture in which no list has a row that is newer than the jobs.
 //!
 //! The counts of a parent's children need no proof, because they come from one list.
 
@@ -75,20 +76,26 @@ struct AnyRow {
 struct JobCounts {
     create_index: u64,
     summary: SummaryStub,
+    /// The counts of each task group, recomputed from the list of allocations.
     recount: BTreeMap<String, GroupCounts>,
-    /// The last change of any of the job's allocations.
+    /// The index of the last change to any of the job's allocations.
     newest_alloc: u64,
-    /// A live allocation is older than the job. Its stub does not show whether it belongs to a purged job of that name.
+    /// True if a live allocation is older than the job. Its stub does not show whether it belongs to a purged job of
+    /// that name.
     has_older_alloc: bool,
 }
 
 impl JobCounts {
-    /// Returns the stored and the true value of each counter.
-    fn pairs(&self) -> impl Iterator<Item = (i64, i64)> {
+    /// Returns the stored and the recounted value of each counter.
+    fn stored_and_counted(&self) -> impl Iterator<Item = (i64, i64)> {
         self.summary.summary.iter().flatten().flat_map(|(name, stored)| {
             let counted = self.recount.get(name).copied().unwrap_or_default();
             [(stored.running, counted.running), (stored.starting, counted.starting), (stored.unknown, counted.unknown)]
         })
+    }
+
+    fn has_disagreement(&self) -> bool {
+        self.stored_and_counted().any(|(stored, counted)| stored != counted)
     }
 
     fn count(&mut self, alloc: AllocStub) {
@@ -113,11 +120,11 @@ impl JobCounts {
 #[derive(Default)]
 pub(super) struct CaptureCounts {
     jobs: HashMap<JobKey, JobCounts>,
-    /// The last change of any job or summary. The list of jobs was read after this entry.
+    /// The index of the last change to any job or summary. The list of jobs was read after this entry.
     newest_job: u64,
-    /// The last change of any allocation. It is `None` if the list of allocations cannot be used.
+    /// The index of the last change to any allocation, or `None` if the list of allocations cannot be used.
     newest_alloc: Option<u64>,
-    /// The last change of any evaluation or node. Each report of a client changes its node.
+    /// The index of the last change to any evaluation or node. Each report of a client changes its node.
     newest_other: u64,
     namespaces_of_allocations: BTreeSet<String>,
 }
@@ -126,14 +133,26 @@ impl CaptureCounts {
     /// Fails if the list of jobs cannot be used.
     pub fn read(capture: &Dir) -> Result<Self, UnusableList> {
         let mut counts = CaptureCounts::default();
-        JOBS.each_row(capture, &mut |row| row.parse().map(|job| counts.add_job(job)))?;
+        JOBS.each_row(capture, &mut |row| {
+            counts.add_job(row.parse()?);
+            Ok(())
+        })?;
         counts.newest_alloc = Some(0);
-        if ALLOCATIONS.each_row(capture, &mut |row| row.parse().map(|alloc| counts.add_alloc(alloc))).is_err() {
+        let allocations_read = ALLOCATIONS.each_row(capture, &mut |row| {
+            counts.add_alloc(row.parse()?);
+            Ok(())
+        });
+        if allocations_read.is_err() {
             counts.newest_alloc = None;
         }
         for list in [EVALUATIONS, NODES] {
-            let mut note = |row: AnyRow| counts.newest_other = counts.newest_other.max(row.modify_index);
-            if list.each_row(capture, &mut |row| row.parse().map(&mut note)).is_err() {
+            let list_read = list.each_row(capture, &mut |row| {
+                let AnyRow { modify_index } = row.parse()?;
+                counts.newest_other = counts.newest_other.max(modify_index);
+                Ok(())
+            });
+            if list_read.is_err() {
+                // The list may have had a row of any age.
                 counts.newest_other = u64::MAX;
             }
         }
@@ -147,7 +166,7 @@ impl CaptureCounts {
     }
 
     fn add_alloc(&mut self, alloc: AllocStub) {
-        self.newest_alloc = self.newest_alloc.max(Some(alloc.modify_index));
+        self.newest_alloc = Some(self.newest_alloc.unwrap_or(0).max(alloc.modify_index));
         self.namespaces_of_allocations.insert(alloc.namespace.clone());
         if let Some(job) = self.jobs.get_mut(&alloc.job()) {
             job.count(alloc);
@@ -176,13 +195,14 @@ impl CaptureCounts {
         let Some(newest_alloc) = self.newest_alloc else { return BTreeSet::new() };
         let is_quiet = newest_alloc.max(self.newest_other) <= self.newest_job;
         let mut changed = BTreeSet::new();
-        for (key, job) in self.jobs.iter().filter(|(_, job)| job.pairs().any(|(stored, counted)| stored != counted)) {
+        for (key, job) in self.jobs.iter().filter(|(_, job)| job.has_disagreement()) {
             let before = earlier.and_then(|earlier| earlier.jobs.get(key));
+            // These are the two proofs that the top of this file describes.
             let has_lasted =
                 before.is_some_and(|before| before.summary == job.summary && before.recount == job.recount);
             let is_one_moment = job.newest_alloc <= self.newest_job
                 && job.summary.modify_index <= newest_alloc
-                && (is_quiet || job.pairs().all(|(stored, counted)| stored <= counted));
+                && (is_quiet || job.stored_and_counted().all(|(stored, counted)| stored <= counted));
             if job.has_older_alloc || !(has_lasted || is_one_moment) {
                 changed.insert(key.clone());
             }

@@ -1,4 +1,5 @@
-//! Reads the lists of a debug bundle, and gives their stubs the fields by which the state keeps a row.
+//! Reads the lists of a debug bundle. Some lists have only stubs, which are the shortened rows of Nomad's API. A stub
+//! is given the fields that the state machine needs to restore its row.
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -9,8 +10,8 @@ use super::counts::CaptureCounts;
 use crate::evidence::place::Dir;
 use crate::types::table::TableName;
 
-/// A stub or a small file is parsed into a tree, which takes many times its size in memory.
-const LARGEST_TREE: usize = 4 << 20;
+/// The maximum length of a stub or a small file. It is parsed into a tree, which takes many times that much memory.
+const MAX_PARSED_LEN: usize = 4 << 20;
 
 #[derive(Clone, Copy)]
 pub(super) struct BundleList {
@@ -50,7 +51,7 @@ pub(super) enum UnusableList {
     Unreadable(#[from] ListError),
 }
 
-/// The object that a bundle has in place of an answer.
+/// The object that a bundle has in place of a list if Nomad answered with an error.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Refusal {
@@ -60,15 +61,16 @@ struct Refusal {
 
 /// Reads a small file that holds one value. It returns `None` if that is not possible.
 pub(super) fn document(folder: &Dir, name: &str) -> Option<Value> {
-    serde_json::from_slice(&folder.file(name)?.open().ok()?.read_up_to(0, LARGEST_TREE).ok()?).ok()
+    serde_json::from_slice(&folder.file(name)?.open().ok()?.read_up_to(0, MAX_PARSED_LEN).ok()?).ok()
 }
 
+/// Adds `row` as a record of `table`. `at` is the offset that an error gives for the row.
 pub(super) fn add_value(table: TableName, row: &Value, at: u64, records: &mut RecordWriter) -> Result<(), ListError> {
     records.add(RecordFormat::of(table).ok_or(ListError::Invalid(at))?, row, at).map(drop)
 }
 
 impl BundleList {
-    /// Hands each row to `take`. Older releases write a list as an array, and newer ones write one row on each line.
+    /// Calls `take` for each row. Older releases write a list as an array, and newer ones write one row on each line.
     pub fn each_row(
         self,
         folder: &Dir,
@@ -93,6 +95,7 @@ impl BundleList {
         Ok(())
     }
 
+    /// Adds one row of this list to `records`. The stub of a job, an allocation or a node is completed first.
     pub fn add_row(
         self,
         row: JsonText<'_>,
@@ -103,8 +106,8 @@ impl BundleList {
             let format = RecordFormat::of(self.table).ok_or(ListError::Invalid(row.at))?;
             return records.add(format, &mut serde_json::Deserializer::from_slice(row.text), row.at).map(drop);
         }
-        if row.text.len() > LARGEST_TREE {
-            return Err(ListError::TooLarge { at: row.at, limit: LARGEST_TREE });
+        if row.text.len() > MAX_PARSED_LEN {
+            return Err(ListError::TooLarge { at: row.at, limit: MAX_PARSED_LEN });
         }
         let mut stub: Map<String, Value> = row.parse()?;
         match self.table {
@@ -119,6 +122,7 @@ impl BundleList {
                 stub.insert("Job".into(), job);
             }
             _ => {
+                // This is the stub of a node.
                 let version = stub.get("Version").cloned().unwrap_or_default();
                 stub.insert("Attributes".into(), json!({"nomad.version": version}));
             }
@@ -127,7 +131,8 @@ impl BundleList {
     }
 }
 
-/// The stub of a job says with a boolean whether the job has one of these blocks.
+/// Replaces the booleans with which a job's stub says that it is periodic or parameterized by an empty block or null,
+/// as a whole job has them.
 pub(in super::super) fn restore_blocks(job: &mut Map<String, Value>) {
     for name in ["Periodic", "ParameterizedJob"] {
         let has_block = job.get(name) == Some(&Value::Bool(true));
@@ -135,12 +140,16 @@ pub(in super::super) fn restore_blocks(job: &mut Map<String, Value>) {
     }
 }
 
-/// Returns what is known of the copy of its job that an allocation has.
+/// Builds the copy of its job that an allocation carries, from the fields that the allocation's stub has.
 fn job_of(alloc: &Map<String, Value>, create_index: Option<u64>) -> Value {
     let mut job = Map::new();
     for (name, in_stub) in [("Type", "JobType"), ("Version", "JobVersion")] {
-        job.extend(alloc.get(in_stub).map(|value| (name.to_owned(), value.clone())));
+        if let Some(value) = alloc.get(in_stub) {
+            job.insert(name.to_owned(), value.clone());
+        }
     }
-    job.extend(create_index.map(|index| ("CreateIndex".to_owned(), index.into())));
+    if let Some(index) = create_index {
+        job.insert("CreateIndex".to_owned(), index.into());
+    }
     Value::Object(job)
 }

@@ -35,9 +35,10 @@ pub(in crate::evidence) fn is_bundle(dir: &Dir) -> bool {
     !captures(dir).is_empty()
 }
 
+/// Turns a bundle into a snapshot, whose coverage says what the bundle lacks.
 pub(in crate::evidence) fn read(bundle: &Dir, remarks: &mut Remarks) -> Result<Snapshot, EvidenceError> {
     let path = bundle.shown();
-    let (capture, counts, earlier) = choose_capture(bundle, remarks)?;
+    let ChosenCapture { capture, counts, earlier_counts } = choose_capture(bundle, remarks)?;
     let mut reader = BundleReader {
         records: RecordWriter::new(),
         coverage: StateCoverage::new(PartialSource::Bundle),
@@ -47,29 +48,34 @@ pub(in crate::evidence) fn read(bundle: &Dir, remarks: &mut Remarks) -> Result<S
     reader.add_lists(bundle, &capture, &counts).map_err(|source| EvidenceError::Io { path: path.clone(), source })?;
     let BundleReader { records, mut coverage, .. } = reader;
     let summaries = TableCoverage {
-        changed_jobs: counts.changed_jobs(earlier.as_ref()),
+        changed_jobs: counts.changed_jobs(earlier_counts.as_ref()),
         ..TableCoverage::of(coverage.of(TableName::Jobs).rows.clone())
     };
     coverage.set(TableName::JobSummaries, summaries);
     records.finish(&path, None, coverage).map_err(|source| EvidenceError::Io { path, source })
 }
 
-/// Returns the last capture that has both jobs and allocations, or else the last that has jobs. Its counts follow, and
-/// then those of a capture before it.
-fn choose_capture(
-    bundle: &Dir,
-    remarks: &mut Remarks,
-) -> Result<(Dir, CaptureCounts, Option<CaptureCounts>), EvidenceError> {
+struct ChosenCapture {
+    capture: Dir,
+    counts: CaptureCounts,
+    /// The counts of the last earlier capture that has both jobs and allocations.
+    earlier_counts: Option<CaptureCounts>,
+}
+
+/// Chooses the last capture that has both jobs and allocations, or else the last that has jobs.
+fn choose_capture(bundle: &Dir, remarks: &mut Remarks) -> Result<ChosenCapture, EvidenceError> {
     let mut last_error = None;
     let mut without_allocations = None;
     let mut chosen = None;
     for capture in captures(bundle).into_iter().rev() {
         match CaptureCounts::read(&capture) {
             Ok(counts) if counts.has_allocations() => match chosen {
-                Some((chosen, newer)) => return Ok((chosen, newer, Some(counts))),
-                None => chosen = Some((capture, counts)),
+                Some(chosen) => return Ok(ChosenCapture { earlier_counts: Some(counts), ..chosen }),
+                None => chosen = Some(ChosenCapture { capture, counts, earlier_counts: None }),
             },
-            Ok(counts) => _ = without_allocations.get_or_insert((capture, counts)),
+            Ok(counts) => {
+                without_allocations.get_or_insert(ChosenCapture { capture, counts, earlier_counts: None });
+            }
             Err(error) => {
                 let problem = format!("{}/{} cannot be used: {error}", capture.shown(), JOBS.file);
                 remarks.notes.push(problem.clone());
@@ -77,7 +83,7 @@ fn choose_capture(
             }
         }
     }
-    chosen.or(without_allocations).map(|(capture, counts)| (capture, counts, None)).ok_or_else(|| {
+    chosen.or(without_allocations).ok_or_else(|| {
         let detail = format!("this debug bundle has no list of jobs: {}", last_error.unwrap_or_default());
         EvidenceError::Unreadable { path: bundle.shown(), detail }
     })
@@ -86,7 +92,8 @@ fn choose_capture(
 /// The namespaces in which the lists of a bundle have every row.
 struct Scope {
     jobs: CoveredRows,
-    /// A token can have the right to list the jobs of a namespace, but not to read their allocations.
+    /// The scope of the other namespaced lists. A token can have the right to list the jobs of a namespace, but not to
+    /// read their allocations.
     details: CoveredRows,
     is_management_token: bool,
 }
@@ -97,11 +104,13 @@ impl Scope {
         let is_management_token =
             document(capture, "operator-raft.json").is_some_and(|raft| raft["Servers"].is_array());
         let flags = bundle.dir("cluster").and_then(|cluster| document(&cluster, "cli-flags.json")).unwrap_or_default();
-        let with_jobs = counts.namespaces_of_jobs();
-        // The flags do not record NOMAD_NAMESPACE, so the rows have to show it.
-        let asked = match (flags.pointer("/Actual/namespace/Value").and_then(Value::as_str), with_jobs.first()) {
+        let job_namespaces = counts.namespaces_of_jobs();
+        let namespace_flag = flags.pointer("/Actual/namespace/Value").and_then(Value::as_str);
+        // The flags do not record NOMAD_NAMESPACE, so without a flag the rows have to show which namespace was asked
+        // for.
+        let asked = match (namespace_flag, job_namespaces.first()) {
             (Some(namespace), _) if !namespace.is_empty() => namespace,
-            _ if with_jobs.len() > 1 => "*",
+            _ if job_namespaces.len() > 1 => "*",
             (_, Some(only)) => only,
             (_, None) => "default",
         };
@@ -109,12 +118,12 @@ impl Scope {
             ("*", true) => (CoveredRows::All, CoveredRows::All),
             // The lists silently leave out the namespaces that the token may not read.
             ("*", false) => (
-                CoveredRows::Namespaces(with_jobs.clone()),
+                CoveredRows::Namespaces(job_namespaces.clone()),
                 CoveredRows::Namespaces(counts.namespaces_of_allocations()),
             ),
             _ => {
-                let one = CoveredRows::Namespaces(BTreeSet::from([asked.to_owned()]));
-                (one.clone(), one)
+                let rows = CoveredRows::Namespaces(BTreeSet::from([asked.to_owned()]));
+                (rows.clone(), rows)
             }
         };
         Scope { jobs, details, is_management_token }
@@ -139,8 +148,12 @@ struct BundleReader<'r> {
 
 impl BundleReader<'_> {
     fn add_lists(&mut self, bundle: &Dir, capture: &Dir, counts: &CaptureCounts) -> std::io::Result<()> {
-        let of_capture = [JOBS, ALLOCATIONS].into_iter().chain(OTHER_LISTS).map(|list| (capture.clone(), list));
-        for (folder, list) in of_capture.chain(bundle.dir("cluster").map(|cluster| (cluster, NAMESPACES))) {
+        let capture_lists = [JOBS, ALLOCATIONS].into_iter().chain(OTHER_LISTS);
+        let mut lists_to_read: Vec<_> = capture_lists.map(|list| (capture.clone(), list)).collect();
+        if let Some(cluster) = bundle.dir("cluster") {
+            lists_to_read.push((cluster, NAMESPACES));
+        }
+        for (folder, list) in lists_to_read {
             let mut has_rows = false;
             let read = list.each_row(&folder, &mut |row| {
                 has_rows = true;
