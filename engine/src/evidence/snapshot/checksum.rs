@@ -2,32 +2,32 @@
 
 use sha2::{Digest, Sha256};
 
-use super::{Integrity, Promise, hex};
+use super::{ExpectedState, Integrity, hex};
 
-/// The checksums of the bytes that have been read so far. Only the promised ones are worked out.
+/// The checksums of the bytes that have been read so far. Only those that the description has are computed.
 pub(super) struct Checksums<'p> {
-    promise: &'p Promise,
+    expected: &'p ExpectedState,
     crc: crc64fast::Digest,
     sha256: Sha256,
 }
 
 impl<'p> Checksums<'p> {
-    pub fn new(promise: &'p Promise) -> Self {
-        Checksums { promise, crc: crc64fast::Digest::new(), sha256: Sha256::new() }
+    pub fn new(expected: &'p ExpectedState) -> Self {
+        Checksums { expected, crc: crc64fast::Digest::new(), sha256: Sha256::new() }
     }
 
     pub fn add(&mut self, bytes: &[u8]) {
-        if self.promise.crc.is_some() {
+        if self.expected.crc.is_some() {
             self.crc.write(bytes);
         }
-        if self.promise.sha256.is_some() {
+        if self.expected.sha256.is_some() {
             self.sha256.update(bytes);
         }
     }
 
-    /// Compares the sums with the promised ones. All bytes of the state at `path` must have been added.
+    /// Compares the checksums with the expected ones. All bytes of the state at `path` must have been added.
     pub fn verdict(self, path: &str) -> Integrity {
-        match (self.promise.crc, &self.promise.sha256) {
+        match (self.expected.crc, &self.expected.sha256) {
             (None, None) => Integrity::NoChecksum,
             (Some(crc), _) if crc != self.crc.sum64() => {
                 Integrity::Bad(format!("{path}: its CRC does not fit the one in meta.json"))
@@ -52,14 +52,14 @@ mod tests {
         let whole = b"\x80\x01\x81\xa2ID\xa1a\x01\x80";
         let mut crc = crc64fast::Digest::new();
         crc.write(whole);
-        let promises = [
-            Promise { crc: Some(crc.sum64()), ..Promise::default() },
-            Promise { sha256: Some(hex(&Sha256::digest(whole))), ..Promise::default() },
+        let expectations = [
+            ExpectedState { crc: Some(crc.sum64()), ..ExpectedState::default() },
+            ExpectedState { sha256: Some(hex(&Sha256::digest(whole))), ..ExpectedState::default() },
         ];
-        for promise in promises {
+        for expected in expectations {
             for state in [whole, b"\x80\x01\x81\xa2ID\xa1b\x01\x80"] {
                 let file = File::from_memory("state.bin", state.to_vec());
-                let snapshot = Snapshot { promise: promise.clone(), ..bare(file).unwrap() };
+                let snapshot = Snapshot { expected: expected.clone(), ..bare(file).unwrap() };
                 assert!(snapshot.is_unverified());
                 assert_eq!(snapshot.decode(&mut |record| length_of(record.value)).unwrap(), None);
                 assert!(!snapshot.is_unverified());

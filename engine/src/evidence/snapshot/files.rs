@@ -1,4 +1,7 @@
 //! Finds the files of snapshots and reads their descriptions (storage.md 6.1, 6.2).
+//!
+//! A snapshot's description is its `meta.json` and, in an archive, its `SHA256SUMS`. A damaged snapshot is still
+//! returned, with a sentence for each of its problems.
 
 use std::sync::{Arc, OnceLock};
 
@@ -10,7 +13,7 @@ use super::super::EvidenceError;
 use super::super::coverage::StateCoverage;
 use super::super::file::File;
 use super::super::place::{Dir, DirEntry};
-use super::{Integrity, Promise, Snapshot, SnapshotInfo, highest_index};
+use super::{ExpectedState, Integrity, Snapshot, SnapshotInfo, highest_index};
 use crate::evidence::configuration::Server;
 use crate::types::{Index, Term};
 
@@ -18,11 +21,12 @@ const META: &str = "meta.json";
 const STATE: &str = "state.bin";
 const SUMS: &str = "SHA256SUMS";
 
-/// How the name of a directory ends while its server writes the snapshot.
+/// The name of a snapshot's directory ends with this while its server writes it.
 const UNFINISHED: &str = ".tmp";
 
-const LONGEST_TEXT: u64 = 4 << 20;
+const MAX_DESCRIPTION_LEN: u64 = 4 << 20;
 
+/// The content of `meta.json`.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(in crate::evidence) struct Meta {
@@ -38,7 +42,7 @@ pub(in crate::evidence) struct Meta {
 }
 
 impl Meta {
-    /// Raft puts the time at which it took a snapshot into the snapshot's ID.
+    /// Returns a description for a state at `index` and `time`. The time is part of the ID, as in raft's own snapshots.
     pub fn taken_at(index: u64, time: jiff::Timestamp) -> Self {
         let index = index.max(1);
         Meta { id: format!("0-{index}-{}", time.as_millisecond()), index, ..Meta::default() }
@@ -51,7 +55,7 @@ struct Configuration {
     servers: Option<Vec<Server>>,
 }
 
-/// The snapshots that belong to the log of a raft directory.
+/// Returns the snapshots that belong to the log in a raft directory.
 pub fn beside(raft: &Dir) -> Vec<Snapshot> {
     let Some(dir) = raft.dir("snapshots") else { return Vec::new() };
     if dir.is_closed() {
@@ -62,27 +66,27 @@ pub fn beside(raft: &Dir) -> Vec<Snapshot> {
     list(&dir)
 }
 
-/// The snapshots of a `snapshots/` directory, by index; abandoned ones (`.tmp`) and damaged ones with their problems.
+/// Returns the snapshots in a `snapshots/` directory, in order of index. This includes unfinished and damaged ones.
 pub fn list(dir: &Dir) -> Vec<Snapshot> {
     let dirs = dir.list().into_iter().filter_map(|(_, entry)| match entry {
         DirEntry::Dir(dir) => Some(dir),
         DirEntry::File(_) => None,
     });
-    let mut found: Vec<Snapshot> = dirs.filter_map(|dir| in_dir(&dir)).collect();
-    found.sort_by(|a, b| (a.info.index, a.info.term, &a.info.id).cmp(&(b.info.index, b.info.term, &b.info.id)));
-    // A server removes old snapshots file by file.
-    for older in found.iter_mut().rev().skip(1) {
+    let mut snapshots: Vec<Snapshot> = dirs.filter_map(|dir| in_dir(&dir)).collect();
+    snapshots.sort_by(|a, b| (a.info.index, a.info.term, &a.info.id).cmp(&(b.info.index, b.info.term, &b.info.id)));
+    // A server removes old snapshots file by file, so an older snapshot without a state is not damaged.
+    for older in snapshots.iter_mut().rev().skip(1) {
         older.is_leftover |= older.state.is_empty();
     }
-    found
+    snapshots
 }
 
-/// The snapshot of a directory or of an unpacked archive; `None` where it holds no `state.bin` or `meta.json`.
+/// Returns the snapshot in a directory or an open archive, or `None` if it has neither `state.bin` nor `meta.json`.
 pub fn in_dir(dir: &Dir) -> Option<Snapshot> {
     let read = |name| dir.file(name).map(|file| file.open().map_err(|error| error.to_string()).and_then(read_text));
-    let text = read(META);
+    let meta_text = read(META);
     let state = dir.file(STATE);
-    if text.is_none() && state.is_none() {
+    if meta_text.is_none() && state.is_none() {
         return None;
     }
     let path = dir.shown();
@@ -95,39 +99,39 @@ pub fn in_dir(dir: &Dir) -> Option<Snapshot> {
         problems.push(problem);
         File::from_memory(&path, Vec::new())
     });
-    let Some(text) = text else {
+    let Some(meta_text) = meta_text else {
         let index = highest_index(&state).unwrap_or_default();
         return Some(without_meta(path, index, state, problems));
     };
-    let text = text.unwrap_or_else(|error| {
+    let meta_text = meta_text.unwrap_or_else(|error| {
         problems.push(error);
         Vec::new()
     });
-    let meta = serde_json::from_slice(&text).unwrap_or_else(|error| {
+    let meta = serde_json::from_slice(&meta_text).unwrap_or_else(|error| {
         problems.push(format!("{path}: {META} cannot be decoded: {error}"));
         Meta::default()
     });
     let name = dir.name();
-    // An archive has neither the directory's name nor a CRC of its own.
-    let promise = match read(SUMS) {
-        Some(sums) => archive_promise(&meta, &text, sums, &path, &mut problems),
-        // An archive whose end is missing.
+    // An archive has no directory name and no CRC, but a file with checksums.
+    let expected = match read(SUMS) {
+        Some(sums) => expected_in_archive(&meta, &meta_text, sums, &path, &mut problems),
+        // This is an archive that was cut off before its checksums.
         None if name.is_empty() && meta.crc.is_none() => {
             if state.len() < meta.size {
                 let end = state.len();
                 let size = meta.size;
                 problems.push(format!("{path}: it is truncated: {STATE} ends at byte {end} of {size}"));
             }
-            Promise { size: Some(meta.size), crc: None, sha256: None }
+            ExpectedState { size: Some(meta.size), crc: None, sha256: None }
         }
-        None => directory_promise(&meta, &name, &path, &mut problems),
+        None => expected_in_directory(&meta, &name, &path, &mut problems),
     };
     let is_leftover = name.ends_with(UNFINISHED);
     let info = info(path, meta, &state, problems);
     Some(Snapshot {
         info,
         state,
-        promise,
+        expected,
         is_leftover,
         verdict: OnceLock::new(),
         record_offsets: OnceLock::new(),
@@ -136,14 +140,15 @@ pub fn in_dir(dir: &Dir) -> Option<Snapshot> {
     })
 }
 
-/// A `state.bin` alone: what is before it in the log cannot be told, so the index is that of its tables.
+/// Returns the snapshot of a `state.bin` alone. It has no description, so it gets the highest index of its tables.
 pub fn bare(state: File) -> Result<Snapshot, EvidenceError> {
     let path = state.path().to_string();
     let index = highest_index(&state).map_err(|source| EvidenceError::Io { path: path.clone(), source })?;
     Ok(without_meta(path, index, state, Vec::new()))
 }
 
-/// A snapshot whose records were made from a print or a debug bundle. Without `meta`, it gets `highest_index`.
+/// Returns a snapshot whose records were made from a printed state or a debug bundle. Without `meta`, its index is
+/// `highest_index`.
 pub(in crate::evidence) fn converted(
     state: File,
     meta: Option<Meta>,
@@ -164,7 +169,7 @@ fn without_meta(path: String, index: u64, state: File, problems: Vec<String>) ->
     Snapshot {
         info,
         state,
-        promise: Promise::default(),
+        expected: ExpectedState::default(),
         is_leftover: false,
         verdict: OnceLock::new(),
         record_offsets: OnceLock::new(),
@@ -187,23 +192,24 @@ fn info(path: String, meta: Meta, state: &File, problems: Vec<String>) -> Snapsh
 }
 
 fn read_text(file: File) -> Result<Vec<u8>, String> {
-    if file.len() > LONGEST_TEXT {
+    if file.len() > MAX_DESCRIPTION_LEN {
         return Err(format!("{}: {} bytes are too many for a description", file.path(), file.len()));
     }
-    file.read_up_to(0, LONGEST_TEXT as usize).map_err(|error| format!("{}: {error}", file.path()))
+    file.read_up_to(0, MAX_DESCRIPTION_LEN as usize).map_err(|error| format!("{}: {error}", file.path()))
 }
 
-/// What the description in a snapshot directory promises.
-fn directory_promise(meta: &Meta, name: &str, path: &str, problems: &mut Vec<String>) -> Promise {
+/// Returns what `meta` says about the state in the snapshot directory `name`, and adds any contradictions to
+/// `problems`.
+fn expected_in_directory(meta: &Meta, name: &str, path: &str, problems: &mut Vec<String>) -> ExpectedState {
+    // An ID has the form `<term>-<index>-<milliseconds>`, and is also the directory's name unless that was renamed.
+    let looks_like_id = |text: &str| text.matches('-').count() == 2;
     if name.ends_with(UNFINISHED) {
         problems.push(format!("{path}: it was never finished"));
-    } else if !name.is_empty() && meta.id != name && meta.id.matches('-').count() == 2 && name.matches('-').count() == 2
-    {
+    } else if meta.id != name && looks_like_id(&meta.id) && looks_like_id(name) {
         problems.push(format!("{path}: {META} calls it {}", meta.id));
     }
-    let mut parts = name.split('-').map(str::parse::<u64>);
-    if let (Some(Ok(term)), Some(Ok(index)), Some(Ok(_)), None) =
-        (parts.next(), parts.next(), parts.next(), parts.next())
+    let numbers: Vec<_> = name.split('-').map(str::parse::<u64>).collect();
+    if let [Ok(term), Ok(index), Ok(_)] = numbers[..]
         && (term, index) != (meta.term, meta.index)
     {
         problems.push(format!("{path}: {META} says term {} and index {}", meta.term, meta.index));
@@ -213,26 +219,29 @@ fn directory_promise(meta: &Meta, name: &str, path: &str, problems: &mut Vec<Str
         let configuration = meta.configuration_index;
         problems.push(format!("{path}: its configuration is of entry {configuration}, after its own {index}"));
     }
-    let crc = meta.crc.as_deref().map(|text| {
-        let bytes = STANDARD.decode(text).ok().and_then(|bytes| <[u8; 8]>::try_from(bytes).ok());
-        bytes.map(u64::from_be_bytes)
-    });
-    match crc {
-        Some(None) => problems.push(format!("{path}: the CRC in {META} is no CRC")),
-        None if problems.is_empty() => problems.push(format!("{path}: {META} has no CRC, so it was never finished")),
-        _ => {}
+    let crc = meta.crc.as_deref().and_then(decode_crc);
+    if meta.crc.is_some() && crc.is_none() {
+        problems.push(format!("{path}: the CRC in {META} is no CRC"));
+    } else if meta.crc.is_none() && problems.is_empty() {
+        problems.push(format!("{path}: {META} has no CRC, so it was never finished"));
     }
-    Promise { size: Some(meta.size), crc: crc.flatten(), sha256: None }
+    ExpectedState { size: Some(meta.size), crc, sha256: None }
 }
 
-/// What the sums in an archive promise; the one of the description is compared at once.
-fn archive_promise(
+fn decode_crc(base64: &str) -> Option<u64> {
+    let bytes = STANDARD.decode(base64).ok()?;
+    Some(u64::from_be_bytes(bytes.try_into().ok()?))
+}
+
+/// Returns what `meta` and the checksums in an archive say about its state. The checksum of `meta.json` is verified
+/// at once.
+fn expected_in_archive(
     meta: &Meta,
     meta_text: &[u8],
     sums: Result<Vec<u8>, String>,
     path: &str,
     problems: &mut Vec<String>,
-) -> Promise {
+) -> ExpectedState {
     use sha2::{Digest, Sha256};
     let sums = sums.unwrap_or_else(|error| {
         problems.push(error);
@@ -254,5 +263,5 @@ fn archive_promise(
     if sha256.is_none() {
         problems.push(format!("{path}: {SUMS} does not name {STATE}"));
     }
-    Promise { size: Some(meta.size), crc: None, sha256 }
+    ExpectedState { size: Some(meta.size), crc: None, sha256 }
 }

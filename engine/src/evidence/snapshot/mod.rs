@@ -1,8 +1,9 @@
 //! This module reads raft snapshots (docs/nomad/storage.md 6).
 //!
-//! A snapshot is a `meta.json` and a `state.bin` in a directory or an archive, or a `state.bin` alone. `files` finds
-//! these files and reads the metadata, and `stream` splits `state.bin` into records. `Snapshot` combines the two, and
-//! verifies the state with `checksum`. `cluster_id` finds the cluster that it belongs to.
+//! A snapshot is a `meta.json`, its description, and a `state.bin`, its state. They are in a directory or an archive,
+//! or the `state.bin` is alone. `files` finds these files and reads the description, and `stream` splits the state into
+//! records. `Snapshot` combines the two, and verifies the state with `checksum`. `cluster_id` finds the cluster that a
+//! snapshot belongs to.
 
 mod checksum;
 mod cluster_id;
@@ -26,34 +27,36 @@ use stream::{RecordDamage, RecordMeasure, StateRecord};
 pub(super) use files::{Meta, converted};
 pub use files::{bare, beside, in_dir, list};
 
-/// What is known of a snapshot without reading its state.
+/// What is known about a snapshot without reading its state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotInfo {
     pub path: String,
-    /// `<term>-<index>-<milliseconds>`; absent for a `state.bin` alone.
+    /// The ID has the form `<term>-<index>-<milliseconds>`. A `state.bin` alone has none.
     pub id: Option<String>,
-    /// The last entry whose effect it holds; of a `state.bin` alone, the highest that its tables name.
+    /// The last entry whose effect the state includes. For a `state.bin` alone, it is the highest index of its tables.
     pub index: Index,
-    /// The term of that entry; 0 where it is not known.
+    /// The term of the entry at `index`, or 0 if it is unknown.
     pub term: Term,
-    /// The entry that its configuration comes from; 0 where it is not known.
+    /// The entry that the list of `servers` comes from, or 0 if it is unknown.
     pub configuration_index: Index,
     pub servers: Vec<Server>,
+    /// The size of the state in bytes.
     pub size: u64,
-    /// What is wrong with it as far as its description tells, a sentence each; empty for a good one.
+    /// A sentence for each problem that the description shows. It is empty for a good snapshot.
     pub problems: Vec<String>,
 }
 
 impl SnapshotInfo {
     /// Returns the time at the end of the snapshot's ID (docs/nomad/storage.md 6.1).
     pub(crate) fn taken_at(&self) -> Option<jiff::Timestamp> {
-        jiff::Timestamp::from_millisecond(self.id.as_ref()?.rsplit('-').next()?.parse().ok()?).ok()
+        let milliseconds = self.id.as_ref()?.rsplit('-').next()?;
+        jiff::Timestamp::from_millisecond(milliseconds.parse().ok()?).ok()
     }
 }
 
-/// What the description promises of the state.
+/// The size and the checksums that the state should have, according to the description.
 #[derive(Clone, Debug, Default)]
-struct Promise {
+struct ExpectedState {
     size: Option<u64>,
     crc: Option<u64>,
     sha256: Option<String>,
@@ -63,9 +66,10 @@ struct Promise {
 pub struct Snapshot {
     info: SnapshotInfo,
     state: File,
-    promise: Promise,
-    /// Its server was still writing it, or removing it.
+    expected: ExpectedState,
+    /// True if the server was still writing this snapshot, or was already removing it.
     is_leftover: bool,
+    /// The result of [`Snapshot::verify`], once it is known.
     verdict: OnceLock<Integrity>,
     /// The offsets of the values of all records, once the whole state has been decoded.
     record_offsets: OnceLock<Arc<[u64]>>,
@@ -79,7 +83,7 @@ pub(crate) struct StatePart {
     pub bytes: Arc<[u8]>,
 }
 
-/// What comparing the state with its checksum came to.
+/// The result of comparing a snapshot's state with its checksum.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Integrity {
     Good,
@@ -99,8 +103,8 @@ impl Snapshot {
         self.backup_source.as_deref()
     }
 
-    /// What a print or a debug bundle says that it holds. It is `None` for a snapshot that a server wrote. A state that
-    /// was restored from it can turn out to hold less.
+    /// Returns how much of each table a printed state or a debug bundle holds. It is `None` for a snapshot that a
+    /// server wrote. The restored state can turn out to hold less.
     #[doc(hidden)]
     pub fn coverage(&self) -> Option<&Arc<StateCoverage>> {
         self.coverage.as_ref()
@@ -114,17 +118,18 @@ impl Snapshot {
         self.is_leftover
     }
 
-    /// The last entry that changed a table; in a restored backup, far below its own index. 0 if it cannot be read.
+    /// Returns the last index that changed a table, or 0 if that cannot be read. In a restored backup, it is far below
+    /// the snapshot's own index.
     pub(super) fn last_write(&self) -> Index {
         Index(highest_index(&self.state).unwrap_or_default())
     }
 
-    /// The first bytes of the state; empty if they cannot be read.
+    /// Returns the first bytes of the state, or none if they cannot be read.
     pub(super) fn head(&self) -> Vec<u8> {
         self.state.read_up_to(0, 4096).unwrap_or_default()
     }
 
-    /// Compares the state with its size and checksum, once; reads all of it.
+    /// Compares the state with its expected size and checksum. The first call reads the whole state.
     pub fn verify(&self) -> &Integrity {
         self.verdict.get_or_init(|| match self.evident_problem() {
             Some(problem) => Integrity::Bad(problem),
@@ -142,16 +147,16 @@ impl Snapshot {
         if let Some(problem) = self.info.problems.first() {
             return Some(problem.clone());
         }
-        let size = self.promise.size.filter(|size| *size != self.state.len())?;
+        let size = self.expected.size.filter(|size| *size != self.state.len())?;
         Some(format!("{}: {} bytes where meta.json tells of {size}", self.state.path(), self.state.len()))
     }
 
-    /// True when a replay may begin from it.
+    /// Returns true if a replay may start from this snapshot.
     pub fn is_usable(&self) -> bool {
         !matches!(self.verify(), Integrity::Bad(_))
     }
 
-    /// Why it cannot be used, though its server had finished it.
+    /// Returns the reason why the snapshot cannot be used, unless its server was merely writing or removing it.
     pub fn damage(&self) -> Option<&str> {
         match self.verify() {
             Integrity::Bad(why) if !self.is_leftover => Some(why),
@@ -161,27 +166,29 @@ impl Snapshot {
 
     fn check(&self) -> io::Result<Integrity> {
         let path = self.state.path();
-        if self.promise.crc.is_none() && self.promise.sha256.is_none() {
-            // Without a sum, only walking to the end can tell a whole state from a cut one.
+        if self.expected.crc.is_none() && self.expected.sha256.is_none() {
+            // Without a checksum, only a walk to the end can show whether the state is cut off.
             return Ok(match stream::walk(&self.state, &mut |_| ControlFlow::Continue(()))? {
                 Some(problem) => Integrity::Bad(format!("{path}: {}", problem.detail)),
                 None => Integrity::NoChecksum,
             });
         }
-        let mut sums = Checksums::new(&self.promise);
+        let mut sums = Checksums::new(&self.expected);
         let mut reader = self.state.reader();
         let mut buf = vec![0; 1 << 18];
         loop {
-            let n = reader.read(&mut buf)?;
-            let Some(piece) = buf.get(..n).filter(|piece| !piece.is_empty()) else { break };
-            sums.add(piece);
+            let len = reader.read(&mut buf)?;
+            if len == 0 {
+                break;
+            }
+            sums.add(buf.get(..len).unwrap_or_default());
         }
         Ok(sums.verdict(path))
     }
 
     /// Passes every record to `decode`. This also verifies the snapshot, unless a record is damaged.
     pub(crate) fn decode(&self, decode: &mut RecordMeasure<'_>) -> Result<Option<RecordDamage>, EvidenceError> {
-        let mut sums = self.is_unverified().then(|| Checksums::new(&self.promise));
+        let mut sums = self.is_unverified().then(|| Checksums::new(&self.expected));
         if let Some(sums) = &mut sums {
             let header = stream::value_at(&self.state, 0).map_err(|source| self.io_error(source))?;
             sums.add(&header.unwrap_or_default());
@@ -205,8 +212,8 @@ impl Snapshot {
         Ok(damage)
     }
 
-    /// Calls `sink` for each record of the state in order, until it breaks off. What follows damage is
-    /// not read: the result tells whether there was any.
+    /// Calls `sink` for each record of the state in order, until it returns `Break`. The walk also ends at the first
+    /// damaged record, and then returns that damage.
     pub fn records(
         &self,
         sink: &mut dyn FnMut(StateRecord<'_>) -> ControlFlow<()>,
@@ -214,7 +221,7 @@ impl Snapshot {
         stream::walk(&self.state, sink).map_err(|source| self.io_error(source))
     }
 
-    /// The value of a record, by the offset that [`StateRecord::offset`] told.
+    /// Returns the value of the record that has this [`StateRecord::offset`].
     pub fn value_at(&self, offset: u64) -> Result<Vec<u8>, EvidenceError> {
         let value = stream::value_at(&self.state, offset).map_err(|source| self.io_error(source))?;
         value.ok_or_else(|| EvidenceError::Unreadable {
@@ -223,11 +230,12 @@ impl Snapshot {
         })
     }
 
-    /// Returns bytes that include the value at `offset`. They are its whole record if the state has been decoded.
+    /// Returns bytes that include the value at `offset`. If the state has been decoded, they are the whole record that
+    /// contains that value.
     pub(crate) fn part_with(&self, offset: u64) -> Result<StatePart, EvidenceError> {
         let offsets = self.record_offsets.get().map_or(&[][..], |offsets| offsets);
         let (earlier, later) = offsets.split_at(offsets.partition_point(|start| *start <= offset));
-        // A type byte comes before the next value.
+        // The next record's type byte comes just before its value.
         let end = later.first().map_or(self.state.len(), |next| next - 1);
         match earlier.last() {
             Some(&start) if offset < end => {
@@ -247,17 +255,20 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The highest index that the `Index` records at the front of a stream name (storage.md 6.3).
+/// Returns the highest index in the `Index` records at the start of a state (storage.md 6.3).
 fn highest_index(state: &File) -> io::Result<u64> {
     const INDEX: u8 = 2;
     const TIME_TABLE: u8 = 5;
     let mut highest = 0;
     stream::walk(state, &mut |record| {
         if record.kind == INDEX {
-            // A record of another shape tells no index.
-            let _ = Reader::new(record.value).fields(|key, r| match key {
-                b"Value" => r.uint().map(|value| highest = highest.max(value)),
-                _ => r.skip(),
+            // A record of another shape is ignored.
+            let _ = Reader::new(record.value).fields(|key, value| {
+                if key != b"Value" {
+                    return value.skip();
+                }
+                highest = highest.max(value.uint()?);
+                Ok(())
             });
         }
         if matches!(record.kind, INDEX | TIME_TABLE) { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
