@@ -10,17 +10,17 @@ use std::sync::Arc;
 
 use super::file::File;
 use super::listed::{bundle, print};
-use super::locate::MOST_LAYERS;
+use super::locate::MAX_LAYERS;
 use super::loose;
 use super::parcel::{self, Packing};
 use super::place::{Dir, DirEntry, PlacedFile};
 use super::product::Product;
-use super::search::{CLOSED, MAX_DEPTH, MAX_ENTRIES};
+use super::search::{MAX_DEPTH, MAX_ENTRIES, PERMISSION_DENIED};
 use super::snapshot::{self, Integrity, Snapshot};
 use super::{EvidenceError, Remarks};
 use crate::types::Index;
 
-const WANTED: &str = "give a file from `nomad operator snapshot save`, or a folder of such files";
+const ADVICE: &str = "give a file from `nomad operator snapshot save`, or a folder of such files";
 
 /// A backup that has been neither unpacked nor checked.
 pub(crate) struct BackupFile {
@@ -39,7 +39,7 @@ impl BackupFile {
     pub fn open(self) -> Result<Snapshot, String> {
         let snapshot = match self.content {
             Content::Unpacked(snapshot) => *snapshot,
-            Content::Packed(file) => unpack(&file, MOST_LAYERS)?,
+            Content::Packed(file) => unpack(&file, MAX_LAYERS)?,
         };
         let path = &snapshot.info().path;
         if let Some(refusal) = Product::of_snapshot(&snapshot).and_then(|product| product.refusal("snapshot")) {
@@ -55,10 +55,10 @@ impl BackupFile {
     }
 }
 
-/// What one file or folder holds.
+/// The result of searching one file or folder for backups.
 #[derive(Default)]
 pub(crate) struct BackupSearch {
-    /// There is at least one backup.
+    /// A successful search finds at least one backup.
     pub backups: Vec<BackupFile>,
     /// The names of the files that are not backups, and of the folders that could not be searched.
     pub ignored: Vec<String>,
@@ -74,28 +74,29 @@ impl BackupSearch {
         } else {
             let file = File::open(path).map_err(|error| match error {
                 EvidenceError::Io { source, .. } if source.kind() == ErrorKind::NotFound => {
-                    refuse(format!("no such file or directory; {WANTED}"))
+                    refuse(format!("no such file or directory; {ADVICE}"))
                 }
                 error => error,
             })?;
             if parcel::peek(&file, print::HEAD).is_ok_and(|head| print::start_in(&head).is_some()) {
                 return Err(refuse(format!(
-                    "this is a printed state, which lacks tables that a replay needs; {WANTED}"
+                    "this is a printed state, which lacks tables that a replay needs; {ADVICE}"
                 )));
             }
-            open_archive(file)?.ok_or_else(|| refuse(format!("this is not a backup; {WANTED}")))?
+            open_archive(file)?.ok_or_else(|| refuse(format!("this is not a backup; {ADVICE}")))?
         };
         if root.is_closed() {
-            return Err(refuse(CLOSED.into()));
+            return Err(refuse(PERMISSION_DENIED.into()));
         }
         let search = Self::below(root);
         if search.backups.is_empty() {
             let what = if search.has_bundle { "a debug bundle is not a backup" } else { "there is no backup in it" };
-            return Err(refuse(format!("{what}; {WANTED}")));
+            return Err(refuse(format!("{what}; {ADVICE}")));
         }
         Ok(search)
     }
 
+    /// Searches `root` and the folders below it, breadth first.
     fn below(root: Dir) -> Self {
         let mut search = BackupSearch::default();
         let mut queue = VecDeque::from([(root, 0)]);
@@ -161,7 +162,7 @@ fn open_archive(mut file: File) -> Result<Option<Dir>, EvidenceError> {
     const TAR_HEADER: usize = 512;
     // The checksum of each backup decides whether damage to the archive matters.
     let remarks = &mut Remarks::default();
-    for _ in 0..MOST_LAYERS {
+    for _ in 0..MAX_LAYERS {
         let io = |source| EvidenceError::Io { path: file.path().into(), source };
         let parcel = match parcel::packing(&file.read_up_to(0, TAR_HEADER).map_err(io)?) {
             None => break,
@@ -177,12 +178,13 @@ fn open_archive(mut file: File) -> Result<Option<Dir>, EvidenceError> {
     Ok(None)
 }
 
+/// Returns the index in the snapshot's `meta.json`, or `None` if that file is missing or cannot be read.
 fn described_index(snapshot: &Snapshot) -> Option<Index> {
     let info = snapshot.info();
     info.id.as_ref().filter(|id| !id.is_empty()).map(|_| info.index)
 }
 
-/// True for `noon.snap`, also with the ending of a compressed file or an archive after it.
+/// Returns true for a name such as `noon.snap`, also if the extension of a compressed file or an archive follows it.
 fn has_backup_name(name: &str) -> bool {
     const PACKED: [&str; 6] = ["gz", "bz2", "xz", "zst", "zip", "tar"];
     let name = name.to_ascii_lowercase();

@@ -25,7 +25,7 @@ const MAX_LAG: SignedDuration = SignedDuration::from_mins(10);
 /// The first byte of the entry in which a cluster gives itself an ID (docs/nomad/storage.md 6.3).
 const CLUSTER_METADATA: u8 = 32;
 
-/// A log with its snapshots, or a backup.
+/// One copy of a cluster's history: a log with its snapshots, or a backup.
 pub(super) struct ClusterCopy<'c> {
     pub log: &'c dyn Log,
     pub snapshots: &'c [Snapshot],
@@ -51,12 +51,14 @@ pub(super) fn remove_other_clusters<T>(
     let Some(preferred) = written.min_by_key(|copy| Reverse((copy.is_in_server_dir, copy.latest_time()))) else {
         return Vec::new();
     };
-    let is_other = |candidate: &T| as_copy(candidate).is_some_and(|copy| !copy.has_cluster_of(&preferred));
-    let mut verdicts = candidates.iter().map(is_other).collect::<Vec<_>>().into_iter();
-    candidates.extract_if(.., |_| verdicts.next() == Some(true)).collect()
+    let is_other = |candidate: &T| as_copy(candidate).is_some_and(|copy| !copy.is_same_cluster_as(&preferred));
+    // `preferred` borrows from `candidates`, so all of them are judged before any is removed.
+    let mut is_foreign = candidates.iter().map(is_other).collect::<Vec<_>>().into_iter();
+    candidates.extract_if(.., |_| is_foreign.next() == Some(true)).collect()
 }
 
-/// Keeps the snapshots of the preferred cluster, which must be sorted by index. Returns a warning if there were others.
+/// Keeps only the snapshots of the preferred cluster, and returns a warning if there were others. The snapshots must be
+/// sorted by index.
 pub(super) fn keep_one_cluster(snapshots: &mut Vec<Snapshot>) -> Option<String> {
     let foreign = remove_other_clusters(snapshots, |snapshot| Some(snapshot.into()));
     if foreign.is_empty() {
@@ -72,7 +74,7 @@ pub(super) fn warning(chosen: &str, ignored: &str) -> String {
 
 impl ClusterCopy<'_> {
     /// Two copies belong to one cluster unless something shows that they do not.
-    fn has_cluster_of(&self, other: &ClusterCopy<'_>) -> bool {
+    fn is_same_cluster_as(&self, other: &ClusterCopy<'_>) -> bool {
         if let Some(are_equal) = self.compare_entries(other) {
             return are_equal;
         }
@@ -80,48 +82,51 @@ impl ClusterCopy<'_> {
         if self.is_later_but_behind(other) || other.is_later_but_behind(self) {
             return false;
         }
-        if let Some((own_id, other_id)) = self.cluster_id().zip(other.cluster_id()) {
-            return own_id == other_id;
+        if let (Some(id), Some(other_id)) = (self.cluster_id(), other.cluster_id()) {
+            return id == other_id;
         }
         self.servers().is_empty() || other.servers().is_empty() || self.shares_server_with(other)
     }
 
     fn shares_server_with(&self, other: &ClusterCopy<'_>) -> bool {
-        self.servers().iter().any(|server| other.servers().iter().any(|known| known.id == server.id))
+        self.servers().iter().any(|server| other.servers().iter().any(|other_server| other_server.id == server.id))
     }
 
-    /// In one cluster, two entries with the same index and term are equal. Returns `None` if no such pair is found.
+    /// Returns whether the sampled entries with the same index and term are equal in both logs, as they must be in one
+    /// cluster. Returns `None` if the samples have no such pair of entries.
     fn compare_entries(&self, other: &ClusterCopy<'_>) -> Option<bool> {
-        let (own_first, _) = self.log.bounds()?;
+        let (self_first, _) = self.log.bounds()?;
         let (other_first, _) = other.log.bounds()?;
-        // Each server writes its own entry 1.
-        let first = own_first.max(other_first).max(Index(2));
-        let mut own = BTreeMap::new();
+        // Each server writes entry 1 by itself, so it can differ within a cluster.
+        let first = self_first.max(other_first).max(Index(2));
+        let mut sampled = BTreeMap::new();
         self.sample(first, &mut |record| {
-            own.insert((record.index, record.term), (record.hash(), record.appended_at));
+            sampled.insert((record.index, record.term), (record.hash(), record.appended_at));
         });
         let mut are_equal = None;
         other.sample(first, &mut |record| {
-            if let Some((hash, time)) = own.get(&(record.index, record.term)) {
-                let has_same_time = time.zip(record.appended_at).is_none_or(|(own, other)| own == other);
-                are_equal = Some(are_equal != Some(false) && *hash == record.hash() && has_same_time);
+            if let Some((hash, time)) = sampled.get(&(record.index, record.term)) {
+                let has_same_time = time.zip(record.appended_at).is_none_or(|(time, other_time)| time == other_time);
+                are_equal = Some(are_equal.unwrap_or(true) && *hash == record.hash() && has_same_time);
             }
         });
         are_equal
     }
 
+    /// Returns true if this copy was written later than `other`, but ends at a lower term or index.
     fn is_later_but_behind(&self, other: &ClusterCopy<'_>) -> bool {
-        let Some(((own_term, own_index), (other_term, other_index))) = self.end().zip(other.end()) else {
+        let (Some((term, index)), Some((other_term, other_index))) = (self.end(), other.end()) else {
             return false;
         };
         // A snapshot has the time at which it was taken, and not that of its last entry.
         let can_lag = self.log.bounds().is_none() && self.servers().len() > 1 && self.shares_server_with(other);
         let lag = if can_lag { MAX_LAG } else { SignedDuration::ZERO };
         let times = self.latest_time().zip(other.latest_time());
-        let is_later = times.is_some_and(|(own, other)| own.duration_since(other) > lag);
-        is_later && (own_term < other_term || own_index < other_index)
+        let is_later = times.is_some_and(|(time, other_time)| time.duration_since(other_time) > lag);
+        is_later && (term < other_term || index < other_index)
     }
 
+    /// Returns the term and the index of the last entry, or those of the last snapshot if the log is empty.
     fn end(&self) -> Option<(Term, Index)> {
         match last_entry(self.log) {
             Some((index, term)) => Some((term, index)),
@@ -133,7 +138,11 @@ impl ClusterCopy<'_> {
         let Some((_, last)) = self.log.bounds() else { return self.snapshots.last()?.info().taken_at() };
         let mut latest = None;
         self.sample(Index(last.0.saturating_sub(SAMPLE)), &mut |record| {
-            latest = latest.max(record.appended_at.or_else(|| time_in_body(&record)));
+            if let Some(time) = record.appended_at.or_else(|| time_in_body(&record))
+                && latest.is_none_or(|latest| time > latest)
+            {
+                latest = Some(time);
+            }
         });
         latest
     }
@@ -158,13 +167,14 @@ impl ClusterCopy<'_> {
     }
 }
 
-/// Before Nomad 1.3, an entry has only the times of the jobs, evaluations and allocations that it carries.
+/// Returns a time from the jobs, evaluations or allocations in an entry. Before Nomad 1.3, an entry has no other time.
 fn time_in_body(record: &Record<'_>) -> Option<Timestamp> {
     let values = [b"\xaaModifyTime", b"\xaaSubmitTime"].into_iter().filter_map(|key| value_after(record, key));
     let nanos = values.filter_map(|mut value| value.int().ok()).filter(|nanos| *nanos > 0).max()?;
     Timestamp::from_nanosecond(nanos.into()).ok()
 }
 
+/// Finds the first occurrence of an encoded key in an entry, and returns a reader for the value that follows it.
 fn value_after<'r>(record: &Record<'r>, key: &[u8]) -> Option<Reader<'r>> {
     Some(Reader::at(record.data, memmem::find(record.data, key)? + key.len()))
 }

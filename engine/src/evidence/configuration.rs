@@ -1,4 +1,4 @@
-//! The servers of a cluster, as raft's own log entries name them (storage.md 3.1).
+//! Decodes the servers of a cluster from raft's configuration entries (storage.md 3.1).
 
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -10,30 +10,37 @@ pub struct Server {
     /// `Voter`, `Nonvoter`, `Staging`, or a number that raft does not know.
     #[serde(deserialize_with = "suffrage_of")]
     pub suffrage: String,
-    /// Its ID; the address with raft protocol 2.
+    /// The server's ID. With raft protocol 2, it is the address.
     #[serde(rename(deserialize = "ID"))]
     pub id: String,
-    /// `ip:port` of its RPC listener.
+    /// The `ip:port` of the server's RPC listener.
     pub address: String,
 }
 
+/// Decodes the payload of a configuration entry.
 pub fn servers(data: &[u8]) -> Result<Vec<Server>> {
     let mut servers = Vec::new();
-    Reader::new(data).fields(|key, r| match key {
-        b"Servers" => r.items(|r| server(r).map(|server| servers.push(server))).map(|_| ()),
-        _ => r.skip(),
+    Reader::new(data).fields(|key, reader| {
+        if key != b"Servers" {
+            return reader.skip();
+        }
+        reader.items(|reader| {
+            servers.push(server(reader)?);
+            Ok(())
+        })?;
+        Ok(())
     })?;
     Ok(servers)
 }
 
-fn server(r: &mut Reader<'_>) -> Result<Server> {
+fn server(reader: &mut Reader<'_>) -> Result<Server> {
     let mut server = Server { suffrage: suffrage(0), ..Server::default() };
-    r.fields(|key, r| {
+    reader.fields(|key, reader| {
         match key {
-            b"Suffrage" => server.suffrage = suffrage(r.int()?),
-            b"ID" => server.id = r.text()?.into_owned(),
-            b"Address" => server.address = r.text()?.into_owned(),
-            _ => r.skip()?,
+            b"Suffrage" => server.suffrage = suffrage(reader.int()?),
+            b"ID" => server.id = reader.text()?.into_owned(),
+            b"Address" => server.address = reader.text()?.into_owned(),
+            _ => reader.skip()?,
         }
         Ok(())
     })?;
@@ -44,6 +51,7 @@ fn suffrage_of<'de, D: Deserializer<'de>>(number: D) -> std::result::Result<Stri
     i64::deserialize(number).map(suffrage)
 }
 
+/// Returns raft's name for the number that says whether a server may vote.
 pub fn suffrage(n: i64) -> String {
     match n {
         0 => "Voter".into(),

@@ -26,7 +26,7 @@ pub enum PartialSource {
 impl PartialSource {
     pub const ALL: [PartialSource; 3] = [PartialSource::Print, PartialSource::Bundle, PartialSource::Live];
 
-    /// The name in JSON.
+    /// Returns the name that JSON output uses.
     pub fn name(self) -> &'static str {
         match self {
             PartialSource::Print => "print",
@@ -58,6 +58,7 @@ pub enum CoveredRows {
     Missing,
 }
 
+/// How much of one table the evidence holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableCoverage {
     #[serde(flatten)]
@@ -139,6 +140,7 @@ impl CoverageRow {
     pub const LIST: &str = "Coverage";
 }
 
+/// How much of each table the evidence holds, and where the evidence came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StateCoverage {
     pub source: PartialSource,
@@ -154,7 +156,7 @@ pub struct StateCoverage {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FederatedRegions {
     pub all: Vec<String>,
-    /// It is `None` if the token may not find out which region has answered.
+    /// The region that was read, or `None` if the token may not find out which region has answered.
     pub read: Option<String>,
 }
 
@@ -176,13 +178,13 @@ impl StateCoverage {
     /// Returns a coverage in which every table of a snapshot is missing. The other tables count as whole, as they do in
     /// a backup.
     pub(crate) fn new(source: PartialSource) -> Self {
-        let others = TableName::ALL.iter().filter(|table| !table.is_in_snapshots());
+        let replay_only = TableName::ALL.iter().filter(|table| !table.is_in_snapshots());
         StateCoverage {
             source,
             stale: None,
             regions: None,
             servers: None,
-            tables: others.map(|table| (*table, TableCoverage::of(CoveredRows::All))).collect(),
+            tables: replay_only.map(|table| (*table, TableCoverage::of(CoveredRows::All))).collect(),
         }
     }
 
@@ -195,14 +197,15 @@ impl StateCoverage {
         self.tables.insert(table, coverage);
     }
 
-    /// Notes that the table lacks rows which it seemed to have.
+    /// Records that some rows of the table are missing. A table that is missing entirely stays so.
     pub(crate) fn mark_filtered(&mut self, table: TableName) {
         if let Some(coverage) = self.tables.get_mut(&table).filter(|coverage| !coverage.is_missing()) {
             coverage.rows = CoveredRows::Filtered;
         }
     }
 
-    /// Notes that the rows of any other namespace may have been removed, and with them all rows that have no namespace.
+    /// Records that the evidence may have been filtered to these namespaces. Such a filter also removes all rows of the
+    /// tables that have no namespace.
     pub(crate) fn limit_to_namespaces(&mut self, namespaces: BTreeSet<String>) {
         for (table, coverage) in &mut self.tables {
             if table.is_in_snapshots() && coverage.has_all_rows() {

@@ -4,9 +4,9 @@ use super::json;
 use super::place::Dir;
 use super::product::Product;
 
-pub(super) const GIVE: &str = "give a Nomad data dir, its server/raft dir, a raft.db or a log in JSON";
+pub(super) const ADVICE: &str = "give a Nomad data dir, its server/raft dir, a raft.db or a log in JSON";
 
-/// Files that their first bytes identify.
+/// The first bytes of some other kinds of files, each with the advice for that kind.
 const SIGNATURES: &[(&[u8], &str)] = &[
     (b"\x0d\x6b\xeb\x58", "this is one segment of a write-ahead log; give the directory that it lies in"),
     (b"7z\xbc\xaf\x27\x1c", "this is a 7z archive; unpack it first"),
@@ -23,17 +23,17 @@ const SIGNATURES: &[(&[u8], &str)] = &[
     ),
 ];
 
-/// What a server sends in place of a backup if it does not accept the token.
+/// A server sends one of these messages in place of a backup if it does not accept the token.
 const TOKEN_REFUSALS: &[&str] = &["Permission denied", "ACL token not found", "ACL token expired"];
 const TOKEN_HINT: &str = "; to take a backup, NOMAD_TOKEN must be a management token or, since Nomad 1.11.3, have the \
                           operator capability `snapshot-save`";
 
 pub(super) fn no_log_in(dir: &Dir) -> String {
     let what = if matches!(dir, Dir::Disk(_)) { "directory" } else { "archive" };
-    format!("no raft log in this {what}; {GIVE}")
+    format!("no raft log in this {what}; {ADVICE}")
 }
 
-/// `len` is unknown for a stream.
+/// Says what the file that begins with `head` is, and what to give instead. `len` is `None` for a stream.
 pub(super) fn describe(head: &[u8], len: Option<u64>) -> String {
     if let Some((_, text)) = SIGNATURES.iter().find(|(signature, _)| head.starts_with(signature)) {
         return (*text).to_owned();
@@ -59,28 +59,31 @@ pub(super) fn describe(head: &[u8], len: Option<u64>) -> String {
     } else {
         "this is no file that raftscope reads".to_owned()
     };
-    format!("{what}; {GIVE}")
+    format!("{what}; {ADVICE}")
 }
 
-/// One short line of words. A server sends such an error in place of a backup, and `nomad operator api` passes it on.
-/// The line could be anything else too, so words that may be secrets are left out.
+/// Returns the file's text if it is one short line of words. A server sends such an error in place of a backup, and
+/// `nomad operator api` passes it on. The line could also be anything else, so words that may be secrets are left out.
 fn short_message(head: &[u8]) -> Option<String> {
-    const LONGEST: usize = 400;
-    const LONGEST_WORD: usize = 15;
+    const MAX_LEN: usize = 400;
+    const MAX_WORD_LEN: usize = 15;
     let line = std::str::from_utf8(head).ok()?.trim();
-    let is_message = line.len() <= LONGEST && line.contains(' ') && !line.contains(char::is_control);
+    let is_message = line.len() <= MAX_LEN && line.contains(' ') && !line.contains(char::is_control);
+    if !is_message || json::looks_like(head) {
+        return None;
+    }
     let may_be_secret = |word: &str| {
         let mut parts = word.split([':', '/', '.']);
-        word.contains(['=', '@']) || parts.any(|part| part.len() > LONGEST_WORD)
+        word.contains(['=', '@']) || parts.any(|part| part.len() > MAX_WORD_LEN)
     };
-    let words = line.split(' ').map(|word| if may_be_secret(word) { "…" } else { word });
-    (is_message && !json::looks_like(head)).then(|| words.into_iter().collect::<Vec<_>>().join(" "))
+    let words: Vec<_> = line.split(' ').map(|word| if may_be_secret(word) { "…" } else { word }).collect();
+    Some(words.join(" "))
 }
 
 fn is_text(head: &[u8]) -> bool {
     let valid = match std::str::from_utf8(head) {
         Ok(_) => head,
-        // The last letter may be cut.
+        // `head` may end in the middle of a character.
         Err(error) if error.error_len().is_none() => head.get(..error.valid_up_to()).unwrap_or_default(),
         Err(_) => return false,
     };
@@ -89,9 +92,9 @@ fn is_text(head: &[u8]) -> bool {
 
 /// Lists the first few paths, and counts the others.
 pub(super) fn first_paths(paths: impl ExactSizeIterator<Item = impl ToString>) -> String {
-    const MOST_NAMED: usize = 5;
-    let more = paths.len().saturating_sub(MOST_NAMED);
-    let named = paths.take(MOST_NAMED).map(|path| path.to_string()).collect::<Vec<_>>().join(", ");
+    const MAX_LISTED: usize = 5;
+    let more = paths.len().saturating_sub(MAX_LISTED);
+    let named = paths.take(MAX_LISTED).map(|path| path.to_string()).collect::<Vec<_>>().join(", ");
     if more == 0 { named } else { format!("{named} and {more} more") }
 }
 

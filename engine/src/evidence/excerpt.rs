@@ -1,7 +1,7 @@
-//! A log whose gaps are deliberate, because somebody has filtered it or written it by hand.
+//! Reads a log as an excerpt, whose gaps are deliberate because somebody has filtered it or written it by hand.
 //!
-//! An `ExcerptLayer` does not report the indexes that its log lacks, so a replay goes on as if those entries changed nothing.
-//! `replay/excerpt/` works out what else the replay has to assume.
+//! An `ExcerptLayer` does not report the indexes that its log lacks, so a replay continues as if those entries changed
+//! nothing. `replay/excerpt/` works out what else the replay has to assume.
 
 use std::ops::{ControlFlow, RangeInclusive};
 
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{DamageKind, EvidenceError, Log, LogFacts, LogLayer, LogSink, Scanned};
 use crate::types::{Index, JobKey, Term};
 
-/// The rows that an excerpt only assumes point to this index, which no entry has.
+/// No entry has this index. The rows that the replay of an excerpt only assumes to exist point to it.
 pub(crate) const ASSUMED_ROWS: Index = Index(0);
 
 /// What the replay of an excerpt assumes. The fields are keys in JSON.
@@ -26,9 +26,9 @@ pub struct Excerpt {
     pub updates_of_older_children: Vec<Index>,
     pub assumed_namespaces: Vec<String>,
     pub assumed_node_pools: Vec<String>,
-    /// The elections whose own entries are missing, in order.
+    /// The elections that began a term whose first entry is missing, in order.
     pub elections: Vec<UnseenElection>,
-    /// This identifies the entries, whatever their white space.
+    /// A checksum of the entries, which does not depend on their white space.
     pub checksum: String,
 }
 
@@ -56,7 +56,8 @@ pub(crate) struct ExcerptLayer {
 impl LogLayer for ExcerptLayer {
     fn scan(&self, log: &dyn Log, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
         log.scan(range, &mut |scanned| match &scanned {
-            // Text that cannot be read has an offset, and a doubt has no indexes. Nobody has left those out on purpose.
+            // Only deliberate gaps are dropped. Unreadable text has an offset, and a doubt about the log has no
+            // indexes.
             Scanned::Damaged(gap) if gap.kind == DamageKind::Gap && gap.offset.is_none() && gap.first.is_some() => {
                 ControlFlow::Continue(())
             }

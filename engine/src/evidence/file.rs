@@ -1,7 +1,7 @@
-//! Positional reads of a file or of a part of one.
+//! Reads a file, or a part of one, by offset.
 //!
-//! The file is never mapped: a mapped file that its server truncates kills the process
-//! (storage.md 2.7). It is opened for reading only and no lock is taken (storage.md 2.8).
+//! The file is never mapped into memory, because the process would be killed if the server truncated it
+//! (storage.md 2.7). It is opened for reading only, and no lock is taken (storage.md 2.8).
 
 use std::fs;
 use std::io;
@@ -12,11 +12,12 @@ use std::time::Duration;
 use super::EvidenceError;
 use super::reserved::open_unreserved;
 
-/// A file, or a run of bytes inside one or in memory, read by offset.
+/// A file on disk or in memory, or a range of the bytes of such a file.
 #[derive(Clone, Debug)]
 pub struct File {
     path: Arc<str>,
     inner: Inner,
+    /// The offset in `inner` at which this file begins.
     start: u64,
     len: u64,
     is_part: bool,
@@ -33,7 +34,7 @@ impl File {
     pub fn open(path: &Path) -> Result<Self, EvidenceError> {
         let name = path.display().to_string();
         let io = |source| EvidenceError::Io { path: name.clone(), source };
-        // Looked at before it is opened: opening a pipe waits for its writer, and reading a device may never end.
+        // Check the type before opening it. Opening a pipe waits for its writer, and reading a device may never end.
         if !fs::metadata(path).map_err(io)?.is_file() {
             let detail = "is neither a file nor a directory; copy the evidence to a file first".into();
             return Err(EvidenceError::NotEvidence { path: name, detail });
@@ -41,7 +42,7 @@ impl File {
         Self::from_open(&name, open_unreserved(path).map_err(io)?).map_err(io)
     }
 
-    /// A file that is already open, for instance a temporary one, under the name that messages use.
+    /// Wraps a file that is already open, such as a temporary one. Messages call it `name`.
     pub fn from_open(name: &str, file: fs::File) -> io::Result<Self> {
         let len = file.metadata()?.len();
         Ok(Self::whole(name, Inner::Disk(Arc::new(file)), len))
@@ -56,7 +57,7 @@ impl File {
         File { path: name.into(), inner, start: 0, len, is_part: false, is_cut: false }
     }
 
-    /// The run of `len` bytes from `start` of this file, under a name of its own; clipped to the file.
+    /// Returns the `len` bytes from `start` as a file called `name`. The part ends early if this file does.
     pub fn part(&self, name: &str, start: u64, len: u64) -> Self {
         let start = start.min(self.len);
         File {
@@ -69,24 +70,24 @@ impl File {
         }
     }
 
-    /// True for a part that would go on behind the end of the file that it is a part of.
+    /// Returns true if this is a part that ends early, because the file that contains it does.
     pub fn is_cut(&self) -> bool {
         self.is_cut
     }
 
     /// Returns a handle to this file with its current length. A handle to a part of a file keeps its length.
     pub fn again(&self) -> Self {
-        let mut again = self.clone();
+        let mut refreshed = self.clone();
         if let Inner::Disk(file) = &self.inner
-            && let Ok(about) = file.metadata()
+            && let Ok(metadata) = file.metadata()
             && !self.is_part
         {
-            again.len = about.len();
+            refreshed.len = metadata.len();
         }
-        again
+        refreshed
     }
 
-    /// The time since its last change; `None` for a part of a file.
+    /// Returns the time since the file last changed, or `None` for a part of a file.
     pub(super) fn age(&self) -> Option<Duration> {
         match &self.inner {
             Inner::Disk(file) if !self.is_part => file.metadata().ok()?.modified().ok()?.elapsed().ok(),
@@ -94,14 +95,15 @@ impl File {
         }
     }
 
-    /// Whether Linux lists an exclusive lock on the file, as a running server holds. Trying the lock would disturb it.
+    /// Returns true if Linux lists an exclusive lock on the file, such as a running server holds. Trying to take the
+    /// lock would disturb that server.
     pub(super) fn is_locked(&self) -> bool {
         #[cfg(target_os = "linux")]
         if let Inner::Disk(file) = &self.inner
-            && let (Ok(about), Ok(locks)) = (file.metadata(), fs::read_to_string("/proc/locks"))
+            && let (Ok(metadata), Ok(locks)) = (file.metadata(), fs::read_to_string("/proc/locks"))
         {
-            // Layered file systems list another device than they report, so the inode alone decides.
-            let inode = format!(":{} ", std::os::unix::fs::MetadataExt::ino(&about));
+            // Layered file systems list a different device there than in the metadata, so only the inode is compared.
+            let inode = format!(":{} ", std::os::unix::fs::MetadataExt::ino(&metadata));
             return locks.lines().any(|lock| lock.contains("WRITE") && lock.contains(&inode));
         }
         false
@@ -111,7 +113,7 @@ impl File {
         &self.path
     }
 
-    /// Its length in bytes when it was opened.
+    /// Returns the length in bytes that the file had when it was opened.
     pub fn len(&self) -> u64 {
         self.len
     }
@@ -120,16 +122,17 @@ impl File {
         self.len == 0
     }
 
+    /// Fills `buf` with the bytes at `offset`, or fails if the file ends before `buf` is full.
     pub fn read_at(&self, offset: u64, buf: &mut [u8]) -> io::Result<()> {
-        let end = offset.checked_add(buf.len() as u64);
-        let Some(at) = self.start.checked_add(offset).filter(|_| end.is_some_and(|end| end <= self.len)) else {
+        if offset.checked_add(buf.len() as u64).is_none_or(|end| end > self.len) {
             return Err(io::ErrorKind::UnexpectedEof.into());
-        };
+        }
+        let at = self.start.checked_add(offset).ok_or(io::ErrorKind::UnexpectedEof)?;
         match &self.inner {
             Inner::Disk(file) => read_exact_at(file, at, buf),
             Inner::Memory(bytes) => {
-                let there = usize::try_from(at).ok().and_then(|at| bytes.get(at..)?.get(..buf.len()));
-                buf.copy_from_slice(there.ok_or(io::ErrorKind::UnexpectedEof)?);
+                let source = usize::try_from(at).ok().and_then(|at| bytes.get(at..)?.get(..buf.len()));
+                buf.copy_from_slice(source.ok_or(io::ErrorKind::UnexpectedEof)?);
                 Ok(())
             }
         }
@@ -139,16 +142,16 @@ impl File {
         FileStream { file: self.clone(), at: 0 }
     }
 
-    /// Up to `len` bytes from `offset`, fewer where the file ends.
+    /// Reads `len` bytes from `offset`, or fewer if the file ends before that.
     pub fn read_up_to(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
-        let there = self.len.saturating_sub(offset).min(len as u64);
-        let mut buf = vec![0; there as usize];
+        let available = self.len.saturating_sub(offset).min(len as u64);
+        let mut buf = vec![0; available as usize];
         self.read_at(offset, &mut buf)?;
         Ok(buf)
     }
 }
 
-/// Reads a [`File`] in order. Small reads are not gathered; wrap it where they are many.
+/// Reads a [`File`] from start to end. It has no buffer, so wrap it in a `BufReader` for many small reads.
 #[derive(Clone, Debug)]
 pub struct FileStream {
     file: File,
@@ -197,43 +200,47 @@ pub(super) fn read_exact_at(file: &fs::File, mut offset: u64, mut buf: &mut [u8]
     Ok(())
 }
 
-/// Bytes that are read at once.
+/// The number of bytes that [`Pieces`] reads at once.
 const PIECE: u64 = 32 << 10;
 
-/// A file that is read mostly in order: it holds the piece that was read last.
+/// A buffered reader for a file that is read mostly in order. It keeps the piece that it read last.
 #[derive(Debug)]
 pub struct Pieces {
     file: File,
+    /// The offset of `buffer` in the file.
     start: u64,
-    held: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
 impl Pieces {
     pub fn new(file: File) -> Self {
-        Pieces { file, start: 0, held: Vec::new() }
+        Pieces { file, start: 0, buffer: Vec::new() }
     }
 
     pub fn file(&self) -> &File {
         &self.file
     }
 
-    /// What stands from `offset` on: at least `least` bytes, or all where the file ends before that.
-    pub fn ahead(&mut self, offset: u64, least: usize) -> io::Result<&[u8]> {
-        let least = self.file.len().saturating_sub(offset).min(least as u64);
-        let held = offset.checked_sub(self.start).filter(|skip| skip.saturating_add(least) <= self.held.len() as u64);
-        if held.is_none() {
-            let len = self.file.len().saturating_sub(offset).min(least.max(PIECE));
+    /// Returns the bytes from `offset` on: at least `min_len` of them, or all of them if the file ends before that.
+    pub fn ahead(&mut self, offset: u64, min_len: usize) -> io::Result<&[u8]> {
+        let remaining = self.file.len().saturating_sub(offset);
+        let needed = remaining.min(min_len as u64);
+        let is_buffered =
+            offset >= self.start && (offset - self.start).saturating_add(needed) <= self.buffer.len() as u64;
+        if !is_buffered {
+            let len = remaining.min(needed.max(PIECE));
             self.start = offset;
-            self.held.resize(len as usize, 0);
-            if let Err(error) = self.file.read_at(offset, &mut self.held) {
-                self.held.clear();
+            self.buffer.resize(len as usize, 0);
+            if let Err(error) = self.file.read_at(offset, &mut self.buffer) {
+                self.buffer.clear();
                 return Err(error);
             }
         }
-        Ok(self.held.get(held.unwrap_or(0) as usize..).unwrap_or_default())
+        Ok(self.buffer.get((offset - self.start) as usize..).unwrap_or_default())
     }
 
-    /// `len` bytes from `offset`; an `UnexpectedEof` past the end, before anything is allocated.
+    /// Returns exactly `len` bytes from `offset`. If the file ends before that, the error is `UnexpectedEof`, and no
+    /// more memory is allocated than the rest of the file takes.
     pub fn read(&mut self, offset: u64, len: usize) -> io::Result<&[u8]> {
         self.ahead(offset, len)?.get(..len).ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
     }

@@ -1,7 +1,8 @@
 //! Fills the gaps of a log from the store that its server used before (storage.md 1), or from another server's log.
 //!
-//! Each store keeps its own term, so both can have different entries under one index and term. Only entries that
-//! provably lead to the live log's next one are taken.
+//! The log with the gaps is called live, and the log that fills them is called retired, wherever it comes from. Each
+//! store keeps its own term, so the two can have different entries under the same index and term. Entries are
+//! therefore taken only if they provably lead up to the live log's first entry after the gap.
 
 use std::collections::HashSet;
 use std::ops::{ControlFlow, RangeInclusive};
@@ -17,9 +18,9 @@ use super::{Damage, DamageKind, Evidence, EvidenceError, Log, LogFacts, LogLayer
 use crate::types::{Index, IndexSpan};
 
 /// The number of entries before a snapshot that are searched for an ID that the snapshot also contains.
-const SEARCHED: u64 = 256;
+const ENTRIES_SEARCHED_FOR_IDS: u64 = 256;
 
-/// An unbroken run of the retired store that ends where a gap of the live one ends.
+/// A run of consecutive entries of the retired log, which ends where a gap of the live log ends.
 pub(super) struct GapFill {
     first: Index,
     last: Index,
@@ -27,23 +28,35 @@ pub(super) struct GapFill {
 }
 
 impl GapFill {
-    /// In order. Entries before the live log's first one count as a gap.
+    /// Returns the fills for all gaps that have one, in order. The indexes before the live log's first entry count as a
+    /// gap.
     pub fn all(live: &dyn Log, retired: &dyn Log, snapshots: &[Snapshot]) -> Vec<GapFill> {
-        let Some(((live_first, _), (first, last))) = live.bounds().zip(retired.bounds()) else { return Vec::new() };
-        let mut gaps: Vec<_> = (first < live_first).then(|| Index(0)..=live_first.prev()).into_iter().collect();
-        // A log that cannot be read gets no fill, and the next scan reports the error.
-        let scanned = live.scan(Index(0)..=last.next(), &mut |scanned| {
-            match scanned {
-                Scanned::Damaged(damage) if damage.first < Some(live_first) => gaps.retain(|gap| gap.start().0 > 0),
-                Scanned::Damaged(damage) => gaps.extend(plain_gap(&damage)),
-                Scanned::Entry(_) => {}
+        let (Some((live_first, _)), Some((retired_first, retired_last))) = (live.bounds(), retired.bounds()) else {
+            return Vec::new();
+        };
+        let mut gaps = Vec::new();
+        if retired_first < live_first {
+            gaps.push(Index(0)..=live_first.prev());
+        }
+        let scan_result = live.scan(Index(0)..=retired_last.next(), &mut |scanned| {
+            let Scanned::Damaged(damage) = scanned else { return ControlFlow::Continue(()) };
+            if damage.first.is_none_or(|first| first < live_first) {
+                // The damage may lie before the live log's first entry, so that range is not filled.
+                gaps.retain(|gap| *gap.start() > Index(0));
+            } else if let Some(gap) = plain_gap(&damage) {
+                gaps.push(gap);
             }
             ControlFlow::Continue(())
         });
+        // A log that cannot be read gets no fill, and the next scan reports the error.
+        if scan_result.is_err() {
+            return Vec::new();
+        }
         let fill = |gap| GapFill::of(retired, &gap).filter(|fill| fill.belongs(&gap, live, retired, snapshots));
-        gaps.into_iter().filter(|_| scanned.is_ok()).filter_map(fill).collect()
+        gaps.into_iter().filter_map(fill).collect()
     }
 
+    /// Returns the retired log's last run of consecutive entries in `gap`, if that run reaches the end of the gap.
     fn of(retired: &dyn Log, gap: &RangeInclusive<Index>) -> Option<Self> {
         let mut terms: Vec<TermSpan> = Vec::new();
         let read = retired.entries(gap.clone(), &mut |record| {
@@ -57,6 +70,7 @@ impl GapFill {
         (read.is_ok() && last == *gap.end()).then_some(GapFill { first, last, terms })
     }
 
+    /// Returns true if these entries provably belong to the history of the live log.
     fn belongs(&self, gap: &RangeInclusive<Index>, live: &dyn Log, retired: &dyn Log, snapshots: &[Snapshot]) -> bool {
         let (Some(first), Some(last), Some(next)) = (
             EntryMark::at(retired, self.first),
@@ -65,7 +79,7 @@ impl GapFill {
         ) else {
             return false;
         };
-        // Logs that share an entry share all earlier ones (storage.md 7, 4).
+        // Two logs that share an entry also share all earlier entries (storage.md 7, 4).
         let retired_next = EntryMark::at(retired, next.index);
         if retired_next == Some(next) {
             return true;
@@ -79,21 +93,24 @@ impl GapFill {
         let Some(before) = EntryMark::at(live, gap.start().prev()) else {
             return is_restart && snapshot.is_some_and(|snapshot| self.shares_an_id(retired, snapshot));
         };
-        // A later leader may have overwritten these, and only its snapshot would show that.
+        // A later leader may have overwritten these entries, unless a snapshot shows that they were committed.
         let is_committed = snapshot.is_some() || next.term <= last.term;
-        is_committed
-            && match EntryMark::at(retired, before.index) {
-                Some(same) => same == before,
-                // They were written while the live store was out of use.
-                None => before.precedes(&first) == Some(true) && (snapshot.is_some() || retired_next.is_none()),
-            }
+        if !is_committed {
+            return false;
+        }
+        match EntryMark::at(retired, before.index) {
+            Some(retired_before) => retired_before == before,
+            // The entries were written while the live store was out of use.
+            None => before.precedes(&first) == Some(true) && (snapshot.is_some() || retired_next.is_none()),
+        }
     }
 
-    /// Clusters that run the same jobs have snapshots at the same indexes, but no random ID in common.
+    /// Returns true if the last of these entries and the snapshot have a random ID in common. The index is not proof
+    /// enough, because clusters that run the same jobs have snapshots at the same indexes.
     fn shares_an_id(&self, retired: &dyn Log, snapshot: &Snapshot) -> bool {
         let mut ids = HashSet::new();
         let mut is_shared = false;
-        let from = self.first.max(Index(self.last.0.saturating_sub(SEARCHED)));
+        let from = self.first.max(Index(self.last.0.saturating_sub(ENTRIES_SEARCHED_FOR_IDS)));
         let _ = retired.entries(from..=self.last, &mut |record| ids.extend(uuids(record.data)));
         let _ = snapshot.records(&mut |record| {
             is_shared = uuids(record.value).any(|id| ids.contains(&id));
@@ -102,14 +119,15 @@ impl GapFill {
         is_shared
     }
 
-    /// Adds these entries to what is known of the live log.
+    /// Adds these entries to the summary of the live log, with a note that names their `source`.
     pub fn add_to(&self, window: &mut Window, source: &str) {
         let first = self.first;
         let last = self.last;
         window.notes.push(format!("entries {first} to {last} come from {source}"));
-        window.first_index = window.first_index.min(Some(first));
+        window.first_index = window.first_index.map(|live_first| live_first.min(first));
         window.terms.extend(&self.terms);
         window.terms.sort_by_key(|span| span.first_index);
+        // Merge the spans of each term.
         window.terms.dedup_by(|later, span| {
             let is_same = later.term == span.term;
             if is_same {
@@ -120,7 +138,7 @@ impl GapFill {
     }
 }
 
-/// The random UUIDs among the strings of a msgpack value.
+/// Returns the random UUIDs among the strings of a msgpack value.
 fn uuids(value: &[u8]) -> impl Iterator<Item = [u8; 36]> {
     const STRING_OF_36: &[u8] = b"\xda\x00\x24";
     let texts = memmem::find_iter(value, STRING_OF_36).filter_map(|at| value.get(at + STRING_OF_36.len()..));
@@ -128,13 +146,16 @@ fn uuids(value: &[u8]) -> impl Iterator<Item = [u8; 36]> {
     texts.filter_map(|rest| rest.first_chunk().copied()).filter(move |id| is_uuid(id) && !id.starts_with(b"00000000"))
 }
 
-/// The indexes of a gap that no unreadable place explains.
+/// Returns the range of a gap whose entries are simply absent, and `None` for a gap that unreadable bytes explain.
 fn plain_gap(damage: &Damage) -> Option<RangeInclusive<Index>> {
-    (damage.kind == DamageKind::Gap && damage.offset.is_none()).then_some(damage.first?..=damage.last?)
+    if damage.kind != DamageKind::Gap || damage.offset.is_some() {
+        return None;
+    }
+    Some(damage.first?..=damage.last?)
 }
 
 impl Evidence {
-    /// Takes the entries of another log that lead to those of this one. Returns a note for each run of them.
+    /// Fills the gaps of this log with the entries of another log that belong there. Returns a note for each fill.
     pub(crate) fn fill_gaps_from(&mut self, other: Box<dyn Log>, source: &str) -> Vec<String> {
         let fills = GapFill::all(&*self.log, &*other, &self.snapshots);
         if fills.is_empty() {
@@ -153,7 +174,7 @@ impl Evidence {
     }
 }
 
-/// The entries that another log supplies to the live one.
+/// A layer over the live log that reads the entries of each fill from the retired log.
 pub(super) struct GapFills<L> {
     retired: L,
     fills: Vec<GapFill>,
@@ -168,7 +189,7 @@ impl<L: Log> GapFills<L> {
         GapFills { retired, fills, json }
     }
 
-    /// The part of `range` that the retired store supplies.
+    /// Returns the first part of `range` that the retired log supplies.
     fn filled(&self, range: &RangeInclusive<Index>) -> Option<RangeInclusive<Index>> {
         let mut parts = self.fills.iter().map(|fill| fill.first.max(*range.start())..=fill.last.min(*range.end()));
         parts.find(|part| !part.is_empty())
@@ -177,7 +198,7 @@ impl<L: Log> GapFills<L> {
     fn scan_retired(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<ControlFlow<()>, EvidenceError> {
         let mut flow = ControlFlow::Continue(());
         self.retired.scan(range, &mut |scanned| {
-            // Doubts about the end of that store do not concern this log.
+            // Doubts about the end of the retired log do not concern the live log.
             if !matches!(scanned, Scanned::Damaged(Damage { first: None, .. })) {
                 flow = sink(scanned);
             }
@@ -206,17 +227,19 @@ impl<L: Log> LogLayer for GapFills<L> {
         }
         let mut failure = None;
         log.scan(range, &mut |scanned| {
-            let gap = if let Scanned::Damaged(damage) = &scanned { plain_gap(damage) } else { None };
-            let Some((gap, filled)) = gap.and_then(|gap| self.filled(&gap).map(|filled| (gap, filled))) else {
-                return sink(scanned);
-            };
+            let Scanned::Damaged(damage) = &scanned else { return sink(scanned) };
+            let Some(gap) = plain_gap(damage) else { return sink(scanned) };
+            let Some(filled) = self.filled(&gap) else { return sink(scanned) };
             if gap.start() < filled.start() {
                 sink(Scanned::Damaged(Damage::missing(Some(*gap.start()), Some(filled.start().prev()))))?;
             }
-            self.scan_retired(filled, sink).unwrap_or_else(|error| {
-                failure = Some(error);
-                ControlFlow::Break(())
-            })
+            match self.scan_retired(filled, sink) {
+                Ok(flow) => flow,
+                Err(error) => {
+                    failure = Some(error);
+                    ControlFlow::Break(())
+                }
+            }
         })?;
         failure.map_or(Ok(()), Err)
     }

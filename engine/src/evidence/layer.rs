@@ -1,4 +1,4 @@
-//! Changes what a log shows, and keeps what is known about it.
+//! Wraps a log in a layer, which changes the entries that the log shows and keeps the facts that are known about it.
 
 use std::mem;
 use std::ops::RangeInclusive;
@@ -6,7 +6,8 @@ use std::ops::RangeInclusive;
 use super::{Evidence, EvidenceError, Log, LogFacts, LogSink, NoLog};
 use crate::types::{Index, IndexSpan};
 
-/// A change to a log. Each method stands for that of [`Log`], and by default leaves the `log` below as it is.
+/// A change to a log. Each method replaces the method of [`Log`] with the same name, and by default passes the call on
+/// to the `log` below.
 pub trait LogLayer: Send + Sync {
     fn bounds(&self, log: &dyn Log) -> IndexSpan {
         log.bounds()

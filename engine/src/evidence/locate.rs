@@ -1,14 +1,15 @@
-//! Finds the evidence that a path means.
+//! Finds the evidence at a path.
 //!
-//! What a file holds decides, not its name. A directory is first read as Nomad reads it (storage.md 1); where that
-//! finds nothing, everything below it is looked through, within bounds and always in the same order.
+//! A file is recognised by its content, not by its name. A directory is first read as Nomad reads it (storage.md 1). If
+//! that finds nothing, everything below it is searched, within limits and always in the same order. An archive is
+//! opened as a `Parcel`, and is then searched like a directory.
 
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::backend::{self, RAFT_DB, RaftStores, stores_of};
-use super::describe::{GIVE, describe};
+use super::describe::{ADVICE, describe};
 use super::file::File;
 use super::joined::{GapFill, GapFills};
 use super::json::{self, JsonLog, TypeNumber};
@@ -19,24 +20,25 @@ use super::loose::LooseFile;
 use super::parcel::{self, Packing};
 use super::place::Dir;
 use super::product::Product;
-use super::search::{CLOSED, SearchResult, search};
+use super::search::{PERMISSION_DENIED, SearchResult, search};
 use super::snapshot::{self, Snapshot, stream};
 use super::store::{Store, is_bolt, open_raft_db, open_wal};
 use super::window::{self, Window};
 use super::{clusters, node_id, pipe, wal};
 
-/// A backup in a compressed tar in a zip is as deep as anybody packs.
-pub(super) const MOST_LAYERS: usize = 5;
+/// The maximum number of nested archives and compressions. This allows for a backup in a compressed tar in a zip.
+pub(super) const MAX_LAYERS: usize = 5;
 
-/// How many bytes of a file decide what it is.
+/// The number of bytes at the start of a file from which its kind is recognised.
 const HEAD: usize = 4096;
 
+/// The stores and snapshots that were found at a path, before they are joined into one `Evidence`.
 #[derive(Debug)]
 pub struct Located {
     pub store: Store,
-    /// The store beside it that the server no longer uses.
+    /// The store that the server used before `store`.
     pub retired: Option<Store>,
-    /// By index.
+    /// The snapshots, sorted by index.
     pub snapshots: Vec<Snapshot>,
     pub remarks: Remarks,
     pub(super) node_id: Option<String>,
@@ -44,7 +46,7 @@ pub struct Located {
     pub(super) warnings: Vec<String>,
 }
 
-/// What was found beside a log.
+/// A layer that adds what was found beside a log to that log's facts.
 pub(super) struct LogSurroundings {
     pub node_id: Option<String>,
     pub warnings: Vec<String>,
@@ -68,19 +70,22 @@ impl Located {
         Located { node_id: node_id::beside(raft), ..self }
     }
 
-    /// What the retired store adds to the log.
+    /// Returns the runs of entries with which the retired store fills gaps of the log.
     pub(super) fn fills(&self) -> Vec<GapFill> {
-        let logs = self.store.log().zip(self.retired.as_ref().and_then(Store::log));
-        logs.map(|(live, retired)| GapFill::all(live, retired, &self.snapshots)).unwrap_or_default()
+        match (self.store.log(), self.retired.as_ref().and_then(Store::log)) {
+            (Some(live), Some(retired)) => GapFill::all(live, retired, &self.snapshots),
+            _ => Vec::new(),
+        }
     }
 
+    /// Returns the log with these `fills` from the retired store.
     pub(super) fn joined(&self, fills: Vec<GapFill>) -> impl Log {
         let log = self.store.log().unwrap_or(&NoLog);
         let retired = self.retired.as_ref().and_then(Store::log).unwrap_or(&NoLog);
         LayeredLog { log, layer: GapFills::new(log, retired, fills) }
     }
 
-    /// As [`window::of`], for the log with these fills.
+    /// Returns what [`window::of`] does, but for the log with these `fills`.
     pub(super) fn window(&self, fills: &[GapFill]) -> (Window, Vec<String>) {
         let (mut window, doubts) = window::of(&self.store, self.remarks.clone());
         if let Some(retired) = &self.retired {
@@ -92,7 +97,7 @@ impl Located {
     }
 
     /// Refuses the files of Vault and Consul.
-    pub fn only_nomads(self) -> Result<Self, EvidenceError> {
+    pub fn refuse_other_products(self) -> Result<Self, EvidenceError> {
         let refusal = match self.store.product() {
             Some(product) => product.refusal("raft log"),
             None => {
@@ -105,14 +110,16 @@ impl Located {
         }
     }
 
-    /// A running server may have taken that snapshot after its log was opened; a second look then finds the entries.
+    /// Returns true if a snapshot is newer than the log's last entry. A running server may have taken that snapshot
+    /// after its log was opened, and opening the log again then finds the entries.
     pub(super) fn has_snapshot_after_log(&self) -> bool {
-        let bounds = self.store.log().and_then(|log| log.bounds());
-        bounds.zip(self.snapshots.last()).is_some_and(|((_, last), snapshot)| snapshot.info().index > last)
+        let Some((_, last)) = self.store.log().and_then(|log| log.bounds()) else { return false };
+        self.snapshots.last().is_some_and(|snapshot| snapshot.info().index > last)
     }
 
-    /// A follower that installs a snapshot keeps its old entries in raft.db, but empties a write-ahead log. So only a
-    /// write-ahead log that ends before a snapshot must have lost entries (storage.md 5.4).
+    /// Adds a remark if the log ends before a snapshot. A follower that installs a snapshot keeps its old entries in
+    /// raft.db, but empties a write-ahead log. So only a write-ahead log must have lost entries, and gets a doubt
+    /// instead of a note (storage.md 5.4).
     pub fn check_log_reaches_snapshots(&mut self) {
         let Some((_, last)) = self.store.log().and_then(|log| log.bounds()) else { return };
         let later = self.snapshots.iter().rfind(|snapshot| snapshot.info().index > last && snapshot.is_usable());
@@ -130,10 +137,11 @@ impl Located {
     }
 }
 
-/// Why no log can be read, and the file that may still be carved.
+/// The reason why no log can be read.
 #[derive(Debug)]
 pub struct LocateFailure {
     pub error: EvidenceError,
+    /// The file from which `--salvage` may still recover entries.
     pub file: Option<File>,
 }
 
@@ -159,76 +167,59 @@ impl From<LocateFailure> for EvidenceError {
     }
 }
 
-/// Finds the evidence that `path` means; `-` is standard input.
+/// Finds the evidence at `path`, where `-` means standard input.
 pub fn locate(path: &Path, numbers: TypeNumber) -> LocateResult {
     if pipe::is_pipe(path) {
         return in_open_file(pipe::open(path)?, numbers);
     }
     if path.is_dir() {
         let located = in_dir(&Dir::Disk(path.to_path_buf()), 0, numbers, Remarks::default());
-        return located.map_err(|failure| LocateFailure { error: refused(failure.error), ..failure });
+        return located.map_err(|failure| LocateFailure { error: with_advice(failure.error), ..failure });
     }
-    let file = File::open(path).map_err(refused)?;
+    let file = File::open(path).map_err(with_advice)?;
     in_file(file, Dir::Disk(path.to_path_buf()).parent(), 0, numbers, Remarks::default())
 }
 
-/// The directories that Nomad would keep its stores in, if `dir` is its data dir or a part of that.
+/// Returns the directories in which Nomad would keep its stores, if `dir` is its data dir or a part of that.
 pub(super) fn raft_dirs(dir: &Dir) -> impl Iterator<Item = Dir> {
     [dir.dir("server").and_then(|dir| dir.dir("raft")), dir.dir("raft"), Some(dir.clone())].into_iter().flatten()
 }
 
-/// A sentence for a path that the system refuses.
-fn refused(error: EvidenceError) -> EvidenceError {
+/// Replaces the error for a missing or forbidden path with advice.
+fn with_advice(error: EvidenceError) -> EvidenceError {
     let EvidenceError::Io { path, source } = error else { return error };
     match source.kind() {
         io::ErrorKind::NotFound => {
-            EvidenceError::NotEvidence { path, detail: format!("no such file or directory; {GIVE}") }
+            EvidenceError::NotEvidence { path, detail: format!("no such file or directory; {ADVICE}") }
         }
-        io::ErrorKind::PermissionDenied => EvidenceError::NotEvidence { path, detail: CLOSED.into() },
+        io::ErrorKind::PermissionDenied => EvidenceError::NotEvidence { path, detail: PERMISSION_DENIED.into() },
         _ => EvidenceError::Io { path, source },
     }
 }
 
-/// The evidence in a file that is open already, or in bytes, with nothing beside it.
+/// Finds the evidence in a file that is already open, without looking at any files beside it.
 pub fn in_open_file(file: File, numbers: TypeNumber) -> LocateResult {
     in_file(file, None, 0, numbers, Remarks::default())
 }
 
-/// The evidence in a file, which lies in `beside`.
+/// Finds the evidence in a file. `beside` is the directory that contains the file, and `layer` is the number of
+/// archives and compressions around it.
 fn in_file(file: File, beside: Option<Dir>, layer: usize, numbers: TypeNumber, mut remarks: Remarks) -> LocateResult {
     let path = file.path().to_string();
     let io = |source| EvidenceError::Io { path: path.clone(), source };
     let head = file.read_up_to(0, HEAD).map_err(io)?;
     if let Some(packing) = parcel::packing(&head) {
-        // Whatever a cut file holds is cut too, so only the outermost damage is reported.
-        let is_whole = remarks.doubts.is_empty();
-        let parcel = match packing {
-            _ if layer >= MOST_LAYERS => {
-                let detail = format!("it is packed more than {MOST_LAYERS} times over; unpack it first");
-                return Err(EvidenceError::NotEvidence { path, detail }.into());
-            }
-            Packing::Tar => parcel::open_tar(&file, &mut remarks).map_err(io)?,
-            Packing::Zip => parcel::open_zip(&file, &mut remarks)?,
-            _ => {
-                let unpacked = parcel::unpack(&file, packing, &mut remarks)?;
-                let is_cut = is_whole && !remarks.doubts.is_empty();
-                let located = in_file(unpacked, beside, layer + 1, numbers, remarks);
-                return located.map_err(|failure| if is_cut { failure.in_cut_file(&path) } else { failure });
-            }
-        };
-        let is_cut = is_whole && parcel.files.values().any(File::is_cut);
-        let located = in_dir(&Dir::Parcel(Arc::new(parcel), String::new()), layer + 1, numbers, remarks);
-        return located.map_err(|failure| if is_cut { failure.in_cut_file(&path) } else { failure });
+        return in_packed_file(&file, packing, beside, layer, numbers, remarks);
     }
     if is_bolt(&file) {
         let store = open_raft_db(file.clone()).map_err(|error| LocateFailure { error, file: Some(file) })?;
         return Ok(named_store(store, beside, remarks));
     }
     if stream::looks_like(&head) {
-        // In its own directory the description beside it belongs to it.
-        let described = beside.filter(|dir| dir.file("meta.json").is_some()).and_then(|dir| snapshot::in_dir(&dir));
-        let described = described.filter(|found| found.info().size == file.len());
-        let snapshot = described.map_or_else(|| snapshot::bare(file), Ok)?;
+        let snapshot = match described_snapshot(&file, beside.as_ref()) {
+            Some(snapshot) => snapshot,
+            None => snapshot::bare(file)?,
+        };
         return Ok(Located::new(Store::None(path), vec![snapshot], remarks));
     }
     if let Some(start) = print::start_in(&file.read_up_to(0, print::HEAD).map_err(io)?) {
@@ -244,14 +235,53 @@ fn in_file(file: File, beside: Option<Dir>, layer: usize, numbers: TypeNumber, m
     Err(LocateFailure { error, file: Some(file) })
 }
 
-/// A store that was named by itself, and lies in `raft`.
+/// Unpacks one layer of a compressed file or an archive, and finds the evidence in it.
+fn in_packed_file(
+    file: &File,
+    packing: Packing,
+    beside: Option<Dir>,
+    layer: usize,
+    numbers: TypeNumber,
+    mut remarks: Remarks,
+) -> LocateResult {
+    let path = file.path();
+    if layer >= MAX_LAYERS {
+        let detail = format!("it is packed more than {MAX_LAYERS} times over; unpack it first");
+        return Err(EvidenceError::NotEvidence { path: path.into(), detail }.into());
+    }
+    // Whatever a cut file holds is cut too, so only the outermost damage is reported.
+    let are_outer_layers_whole = remarks.doubts.is_empty();
+    let parcel = match packing {
+        Packing::Tar => {
+            parcel::open_tar(file, &mut remarks).map_err(|source| EvidenceError::Io { path: path.into(), source })?
+        }
+        Packing::Zip => parcel::open_zip(file, &mut remarks)?,
+        _ => {
+            let unpacked = parcel::unpack(file, packing, &mut remarks)?;
+            let is_cut = are_outer_layers_whole && !remarks.doubts.is_empty();
+            let located = in_file(unpacked, beside, layer + 1, numbers, remarks);
+            return located.map_err(|failure| if is_cut { failure.in_cut_file(path) } else { failure });
+        }
+    };
+    let is_cut = are_outer_layers_whole && parcel.files.values().any(File::is_cut);
+    let located = in_dir(&Dir::Parcel(Arc::new(parcel), String::new()), layer + 1, numbers, remarks);
+    located.map_err(|failure| if is_cut { failure.in_cut_file(path) } else { failure })
+}
+
+/// Returns the snapshot in the directory `beside`, if that has a `meta.json` which gives the size of this `state` file.
+fn described_snapshot(state: &File, beside: Option<&Dir>) -> Option<Snapshot> {
+    let dir = beside.filter(|dir| dir.file("meta.json").is_some())?;
+    snapshot::in_dir(dir).filter(|snapshot| snapshot.info().size == state.len())
+}
+
+/// Completes a store whose own path the user gave, with the snapshots and the node ID from its directory `raft`.
 fn named_store(store: Store, raft: Option<Dir>, mut remarks: Remarks) -> Located {
     let Some(raft) = raft else { return Located::new(store, Vec::new(), remarks) };
     backend::note_if_retired(&store, &raft, &mut remarks);
     Located::new(store, snapshot::beside(&raft), remarks).with_node_id(&raft)
 }
 
-/// The evidence below a directory, which may be one in a parcel.
+/// Finds the evidence below a directory, which may be inside an archive.
 pub fn in_dir(dir: &Dir, layer: usize, numbers: TypeNumber, mut remarks: Remarks) -> LocateResult {
     for raft in raft_dirs(dir) {
         if let Some(stores) = stores_of(&raft, None, &mut remarks) {
@@ -290,7 +320,7 @@ pub fn in_dir(dir: &Dir, layer: usize, numbers: TypeNumber, mut remarks: Remarks
     }
 }
 
-/// Where the log cannot be read, the snapshots still can.
+/// Adds to the error of an unreadable log that its snapshots can still be read.
 fn with_snapshots(error: EvidenceError, raft: &Dir, snapshots: &[Snapshot]) -> EvidenceError {
     match error {
         EvidenceError::Unreadable { path, detail } if !snapshots.is_empty() => {

@@ -1,4 +1,5 @@
-//! What every store offers: raft entries in order of index, and the damage between them.
+//! The `Log` trait, which every log store implements. It yields raft entries in order of index, and the damage between
+//! them.
 
 use std::ops::{ControlFlow, Deref, RangeInclusive};
 
@@ -10,25 +11,27 @@ use super::json::JsonFacts;
 use super::layer::LogLayer;
 use crate::types::{Index, IndexSpan, Position, Term};
 
-/// raft's log types, by their number in the log (storage.md 3.1).
+/// Raft's types of entries. Each comment begins with the type's number in the log (storage.md 3.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogType {
-    /// 0: a message for the FSM; the only one that reaches it.
+    /// 0: a message for the state machine. No other type reaches the state machine.
     Command,
-    /// 1: the first entry of a leader's term, empty.
+    /// 1: the empty entry with which a leader begins its term.
     Noop,
-    /// 2: raft protocol 1 and older, a list of peers.
+    /// 2: a list of peers, in raft protocol 1 and older.
     AddPeerDeprecated,
-    /// 3: raft protocol 1 and older, a list of peers.
+    /// 3: a list of peers, in raft protocol 1 and older.
     RemovePeerDeprecated,
-    /// 4: written to know that all before it has been applied, empty.
+    /// 4: an empty entry, which a leader writes to wait until all earlier entries have been applied.
     Barrier,
+    /// 5: the servers of the cluster.
     Configuration,
     Other(u64),
 }
 
 impl LogType {
-    /// Those that have a name, by number. `nomad operator raft logs` prints the names (fsm.md 1).
+    /// The types that have a name, in the order of their numbers. `nomad operator raft logs` prints these names
+    /// (fsm.md 1).
     pub const NAMED: [(Self, &str); 6] = [
         (LogType::Command, "LogCommand"),
         (LogType::Noop, "LogNoop"),
@@ -43,7 +46,7 @@ impl LogType {
         named.map_or(LogType::Other(n), |(kind, _)| *kind)
     }
 
-    /// A number for a type without a name.
+    /// Returns the type's name, or its number if it has no name.
     pub fn name(self) -> String {
         match self {
             LogType::Other(n) => n.to_string(),
@@ -52,19 +55,20 @@ impl LogType {
     }
 }
 
+/// One entry of a raft log.
 #[derive(Clone, Copy, Debug)]
 pub struct Record<'a> {
     pub index: Index,
     pub term: Term,
     pub kind: LogType,
-    /// The payload: for a command the message type byte and the msgpack body.
+    /// The payload. For a command, it is the byte of the message type and then the msgpack body.
     pub data: &'a [u8],
-    /// The leader's clock when it was appended, where the log knows it (Nomad 1.3 and newer).
+    /// The leader's clock when it appended the entry. Logs have it since Nomad 1.3.
     pub appended_at: Option<Timestamp>,
 }
 
 impl Record<'_> {
-    /// CRC-64/XZ of the payload. It tells logs apart that were not made to deceive.
+    /// Returns the CRC-64/XZ of the payload. It distinguishes entries, unless somebody has forged them.
     pub fn hash(&self) -> u64 {
         let mut digest = crc64fast::Digest::new();
         digest.write(self.data);
@@ -72,28 +76,32 @@ impl Record<'_> {
     }
 }
 
-/// A place in the evidence that could not be read, or must not be believed.
+/// A part of the evidence that could not be read, or must not be trusted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Damage {
     pub kind: DamageKind,
+    /// The first index that is affected, if that is known.
     pub first: Option<Index>,
+    /// The last index that is affected, if that is known.
     pub last: Option<Index>,
+    /// The offset of the unreadable bytes in their file. It is `None` for entries that are simply absent,
+    /// and 0 for lost entries without a position.
     pub offset: Option<u64>,
     pub detail: String,
 }
 
 impl Damage {
-    /// Damage of which nobody knows what entries it concerns.
+    /// Returns damage for which it is unknown which entries it affects.
     pub fn somewhere(detail: String) -> Self {
         Damage { kind: DamageKind::Gap, first: None, last: None, offset: None, detail }
     }
 
     pub(crate) fn missing(first: Option<Index>, last: Option<Index>) -> Self {
         let detail = match (first, last) {
-            (Some(a), Some(b)) if a == b => format!("entry {a} is missing"),
-            (Some(a), Some(b)) => format!("entries {a} to {b} are missing"),
-            (Some(a), None) => format!("entry {a} and any later entries are missing"),
-            (None, Some(b)) => format!("entries up to {b} are missing"),
+            (Some(first), Some(last)) if first == last => format!("entry {first} is missing"),
+            (Some(first), Some(last)) => format!("entries {first} to {last} are missing"),
+            (Some(first), None) => format!("entry {first} and any later entries are missing"),
+            (None, Some(last)) => format!("entries up to {last} are missing"),
             (None, None) => "entries are missing".into(),
         };
         Damage { first, last, ..Damage::somewhere(detail) }
@@ -109,26 +117,27 @@ pub enum DamageKind {
     UndecodableEntry,
 }
 
+/// One item that a scan of a log yields.
 #[derive(Clone, Debug)]
 pub enum Scanned<'a> {
     Entry(Record<'a>),
-    /// Damage, told at the place in index order where it matters.
+    /// Damage is reported at its position in the order of indexes.
     Damaged(Damage),
 }
 
-/// Takes what a scan meets, until it breaks off.
+/// Receives the items of a scan, and can stop the scan by returning `Break`.
 pub type LogSink<'s> = &'s mut dyn FnMut(Scanned<'_>) -> ControlFlow<()>;
 
-/// A log that can be walked in order and asked for single entries, from several threads.
+/// A log that can be scanned in order and asked for single entries, from several threads.
 pub trait Log: Send + Sync {
-    /// The first and last readable index; `None` for an empty log.
+    /// Returns the first and the last readable index, or `None` for an empty log.
     fn bounds(&self) -> IndexSpan;
 
-    /// Calls `sink` for each entry of `range` in order of index, and for damage between them,
-    /// until the sink breaks off.
+    /// Calls `sink` for each entry of `range` in order of index, and for the damage between them, until the sink
+    /// returns `Break`.
     fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError>;
 
-    /// Calls `take` for each readable entry of `range`, and passes over damage.
+    /// Calls `take` for each readable entry of `range`, and skips damage.
     fn entries(&self, range: RangeInclusive<Index>, take: &mut dyn FnMut(Record<'_>)) -> Result<(), EvidenceError> {
         self.scan(range, &mut |scanned| {
             if let Scanned::Entry(record) = scanned {
@@ -138,7 +147,7 @@ pub trait Log: Send + Sync {
         })
     }
 
-    /// The payload of one entry, as in [`Record::data`]; `None` where the log does not hold it.
+    /// Returns the payload of one entry, as in [`Record::data`], or `None` if the log does not have that entry.
     fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError>;
 
     /// [`Evidence::wrap_log`](super::Evidence::wrap_log) keeps these facts when it changes a log.
@@ -148,7 +157,7 @@ pub trait Log: Send + Sync {
     }
 }
 
-/// What is known of a log beside its entries.
+/// What is known about a log apart from its entries.
 #[doc(hidden)]
 #[derive(Default)]
 pub struct LogFacts<'l> {
@@ -198,6 +207,7 @@ impl<P: Deref<Target: Log> + Send + Sync> Log for P {
     }
 }
 
+/// An empty log, for evidence that has only snapshots.
 #[derive(Clone, Copy, Debug)]
 pub struct NoLog;
 
@@ -215,7 +225,7 @@ impl Log for NoLog {
     }
 }
 
-/// Why evidence gives no answer at all. Each message names the file and the next step.
+/// The reason why evidence cannot be read at all. Each message names the file and says what to do next.
 #[derive(Debug, thiserror::Error)]
 pub enum EvidenceError {
     #[error("{path}: {source}")]
@@ -226,44 +236,45 @@ pub enum EvidenceError {
     Unreadable { path: String, detail: String },
 }
 
-/// Ends the detail of an error that a running server caused.
+/// The detail of an error ends with this text if a running server caused it.
 const OVERTAKEN: &str = " during the read; run again";
 
 impl EvidenceError {
-    /// `what` says what the server did.
+    /// Returns the error for a read that a running server disturbed. `what` says what the server did.
     pub(super) fn overtaken(path: &str, what: &str) -> Self {
         EvidenceError::Unreadable { path: path.into(), detail: format!("the server {what}{OVERTAKEN}") }
     }
 
-    /// Whether a running server removed entries while they were read. Opening the log again helps.
+    /// Returns true if a running server removed entries while they were being read. Opening the log again helps.
     pub fn is_overtaken(&self) -> bool {
         matches!(self, EvidenceError::Unreadable { detail, .. } if detail.ends_with(OVERTAKEN))
     }
 }
 
-/// The first entry at or after `index`: its index and term.
+/// Returns the index and the term of the first readable entry at or after `index`.
 pub fn at_or_after(log: &dyn Log, index: Index) -> Option<Position> {
     let first_of = |range| {
-        let mut found = None;
-        let _ = log.scan(range, &mut |met| match met {
+        let mut position = None;
+        let _ = log.scan(range, &mut |scanned| match scanned {
             Scanned::Entry(record) => {
-                found = Some((record.index, record.term));
+                position = Some((record.index, record.term));
                 ControlFlow::Break(())
             }
             Scanned::Damaged(_) => ControlFlow::Continue(()),
         });
-        found
+        position
     };
-    // It is nearly always the very next, and a short scan reads less.
+    // The log nearly always has `index` itself, and a short scan reads less.
     first_of(index..=index).or_else(|| first_of(index..=Index(u64::MAX)))
 }
 
-/// The last readable entry of a log: its index and term.
+/// Returns the index and the term of the last readable entry.
 pub fn last_entry(log: &dyn Log) -> Option<Position> {
-    at_or_after(log, log.bounds()?.1)
+    let (_, last) = log.bounds()?;
+    at_or_after(log, last)
 }
 
-/// Asks a log without a readable entry whether it is empty: an error where entries may have been lost.
+/// Checks that a log without a readable entry is really empty. Fails if entries may have been lost.
 pub fn check_empty(log: &dyn Log, path: &str) -> Result<(), EvidenceError> {
     let mut lost = None;
     log.scan(Index(0)..=Index(u64::MAX), &mut |scanned| {
@@ -281,38 +292,50 @@ pub fn check_empty(log: &dyn Log, path: &str) -> Result<(), EvidenceError> {
     }
 }
 
-/// Damage before the entry `from` and after the last readable one, where a scan from one to the other does not come. A
-/// gap before a snapshot is none: servers leave such, and then no place is unreadable.
+/// Returns the damage that a scan from `from` to the last readable entry would not report, because it lies before or
+/// after that range.
+///
+/// Before `from`, only unreadable bytes count. Entries that are simply absent there are not damage, because servers
+/// leave such gaps before a snapshot.
 pub fn damage_outside(log: &dyn Log, from: Index) -> Result<Vec<Damage>, EvidenceError> {
-    const MOST: usize = 1000;
-    let mut found = Vec::new();
-    let last = log.bounds().map(|(_, last)| last);
-    let before = last.map(|last| Index(0)..=from.prev().min(last));
-    let behind = last.map_or(Index(0), Index::next)..=Index(u64::MAX);
-    for (range, is_behind) in before.map(|range| (range, false)).into_iter().chain([(behind, true)]) {
-        let scanned = log.scan(range, &mut |scanned| {
-            if let Scanned::Damaged(damage) = scanned
-                && (is_behind || damage.offset.is_some())
-            {
-                found.push(damage);
-            }
-            if found.len() < MOST { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-        });
-        match scanned {
-            // Snapshots beside it can still be read.
-            Err(EvidenceError::Unreadable { detail, .. }) if last.is_none() => found.push(Damage::somewhere(detail)),
-            scanned => scanned?,
+    let mut damages = Vec::new();
+    let Some((_, last)) = log.bounds() else {
+        match collect_damage(log, Index(0)..=Index(u64::MAX), |_| true, &mut damages) {
+            // The snapshots beside an unreadable log can still be read, so this is not an error.
+            Err(EvidenceError::Unreadable { detail, .. }) => damages.push(Damage::somewhere(detail)),
+            result => result?,
         }
-    }
-    Ok(found)
+        return Ok(damages);
+    };
+    collect_damage(log, Index(0)..=from.prev().min(last), |damage| damage.offset.is_some(), &mut damages)?;
+    collect_damage(log, last.next()..=Index(u64::MAX), |_| true, &mut damages)?;
+    Ok(damages)
 }
 
-/// What is said of evidence besides its entries, a sentence each.
+/// Adds the damage in `range` that `is_wanted` accepts to `damages`, and stops once that list is full.
+fn collect_damage(
+    log: &dyn Log,
+    range: RangeInclusive<Index>,
+    is_wanted: fn(&Damage) -> bool,
+    damages: &mut Vec<Damage>,
+) -> Result<(), EvidenceError> {
+    const MAX_DAMAGES: usize = 1000;
+    log.scan(range, &mut |scanned| {
+        if let Scanned::Damaged(damage) = scanned
+            && is_wanted(&damage)
+        {
+            damages.push(damage);
+        }
+        if damages.len() < MAX_DAMAGES { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    })
+}
+
+/// Sentences about the evidence as a whole.
 #[derive(Clone, Debug, Default)]
 pub struct Remarks {
-    /// What a reader should know.
+    /// Things that the user should know, but that do not make an answer incomplete.
     pub notes: Vec<String>,
-    /// Why entries may be missing or wrong though none shows it: with one of these no answer is complete.
+    /// Reasons why entries may be missing or wrong, although no entry shows that. Any doubt makes an answer incomplete.
     pub doubts: Vec<String>,
 }
 
@@ -323,7 +346,7 @@ impl Remarks {
     }
 }
 
-/// The reasons why a log may lack entries, although no entry shows that. A scan past the last entry reports them.
+/// A layer that holds the doubts about a log. A scan past the last entry reports each of them as damage.
 pub(super) struct LogDoubts(pub Vec<String>);
 
 impl LogLayer for LogDoubts {

@@ -16,17 +16,19 @@ use super::snapshot::{self, Snapshot};
 use super::{EvidenceError, Remarks, clusters, json};
 use crate::types::Index;
 
-/// Enough for the `meta.json` of a backup and the start of its state.
+/// This many bytes are enough for the `meta.json` of a backup and the start of its state.
 const HEAD: usize = 16 << 10;
 
+/// A file that the search found outside of any raft store, with the directory that contains it.
 pub(super) struct LooseFile {
     pub file: PlacedFile,
     pub dir: Dir,
 }
 
-/// In ascending order of preference.
+/// The kinds of files, in ascending order of preference.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Content {
+    /// A backup of Vault or Consul.
     ForeignBackup,
     Archive,
     Print,
@@ -75,13 +77,16 @@ pub(super) fn peek_backup(file: &PlacedFile) -> Option<Snapshot> {
 }
 
 fn backup_in(head: Vec<u8>) -> Option<Snapshot> {
-    parcel::packing(&head).filter(|packing| *packing == Packing::Tar)?;
+    if parcel::packing(&head) != Some(Packing::Tar) {
+        return None;
+    }
     let tar = parcel::open_tar(&File::from_memory("", head), &mut Remarks::default()).ok()?;
     snapshot::in_dir(&Dir::Parcel(Arc::new(tar), String::new()))
 }
 
-/// Picks the only log, else the newest backup, else the only printed state, else an archive that is alone in `root`.
-/// If the folder `has_snapshots` of a server, only a log is better than those.
+/// Chooses the file to read. In order of preference, that is the only log, the newest backup, the only printed state,
+/// or an archive that is the only file in `root`. If the folder `has_snapshots` of a server, only a log is chosen,
+/// because those snapshots are better than the other kinds.
 pub(super) fn choose(
     root: &Dir,
     files: Vec<LooseFile>,
@@ -90,21 +95,24 @@ pub(super) fn choose(
     warnings: &mut Vec<String>,
 ) -> Result<Option<LooseFile>, EvidenceError> {
     let is_alone = files.len() == 1;
-    let mut found: Vec<_> = files.into_iter().filter_map(Candidate::recognise).collect();
-    found.retain(|candidate| !has_snapshots || candidate.content >= Content::JsonLog);
-    let foreign = clusters::remove_other_clusters(&mut found, |candidate| candidate.backup.as_ref().map(Into::into));
-    found.sort_by_key(|candidate| std::cmp::Reverse(candidate.content));
-    let [Candidate { content: best, loose: chosen, .. }, others @ ..] = found.as_slice() else { return Ok(None) };
+    let mut candidates: Vec<_> = files.into_iter().filter_map(Candidate::recognise).collect();
+    if has_snapshots {
+        candidates.retain(|candidate| candidate.content >= Content::JsonLog);
+    }
+    let foreign =
+        clusters::remove_other_clusters(&mut candidates, |candidate| candidate.backup.as_ref().map(Into::into));
+    candidates.sort_by_key(|candidate| std::cmp::Reverse(candidate.content));
+    let [Candidate { content: best, loose: chosen, .. }, others @ ..] = candidates.as_slice() else { return Ok(None) };
     let refuse = |detail| Err(EvidenceError::NotEvidence { path: root.shown(), detail });
     let why = match best {
         Content::Archive if !is_alone => {
-            return refuse(format!("{}, or one of its archives: {}", no_log_in(root), names(&found)));
+            return refuse(format!("{}, or one of its archives: {}", no_log_in(root), names(&candidates)));
         }
         Content::JsonLog | Content::CompressedBolt if others.iter().any(|other| other.content == *best) => {
-            return refuse(format!("it holds several logs; give one of {}", names(&found)));
+            return refuse(format!("it holds several logs; give one of {}", names(&candidates)));
         }
         Content::Print if others.iter().any(|other| other.content == *best) => {
-            return refuse(format!("it holds several printed states; give one of {}", names(&found)));
+            return refuse(format!("it holds several printed states; give one of {}", names(&candidates)));
         }
         Content::Backup(index) => format!(", the newest backup (index {index})"),
         _ => String::new(),
@@ -114,7 +122,7 @@ pub(super) fn choose(
     if matches!(best, Content::Backup(_)) && !foreign.is_empty() {
         warnings.push(clusters::warning(&chosen.file.shown(), &names(&foreign)));
     }
-    Ok(found.into_iter().next().map(|candidate| candidate.loose))
+    Ok(candidates.into_iter().next().map(|candidate| candidate.loose))
 }
 
 fn names(files: &[Candidate]) -> String {

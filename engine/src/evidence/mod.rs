@@ -7,12 +7,12 @@
 //! `backups` finds the snapshots that the user adds, `salvage` recovers entries that are no longer in the log,
 //! `excerpt` hides deliberate gaps, and `mirror` follows a running server. A `layer` wraps a log and keeps its facts.
 //!
-//! This module knows pages and raft's envelope, and only enough of Nomad to recognise its files. It checks every length
-//! before use, opens files read-only, takes no lock and writes nothing but temporary files.
+//! This module knows bolt's pages and raft's encoding of an entry, and only enough of Nomad to recognise its files. It
+//! checks every length before use, opens files read-only, takes no lock and writes nothing but temporary files.
 //!
 //! # Limits
 //!
-//! These bound what a hostile file can cost. `docs/security.md` has the limits of archives and folders.
+//! These limits bound what a hostile file can cost. `docs/security.md` has the limits of archives and folders.
 //!
 //! | what | limit | beyond it |
 //! | --- | --- | --- |
@@ -97,15 +97,17 @@ pub use log::{
 
 /// Everything that a path holds, opened for reading.
 pub struct Evidence {
-    /// The log; an empty one where the evidence is only a snapshot.
+    /// The log, which is empty if the evidence is only a snapshot.
     pub log: Box<dyn Log>,
-    /// The snapshots beside the log, by index; those that cannot be used as well, which say why.
+    /// The snapshots beside the log, in order of index. This includes unusable ones, each of which says what is wrong.
     pub snapshots: Vec<snapshot::Snapshot>,
+    /// A summary of the log and its store.
     pub window: window::Window,
 }
 
 impl Evidence {
-    /// What a print or a debug bundle says that it holds. It is `None` for a log and for a server's snapshots.
+    /// Returns how much of each table a printed state or a debug bundle holds. It is `None` for a log and for a
+    /// server's snapshots.
     #[doc(hidden)]
     pub fn coverage(&self) -> Option<&coverage::StateCoverage> {
         self.snapshots.iter().find_map(|snapshot| snapshot.coverage()).map(|coverage| &**coverage)
@@ -113,13 +115,13 @@ impl Evidence {
 }
 
 impl From<Located> for Evidence {
-    fn from(mut found: Located) -> Self {
-        found.check_log_reaches_snapshots();
-        let fills = found.fills();
-        let (window, doubts) = found.window(&fills);
-        let log = found.store.into_log(!found.snapshots.is_empty());
-        let mut evidence = Evidence { log, snapshots: found.snapshots, window };
-        if let Some(retired) = found.retired
+    fn from(mut located: Located) -> Self {
+        located.check_log_reaches_snapshots();
+        let fills = located.fills();
+        let (window, doubts) = located.window(&fills);
+        let log = located.store.into_log(!located.snapshots.is_empty());
+        let mut evidence = Evidence { log, snapshots: located.snapshots, window };
+        if let Some(retired) = located.retired
             && !fills.is_empty()
         {
             evidence.wrap_log(GapFills::new(&*evidence.log, retired.into_log(false), fills));
@@ -127,32 +129,34 @@ impl From<Located> for Evidence {
         if !doubts.is_empty() {
             evidence.wrap_log(LogDoubts(doubts));
         }
-        evidence.wrap_log(LogSurroundings { node_id: found.node_id, warnings: found.warnings });
+        evidence.wrap_log(LogSurroundings { node_id: located.node_id, warnings: located.warnings });
         evidence.with_lost_entries()
     }
 }
 
-/// Opens what `path` names: a data directory or a part of one, a copy, an archive, a snapshot, the log as JSON, a
-/// printed state or a debug bundle; `-` is standard input. Nothing is written beside it and no lock is taken.
+/// Opens the evidence at `path`: a data directory or a part of one, a copy, an archive, a snapshot, a log in JSON, a
+/// printed state or a debug bundle. `-` means standard input. Nothing is written beside it, and no lock is taken.
 pub fn open(path: &Path, numbers: TypeNumber) -> Result<Evidence, EvidenceError> {
-    let mut found = locate(path, numbers)?;
-    if found.has_snapshot_after_log() && path.is_dir() {
-        found = locate(path, numbers)?;
+    let mut located = locate(path, numbers)?;
+    // A running server may have taken that snapshot after its log was opened.
+    if located.has_snapshot_after_log() && path.is_dir() {
+        located = locate(path, numbers)?;
     }
-    Ok(found.only_nomads()?.into())
+    Ok(located.refuse_other_products()?.into())
 }
 
-/// What tells one state of a log from another: its last entry, whose payload has this digest.
+/// The last entry of a log, which distinguishes one state of that log from another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogEnd {
     pub index: Index,
     pub term: Term,
+    /// The [`Record::hash`] of the entry's payload.
     pub hash: u64,
 }
 
-/// The end of the log that `path` names. `None` for an empty log.
+/// Returns the last entry of the log at `path`, or `None` for an empty log.
 pub fn last_entry(path: &Path) -> Result<Option<LogEnd>, EvidenceError> {
-    // Any type will do where nobody reads the message.
+    // The message is not decoded, so any number will do for its type.
     let store = locate(path, |_| Some(0))?.store;
     let mut end = None;
     if let (Some(log), Some((last, _))) = (store.log(), store.last_entry()) {

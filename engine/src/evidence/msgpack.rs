@@ -1,13 +1,12 @@
-//! A reader for the msgpack that Nomad and raft write, which borrows from the entry.
+//! A reader for the msgpack that Nomad and raft write. The values that it returns borrow from the input.
 //!
-//! The writers use the old raw family for text and for bytes, but every newer form is
-//! accepted as well (storage.md 3.3). nil stands for the zero value of any type. Nothing
-//! here allocates from a length that the input claims: every claim is first held against
-//! the bytes that are left.
+//! The writers use msgpack's old raw family for both text and bytes, but every newer form is accepted as well
+//! (storage.md 3.3). nil is read as the zero value of any type. Every length in the input is checked against the bytes
+//! that are left, so a false length cannot cause an allocation.
 
 use std::borrow::Cow;
 
-/// Why bytes are not the msgpack that was expected, with the offset at which it showed.
+/// The reason why bytes are not the expected msgpack, with the offset at which that was noticed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     #[error("the data ends early, at byte {at}")]
@@ -25,12 +24,14 @@ pub enum DecodeError {
 /// The deepest nesting that recursive readers follow. Nomad's deepest bodies stay below 30.
 pub const MAX_DEPTH: usize = 128;
 
-/// What lists may take in memory, in bytes: an item can be a single byte in the input, and hundreds as a struct.
-const MOST_MEMORY: usize = 64 << 20;
+/// The maximum memory for the decoded lists of one reader, in bytes. An item can take a single byte in the input, and
+/// hundreds as a struct.
+const MAX_LIST_MEMORY: usize = 64 << 20;
 
-/// One msgpack head, with the content of scalars; the items of containers follow in the input.
+/// A scalar value, or the header of an array or a map, whose items follow in the input.
 ///
-/// Each content takes 8 bytes or 16. A smaller one would make copies of tokens slow, and bodies are read as lists of them.
+/// Every variant's field takes 8 or 16 bytes. A smaller field would make tokens slow to copy, and bodies are read as
+/// lists of tokens.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Token<'a> {
     Nil,
@@ -41,10 +42,11 @@ pub enum Token<'a> {
     /// An integer above the signed range or written as unsigned.
     Uint(u64),
     Float(f64),
-    /// Text or bytes: raw, str and bin families alike.
+    /// Text or bytes, from the raw, str or bin family.
     Raw(&'a [u8]),
+    /// An array with this many items.
     Array(u64),
-    /// A map of that many pairs.
+    /// A map with this many pairs.
     Map(u64),
     Time(&'a [u8]),
     /// Any other extension.
@@ -66,7 +68,7 @@ impl Token<'_> {
     }
 }
 
-/// The kind of extension that holds a time, -1 as a signed byte.
+/// The type of the extension that holds a time, which is -1 as a signed byte.
 const TIME: u8 = 0xff;
 
 pub type Result<T> = std::result::Result<T, DecodeError>;
@@ -78,22 +80,23 @@ pub(crate) fn length_of(bytes: &[u8]) -> Result<usize> {
     Ok(reader.position())
 }
 
+/// A cursor over msgpack bytes.
 #[derive(Clone, Debug)]
 pub struct Reader<'a> {
     buf: &'a [u8],
     pos: usize,
-    /// Bytes of memory that items took.
-    taken: usize,
+    /// The memory that the items passed to `keep` take, in bytes.
+    kept_bytes: usize,
 }
 
 impl<'a> Reader<'a> {
     pub fn new(buf: &'a [u8]) -> Self {
-        Reader { buf, pos: 0, taken: 0 }
+        Reader { buf, pos: 0, kept_bytes: 0 }
     }
 
-    /// A reader at `offset` of `buf`; an offset past the end reads as an early end.
+    /// Returns a reader at `offset` of `buf`. If the offset is past the end, the first read fails with `Eof`.
     pub fn at(buf: &'a [u8], offset: usize) -> Self {
-        Reader { buf, pos: offset.min(buf.len()), taken: 0 }
+        Reader { buf, pos: offset.min(buf.len()), kept_bytes: 0 }
     }
 
     pub fn position(&self) -> usize {
@@ -104,6 +107,7 @@ impl<'a> Reader<'a> {
         self.pos >= self.buf.len()
     }
 
+    /// Returns the input between two offsets, or nothing if they are out of range.
     pub fn between(&self, from: usize, to: usize) -> &'a [u8] {
         self.buf.get(from..to).unwrap_or_default()
     }
@@ -121,7 +125,7 @@ impl<'a> Reader<'a> {
         Ok(bytes)
     }
 
-    fn be<const N: usize>(&mut self) -> Result<[u8; N]> {
+    fn take_array<const N: usize>(&mut self) -> Result<[u8; N]> {
         let bytes = self.take(N)?;
         let mut out = [0; N];
         out.copy_from_slice(bytes);
@@ -130,33 +134,33 @@ impl<'a> Reader<'a> {
 
     /// Reads a big-endian length or count that is `BYTES` bytes wide.
     fn size<const BYTES: usize>(&mut self) -> Result<usize> {
-        Ok(self.be::<BYTES>()?.iter().fold(0, |size, byte| size << 8 | usize::from(*byte)))
+        Ok(self.take_array::<BYTES>()?.iter().fold(0, |size, byte| size << 8 | usize::from(*byte)))
     }
 
-    /// `n` items of at least `each` bytes must fit into what is left.
-    fn fits(&self, n: usize, each: usize) -> Result<u64> {
-        if n.saturating_mul(each) > self.remaining() {
+    /// Returns `count`, if that many items of at least `min_item_len` bytes fit into the rest of the input.
+    fn checked_count(&self, count: usize, min_item_len: usize) -> Result<u64> {
+        if count.saturating_mul(min_item_len) > self.remaining() {
             return Err(DecodeError::Eof { at: self.buf.len() });
         }
-        Ok(n as u64)
+        Ok(count as u64)
     }
 
     fn ext(&mut self, len: usize) -> Result<Token<'a>> {
-        let [kind] = self.be::<1>()?;
+        let [kind] = self.take_array::<1>()?;
         let raw = self.take(len)?;
         Ok(if kind == TIME { Token::Time(raw) } else { Token::Ext(raw) })
     }
 
-    /// The next head, moved past; what a container holds comes next.
+    /// Reads the next token. After an array or a map, the reader is at its first item.
     #[inline]
     pub fn token(&mut self) -> Result<Token<'a>> {
         let at = self.pos;
-        let [head] = self.be::<1>()?;
-        Ok(match head {
-            0x00..=0x7f => Token::Int(i64::from(head)),
-            0x80..=0x8f => Token::Map(self.fits(usize::from(head & 0x0f), 2)?),
-            0x90..=0x9f => Token::Array(self.fits(usize::from(head & 0x0f), 1)?),
-            0xa0..=0xbf => Token::Raw(self.take(usize::from(head & 0x1f))?),
+        let [marker] = self.take_array::<1>()?;
+        Ok(match marker {
+            0x00..=0x7f => Token::Int(i64::from(marker)),
+            0x80..=0x8f => Token::Map(self.checked_count(usize::from(marker & 0x0f), 2)?),
+            0x90..=0x9f => Token::Array(self.checked_count(usize::from(marker & 0x0f), 1)?),
+            0xa0..=0xbf => Token::Raw(self.take(usize::from(marker & 0x1f))?),
             0xc0 => Token::Nil,
             0xc1 => return Err(DecodeError::Invalid { at }),
             0xc2 => Token::False,
@@ -167,26 +171,26 @@ impl<'a> Reader<'a> {
             0xc7 => self.size::<1>().and_then(|n| self.ext(n))?,
             0xc8 => self.size::<2>().and_then(|n| self.ext(n))?,
             0xc9 => self.size::<4>().and_then(|n| self.ext(n))?,
-            0xca => Token::Float(f64::from(f32::from_be_bytes(self.be()?))),
-            0xcb => Token::Float(f64::from_be_bytes(self.be()?)),
-            0xcc => Token::Uint(u64::from(u8::from_be_bytes(self.be()?))),
-            0xcd => Token::Uint(u64::from(u16::from_be_bytes(self.be()?))),
-            0xce => Token::Uint(u64::from(u32::from_be_bytes(self.be()?))),
-            0xcf => Token::Uint(u64::from_be_bytes(self.be()?)),
-            0xd0 => Token::Int(i64::from(i8::from_be_bytes(self.be()?))),
-            0xd1 => Token::Int(i64::from(i16::from_be_bytes(self.be()?))),
-            0xd2 => Token::Int(i64::from(i32::from_be_bytes(self.be()?))),
-            0xd3 => Token::Int(i64::from_be_bytes(self.be()?)),
-            0xd4..=0xd8 => self.ext(1 << (head - 0xd4))?,
-            0xdc => Token::Array(self.size::<2>().and_then(|n| self.fits(n, 1))?),
-            0xdd => Token::Array(self.size::<4>().and_then(|n| self.fits(n, 1))?),
-            0xde => Token::Map(self.size::<2>().and_then(|n| self.fits(n, 2))?),
-            0xdf => Token::Map(self.size::<4>().and_then(|n| self.fits(n, 2))?),
-            0xe0..=0xff => Token::Int(i64::from(head as i8)),
+            0xca => Token::Float(f64::from(f32::from_be_bytes(self.take_array()?))),
+            0xcb => Token::Float(f64::from_be_bytes(self.take_array()?)),
+            0xcc => Token::Uint(u64::from(u8::from_be_bytes(self.take_array()?))),
+            0xcd => Token::Uint(u64::from(u16::from_be_bytes(self.take_array()?))),
+            0xce => Token::Uint(u64::from(u32::from_be_bytes(self.take_array()?))),
+            0xcf => Token::Uint(u64::from_be_bytes(self.take_array()?)),
+            0xd0 => Token::Int(i64::from(i8::from_be_bytes(self.take_array()?))),
+            0xd1 => Token::Int(i64::from(i16::from_be_bytes(self.take_array()?))),
+            0xd2 => Token::Int(i64::from(i32::from_be_bytes(self.take_array()?))),
+            0xd3 => Token::Int(i64::from_be_bytes(self.take_array()?)),
+            0xd4..=0xd8 => self.ext(1 << (marker - 0xd4))?,
+            0xdc => Token::Array(self.size::<2>().and_then(|n| self.checked_count(n, 1))?),
+            0xdd => Token::Array(self.size::<4>().and_then(|n| self.checked_count(n, 1))?),
+            0xde => Token::Map(self.size::<2>().and_then(|n| self.checked_count(n, 2))?),
+            0xdf => Token::Map(self.size::<4>().and_then(|n| self.checked_count(n, 2))?),
+            0xe0..=0xff => Token::Int(i64::from(marker as i8)),
         })
     }
 
-    /// Moves past one whole value, however deep.
+    /// Skips one whole value, however deeply it is nested.
     #[inline]
     pub fn skip(&mut self) -> Result<()> {
         // Most fields are nil, false, 0 or empty, and take one byte.
@@ -199,53 +203,61 @@ impl<'a> Reader<'a> {
 
     /// Skips `count` whole values, however deeply they are nested.
     pub fn skip_values(&mut self, count: u64) -> Result<()> {
-        self.pass(count).map(|_| ())
+        self.skip_and_count(count).map(|_| ())
     }
 
-    /// Moves past one whole value, as [`Reader::skip`] does, if recursive readers could follow it.
+    /// Skips one whole value as [`Reader::skip`] does, but fails if it is nested deeper than [`MAX_DEPTH`].
     pub fn skip_nested(&mut self) -> Result<()> {
         let start = self.pos;
-        // So few containers cannot be nested too deep.
-        if self.pass(1)? > MAX_DEPTH {
+        // The depth needs a check only if the value has more containers than the limit.
+        if self.skip_and_count(1)? > MAX_DEPTH {
             self.pos = start;
-            self.descend(MAX_DEPTH)?;
+            self.skip_to_depth(MAX_DEPTH)?;
         }
         Ok(())
     }
 
     /// Skips `values` whole values without recursion, and returns the number of containers among them. Branches
     /// distinguish most type bytes, because a predicted branch is faster than a table lookup.
-    fn pass(&mut self, values: u64) -> Result<usize> {
-        let early = DecodeError::Eof { at: self.buf.len() };
+    fn skip_and_count(&mut self, values: u64) -> Result<usize> {
+        let eof = DecodeError::Eof { at: self.buf.len() };
         let mut pos = self.pos;
         let mut left = values;
         let mut containers = 0;
         while left > 0 {
             left -= 1;
-            match *self.buf.get(pos).ok_or(early)? {
-                head @ 0xa0..=0xbf => pos += 1 + usize::from(head & 0x1f),
+            match *self.buf.get(pos).ok_or(eof)? {
+                marker @ 0xa0..=0xbf => pos += 1 + usize::from(marker & 0x1f),
                 0x00..=0x7f | 0xc0 | 0xc2 | 0xc3 | 0xe0..=0xff => pos += 1,
                 // Small containers and numbers are common enough to avoid a call for them.
-                head @ 0x80..=0x9f => {
-                    let items = u64::from(head & 0x0f) << u8::from(head < 0x90);
+                marker @ 0x80..=0x9f => {
+                    // A marker below 0x90 begins a map, which has two values for each pair.
+                    let items = u64::from(marker & 0x0f) << u8::from(marker < 0x90);
                     pos += 1;
                     left += items;
                     containers += 1;
                     if items > (self.buf.len() - pos) as u64 {
-                        return Err(early);
+                        return Err(eof);
                     }
                 }
-                head @ 0xcc..=0xd3 => pos += 1 + (1 << (head & 3)),
-                // What is longer than 31 bytes: every UUID.
+                // An integer of 1, 2, 4 or 8 bytes.
+                marker @ 0xcc..=0xd3 => pos += 1 + (1 << (marker & 3)),
+                // Text of more than 31 bytes, which includes every UUID.
                 0xda => {
-                    let len = self.buf.get(pos + 1..).and_then(|rest| rest.first_chunk()).ok_or(early)?;
+                    let len = self.buf.get(pos + 1..).and_then(|rest| rest.first_chunk()).ok_or(eof)?;
                     pos += 3 + usize::from(u16::from_be_bytes(*len));
                 }
                 _ => {
                     self.pos = pos;
                     match self.token()? {
-                        Token::Array(n) => (left, containers) = (left + n, containers + 1),
-                        Token::Map(n) => (left, containers) = (left + 2 * n, containers + 1),
+                        Token::Array(n) => {
+                            left += n;
+                            containers += 1;
+                        }
+                        Token::Map(n) => {
+                            left += 2 * n;
+                            containers += 1;
+                        }
                         _ => {}
                     }
                     pos = self.pos;
@@ -253,31 +265,31 @@ impl<'a> Reader<'a> {
             }
         }
         if pos > self.buf.len() {
-            return Err(early);
+            return Err(eof);
         }
         self.pos = pos;
         Ok(containers)
     }
 
-    /// Moves past one value with at most `depth` containers inside each other.
-    fn descend(&mut self, depth: usize) -> Result<()> {
+    /// Skips one value, and fails if more than `depth` containers are nested in it.
+    fn skip_to_depth(&mut self, depth: usize) -> Result<()> {
         let at = self.pos;
-        let inside = match self.token()? {
+        let items = match self.token()? {
             Token::Array(n) => n,
             Token::Map(n) => 2 * n,
             _ => 0,
         };
-        for _ in 0..inside {
-            self.descend(depth.checked_sub(1).ok_or(DecodeError::Depth { at })?)?;
+        for _ in 0..items {
+            self.skip_to_depth(depth.checked_sub(1).ok_or(DecodeError::Depth { at })?)?;
         }
         Ok(())
     }
 
-    fn wrong<T>(at: usize, wanted: &'static str, found: &Token<'_>) -> Result<T> {
+    fn type_error<T>(at: usize, wanted: &'static str, found: &Token<'_>) -> Result<T> {
         Err(DecodeError::Type { at, wanted, found: found.name() })
     }
 
-    /// Bytes or text; nil is empty.
+    /// Reads bytes or text. nil is read as empty.
     pub fn raw(&mut self) -> Result<&'a [u8]> {
         if let Some(bytes) = self.short_raw() {
             return Ok(bytes);
@@ -286,11 +298,11 @@ impl<'a> Reader<'a> {
         match self.token()? {
             Token::Raw(bytes) => Ok(bytes),
             Token::Nil => Ok(&[]),
-            other => Self::wrong(at, "text", &other),
+            other => Self::type_error(at, "text", &other),
         }
     }
 
-    /// Text, with what is not UTF-8 replaced by U+FFFD, as Nomad prints it (state-rows.md 1.1).
+    /// Reads text, and replaces invalid UTF-8 with U+FFFD, as Nomad does when it prints (state-rows.md 1.1).
     pub fn text(&mut self) -> Result<Cow<'a, str>> {
         let bytes = self.raw()?;
         if bytes.is_empty() {
@@ -299,38 +311,38 @@ impl<'a> Reader<'a> {
         Ok(std::str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed))
     }
 
-    /// A signed integer of any width; nil is 0, and an integer above the range wraps as Go's conversion does.
+    /// Reads a signed integer of any width. nil is 0, and an integer above the range wraps, as in Go's conversion.
     pub fn int(&mut self) -> Result<i64> {
         let at = self.pos;
-        if let Some(head @ 0..=0x7f) = self.buf.get(at) {
+        if let Some(marker @ 0..=0x7f) = self.buf.get(at) {
             self.pos += 1;
-            return Ok(i64::from(*head));
+            return Ok(i64::from(*marker));
         }
         match self.token()? {
             Token::Int(n) => Ok(n),
             Token::Uint(n) => Ok(n as i64),
             Token::Nil => Ok(0),
-            other => Self::wrong(at, "an integer", &other),
+            other => Self::type_error(at, "an integer", &other),
         }
     }
 
-    /// An unsigned integer of any width; nil is 0.
+    /// Reads an unsigned integer of any width. nil is 0.
     pub fn uint(&mut self) -> Result<u64> {
         Ok(self.int()? as u64)
     }
 
-    /// A boolean; nil is false, and 0 and 1 count as well (storage.md 3.3).
+    /// Reads a boolean. nil is false, and 0 and 1 are accepted as well (storage.md 3.3).
     pub fn bool(&mut self) -> Result<bool> {
         let at = self.pos;
         match self.token()? {
             Token::True => Ok(true),
             Token::False | Token::Nil => Ok(false),
             Token::Int(n @ 0..=1) => Ok(n == 1),
-            other => Self::wrong(at, "a boolean", &other),
+            other => Self::type_error(at, "a boolean", &other),
         }
     }
 
-    /// True, and moved past it, when the next value is nil.
+    /// Skips the next value and returns true if it is nil.
     pub fn take_nil(&mut self) -> bool {
         let nil = self.buf.get(self.pos) == Some(&0xc0);
         if nil {
@@ -339,18 +351,18 @@ impl<'a> Reader<'a> {
         nil
     }
 
-    /// The number of pairs of a map; `None` for nil.
+    /// Reads the header of a map, and returns its number of pairs, or `None` for nil.
     pub fn map(&mut self) -> Result<Option<u64>> {
         let at = self.pos;
         match self.token()? {
             Token::Map(n) => Ok(Some(n)),
             Token::Nil => Ok(None),
-            other => Self::wrong(at, "a map", &other),
+            other => Self::type_error(at, "a map", &other),
         }
     }
 
-    /// Calls `field` for each pair of a struct's map with the reader at the value, which it must
-    /// read or skip. Pairs whose key is no text are skipped. False when the value was nil.
+    /// Reads a struct's map, and calls `field` for each pair. The reader is then at the value, which `field` must read
+    /// or skip. Pairs whose key is not text are skipped. Returns false if the map was nil.
     pub fn fields(&mut self, mut field: impl FnMut(&'a [u8], &mut Self) -> Result<()>) -> Result<bool> {
         let Some(n) = self.map()? else { return Ok(false) };
         for _ in 0..n {
@@ -362,13 +374,13 @@ impl<'a> Reader<'a> {
         Ok(true)
     }
 
-    /// Calls `item` for each value of an array, which it must read or skip. False when it was nil.
+    /// Reads an array, and calls `item` for each value, which it must read or skip. Returns false if the array was nil.
     pub fn items(&mut self, mut item: impl FnMut(&mut Self) -> Result<()>) -> Result<bool> {
         let at = self.pos;
         let n = match self.token()? {
             Token::Array(n) => n,
             Token::Nil => return Ok(false),
-            other => return Self::wrong(at, "an array", &other),
+            other => return Self::type_error(at, "an array", &other),
         };
         for _ in 0..n {
             item(self)?;
@@ -376,32 +388,37 @@ impl<'a> Reader<'a> {
         Ok(true)
     }
 
-    /// Counts the memory of an item that is kept.
+    /// Counts the memory of an item that the caller keeps, and fails once the total is too large.
     pub fn keep<T>(&mut self, item: T) -> Result<T> {
-        self.taken += size_of::<T>();
-        if self.taken > MOST_MEMORY { Err(DecodeError::TooLarge) } else { Ok(item) }
+        self.kept_bytes += size_of::<T>();
+        if self.kept_bytes > MAX_LIST_MEMORY { Err(DecodeError::TooLarge) } else { Ok(item) }
     }
 
-    /// A map's key if it is text, else `None` with the key skipped.
+    /// Reads a map's key if it is text. Any other key is skipped, and gives `None`.
     #[inline]
     pub fn key(&mut self) -> Result<Option<&'a [u8]>> {
         match self.short_raw() {
             Some(key) => Ok(Some(key)),
-            None => self.other_key(),
+            None => self.uncommon_key(),
         }
     }
 
-    /// The next value if it is text of up to 31 bytes, as nearly all keys and most texts are; else `None`, and stays.
+    /// Reads the next value if it is text of up to 31 bytes, as nearly all keys and most texts are. Otherwise this
+    /// returns `None` and does not move.
     #[inline]
     pub fn short_raw(&mut self) -> Option<&'a [u8]> {
-        let head = *self.buf.get(self.pos)?;
+        let marker = *self.buf.get(self.pos)?;
+        if marker & 0xe0 != 0xa0 {
+            return None;
+        }
         let start = self.pos + 1;
-        let bytes = self.buf.get(start..start + usize::from(head & 0x1f)).filter(|_| head & 0xe0 == 0xa0)?;
+        let bytes = self.buf.get(start..start + usize::from(marker & 0x1f))?;
         self.pos = start + bytes.len();
         Some(bytes)
     }
 
-    fn other_key(&mut self) -> Result<Option<&'a [u8]>> {
+    /// Reads a key that is not short text.
+    fn uncommon_key(&mut self) -> Result<Option<&'a [u8]>> {
         let start = self.pos;
         if let Token::Raw(key) = self.token()? {
             return Ok(Some(key));
@@ -418,8 +435,8 @@ mod tests {
     /// Random bytes, nested and cut off at random.
     fn any_bytes() -> impl proptest::strategy::Strategy<Value = Vec<u8>> {
         use proptest::prelude::*;
-        let head = prop_oneof![0x80_u8..0x84, 0x90_u8..0x94, 0xa0_u8..0xa4, 0xc0_u8..0xe0, any::<u8>()];
-        proptest::collection::vec(head, 0..40)
+        let marker = prop_oneof![0x80_u8..0x84, 0x90_u8..0x94, 0xa0_u8..0xa4, 0xc0_u8..0xe0, any::<u8>()];
+        proptest::collection::vec(marker, 0..40)
     }
 
     proptest::proptest! {
@@ -439,14 +456,15 @@ mod tests {
                     Err(error) => break Err(error),
                 }
             };
-            let (mut skip, mut nested) = (Reader::new(&bytes), Reader::new(&bytes));
+            let mut skip = Reader::new(&bytes);
+            let mut nested = Reader::new(&bytes);
             proptest::prop_assert_eq!(skip.skip().map(|()| skip.position()), read);
             proptest::prop_assert_eq!(nested.skip_nested().map(|()| nested.position()), read);
         }
     }
 
     #[test]
-    fn nesting_that_readers_cannot_follow_is_told_by_its_place() {
+    fn nesting_beyond_the_limit_is_reported_with_its_offset() {
         let nested = |depth: usize| [vec![0x91; depth], vec![0xc0]].concat();
         assert_eq!(Reader::new(&nested(MAX_DEPTH)).skip_nested(), Ok(()));
         let too_deep = nested(MAX_DEPTH + 1);
@@ -455,7 +473,7 @@ mod tests {
     }
 
     #[test]
-    fn a_map_keyed_by_maps_is_read_past() {
+    fn pairs_with_maps_as_keys_are_skipped() {
         let bytes = [0x81, 0x81, 0xa1, b'a', 0x01, 0xa1, b'v', 0x2a];
         let mut r = Reader::new(&bytes);
         assert_eq!(r.fields(|_, _| panic!("no key is text")), Ok(true));

@@ -7,7 +7,7 @@ use super::{Evidence, LogFacts, LogLayer};
 use crate::types::Index;
 
 impl Evidence {
-    /// `noops` must be the indexes of all empty entries, in order.
+    /// Adds `noops` to the log's facts. They must be the indexes of all empty entries, in order.
     pub(crate) fn remember_noops(&mut self, noops: Vec<Index>) {
         self.wrap_log(KnownNoops(noops));
     }

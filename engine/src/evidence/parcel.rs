@@ -1,10 +1,12 @@
 //! This module opens compressed files (gzip, bzip2, zstd and xz) and archives (tar and zip).
 //!
-//! A tar is read in place, and `zipped` unpacks a zip. Compressed data is unpacked once: into memory while it is small,
-//! and otherwise into an unnamed temporary file. That file lies outside the evidence and is removed automatically.
+//! An open archive is called a [`Parcel`]. A tar is read in place, and `zipped` unpacks a zip. Compressed data is
+//! unpacked once, into a `Spill`. That keeps it in memory while it is small, and otherwise in an unnamed temporary
+//! file, which lies outside the evidence and is removed automatically.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write};
+use std::ops::Range;
 use std::path::Path;
 
 use tempfile::{SpooledData, SpooledTempFile};
@@ -19,44 +21,48 @@ mod zipped;
 pub(super) use zipped::open_zip;
 
 /// Unpacked bytes are kept in memory up to this size.
-const IN_MEMORY: usize = 8 << 20;
+const MAX_IN_MEMORY: usize = 8 << 20;
 
-const MOST_FILES: usize = 200_000;
+const MAX_FILES: usize = 200_000;
 
-/// A block of zeros of this size is left as a hole in the temporary file: logs are allotted far ahead.
+/// The number of bytes that are unpacked at once. A block of zeros becomes a hole in the temporary file, which saves
+/// space because servers allocate their logs far ahead.
 const BLOCK: usize = 64 << 10;
 
-/// What expands further than [`MOST_FOLD`] times is refused once it is larger than this, in bytes. Real logs compress
-/// some tenfold, and the zeros that a server allots ahead of a small one stay below it.
-const SUSPECT: u64 = 1 << 30;
-/// See [`SUSPECT`]. A gzip can expand some thousandfold, zstd and xz any number of times.
-const MOST_FOLD: u64 = 250;
+/// [`MAX_RATIO`] applies only to data that unpacks to more than this many bytes. The zeros that a server allocates
+/// ahead of a small log compress extremely well, but stay below this size.
+const RATIO_CHECKED_ABOVE: u64 = 1 << 30;
+
+/// The maximum ratio of unpacked to packed size. Real logs compress about tenfold. A gzip can expand about a
+/// thousandfold, and zstd and xz without limit.
+const MAX_RATIO: u64 = 250;
 
 /// The most memory that the xz decoder may use, in bytes. `xz -9` needs half of it, but a file can ask for gigabytes.
-const MOST_MEMORY: u32 = 128 << 20;
+const MAX_XZ_MEMORY: u32 = 128 << 20;
 
 /// The largest zstd window, as a power of two. `zstd --long=30` asks for it, and 32-bit systems allow no more. The
 /// decoder only touches as much of the window as it has unpacked.
-const MOST_WINDOW_LOG: u32 = 30;
+const MAX_ZSTD_WINDOW_LOG: u32 = 30;
 
-/// True for a size that `stored` bytes cannot mean in a real log.
-fn is_suspect(size: u64, stored: u64) -> bool {
-    size > SUSPECT && size / MOST_FOLD > stored
+/// Returns true if no real log would unpack from `stored` bytes to `size` bytes.
+fn expands_too_much(size: u64, stored: u64) -> bool {
+    size > RATIO_CHECKED_ABOVE && size / MAX_RATIO > stored
 }
 
-/// The refusal of what [`is_suspect`].
+/// Returns the error for data that [`expands_too_much`].
 fn too_large() -> io::Error {
     io::Error::new(
         io::ErrorKind::FileTooLarge,
         format!(
-            "it grows to more than {MOST_FOLD} times its size, as no log does; if you trust the file, unpack it first"
+            "it grows to more than {MAX_RATIO} times its size, as no log does; if you trust the file, unpack it first"
         ),
     )
 }
 
+/// A compression, an archive format or a text encoding that must be undone before a file can be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Packing {
-    /// gzip, several members in a row as well.
+    /// gzip, which may have several members in a row.
     Gzip,
     Zstd,
     Xz,
@@ -67,7 +73,8 @@ pub enum Packing {
     Zip,
 }
 
-/// How a file that begins with `head` is packed; `None` when it is not. For a tar, 512 bytes are needed.
+/// Recognises the packing of a file that begins with `head`, or returns `None` if it is not packed. A tar is recognised
+/// only from at least 512 bytes.
 pub fn packing(head: &[u8]) -> Option<Packing> {
     match head {
         [0x1f, 0x8b, 8, ..] => Some(Packing::Gzip),
@@ -81,19 +88,22 @@ pub fn packing(head: &[u8]) -> Option<Packing> {
     }
 }
 
-/// A tar has no mark of its own in its oldest form, but its first header has a sum.
+/// The oldest form of tar has no magic number, so this tests the checksum of the first header.
 fn is_tar(head: &[u8]) -> bool {
+    const CHECKSUM_FIELD: Range<usize> = 148..156;
     let Some(header) = head.get(..512) else { return false };
-    let Some(field) = header.get(148..156) else { return false };
+    let Some(field) = header.get(CHECKSUM_FIELD) else { return false };
     let text: String = field.iter().map(|&byte| byte as char).take_while(|c| *c != '\0').collect();
-    let Ok(told) = u64::from_str_radix(text.trim(), 8) else { return false };
-    let byte = |(at, byte): (usize, &u8)| if (148..156).contains(&at) { 32 } else { u64::from(*byte) };
-    header.first() != Some(&0) && header.iter().enumerate().map(byte).sum::<u64>() == told
+    let Ok(checksum) = u64::from_str_radix(text.trim(), 8) else { return false };
+    // The checksum is the sum of the header's bytes, with spaces in place of its own field.
+    let bytes = header.iter().enumerate().map(|(at, &byte)| if CHECKSUM_FIELD.contains(&at) { b' ' } else { byte });
+    header.first() != Some(&0) && bytes.map(u64::from).sum::<u64>() == checksum
 }
 
-/// Unpacks a compressed file under the same name. What comes before damage is kept; the note says so.
+/// Unpacks a compressed file under the same name. If the file is damaged, the bytes before the damage are kept, and
+/// `remarks` gets a doubt.
 pub fn unpack(file: &File, packing: Packing, remarks: &mut Remarks) -> Result<File, EvidenceError> {
-    unpack_within(file, packing, remarks).map_err(|error| EvidenceError::Unreadable {
+    try_unpack(file, packing, remarks).map_err(|error| EvidenceError::Unreadable {
         path: file.path().into(),
         detail: match (error.kind(), exceeded_memory(&error, packing)) {
             (io::ErrorKind::FileTooLarge, _) => error.to_string(),
@@ -106,7 +116,7 @@ pub fn unpack(file: &File, packing: Packing, remarks: &mut Remarks) -> Result<Fi
     })
 }
 
-/// Advises another copy only if the fault can lie in the file.
+/// Explains why unpacking failed. It advises copying the file again only if the fault can lie in the file.
 fn unpacking_failure(error: &io::Error) -> String {
     if lacks_memory(error) {
         return "there is not enough memory to unpack it; allow raftscope more memory, or unpack it first".into();
@@ -123,12 +133,12 @@ fn lacks_memory(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::OutOfMemory || error.to_string().contains("not enough memory")
 }
 
-/// The decoder's memory limit in bytes, if the error is that the file asks for more.
+/// Returns the decoder's memory limit in bytes, if the error is that the file asks for more.
 fn exceeded_memory(error: &io::Error, packing: Packing) -> Option<u32> {
     match packing {
-        Packing::Xz => (error.kind() == io::ErrorKind::OutOfMemory).then_some(MOST_MEMORY),
+        Packing::Xz => (error.kind() == io::ErrorKind::OutOfMemory).then_some(MAX_XZ_MEMORY),
         // The zstd crate passes on only the text of the C library's error.
-        Packing::Zstd => error.to_string().contains("too much memory").then_some(1 << MOST_WINDOW_LOG),
+        Packing::Zstd => error.to_string().contains("too much memory").then_some(1 << MAX_ZSTD_WINDOW_LOG),
         _ => None,
     }
 }
@@ -151,19 +161,19 @@ fn decoder(file: &File, packing: Packing) -> io::Result<Box<dyn Read>> {
         Packing::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(source)),
         Packing::Zstd => {
             let mut decoder = zstd::stream::read::Decoder::with_buffer(source)?;
-            decoder.window_log_max(MOST_WINDOW_LOG)?;
+            decoder.window_log_max(MAX_ZSTD_WINDOW_LOG)?;
             Box::new(decoder)
         }
-        Packing::Xz => Box::new(lzma_rust2::XzReader::new_mem_limit(source, true, MOST_MEMORY >> 10)),
+        Packing::Xz => Box::new(lzma_rust2::XzReader::new_mem_limit(source, true, MAX_XZ_MEMORY >> 10)),
         Packing::Utf16 => {
-            let big = file.read_up_to(0, 1)? == [0xfe];
-            Box::new(Utf16 { source, big, units: Vec::new(), text: io::Cursor::default() })
+            let is_big_endian = file.read_up_to(0, 1)? == [0xfe];
+            Box::new(Utf16 { source, is_big_endian, units: Vec::new(), text: io::Cursor::default() })
         }
         Packing::Tar | Packing::Zip => Box::new(source),
     })
 }
 
-fn unpack_within(file: &File, packing: Packing, remarks: &mut Remarks) -> io::Result<File> {
+fn try_unpack(file: &File, packing: Packing, remarks: &mut Remarks) -> io::Result<File> {
     if matches!(packing, Packing::Tar | Packing::Zip) {
         return Ok(file.clone());
     }
@@ -181,12 +191,13 @@ fn unpack_within(file: &File, packing: Packing, remarks: &mut Remarks) -> io::Re
     spill.finish(file.path())
 }
 
-/// UTF-16, read as UTF-8.
+/// A reader that converts UTF-16 to UTF-8.
 struct Utf16<R> {
     source: R,
-    big: bool,
-    /// The first half of a letter, which waits for the second one.
+    is_big_endian: bool,
+    /// Between two reads, this holds the first half of a surrogate pair if its second half has not been read yet.
     units: Vec<u16>,
+    /// The converted text that has not been returned yet.
     text: io::Cursor<Vec<u8>>,
 }
 
@@ -198,24 +209,25 @@ impl<R: Read> Read for Utf16<R> {
             if raw.is_empty() && self.units.is_empty() {
                 return Ok(0);
             }
-            let unit = if self.big { u16::from_be_bytes } else { u16::from_le_bytes };
+            let unit = if self.is_big_endian { u16::from_be_bytes } else { u16::from_le_bytes };
             self.units.extend(raw.chunks_exact(2).filter_map(|pair| pair.first_chunk().copied()).map(unit));
-            let half = self.units.pop_if(|unit| !raw.is_empty() && (0xd800..0xdc00).contains(unit));
+            let first_half = self.units.pop_if(|unit| !raw.is_empty() && (0xd800..0xdc00).contains(unit));
             self.text = io::Cursor::new(String::from_utf16_lossy(&self.units).into_bytes());
-            self.units = half.into_iter().collect();
+            self.units = first_half.into_iter().collect();
         }
         self.text.read(buf)
     }
 }
 
-/// Reads a stream to its end, as [`unpack`] keeps what it unpacks.
+/// Reads a stream to its end, into memory or a temporary file as [`unpack`] does, and returns it as a file.
 pub fn keep(name: &str, stream: impl Read) -> io::Result<File> {
     let mut spill = Spill::new();
     spill.fill(stream, u64::MAX)??;
     spill.finish(name)
 }
 
-/// Bytes that are unpacked: in memory while they are few, then on the disk, where blocks of zeros are left as holes.
+/// A buffer for unpacked bytes. It is in memory while it is small, and then spills into a temporary file, in which
+/// blocks of zeros are left as holes.
 pub(super) struct Spill {
     file: SpooledTempFile,
     len: u64,
@@ -223,11 +235,11 @@ pub(super) struct Spill {
 
 impl Spill {
     pub(super) fn new() -> Self {
-        Spill { file: SpooledTempFile::new(IN_MEMORY), len: 0 }
+        Spill { file: SpooledTempFile::new(MAX_IN_MEMORY), len: 0 }
     }
 
-    /// Takes a stream to its end, or to where it cannot be read: the inner result says why. Refuses what `stored`
-    /// bytes cannot hold.
+    /// Appends a stream until it ends or fails. The inner error is the stream's, and the bytes before it are kept. The
+    /// outer error means that the buffer cannot be written, or has grown too large for `stored` packed bytes.
     fn fill(&mut self, mut stream: impl Read, stored: u64) -> io::Result<io::Result<()>> {
         let mut buf = vec![0; BLOCK];
         loop {
@@ -237,7 +249,7 @@ impl Spill {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => return Ok(Err(error)),
             }
-            if is_suspect(self.len, stored) {
+            if expands_too_much(self.len, stored) {
                 return Err(too_large());
             }
         }
@@ -251,14 +263,14 @@ impl Spill {
         self.file.write_all(bytes)
     }
 
-    /// Zeros up to `end`.
+    /// Appends zeros up to the offset `end`, without writing them.
     fn hole(&mut self, end: u64) -> io::Result<()> {
         self.len = end;
         self.file.seek(SeekFrom::Start(end)).map(|_| ())
     }
 
-    /// What was put in of a file of `len` bytes.
-    fn finish_of(self, name: &str, len: u64) -> io::Result<File> {
+    /// Finishes a file that should have `len` bytes. If it has fewer, the result is marked as [cut](File::is_cut).
+    fn finish_cut(self, name: &str, len: u64) -> io::Result<File> {
         let file = self.finish(name)?;
         Ok(if file.len() < len { file.part(name, 0, len) } else { file })
     }
@@ -272,12 +284,12 @@ impl Spill {
     }
 }
 
-/// Lists the files of a tar. Of two of one path the later counts, as for tar itself.
+/// Lists the files of a tar. If two files have the same path, the later one is used, as tar itself does.
 pub fn open_tar(file: &File, remarks: &mut Remarks) -> io::Result<Parcel> {
     let mut files = BTreeMap::new();
     let mut archive = tar::Archive::new(file.reader());
     let mut damage = None;
-    let mut claimed = 0_u64;
+    let mut sparse_bytes = 0_u64;
     for entry in archive.entries_with_seek()? {
         let mut entry = match entry {
             Ok(entry) => entry,
@@ -290,30 +302,31 @@ pub fn open_tar(file: &File, remarks: &mut Remarks) -> io::Result<Parcel> {
         if !(kind.is_file() || kind.is_contiguous() || kind.is_gnu_sparse()) {
             continue;
         }
-        let holes = Holes::of(&mut entry);
-        let path = match &holes {
-            Some(holes) => clean(Path::new(&holes.name)),
-            None => entry.path().ok().and_then(|path| clean(&path)),
+        let sparse = SparseFile::of(&mut entry);
+        let path = match &sparse {
+            Some(sparse) => relative_path(Path::new(&sparse.name)),
+            None => entry.path().ok().and_then(|path| relative_path(&path)),
         };
         let Some(path) = path else { continue };
         let name = format!("{}/{path}", file.path());
         let start = entry.raw_file_position();
         let len = entry.size();
-        // Files with holes claim a size that nothing stands for; what is as large as it says is read in place.
-        if holes.is_some() || kind.is_gnu_sparse() {
-            claimed = holes.as_ref().map_or(len, |holes| holes.size).saturating_add(claimed);
-            if is_suspect(claimed, file.len()) {
+        // A sparse file claims a size that the archive does not have to store, so the sum of those sizes is limited.
+        // Other files are read in place.
+        if sparse.is_some() || kind.is_gnu_sparse() {
+            sparse_bytes = sparse.as_ref().map_or(len, |sparse| sparse.size).saturating_add(sparse_bytes);
+            if expands_too_much(sparse_bytes, file.len()) {
                 damage = Some(format!("with the holes in {path} {}", too_large()));
                 break;
             }
         }
-        let inner = match holes {
-            Some(holes) => holes.fill(&name, &file.part(&name, start, len))?,
+        let inner = match sparse {
+            Some(sparse) => sparse.expand(&name, &file.part(&name, start, len))?,
             None if kind.is_gnu_sparse() => {
                 let mut spill = Spill::new();
-                // It may end before its claimed length.
+                // The file may end before its claimed length.
                 let _ = spill.fill(&mut entry, u64::MAX)?;
-                spill.finish_of(&name, len)?
+                spill.finish_cut(&name, len)?
             }
             None => file.part(&name, start, len),
         };
@@ -321,8 +334,8 @@ pub fn open_tar(file: &File, remarks: &mut Remarks) -> io::Result<Parcel> {
             damage = Some(format!("it ends inside of {path}"));
         }
         files.insert(path, inner);
-        if files.len() >= MOST_FILES {
-            damage = Some(format!("it holds more than {MOST_FILES} files, which is the limit"));
+        if files.len() >= MAX_FILES {
+            damage = Some(format!("it holds more than {MAX_FILES} files, which is the limit"));
             break;
         }
     }
@@ -336,58 +349,62 @@ pub fn open_tar(file: &File, remarks: &mut Remarks) -> io::Result<Parcel> {
     Ok(Parcel { name: file.path().into(), files })
 }
 
-/// A file that was stored without its holes, as bsdtar does it and GNU tar with `--format=posix`: its
-/// content begins with a list of the runs that follow, in decimal lines, padded to 512 bytes.
-struct Holes {
+/// A file that was stored without its holes, as bsdtar does, and GNU tar with `--format=posix`. The stored content
+/// begins with decimal lines, padded to 512 bytes: the number of runs of data, and then the offset and the length of
+/// each run. The data of the runs follows.
+struct SparseFile {
     name: String,
     size: u64,
 }
 
-impl Holes {
+impl SparseFile {
+    /// Returns `None` unless the entry's pax header describes such a file.
     fn of<R: Read>(entry: &mut tar::Entry<'_, R>) -> Option<Self> {
-        let mut major = false;
+        let mut is_version_1 = false;
         let mut name = None;
         let mut size = None;
         for field in entry.pax_extensions().ok()??.flatten() {
             match (field.key(), field.value()) {
-                (Ok("GNU.sparse.major"), Ok(value)) => major = value == "1",
+                (Ok("GNU.sparse.major"), Ok(value)) => is_version_1 = value == "1",
                 (Ok("GNU.sparse.name"), Ok(value)) => name = Some(value.to_string()),
                 (Ok("GNU.sparse.realsize"), Ok(value)) => size = value.parse().ok(),
                 _ => {}
             }
         }
-        name.zip(size).filter(|_| major).map(|(name, size)| Holes { name, size })
+        if !is_version_1 {
+            return None;
+        }
+        Some(SparseFile { name: name?, size: size? })
     }
 
-    fn fill(&self, name: &str, stored: &File) -> io::Result<File> {
-        let bad = || io::Error::new(io::ErrorKind::InvalidData, format!("{name}: the list of its runs is damaged"));
+    /// Restores the file with its holes from the `stored` content.
+    fn expand(&self, name: &str, stored: &File) -> io::Result<File> {
+        let damaged = || io::Error::new(io::ErrorKind::InvalidData, format!("{name}: the list of its runs is damaged"));
         let mut source = BufReader::new(stored.reader());
-        let mut number = || {
+        let mut next_number = || {
             let mut line = String::new();
             source.by_ref().take(32).read_line(&mut line)?;
-            let at = source.stream_position()?;
-            line.trim().parse::<u64>().map(|n| (n, at)).map_err(|_| bad())
+            line.trim().parse::<u64>().map_err(|_| damaged())
         };
-        let (count, mut at) = number()?;
+        let count = next_number()?;
         let mut runs = Vec::new();
         for _ in 0..count {
-            let offset = number()?.0;
-            let (len, behind) = number()?;
+            let offset = next_number()?;
+            let len = next_number()?;
             runs.push((offset, len));
-            at = behind;
         }
-        at = at.next_multiple_of(512);
+        let mut at = source.stream_position()?.next_multiple_of(512);
         let mut spill = Spill::new();
         for (offset, len) in runs {
             let end = offset.checked_add(len);
             if offset < spill.len || end.is_none_or(|end| end > self.size) {
-                return Err(bad());
+                return Err(damaged());
             }
             spill.hole(offset)?;
             let run = stored.part(name, at, len);
             spill.fill(run.reader(), u64::MAX)??;
             if run.is_cut() {
-                return spill.finish_of(name, self.size);
+                return spill.finish_cut(name, self.size);
             }
             at += len;
         }
@@ -396,8 +413,8 @@ impl Holes {
     }
 }
 
-/// A path without `.` and leading slashes; `None` for one that leads out of the archive.
-fn clean(path: &Path) -> Option<String> {
+/// Removes `.` and leading slashes from a path. Returns `None` if the path is empty or leads out of the archive.
+fn relative_path(path: &Path) -> Option<String> {
     use std::path::Component;
     let mut parts = Vec::new();
     for part in path.components() {
@@ -419,8 +436,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_large_is_kept_outside_of_memory_and_equals_what_came_in() {
-        let mut bytes = vec![0; IN_MEMORY + 5 * BLOCK];
+    fn a_stream_that_spills_to_disk_is_unchanged() {
+        let mut bytes = vec![0; MAX_IN_MEMORY + 5 * BLOCK];
         for at in (0..bytes.len()).step_by(3 * BLOCK) {
             bytes[at] = 7;
         }
@@ -429,7 +446,7 @@ mod tests {
     }
 
     #[test]
-    fn holes_that_no_log_has_are_not_made() {
+    fn a_huge_sparse_file_is_refused() {
         let mut builder = tar::Builder::new(Vec::new());
         let pax =
             [("GNU.sparse.major", "1"), ("GNU.sparse.name", "raft.db"), ("GNU.sparse.realsize", "9000000000000000")];
@@ -462,8 +479,8 @@ mod tests {
     }
 
     #[test]
-    fn a_path_that_leads_out_of_the_tar_is_no_file_of_it() {
-        assert_eq!(clean(Path::new("../x")), None);
-        assert_eq!(clean(Path::new("/a/./b")).as_deref(), Some("a/b"));
+    fn a_path_that_leads_out_of_the_tar_is_rejected() {
+        assert_eq!(relative_path(Path::new("../x")), None);
+        assert_eq!(relative_path(Path::new("/a/./b")).as_deref(), Some("a/b"));
     }
 }

@@ -12,24 +12,27 @@ use super::spool::Spool;
 use super::{EvidenceError, Log, LogSink};
 use crate::types::{Index, IndexSpan};
 
-/// By default, a server compacts within four minutes of the entry that made a snapshot due.
+/// A file that changed less than this long ago may belong to a running server. By default, a server compacts within
+/// four minutes of the entry that made a snapshot due.
 const RECENT: Duration = Duration::from_secs(300);
 
+/// A `raft.db` that is copied at the first scan if a server may be using it.
 pub(super) struct PinnedLog {
     db: Box<RaftDb>,
     has_server: bool,
-    /// Holds `None` if no copy could be made, as on a full disk.
+    /// The copy, once it has been attempted. It is `None` if the attempt failed, as it does on a full disk.
     copy: OnceLock<Option<Spool>>,
 }
 
 impl PinnedLog {
     pub fn new(db: Box<RaftDb>, has_snapshots: bool) -> Self {
         let file = db.bolt().file();
-        // The lock is not visible from another container, and a server that restarts has none.
-        let has_server = file.is_locked() || has_snapshots && file.age().is_some_and(|age| age < RECENT);
+        // The lock alone is not enough. It is not visible from another container, and a restarting server has none.
+        let has_server = file.is_locked() || (has_snapshots && file.age().is_some_and(|age| age < RECENT));
         PinnedLog { has_server, db, copy: OnceLock::new() }
     }
 
+    /// Returns the copy if it is complete, and otherwise the file itself.
     fn log(&self) -> &dyn Log {
         match self.copy.get() {
             Some(Some(copy)) if copy.bounds().is_some() && copy.bounds() == self.db.bounds() => copy,
@@ -46,10 +49,12 @@ impl Log for PinnedLog {
     fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
         if self.copy.get().is_none() && (self.has_server || !self.db.bolt().is_unchanged()) {
             let copy = Spool::default();
-            match copy.extend(&self.db, Index(u64::MAX), None) {
+            let copy = match copy.extend(&self.db, Index(u64::MAX), None) {
+                Ok(()) => Some(copy),
                 Err(error) if error.is_overtaken() => return Err(error),
-                copied => self.copy.get_or_init(|| copied.ok().map(|()| copy)),
+                Err(_) => None,
             };
+            self.copy.get_or_init(|| copy);
         }
         self.log().scan(range, sink)
     }

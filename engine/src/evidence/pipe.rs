@@ -1,4 +1,4 @@
-//! Standard input, and the pipes that a shell passes as `<(command)`.
+//! Reads evidence from standard input, or from a pipe that a shell passes as `<(command)`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,32 +13,38 @@ use super::snapshot::stream;
 use super::store::is_bolt;
 use super::{EvidenceError, json, parcel};
 
-/// How many bytes are examined before the rest is kept: the first pages of a bolt file.
+/// This many bytes are examined before the rest of a stream is read. They cover the first pages of a bolt file.
 const HEAD: u64 = 256 << 10;
 
-/// A process can read each pipe only once, but some commands open their evidence several times.
+/// The content of each pipe that has been read. A process can read a pipe only once, but some commands open their
+/// evidence several times.
 static KEPT: Mutex<BTreeMap<PathBuf, Result<File, String>>> = Mutex::new(BTreeMap::new());
 
-/// Named pipes do not count: opening one blocks until it has a writer.
+/// Returns true for `-`, and for a descriptor that is neither a file nor a directory. Named pipes do not count, because
+/// opening one blocks until it has a writer.
 pub(super) fn is_pipe(path: &Path) -> bool {
     let is_descriptor = ["/dev/stdin", "/dev/fd", "/proc/self/fd"].iter().any(|prefix| path.starts_with(prefix));
-    path.as_os_str() == "-" || is_descriptor && !path.is_file() && !path.is_dir()
+    path.as_os_str() == "-" || (is_descriptor && !path.is_file() && !path.is_dir())
 }
 
 pub(super) fn open(path: &Path) -> Result<File, EvidenceError> {
     let is_stdin = path.as_os_str() == "-";
     let name = if is_stdin { "standard input".to_owned() } else { path.display().to_string() };
-    let read = || match is_stdin {
-        true if io::stdin().is_terminal() => Err(io::Error::other("it is a terminal; pipe a file in, or give a path")),
-        true => keep(&name, io::stdin().lock()),
-        false => keep(&name, fs::File::open(path)?),
+    let read = || {
+        if !is_stdin {
+            keep(&name, fs::File::open(path)?)
+        } else if io::stdin().is_terminal() {
+            Err(io::Error::other("it is a terminal; pipe a file in, or give a path"))
+        } else {
+            keep(&name, io::stdin().lock())
+        }
     };
     let mut kept = KEPT.lock().unwrap_or_else(PoisonError::into_inner);
     let file = kept.entry(path.to_path_buf()).or_insert_with(|| read().map_err(|error| error.to_string()));
     file.clone().map_err(|detail| EvidenceError::NotEvidence { path: name, detail })
 }
 
-/// A stream may never end, so it is refused early unless it begins like evidence.
+/// Reads a stream into a file. A stream may never end, so it is refused early unless it begins like evidence.
 fn keep(name: &str, mut source: impl Read) -> io::Result<File> {
     let mut head = Vec::new();
     source.by_ref().take(HEAD).read_to_end(&mut head)?;

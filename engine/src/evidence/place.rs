@@ -1,4 +1,4 @@
-//! Directories, on disk or inside of a parcel (a tar or zip), read alike.
+//! One interface for directories and files, whether they are on disk or inside a tar or zip archive.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,20 +9,22 @@ use super::EvidenceError;
 use super::file::File;
 use super::reserved::{DRAFT_PREFIX, is_reserved};
 
-/// A listing is one longer than a search allows, so that the search notices when it leaves something out.
-const MOST_ENTRIES: usize = super::search::MAX_ENTRIES + 1;
+/// A listing can have one more entry than a search allows, so that the search notices when it leaves something out.
+const MAX_LISTED: usize = super::search::MAX_ENTRIES + 1;
 
-/// The files of an archive by their paths in it, which have neither `.` nor `..` in them.
+/// An open archive.
 #[derive(Debug)]
 pub struct Parcel {
     pub name: String,
+    /// The archive's files by their paths in it, which contain neither `.` nor `..`.
     pub files: BTreeMap<String, File>,
 }
 
+/// A directory on disk or inside an archive.
 #[derive(Clone, Debug)]
 pub enum Dir {
     Disk(PathBuf),
-    /// A path inside of a parcel; the empty one is its top.
+    /// A path inside an archive. The empty path is the archive's root.
     Parcel(Arc<Parcel>, String),
 }
 
@@ -30,11 +32,11 @@ pub enum Dir {
 pub enum DirEntry {
     /// A regular file, or a link to one.
     File(PlacedFile),
-    /// A directory; on disk never a link to one, which may lead round in circles.
+    /// A directory. Links to directories are left out, because they can form a cycle.
     Dir(Dir),
 }
 
-/// A file that is not yet open.
+/// A file on disk or inside an archive, which is not open yet.
 #[derive(Clone, Debug)]
 pub enum PlacedFile {
     Disk(PathBuf),
@@ -42,6 +44,7 @@ pub enum PlacedFile {
 }
 
 impl PlacedFile {
+    /// Returns the path as messages show it.
     pub fn shown(&self) -> String {
         match self {
             PlacedFile::Disk(path) => path.display().to_string(),
@@ -49,10 +52,10 @@ impl PlacedFile {
         }
     }
 
-    /// Its length in bytes; 0 where it cannot be had.
+    /// Returns the length in bytes, or 0 if that cannot be found out.
     pub fn size(&self) -> u64 {
         match self {
-            PlacedFile::Disk(path) => fs::metadata(path).map_or(0, |about| about.len()),
+            PlacedFile::Disk(path) => fs::metadata(path).map_or(0, |metadata| metadata.len()),
             PlacedFile::Parcel(file) => file.len(),
         }
     }
@@ -66,6 +69,7 @@ impl PlacedFile {
 }
 
 impl Dir {
+    /// Returns the path as messages show it.
     pub fn shown(&self) -> String {
         match self {
             Dir::Disk(path) => path.display().to_string(),
@@ -94,26 +98,35 @@ impl Dir {
         }
     }
 
+    /// Returns the subdirectory with this name, if it exists.
     pub fn dir(&self, name: &str) -> Option<Dir> {
         match self {
-            Dir::Disk(path) => Some(path.join(name)).filter(|path| path.is_dir()).map(Dir::Disk),
+            Dir::Disk(path) => {
+                let inner = path.join(name);
+                inner.is_dir().then_some(Dir::Disk(inner))
+            }
             Dir::Parcel(parcel, path) => {
                 let inner = join(path, name);
                 let prefix = format!("{inner}/");
-                let first = parcel.files.range(prefix.clone()..).next();
-                first.filter(|(path, _)| path.starts_with(&prefix)).map(|_| Dir::Parcel(Arc::clone(parcel), inner))
+                // An archive lists only files, so a directory exists if a file's path begins with it.
+                let (first_path, _) = parcel.files.range(prefix.clone()..).next()?;
+                first_path.starts_with(&prefix).then(|| Dir::Parcel(Arc::clone(parcel), inner))
             }
         }
     }
 
+    /// Returns the file with this name, if it exists.
     pub fn file(&self, name: &str) -> Option<PlacedFile> {
         match self {
-            Dir::Disk(path) => Some(path.join(name)).filter(|path| path.is_file()).map(PlacedFile::Disk),
+            Dir::Disk(path) => {
+                let file = path.join(name);
+                file.is_file().then_some(PlacedFile::Disk(file))
+            }
             Dir::Parcel(parcel, path) => parcel.files.get(&join(path, name)).cloned().map(PlacedFile::Parcel),
         }
     }
 
-    /// True where the system does not let it be listed.
+    /// Returns true if the user lacks the permission to list the directory.
     pub fn is_closed(&self) -> bool {
         match self {
             Dir::Disk(path) => fs::read_dir(path).is_err_and(|e| e.kind() == std::io::ErrorKind::PermissionDenied),
@@ -121,13 +134,13 @@ impl Dir {
         }
     }
 
-    /// What it holds, in order of name; nothing where it cannot be read, which is no failure.
+    /// Returns the entries with their names, sorted by name. A directory that cannot be read is listed as empty.
     pub fn list(&self) -> Vec<(String, DirEntry)> {
         let mut entries = match self {
             Dir::Disk(path) => list_disk(path),
             Dir::Parcel(parcel, path) => list_parcel(parcel, path),
         };
-        entries.sort_by(|a, b| a.0.cmp(&b.0));
+        entries.sort_by(|(name, _), (other_name, _)| name.cmp(other_name));
         entries
     }
 }
@@ -147,29 +160,29 @@ fn list_disk(path: &std::path::Path) -> Vec<(String, DirEntry)> {
         let can_be_evidence = path.is_file() && !name.starts_with(DRAFT_PREFIX) && !is_reserved(&path);
         can_be_evidence.then_some((name, DirEntry::File(PlacedFile::Disk(path))))
     };
-    entries.take(MOST_ENTRIES).flatten().filter_map(entry).collect()
+    entries.take(MAX_LISTED).flatten().filter_map(entry).collect()
 }
 
 fn list_parcel(parcel: &Arc<Parcel>, path: &str) -> Vec<(String, DirEntry)> {
     let prefix = if path.is_empty() { String::new() } else { format!("{path}/") };
-    let mut out: Vec<(String, DirEntry)> = Vec::new();
+    let mut entries: Vec<(String, DirEntry)> = Vec::new();
     let inside = parcel.files.range(prefix.clone()..).take_while(|(path, _)| path.starts_with(&prefix));
     for (path, file) in inside {
         let rest = path.get(prefix.len()..).unwrap_or_default();
         let entry = match rest.split_once('/') {
             None => (rest.to_string(), DirEntry::File(PlacedFile::Parcel(file.clone()))),
-            // All files of one directory stand together.
-            Some((name, _)) if out.last().is_some_and(|(last, _)| last == name) => continue,
+            // The paths are sorted, so all files of one subdirectory follow each other.
+            Some((name, _)) if entries.last().is_some_and(|(last, _)| last == name) => continue,
             Some((name, _)) => {
                 (name.to_string(), DirEntry::Dir(Dir::Parcel(Arc::clone(parcel), format!("{prefix}{name}"))))
             }
         };
-        out.push(entry);
-        if out.len() >= MOST_ENTRIES {
+        entries.push(entry);
+        if entries.len() >= MAX_LISTED {
             break;
         }
     }
-    out
+    entries
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
-//! raft's envelope around each log entry, as raft-boltdb stores it (storage.md 3.1).
+//! Decodes raft's envelope around each log entry, as raft-boltdb stores it (storage.md 3.1).
 //!
-//! A msgpack map with the keys `Index`, `Term`, `Type`, `Data`, `Extensions` and, since Nomad 1.3,
-//! `AppendedAt`; in any order, a missing one is zero, and others are ignored.
+//! The envelope is a msgpack map with the keys `Index`, `Term`, `Type`, `Data`, `Extensions` and, since Nomad 1.3,
+//! `AppendedAt`. They can come in any order. A missing key is read as zero, and unknown keys are ignored.
 
 use super::msgpack::{DecodeError, Reader, Token};
 use super::time::GoTime;
@@ -12,7 +12,7 @@ use crate::types::{Index, Term};
 pub enum RaftLogError {
     #[error(transparent)]
     Msgpack(#[from] DecodeError),
-    /// It is nil or lacks an index or a term, which every entry has.
+    /// The value is nil, or lacks the index or the term that every entry has.
     #[error("there is no index and term in it")]
     NoEntry,
     #[error("{0} bytes follow the entry")]
@@ -22,21 +22,22 @@ pub enum RaftLogError {
 pub fn decode(value: &[u8]) -> Result<Record<'_>, RaftLogError> {
     let mut record = Record { index: Index(0), term: Term(0), kind: LogType::Command, data: &[], appended_at: None };
     let mut reader = Reader::new(value);
-    reader.fields(|key, r| {
+    reader.fields(|key, field| {
         match key {
-            b"Index" => record.index = Index(r.uint()?),
-            b"Term" => record.term = Term(r.uint()?),
-            b"Type" => record.kind = LogType::from_number(r.uint()?),
-            b"Data" => record.data = r.raw()?,
+            b"Index" => record.index = Index(field.uint()?),
+            b"Term" => record.term = Term(field.uint()?),
+            b"Type" => record.kind = LogType::from_number(field.uint()?),
+            b"Data" => record.data = field.raw()?,
             b"AppendedAt" => {
-                // Any of its encodings (storage.md 3.3). What is no time is none: the entry is worth more than its clock.
-                let token = r.clone().token()?;
-                r.skip()?;
+                // Every encoding of a time is accepted (storage.md 3.3). A value that is not a time is ignored, so that
+                // the entry is not lost because of it.
+                let token = field.clone().token()?;
+                field.skip()?;
                 if let Token::Raw(bytes) | Token::Time(bytes) = token {
                     record.appended_at = GoTime::appended_at(bytes);
                 }
             }
-            _ => r.skip()?,
+            _ => field.skip()?,
         }
         Ok(())
     })?;

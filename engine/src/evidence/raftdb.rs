@@ -1,4 +1,9 @@
-//! raft-boltdb: the log and the stable store in the buckets of one bolt file (storage.md 3.1, 3.2).
+//! Reads `raft.db`, in which raft-boltdb keeps the log and the stable store as two buckets of a bolt file
+//! (storage.md 3.1, 3.2).
+//!
+//! Each transaction gives the file a new state. A server may be writing to the file, so everything is read from one
+//! state, and is trusted only if that state is still the newest afterwards. Otherwise the read continues in a newer
+//! state. The end of the log stays where it was when the file was opened.
 
 use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::{Mutex, OnceLock, PoisonError};
@@ -17,20 +22,17 @@ use crate::types::{Index, IndexSpan, Position};
 const LOGS: &str = "logs";
 const CONF: &str = "conf";
 
-/// A `raft.db`.
-///
-/// A server may be writing to it. Everything is read from one state of the file and believed only
-/// when that state is still the newest afterwards; else it is read again from a newer one. The
-/// log's end is where it was when the file was opened.
+/// An open `raft.db`.
 #[derive(Debug)]
 pub struct RaftDb {
+    /// The state in which the file was opened.
     opened: View,
     bounds: IndexSpan,
     pub stable: Stable,
-    /// The newest state that is known.
+    /// The newest state that has been seen.
     newest: Mutex<View>,
     pub remarks: Remarks,
-    /// See [`Bolt::unaccounted`].
+    /// The result of [`Bolt::unaccounted`], which is computed when a scan first needs it.
     unaccounted: OnceLock<Option<String>>,
 }
 
@@ -38,34 +40,45 @@ pub struct RaftDb {
 #[derive(Clone, Debug)]
 struct View {
     bolt: Bolt,
+    /// The number of the meta page that `meta` comes from.
     active: usize,
     meta: Meta,
+    /// The root of the bucket with the log.
     logs: Option<Root>,
+    /// The root of the bucket with the stable store.
     conf: Option<Root>,
 }
 
+/// What a walk has found out about the ends of the log.
+#[derive(Default)]
+struct EntryBounds {
+    /// The lowest and the highest index of a good entry.
+    span: IndexSpan,
+    has_damage: bool,
+}
+
 impl View {
-    /// The newest state of a file that can be read, with notes.
+    /// Returns the newest state of the file that can be read, and the remarks about it.
     fn of(bolt: &Bolt) -> Result<(View, Remarks), EvidenceError> {
         let mut remarks = meta_remarks(bolt);
         let Remarks { notes, doubts } = &mut remarks;
         let (active, meta, mut buckets) = choose_state(bolt, doubts)?;
-        if let Some(name) = mend_name(&mut buckets) {
+        if let Some(name) = repair_logs_name(&mut buckets) {
             doubts.push(format!("the name of a bucket is damaged: {name:?} is read as {LOGS:?}"));
         }
         let logs = buckets.root(LOGS);
         let conf = buckets.root(CONF);
         if is_foreign(&buckets) {
-            return Err(foreign(bolt, &buckets));
+            return Err(foreign_file_error(bolt, &buckets));
         }
         if logs.is_none() && buckets.lost.is_empty() {
             notes.push("the file has no log yet: no server has used it".into());
         }
         doubts.extend(buckets.lost.iter().map(|lost| format!("the list of buckets is damaged: {lost}")));
-        let need = u64::from(meta.page_size).saturating_mul(meta.high_water);
-        if bolt.file().len() < need {
+        let expected_len = u64::from(meta.page_size).saturating_mul(meta.high_water);
+        if bolt.file().len() < expected_len {
             let len = bolt.file().len();
-            notes.push(format!("the file is cut short: {len} bytes, where its meta page tells of {need}"));
+            notes.push(format!("the file is cut short: {len} bytes, where its meta page tells of {expected_len}"));
         }
         Ok((View { bolt: bolt.clone(), active, meta, logs, conf }, remarks))
     }
@@ -78,70 +91,73 @@ impl View {
         EvidenceError::Unreadable { path: self.bolt.file().path().into(), detail }
     }
 
-    /// What `take` makes of an entry, if the log holds it; or why it cannot be read.
+    /// Looks up an entry, and returns the result of calling `take` with it, or `None` if the log does not have it. The
+    /// inner error says why the entry cannot be read.
     fn find<T>(&self, index: Index, take: impl Fn(Record<'_>) -> T) -> Result<Result<Option<T>, String>, WalkError> {
         let Some(root) = self.logs else { return Ok(Ok(None)) };
         let key = index.0.to_be_bytes();
-        let mut found = Ok(None);
-        self.walk(root, Some(&key), &mut |met| {
-            match met {
-                TreeEvent::Lost(lost) => found = Err(lost.reason),
+        let mut result = Ok(None);
+        self.walk(root, Some(&key), &mut |event| {
+            match event {
+                TreeEvent::Lost(lost) => result = Err(lost.reason),
                 TreeEvent::Item(item) if item.key < &key[..] => {}
-                TreeEvent::Item(item) => match judge(&item) {
-                    judged if item.key == key => {
-                        found = judged.map(|record| Some(take(record))).map_err(|bad| bad.detail);
+                TreeEvent::Item(item) => match decode_item(&item) {
+                    decoded if item.key == key => {
+                        result = decoded.map(|record| Some(take(record))).map_err(|bad| bad.detail);
                         return ControlFlow::Break(());
                     }
                     Ok(_) if item.in_bounds => return ControlFlow::Break(()),
-                    // A damaged key says nothing of what comes behind it.
+                    // An item with a damaged key does not show whether the entry still follows.
                     _ => {}
                 },
             }
             ControlFlow::Continue(())
         })?;
-        Ok(found)
+        Ok(result)
     }
 
-    /// The lowest and the highest good entry from the key `from` on, or only of the first page with any; and whether
-    /// damage was met.
-    fn extent(&self, from: Option<&[u8]>, one_page: bool) -> Result<(IndexSpan, bool), WalkError> {
-        let Some(root) = self.logs else { return Ok((None, false)) };
-        let mut found = None;
+    /// Finds the lowest and the highest good entry, starting at the page with the key `from`. With `first_page_only`,
+    /// the walk ends after the first page that has a good entry.
+    fn walk_bounds(&self, from: Option<&[u8]>, first_page_only: bool) -> Result<EntryBounds, WalkError> {
+        let mut bounds = EntryBounds::default();
+        let Some(root) = self.logs else { return Ok(bounds) };
         let mut page = 0;
-        let mut damaged = false;
-        self.walk(root, from, &mut |met| {
-            match met {
-                TreeEvent::Item(item) if one_page && found.is_some() && item.page != page => {
+        self.walk(root, from, &mut |event| {
+            match event {
+                TreeEvent::Item(item) if first_page_only && bounds.span.is_some() && item.page != page => {
                     return ControlFlow::Break(());
                 }
-                TreeEvent::Item(item) => match judge(&item) {
+                TreeEvent::Item(item) => match decode_item(&item) {
                     Ok(record) if item.in_bounds => {
-                        let (first, last) = found.unwrap_or((record.index, record.index));
-                        found = Some((first.min(record.index), last.max(record.index)));
+                        let (first, last) = bounds.span.unwrap_or((record.index, record.index));
+                        bounds.span = Some((first.min(record.index), last.max(record.index)));
                         page = item.page;
                     }
-                    _ => damaged = true,
+                    _ => bounds.has_damage = true,
                 },
-                TreeEvent::Lost(_) => damaged = true,
+                TreeEvent::Lost(_) => bounds.has_damage = true,
             }
             ControlFlow::Continue(())
         })?;
-        Ok((found, damaged))
+        Ok(bounds)
     }
 
-    /// The first and the last good entry of the log. A page that two branches lead to belongs to the one that is met
-    /// first, so that behind damage the end is where a walk from the front comes to it.
+    /// Returns the first and the last good entry of the log.
+    ///
+    /// The last page is enough to find the end, unless there is damage. The whole log is then walked from the front, as
+    /// a scan will do, because a page that two branches lead to belongs to the branch that is visited first.
     fn bounds(&self) -> IndexSpan {
-        // A root that cannot be used is told by the first scan.
-        let extent = |from, one_page| self.extent(from, one_page).unwrap_or_default();
-        let last = match extent(Some(&[0xff; 8]), false) {
-            (Some(last), false) => Some(last),
-            _ => extent(None, false).0,
-        };
-        Some((extent(None, true).0?.0, last?.1))
+        // If the root cannot be used, the first scan reports that.
+        let mut at_end = self.walk_bounds(Some(&[0xff; 8]), false).unwrap_or_default();
+        if at_end.span.is_none() || at_end.has_damage {
+            at_end = self.walk_bounds(None, false).unwrap_or_default();
+        }
+        let (first, _) = self.walk_bounds(None, true).unwrap_or_default().span?;
+        let (_, last) = at_end.span?;
+        Some((first, last))
     }
 
-    /// The stable store; what of it cannot be read becomes a note.
+    /// Reads the stable store, and adds a note for each part of it that cannot be read.
     fn stable(&self, notes: &mut Vec<String>) -> Stable {
         let mut stable = Stable::default();
         let Some(root) = self.conf else { return stable };
@@ -153,7 +169,7 @@ impl View {
 }
 
 impl RaftDb {
-    /// Reads the meta pages and the buckets, and both ends of the log.
+    /// Reads the meta pages, the buckets, and both ends of the log.
     pub fn open(bolt: &Bolt) -> Result<Self, EvidenceError> {
         let opened = bolt.newest(|bolt| {
             let (view, mut remarks) = View::of(bolt)?;
@@ -162,66 +178,72 @@ impl RaftDb {
             let newest = Mutex::new(view.clone());
             Ok(RaftDb { opened: view, bounds, stable, newest, remarks, unaccounted: OnceLock::new() })
         });
-        opened.unwrap_or_else(|| Err(busy(bolt)))
+        opened.unwrap_or_else(|| Err(busy_error(bolt)))
     }
 
     pub fn bolt(&self) -> &Bolt {
         &self.opened.bolt
     }
 
+    /// Returns the number and the content of the meta page that was used when the file was opened.
     pub fn meta(&self) -> (usize, &Meta) {
         (self.opened.active, &self.opened.meta)
     }
 
-    /// The leaf pages of which every element is an entry of the log. What such a page holds needs no
-    /// carving; a page with something else on it may hold more than the log tells.
+    /// Returns the leaf pages on which every element is an entry of the log. `salvage` can skip those pages, whereas
+    /// any other page may hold entries that the log does not have.
     pub fn whole_pages(&self) -> PageSet {
         let mut whole = PageSet::default();
-        let mut others = PageSet::default();
+        let mut mixed = PageSet::default();
         let view = &self.opened;
         let Some(root) = view.logs else { return whole };
-        // Beside a writing server or past damage the set is smaller, and more is carved and compared.
-        let _ = view.walk(root, None, &mut |met| {
-            if let TreeEvent::Item(item) = met {
-                let good = item.in_bounds && judge(&item).is_ok();
-                if good { &mut whole } else { &mut others }.insert(item.page);
+        // If a server writes or the tree is damaged, the set is smaller, and `salvage` merely has more work.
+        let _ = view.walk(root, None, &mut |event| {
+            if let TreeEvent::Item(item) = event {
+                if item.in_bounds && decode_item(&item).is_ok() {
+                    whole.insert(item.page);
+                } else {
+                    mixed.insert(item.page);
+                }
             }
             ControlFlow::Continue(())
         });
-        whole - others
+        whole - mixed
     }
 
-    /// Why entries may be missing though no damage was met.
+    /// Returns a reason why entries may be missing although a scan has met no damage.
     fn unaccounted(&self) -> Option<String> {
+        // The user already knows that entries may be missing.
+        if !self.remarks.doubts.is_empty() {
+            return None;
+        }
         let view = &self.opened;
-        let roots: Vec<Root> = view.logs.into_iter().chain(view.conf).collect();
-        let account = || view.bolt.unaccounted(&view.meta, &roots).filter(|_| self.remarks.doubts.is_empty());
-        self.unaccounted.get_or_init(account).clone()
+        let roots: Vec<Root> = [view.logs, view.conf].into_iter().flatten().collect();
+        self.unaccounted.get_or_init(|| view.bolt.unaccounted(&view.meta, &roots)).clone()
     }
 
-    /// Lets a scan go on in a newer state of the file. An error where that does not hold the entry that was told last,
-    /// or not the first one that is wanted.
-    fn resume(&self, view: &View, pass: &mut Pass<'_>) -> Result<(), EvidenceError> {
+    /// Prepares a scan to continue in `view`, a newer state of the file. Fails if that state lacks the entry that the
+    /// scan reported last or, if it has reported none, the first entry that it wants.
+    fn resume(&self, view: &View, scan: &mut Scan<'_>) -> Result<(), EvidenceError> {
         let (first, last) = self.bounds.unwrap_or_default();
-        let wanted = first.max(pass.start);
-        let begins_later = |found: IndexSpan| found.is_none_or(|(first, _)| first > wanted);
-        let gone = match pass.last {
+        let wanted = first.max(scan.start);
+        let is_gone = match scan.last {
             Some((index, term)) => view.find(index, |record| record.term).is_ok_and(|found| found != Ok(Some(term))),
             None if self.bounds.is_none() || wanted > last => false,
-            None => view.extent(None, true).is_ok_and(|(found, _)| begins_later(found)),
+            None => view.walk_bounds(None, true).is_ok_and(|now| now.span.is_none_or(|(first, _)| first > wanted)),
         };
-        if gone {
+        if is_gone {
             let what = format!("removed or replaced entries around {wanted}");
             return Err(EvidenceError::overtaken(view.bolt.file().path(), &what));
         }
-        // Pages that were only seen while the server wrote are no damage.
-        pass.sequence.stop_at(last);
+        // This also forgets pending damage, which may only have been a page that the server was writing.
+        scan.sequence.stop_at(last);
         Ok(())
     }
 
-    /// A newer state of the file than `view`, for this and for later reads.
-    fn again(&self, view: &View) -> Result<View, EvidenceError> {
-        let (newer, _) = view.bolt.newest(View::of).unwrap_or_else(|| Err(busy(&view.bolt)))?;
+    /// Reads the file's newest state in place of the outdated `view`, and remembers it for later reads.
+    fn reopen(&self, view: &View) -> Result<View, EvidenceError> {
+        let (newer, _) = view.bolt.newest(View::of).unwrap_or_else(|| Err(busy_error(&view.bolt)))?;
         *self.newest.lock().unwrap_or_else(PoisonError::into_inner) = newer.clone();
         Ok(newer)
     }
@@ -231,7 +253,7 @@ impl RaftDb {
     }
 }
 
-fn busy(bolt: &Bolt) -> EvidenceError {
+fn busy_error(bolt: &Bolt) -> EvidenceError {
     let detail = "a server writes to it faster than it can be read; give a copy made by `nomad operator snapshot save` \
                   or of the stopped server";
     EvidenceError::Unreadable { path: bolt.file().path().into(), detail: detail.into() }
@@ -248,31 +270,31 @@ impl Log for RaftDb {
         }
         let start = *range.start();
         let end = *range.end();
-        let inside = self.bounds.is_some_and(|(first, _)| start > first);
+        let starts_inside = self.bounds.is_some_and(|(first, _)| start > first);
         let mut view = self.newest();
-        let sequence = Sequence::new(inside.then_some(start), end, sink);
-        let mut pass = Pass { sequence, start, last: None, again: false, misplaced: None };
+        let sequence = Sequence::new(starts_inside.then_some(start), end, sink);
+        let mut scan = Scan { sequence, start, last: None, is_resumed: false, misplaced_page: None };
         if view.meta.txid != self.opened.meta.txid {
-            self.resume(&view, &mut pass)?;
+            self.resume(&view, &mut scan)?;
         }
         for _ in 0..ATTEMPTS {
             let Some(root) = view.logs else { return Ok(()) };
-            let mut broken = false;
-            let before = pass.start;
-            let from = before.0.to_be_bytes();
-            let walked = view.walk(root, Some(&from), &mut |met| {
-                // The page on which the start lies may begin before it.
-                if matches!(&met, TreeEvent::Item(item) if item.in_bounds && is_before(item, before)) {
+            let mut has_stopped = false;
+            let walk_start = scan.start;
+            let from = walk_start.0.to_be_bytes();
+            let walked = view.walk(root, Some(&from), &mut |event| {
+                // The page that has the start can also have earlier entries.
+                if matches!(&event, TreeEvent::Item(item) if item.in_bounds && is_before(item, walk_start)) {
                     return ControlFlow::Continue(());
                 }
-                let flow = pass.take(met, view.meta.page_size.into());
-                broken = flow.is_break();
+                let flow = scan.take(event, view.meta.page_size.into());
+                has_stopped = flow.is_break();
                 flow
             });
             match walked {
-                Ok(()) if broken => return Ok(()),
+                Ok(()) if has_stopped => return Ok(()),
                 Ok(()) => {
-                    let flow = pass.sequence.finish(None);
+                    let flow = scan.sequence.finish(None);
                     if flow.is_continue()
                         && self.bounds.is_none_or(|(_, last)| end > last)
                         && let Some(detail) = self.unaccounted()
@@ -286,16 +308,16 @@ impl Log for RaftDb {
                     return Err(view.unreadable(format!("the log cannot be read: {error}; try `logs --salvage`")));
                 }
                 Err(WalkError::Changed) => {
-                    view = self.again(&view)?;
-                    self.resume(&view, &mut pass)?;
-                    pass.again = true;
-                    if pass.start == before {
+                    view = self.reopen(&view)?;
+                    self.resume(&view, &mut scan)?;
+                    scan.is_resumed = true;
+                    if scan.start == walk_start {
                         std::thread::sleep(BETWEEN_ATTEMPTS);
                     }
                 }
             }
         }
-        Err(busy(&view.bolt))
+        Err(busy_error(&view.bolt))
     }
 
     fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
@@ -306,39 +328,39 @@ impl Log for RaftDb {
                 Ok(Err(detail)) => detail,
                 Err(WalkError::Root(error)) => error.to_string(),
                 Err(WalkError::Changed) => {
-                    view = self.again(&view)?;
+                    view = self.reopen(&view)?;
                     continue;
                 }
             };
             return Err(view.unreadable(format!("entry {index} cannot be read: {detail}")));
         }
-        Err(busy(&view.bolt))
+        Err(busy_error(&view.bolt))
     }
 }
 
-/// A scan, which goes on over several states of the file where a server writes meanwhile.
-struct Pass<'s> {
+/// The progress of a scan, which continues over several states of the file if a server writes to it.
+struct Scan<'s> {
     sequence: Sequence<'s>,
-    /// The first index that has not been told.
+    /// The first index that has not been reported yet.
     start: Index,
-    /// The entry that was told last, with its term.
+    /// The index and the term of the entry that was reported last.
     last: Option<Position>,
-    /// This is not the first state of the file.
-    again: bool,
-    /// The page of which it has been told that it holds foreign entries.
-    misplaced: Option<u64>,
+    /// True once the file has changed during a walk.
+    is_resumed: bool,
+    /// The last page that was reported for holding misplaced entries. Each such page is reported only once.
+    misplaced_page: Option<u64>,
 }
 
-impl Pass<'_> {
-    fn take(&mut self, met: TreeEvent<'_>, page_size: u64) -> ControlFlow<()> {
-        let item = match met {
+impl Scan<'_> {
+    fn take(&mut self, event: TreeEvent<'_>, page_size: u64) -> ControlFlow<()> {
+        let item = match event {
             TreeEvent::Lost(lost) => {
-                self.sequence.hole(hole(lost, page_size));
+                self.sequence.hole(damage_of(lost, page_size));
                 return ControlFlow::Continue(());
             }
             TreeEvent::Item(item) => item,
         };
-        match judge(&item) {
+        match decode_item(&item) {
             Ok(record) if record.index < self.start => ControlFlow::Continue(()),
             Ok(record) if item.in_bounds && !self.sequence.is_past(record.index) => {
                 self.start = record.index.next();
@@ -346,16 +368,16 @@ impl Pass<'_> {
                 self.sequence.entry(record)
             }
             Ok(record) => {
-                if self.misplaced != Some(item.page) {
-                    self.misplaced = Some(item.page);
+                if self.misplaced_page != Some(item.page) {
+                    self.misplaced_page = Some(item.page);
                     let detail =
                         format!("page {} holds entry {}, which does not belong there", item.page, record.index);
                     self.sequence.hole(Damage { offset: Some(item.offset), ..Damage::somewhere(detail) });
                 }
                 ControlFlow::Continue(())
             }
-            // Met again in a newer state of the file.
-            Err(bad) if self.again && bad.key.is_some_and(|key| self.sequence.is_past(key)) => {
+            // This bad entry was already reported from an older state of the file.
+            Err(bad) if self.is_resumed && bad.key.is_some_and(|key| self.sequence.is_past(key)) => {
                 ControlFlow::Continue(())
             }
             Err(bad) => self.sequence.bad(bad),
@@ -363,19 +385,30 @@ impl Pass<'_> {
     }
 }
 
-/// Whether an item lies before `start`, and holds nothing from behind it that a damaged key has put there.
+/// Returns true if an item lies before `start`. That is false if only its damaged key does, and the entry in it is a
+/// later one.
 fn is_before(item: &Item<'_>, start: Index) -> bool {
-    let key = item.key.try_into().map(u64::from_be_bytes);
-    key.is_ok_and(|key| key < start.0) && judge(item).err().and_then(|bad| bad.inner).is_none_or(|inner| inner < start)
+    let Ok(key) = item.key.try_into().map(u64::from_be_bytes) else { return false };
+    if key >= start.0 {
+        return false;
+    }
+    match decode_item(item) {
+        Err(BadEntry { inner: Some(inner), .. }) => inner < start,
+        _ => true,
+    }
 }
 
-/// An entry is good when its key is its index and its envelope is whole.
-fn judge<'a>(item: &Item<'a>) -> Result<Record<'a>, BadEntry> {
+/// Decodes an item of the log's bucket. An entry is good if its key is its index, its envelope can be decoded, and none
+/// of its sectors was lost.
+fn decode_item<'a>(item: &Item<'a>) -> Result<Record<'a>, BadEntry> {
     let key = item.key.try_into().ok().map(u64::from_be_bytes);
     let bad = |kind, inner, detail| BadEntry { kind, key: key.map(Index), inner, offset: item.offset, detail };
-    let Some(index) = key.filter(|_| !item.is_bucket) else {
-        let detail = format!("page {}: a key of {} bytes is no index", item.page, item.key.len());
-        return Err(bad(DamageKind::KeyMismatch, None, detail));
+    let index = match key {
+        Some(index) if !item.is_bucket => index,
+        _ => {
+            let detail = format!("page {}: a key of {} bytes is no index", item.page, item.key.len());
+            return Err(bad(DamageKind::KeyMismatch, None, detail));
+        }
     };
     match raft_log::decode(item.value) {
         Ok(record) if record.index.0 == index && !sector::is_lost(item.value, item.offset, record.data) => Ok(record),
@@ -394,18 +427,18 @@ fn judge<'a>(item: &Item<'a>) -> Result<Record<'a>, BadEntry> {
     }
 }
 
-fn hole(lost: LostKeys, page_size: u64) -> Damage {
+fn damage_of(lost: LostKeys, page_size: u64) -> Damage {
     let index = |key: Option<Vec<u8>>| key.and_then(|key| key.try_into().ok()).map(u64::from_be_bytes).map(Index);
     Damage {
         first: index(lost.from),
         last: index(lost.to).filter(|to| *to > Index(0)).map(Index::prev),
-        // A damaged number of a page may lie beyond every file.
+        // A damaged page ID can be so large that the offset overflows.
         offset: Some(lost.page.checked_mul(page_size).unwrap_or_default()),
         ..Damage::somewhere(lost.reason)
     }
 }
 
-/// What is wrong with the meta pages. One that is not valid may have been the newer one.
+/// Returns a remark for each invalid meta page. It is a doubt if that page may have been the newer one.
 fn meta_remarks(bolt: &Bolt) -> Remarks {
     let mut remarks = Remarks::default();
     for (n, page) in bolt.metas().pages.iter().enumerate() {
@@ -420,28 +453,32 @@ fn meta_remarks(bolt: &Bolt) -> Remarks {
     remarks
 }
 
-/// Gives the bucket beside the stable store the name of the log, where there is no log; its name until then.
-fn mend_name(buckets: &mut Buckets) -> Option<String> {
+/// If the file has a stable store but no log, this assumes that the other bucket is the log with a damaged name, and
+/// renames it. Returns the damaged name.
+fn repair_logs_name(buckets: &mut Buckets) -> Option<String> {
     if buckets.root(LOGS).is_some() || buckets.root(CONF).is_none() {
         return None;
     }
-    let other = buckets.found.iter_mut().find(|bucket| bucket.name != CONF.as_bytes())?;
-    let name = std::mem::replace(&mut other.name, LOGS.into());
+    let bucket = buckets.found.iter_mut().find(|bucket| bucket.name != CONF.as_bytes())?;
+    let name = std::mem::replace(&mut bucket.name, LOGS.into());
     Some(String::from_utf8_lossy(&name).into_owned())
 }
 
-/// The active state, or the older one where the active one's buckets cannot be read.
+/// Returns the number and the content of the meta page to use, with its buckets. That is the active page, or the older
+/// one if the active page's log cannot be read. If neither log can be read, it is the first page that has any buckets.
 fn choose_state(bolt: &Bolt, doubts: &mut Vec<String>) -> Result<(usize, Meta, Buckets), EvidenceError> {
     let active = bolt.metas().active();
-    // The meta page that is not valid may have been the newer one.
+    // If the other meta page is invalid, it may have been the newer one.
     let torn = bolt.metas().pages[1 - active].as_ref().err();
-    let mut reasons: Vec<String> =
-        torn.iter().map(|error| format!("meta page {} is not valid: {error}", 1 - active)).collect();
+    let mut reasons = Vec::new();
+    if let Some(error) = torn {
+        reasons.push(format!("meta page {} is not valid: {error}", 1 - active));
+    }
     let mut partial = None;
     for n in [active, 1 - active] {
         let Ok(meta) = &bolt.metas().pages[n] else { continue };
-        match state_of(bolt, meta) {
-            // An older state without a log would hide that there was one.
+        match usable_buckets(bolt, meta) {
+            // An older state without entries would hide that the log had any.
             Ok(buckets) if (n != active || torn.is_some()) && is_empty(bolt, meta, &buckets) => {
                 reasons.push(format!("the state before it (transaction {}) has no entries", meta.txid));
             }
@@ -454,7 +491,11 @@ fn choose_state(bolt: &Bolt, doubts: &mut Vec<String>) -> Result<(usize, Meta, B
             }
             Err((reason, buckets)) => {
                 reasons.push(reason);
-                partial = partial.or(buckets.map(|buckets| (n, *meta, buckets)));
+                if partial.is_none()
+                    && let Some(buckets) = buckets
+                {
+                    partial = Some((n, *meta, buckets));
+                }
             }
         }
     }
@@ -465,8 +506,9 @@ fn choose_state(bolt: &Bolt, doubts: &mut Vec<String>) -> Result<(usize, Meta, B
     Err(EvidenceError::Unreadable { path: bolt.file().path().into(), detail })
 }
 
-/// The buckets of a state whose log can at least be begun; else why not, and what there is.
-fn state_of(bolt: &Bolt, meta: &Meta) -> Result<Buckets, (String, Option<Buckets>)> {
+/// Returns the buckets of a state, if the root of its log can be read or it has no log. The error has the reason, and
+/// the buckets if they could be listed.
+fn usable_buckets(bolt: &Bolt, meta: &Meta) -> Result<Buckets, (String, Option<Buckets>)> {
     let buckets = bolt.buckets(meta).map_err(|error| (error.to_string(), None))?;
     let reason = match buckets.root(LOGS) {
         Some(root) => match bolt.pager(meta).root(root) {
@@ -479,21 +521,22 @@ fn state_of(bolt: &Bolt, meta: &Meta) -> Result<Buckets, (String, Option<Buckets
     Err((reason, Some(buckets)))
 }
 
-/// Whether the state has no entry. One that has other buckets than a raft.db is of another program, which
-/// [`foreign`] tells.
+/// Returns true if the state has no entry. It is false for the file of another program, so that
+/// [`foreign_file_error`] can explain that file.
 fn is_empty(bolt: &Bolt, meta: &Meta, buckets: &Buckets) -> bool {
     if is_foreign(buckets) {
         return false;
     }
-    let root = buckets.root(LOGS).map(|root| bolt.pager(meta).root(root));
-    root.is_none_or(|page| page.is_ok_and(|page| page.count() == 0))
+    let Some(root) = buckets.root(LOGS) else { return true };
+    bolt.pager(meta).root(root).is_ok_and(|page| page.count() == 0)
 }
 
+/// Returns true if the file has buckets, but none of those of a `raft.db`.
 fn is_foreign(buckets: &Buckets) -> bool {
     buckets.root(LOGS).is_none() && buckets.root(CONF).is_none() && !buckets.found.is_empty()
 }
 
-fn foreign(bolt: &Bolt, buckets: &Buckets) -> EvidenceError {
+fn foreign_file_error(bolt: &Bolt, buckets: &Buckets) -> EvidenceError {
     let names = buckets.names();
     let what = if buckets.root("wal-meta").is_some() {
         "it describes a write-ahead log; give the directory that holds it"

@@ -1,4 +1,5 @@
-//! Finds the files of a followed server again at each read, since it can change its log store (storage.md 1).
+//! Finds the files of a followed server again for each read, because the server can change its log store
+//! (storage.md 1).
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,15 +14,16 @@ use super::wal::{self, Wal};
 use super::window::StoreKind;
 use super::{EvidenceError, Remarks, snapshot};
 
-/// File systems round modification times, so a younger one does not prove that a file is unchanged.
+/// File systems round modification times, so a time that is more recent than this does not prove that a file is
+/// unchanged.
 const TIME_RESOLUTION: Duration = Duration::from_secs(3);
 
 pub(super) struct Relocator {
     path: PathBuf,
     numbers: TypeNumber,
-    /// As of the last read; it knows which batches are verified.
+    /// The write-ahead log as of the last read. It knows which batches have been verified.
     wal: Option<Box<Wal>>,
-    /// The [`Relocator::settled_time`] before the last complete read. An archive is too costly to open for nothing.
+    /// The [`Relocator::settled_time`] before the last complete read. It saves opening an unchanged archive again.
     pub last_read: Option<SystemTime>,
 }
 
@@ -30,7 +32,8 @@ impl Relocator {
         Relocator { path: path.to_path_buf(), numbers, wal: None, last_read: None }
     }
 
-    /// A store that was named by itself stands for its directory once the other store is there.
+    /// Returns the path to open. If the user gave the path of one store, and the other store has appeared beside it,
+    /// that is their directory.
     fn target(&self) -> PathBuf {
         let has_other = |raft: &Dir| match self.path.file_name().and_then(|name| name.to_str()) {
             Some(RAFT_DB) => raft.dir(WAL).is_some_and(|dir| wal::is_wal(&dir)),
@@ -47,7 +50,7 @@ impl Relocator {
         fs::metadata(self.target()).ok().filter(fs::Metadata::is_file)?.modified().ok()
     }
 
-    /// When the path was last changed, if it names a file and a further change would show.
+    /// Returns the modification time of the path, if it is a file and a further change would give it another time.
     pub fn settled_time(&self) -> Option<SystemTime> {
         self.modified().filter(|time| time.elapsed().is_ok_and(|age| age > TIME_RESOLUTION))
     }
@@ -63,9 +66,14 @@ impl Relocator {
         };
         let mut remarks = Remarks::default();
         let parent = earlier.dir.parent();
-        // Nomad's own places come first, in case the earlier log was found where somebody had moved it.
-        let above = parent.clone().filter(|_| earlier.dir.shown() != self.path.display().to_string());
-        for raft in raft_dirs(&Dir::Disk(target)).chain(above) {
+        let mut candidates: Vec<Dir> = raft_dirs(&Dir::Disk(target)).collect();
+        // Nomad's usual directories come first, in case the earlier log was found where somebody had moved it.
+        if let Some(parent) = &parent
+            && earlier.dir.shown() != self.path.display().to_string()
+        {
+            candidates.push(parent.clone());
+        }
+        for raft in candidates {
             if let Some(stores) = stores_of(&raft, Some(earlier), &mut remarks) {
                 return Ok(Located::new(stores?, snapshot::beside(&raft), remarks));
             }
@@ -74,17 +82,20 @@ impl Relocator {
         Ok(Located::new(Store::Wal(Box::new(earlier.reopen()?)), snapshots, remarks))
     }
 
-    /// Keeps a write-ahead log for the next read. One that is gone stays open while it is the `source` of the last entry.
-    pub fn remember(&mut self, found: Located, source: StoreKind) {
-        let wal = [Some(found.store), found.retired].into_iter().find_map(|store| match store {
+    /// Keeps the write-ahead log of `located` for the next read. If the server no longer has one, the earlier one stays
+    /// open for as long as it is the `source` of the last entry.
+    pub fn remember(&mut self, located: Located, source: StoreKind) {
+        let wal = [Some(located.store), located.retired].into_iter().find_map(|store| match store {
             Some(Store::Wal(wal)) if matches!(wal.dir, Dir::Disk(_)) => Some(wal),
             _ => None,
         });
-        self.wal = wal.or(self.wal.take().filter(|_| source == StoreKind::Wal));
+        if wal.is_some() || source != StoreKind::Wal {
+            self.wal = wal;
+        }
     }
 
-    /// The write-ahead log of the last read with what was appended since, even if it is gone.
+    /// Returns the write-ahead log of the last read with the entries that were appended since, even if it was deleted.
     pub fn earlier_wal(&self) -> Option<Wal> {
-        self.wal.as_deref().map(Wal::read_on)
+        self.wal.as_deref().map(Wal::with_new_entries)
     }
 }

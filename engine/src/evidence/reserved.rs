@@ -11,6 +11,7 @@ use std::{fs, io};
 /// The name of an unfinished output begins with this. Such a file can become a ledger while a search has it open.
 pub const DRAFT_PREFIX: &str = ".raftscope-";
 
+/// The paths of each reservation. The entry of a dropped reservation is removed when the next one is made.
 static RESERVED: Mutex<Vec<Weak<[PathBuf]>>> = Mutex::new(Vec::new());
 
 /// Identifies a file under all its names and links.

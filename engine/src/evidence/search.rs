@@ -1,4 +1,7 @@
-//! Looks through a directory for logs where Nomad's own paths lead to none.
+//! Searches a directory for evidence if Nomad's usual paths in it lead to no log.
+//!
+//! In order of preference, the result is a log store, a file that `loose` chooses, a server's snapshots, or a debug
+//! bundle.
 
 use std::cmp::Reverse;
 use std::collections::VecDeque;
@@ -16,9 +19,10 @@ use super::snapshot::{self, Snapshot};
 use super::store::{Store, is_bolt, open_raft_db, open_wal};
 use super::wal;
 
-pub const CLOSED: &str = "permission denied; run as a user who may read it, or give a copy";
+/// The advice for a path that the user may not read.
+pub const PERMISSION_DENIED: &str = "permission denied; run as a user who may read it, or give a copy";
 
-/// How deep and how far a directory is looked through.
+/// The limits of a search: the levels of directories, the files and directories, and the logs that it opens.
 pub(super) const MAX_DEPTH: usize = 8;
 pub(super) const MAX_ENTRIES: usize = 20_000;
 const MAX_CANDIDATES: usize = 32;
@@ -59,11 +63,11 @@ struct Findings {
     bundles: Vec<Dir>,
     /// All other files, which matter only if there is no log.
     files: Vec<LooseFile>,
-    /// The first directory with snapshots in which no log has its usual name.
+    /// The first directory that has snapshots, but no log under the usual names.
     without_log: Option<String>,
-    /// Why the first log that cannot be read is none.
+    /// The error of the first log that could not be opened.
     refusal: Option<EvidenceError>,
-    /// The first directory that may not be listed.
+    /// The first directory that the user may not list.
     closed: Option<String>,
     /// True if a directory was skipped because it lies deeper than [`MAX_DEPTH`].
     is_too_deep: bool,
@@ -71,52 +75,54 @@ struct Findings {
     warnings: Vec<String>,
 }
 
-/// Looks through everything below `root`, breadth first and in order of name.
+/// Searches everything below `root`, breadth first and in order of name.
 pub(super) fn search(root: &Dir, remarks: Remarks) -> Result<SearchResult, EvidenceError> {
-    let mut found = Findings { remarks, ..Findings::default() };
+    let mut findings = Findings { remarks, ..Findings::default() };
     let mut queue = VecDeque::from([(root.clone(), 0)]);
-    let mut left = MAX_ENTRIES;
+    let mut entries_left = MAX_ENTRIES;
     while let Some((dir, depth)) = queue.pop_front() {
-        if found.take_raft_dir(&dir) {
+        if findings.add_evidence_dir(&dir) {
             continue;
         }
         let entries = dir.list();
-        if entries.is_empty() && found.closed.is_none() && dir.is_closed() {
-            found.closed = Some(dir.shown());
+        if entries.is_empty() && findings.closed.is_none() && dir.is_closed() {
+            findings.closed = Some(dir.shown());
         }
         for (name, entry) in entries {
-            if left == 0 || found.logs.len() >= MAX_CANDIDATES {
-                let limit = if left == 0 { format!("{MAX_ENTRIES} files") } else { format!("{MAX_CANDIDATES} logs") };
-                found.warnings.push(format!(
+            if entries_left == 0 || findings.logs.len() >= MAX_CANDIDATES {
+                let limit =
+                    if entries_left == 0 { format!("{MAX_ENTRIES} files") } else { format!("{MAX_CANDIDATES} logs") };
+                findings.warnings.push(format!(
                     "the search stops after {limit}, and {} has more; give the log's own folder",
                     root.shown()
                 ));
-                return found.finish(root);
+                return findings.finish(root);
             }
-            left -= 1;
+            entries_left -= 1;
             match entry {
                 DirEntry::Dir(inner) if depth < MAX_DEPTH => queue.push_back((inner, depth + 1)),
-                DirEntry::Dir(_) => found.is_too_deep = true,
+                DirEntry::Dir(_) => findings.is_too_deep = true,
                 DirEntry::File(file) => {
                     if let Some(file) = file.open().ok().filter(is_bolt) {
-                        found.take(open_raft_db(file), &dir);
+                        findings.add_log(open_raft_db(file), &dir);
                     } else if !name.starts_with('.') {
-                        found.files.push(LooseFile { file, dir: dir.clone() });
+                        findings.files.push(LooseFile { file, dir: dir.clone() });
                     }
                 }
             }
         }
     }
-    found.finish(root)
+    findings.finish(root)
 }
 
 impl Findings {
-    /// True when the directory is a raft dir, a write-ahead log, a snapshot or a debug bundle, and needs no further look.
-    fn take_raft_dir(&mut self, dir: &Dir) -> bool {
+    /// Adds the directory if it is a raft dir, a write-ahead log, a snapshot or a debug bundle. Returns true in that
+    /// case, because the directory then needs no further search.
+    fn add_evidence_dir(&mut self, dir: &Dir) -> bool {
         if let Some(stores) = stores_of(dir, None, &mut self.remarks) {
-            self.take(stores, dir);
+            self.add_log(stores, dir);
         } else if wal::is_wal(dir) {
-            self.take(open_wal(dir), dir);
+            self.add_log(open_wal(dir), dir);
         } else if let Some(snapshot) = snapshot::in_dir(dir) {
             self.snapshots.push(snapshot);
         } else if bundle::is_bundle(dir) {
@@ -130,7 +136,7 @@ impl Findings {
         true
     }
 
-    fn take(&mut self, stores: Result<impl Into<RaftStores>, EvidenceError>, raft: &Dir) {
+    fn add_log(&mut self, stores: Result<impl Into<RaftStores>, EvidenceError>, raft: &Dir) {
         match stores {
             Ok(stores) => {
                 self.logs.push(FoundLog {
@@ -139,7 +145,9 @@ impl Findings {
                     snapshots: snapshot::beside(raft),
                 });
             }
-            Err(error) => self.refusal = self.refusal.take().or(Some(error)),
+            Err(error) => {
+                self.refusal.get_or_insert(error);
+            }
         }
     }
 
@@ -154,12 +162,16 @@ impl Findings {
             if let Some(file) =
                 loose::choose(root, files, !self.snapshots.is_empty(), &mut self.remarks, &mut self.warnings)?
             {
-                self.remarks.notes.extend(self.refusal.map(|refusal| format!("ignoring {refusal}")));
-                self.remarks.notes.extend(self.closed.map(|closed| format!("ignoring {closed}: {CLOSED}")));
+                if let Some(refusal) = self.refusal {
+                    self.remarks.notes.push(format!("ignoring {refusal}"));
+                }
+                if let Some(closed) = self.closed {
+                    self.remarks.notes.push(format!("ignoring {closed}: {PERMISSION_DENIED}"));
+                }
                 return Ok(SearchResult::File { file, remarks: self.remarks, warnings: self.warnings });
             }
         }
-        // Consul and Vault often run on the same machine.
+        // Consul and Vault often run on the same machine, so their logs are dropped unless there is no other.
         let is_foreign = |log: &FoundLog| log.stores.live.product().is_some_and(Product::is_foreign);
         if !self.logs.iter().all(is_foreign) {
             self.logs.retain(|log| !is_foreign(log));
@@ -167,7 +179,8 @@ impl Findings {
         Ok(SearchResult::Opened(Box::new(self.choose(root)?)))
     }
 
-    /// Among the logs of one cluster, the highest last term wins, then the highest last index, and then the first found.
+    /// Chooses the log to read. Among the logs of one cluster, that is the one with the highest last term, then the one
+    /// with the highest last index, and then the one that was found first.
     fn choose(mut self, root: &Dir) -> Result<Located, EvidenceError> {
         if self.logs.is_empty() {
             return self.only_snapshots(root);
@@ -194,7 +207,9 @@ impl Findings {
             return self.only_bundle(root);
         }
         self.snapshots.sort_by_key(|snapshot| (snapshot.info().index, snapshot.info().term));
-        self.warnings.extend(clusters::keep_one_cluster(&mut self.snapshots));
+        if let Some(warning) = clusters::keep_one_cluster(&mut self.snapshots) {
+            self.warnings.push(warning);
+        }
         let store = match self.without_log {
             Some(raft) => {
                 self.remarks.doubts.push(format!(
@@ -226,12 +241,13 @@ impl Findings {
         }
     }
 
+    /// Returns the error for a search that found no evidence.
     fn nothing_in(self, root: &Dir) -> EvidenceError {
         let path = root.shown();
         let limits = [self.remarks.doubts, self.warnings].concat().join("; ");
         let detail = match (self.closed, self.refusal) {
-            (Some(closed), _) if closed == path => CLOSED.into(),
-            (Some(closed), _) => format!("no raft log in what may be read here; {closed}: {CLOSED}"),
+            (Some(closed), _) if closed == path => PERMISSION_DENIED.into(),
+            (Some(closed), _) => format!("no raft log in what may be read here; {closed}: {PERMISSION_DENIED}"),
             (None, None) if !limits.is_empty() => format!("the part that was read has no raft log; {limits}"),
             (None, Some(refusal)) => format!("{} ({refusal})", no_log_in(root)),
             (None, None) => no_log_in(root),

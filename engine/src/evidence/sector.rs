@@ -8,9 +8,10 @@ pub(super) const SECTOR: usize = 512;
 /// How many bytes next to a lost sector can be zeros by chance.
 const CHANCE_ZEROS: usize = 2;
 
-/// Examines the `stored` entry at `offset` in its file; `command` is its payload.
+/// Returns true if the `stored` entry, which is at `offset` in its file, has a sector that the disk replaced with
+/// zeros. `command` is the entry's payload.
 ///
-/// Users can put zeros into a job too. Theirs leave the message intact and do not line up with the sectors.
+/// Users can also put zeros into a job. Those leave the message decodable, and do not line up with the sectors.
 pub(super) fn is_lost(stored: &[u8], offset: u64, command: &[u8]) -> bool {
     let to_boundary = |at: u64| (at.next_multiple_of(SECTOR as u64) - at) as usize;
     let mut sectors = stored.get(to_boundary(offset)..).unwrap_or_default().chunks_exact(SECTOR);
@@ -21,10 +22,14 @@ pub(super) fn is_lost(stored: &[u8], offset: u64, command: &[u8]) -> bool {
     if body.skip().is_err() || !body.is_empty() {
         return true;
     }
+    // The message can be decoded, so look for a run of zeros that covers whole sectors and hardly anything else.
     let mut at = offset;
-    stored.split(|byte| *byte != 0).any(|zeros| {
-        let in_sectors = zeros.len().saturating_sub(to_boundary(at)) / SECTOR * SECTOR;
+    for zeros in stored.split(|byte| *byte != 0) {
+        let in_whole_sectors = zeros.len().saturating_sub(to_boundary(at)) / SECTOR * SECTOR;
+        if in_whole_sectors > 0 && zeros.len() - in_whole_sectors <= CHANCE_ZEROS {
+            return true;
+        }
         at += zeros.len() as u64 + 1;
-        in_sectors > 0 && zeros.len() - in_sectors <= CHANCE_ZEROS
-    })
+    }
+    false
 }

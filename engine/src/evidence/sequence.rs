@@ -1,65 +1,82 @@
-//! Puts entries and damage into one order of index, and finds what is missing between them.
+//! Puts entries and damage into the order of their indexes, and finds the indexes that are missing between them.
 //!
-//! Each missing index is told exactly once: as the damage that names it, or else as part of a gap.
+//! A store's reader meets three things in its file: good entries, bad entries that cannot be trusted, and holes, which
+//! are parts of the file that cannot be read at all. Bad entries and holes are kept pending until the next good entry
+//! shows which indexes they stand for. Each missing index is then reported exactly once, either as the bad entry that
+//! has this index, or as part of a gap.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use super::{Damage, DamageKind, LogSink, Record, Scanned};
 use crate::types::Index;
 
-/// More held-back damage than this is told without looking for the indexes that belong to it.
-const MOST_PENDING: usize = 4096;
+/// The maximum number of pending bad entries, and of pending holes. Beyond it, bad entries are reported without an
+/// index, and further holes are dropped.
+const MAX_PENDING: usize = 4096;
 
-/// An entry that was found and must not be believed.
+/// The detail of a gap describes at most this many holes.
+const MAX_DESCRIBED_HOLES: usize = 3;
+
+/// An entry that was found, but cannot be trusted.
 #[derive(Clone, Debug)]
 pub struct BadEntry {
     pub kind: DamageKind,
-    /// The index that its key or place gives it.
+    /// The index according to the entry's key or position.
     pub key: Option<Index>,
-    /// The index that stands in it.
+    /// The index that is stored inside the entry.
     pub inner: Option<Index>,
     pub offset: u64,
     pub detail: String,
 }
 
-/// Takes what a store's reader meets, in the order of the file, and calls a sink in order of index.
+impl BadEntry {
+    /// Returns the index of the key if it `fits`, or else the index inside the entry if that fits.
+    fn index_where(&self, fits: impl Fn(Index) -> bool) -> Option<Index> {
+        [self.key, self.inner].into_iter().flatten().find(|index| fits(*index))
+    }
+}
+
+/// Receives what a store's reader meets in the order of the file, and calls a sink in the order of the indexes.
 pub struct Sequence<'s> {
-    /// The index that should come next; `None` before the first entry of the log.
+    /// The index that should come next, or `None` before the first entry of the log.
     next: Option<Index>,
     /// The last index that is wanted.
     end: Index,
+    /// The pending bad entries.
     bad: Vec<BadEntry>,
+    /// The pending holes.
     holes: Vec<Damage>,
     sink: LogSink<'s>,
 }
 
 impl<'s> Sequence<'s> {
-    /// A sequence up to `end`; `next` is the first index that must be there, `None` where the log's
-    /// own first entry decides.
+    /// Starts a sequence up to `end`. `next` is the first index that must be there, or `None` if the sequence starts
+    /// with whichever entry the log has first.
     pub fn new(next: Option<Index>, end: Index, sink: LogSink<'s>) -> Self {
         Sequence { next, end, bad: Vec::new(), holes: Vec::new(), sink }
     }
 
-    /// Lowers the last index that is wanted, and forgets what was held back.
+    /// Lowers the last index that is wanted, and forgets all pending damage.
     pub fn stop_at(&mut self, end: Index) {
         self.end = self.end.min(end);
         self.bad.clear();
         self.holes.clear();
     }
 
-    /// True where an entry with this index would stand behind one that has been told already.
+    /// Returns true if the sequence has already gone past this index.
     pub fn is_past(&self, index: Index) -> bool {
         self.next.is_some_and(|next| index < next)
     }
 
-    /// An entry that is good, and not [past](Sequence::is_past). Breaks off behind the end.
+    /// Adds a good entry, which must not be [past](Sequence::is_past). Returns `Break` if it lies after the end.
     pub fn entry(&mut self, record: Record<'_>) -> ControlFlow<()> {
         self.reach(record.index)?;
         self.next = Some(record.index.next());
         (self.sink)(Scanned::Entry(record))
     }
 
-    /// Tells all that is missing before `index`; breaks off where that is behind the end.
+    /// Reports everything that is missing before `index`. Returns `Break` if `index` lies after the end.
     fn reach(&mut self, index: Index) -> ControlFlow<()> {
         if index > self.end {
             self.flush(self.end)?;
@@ -68,40 +85,46 @@ impl<'s> Sequence<'s> {
         self.flush(index.prev())
     }
 
+    /// Adds an entry that cannot be trusted.
     pub fn bad(&mut self, bad: BadEntry) -> ControlFlow<()> {
-        let key = bad.key;
-        // The expected one: no later entry is needed to know which index is lost.
-        if key.is_some() && key == self.next && self.bad.is_empty() && self.holes.is_empty() {
-            if key > Some(self.end) {
+        // If the entry has the expected key, no later entry is needed to know which index is lost.
+        if let Some(key) = bad.key
+            && self.next == Some(key)
+            && self.bad.is_empty()
+            && self.holes.is_empty()
+        {
+            if key > self.end {
                 return ControlFlow::Break(());
             }
-            self.next = key.map(Index::next);
-            return self.tell(bad, key);
+            self.next = Some(key.next());
+            return self.report_bad(bad, Some(key));
         }
         self.bad.push(bad);
-        if self.bad.len() > MOST_PENDING {
+        if self.bad.len() > MAX_PENDING {
             for bad in std::mem::take(&mut self.bad) {
-                self.tell(bad, None)?;
+                self.report_bad(bad, None)?;
             }
         }
         ControlFlow::Continue(())
     }
 
-    /// Entries from `first` to `last` that must not be believed. They follow all that was told.
+    /// Reports that the entries from `first` to `last` are damaged. They must follow everything that was reported
+    /// before.
     pub fn lost(&mut self, first: Index, last: Index, damage: Damage) -> ControlFlow<()> {
         self.reach(first)?;
         self.next = Some(last.next());
         (self.sink)(Scanned::Damaged(Damage { first: Some(first), last: Some(last.min(self.end)), ..damage }))
     }
 
-    /// A place in the file that cannot be read; what is wrong is the end of a sentence.
+    /// Adds a part of the file that cannot be read. Its `detail` is appended to the description of the gap that it
+    /// causes.
     pub fn hole(&mut self, hole: Damage) {
-        if self.holes.len() < MOST_PENDING {
+        if self.holes.len() < MAX_PENDING {
             self.holes.push(hole);
         }
     }
 
-    /// No entry follows. `last` is the last index of the log where something else than the entries tells it.
+    /// Ends the sequence. `last` is the last index of the log, if something other than its entries shows that.
     pub fn finish(mut self, last: Option<Index>) -> ControlFlow<()> {
         match last {
             Some(last) => self.flush(last.min(self.end)),
@@ -109,94 +132,116 @@ impl<'s> Sequence<'s> {
         }
     }
 
-    fn tell(&mut self, bad: BadEntry, index: Option<Index>) -> ControlFlow<()> {
+    fn report_bad(&mut self, bad: BadEntry, index: Option<Index>) -> ControlFlow<()> {
         let damage = Damage { kind: bad.kind, first: index, last: index, offset: Some(bad.offset), detail: bad.detail };
         (self.sink)(Scanned::Damaged(damage))
     }
 
-    fn gap(&mut self, first: Option<Index>, last: Option<Index>, holes: &[Damage]) -> ControlFlow<()> {
-        let touches = |hole: &&Damage| {
-            hole.first.is_none_or(|a| last.is_none_or(|last| a <= last))
-                && hole.last.is_none_or(|b| first.is_none_or(|first| b >= first))
-        };
-        let mut here: Vec<&Damage> = holes.iter().filter(touches).collect();
-        if here.is_empty() {
-            // Where keys are damaged, they say nothing of the entries that are lost.
-            here = holes.iter().collect();
+    /// Reports the indexes from `first` to `last` as missing, and names the holes that may explain that.
+    fn report_gap(&mut self, first: Option<Index>, last: Option<Index>, holes: &[Damage]) -> ControlFlow<()> {
+        let may_overlap = |hole: &&Damage| may_be_in_order(hole.first, last) && may_be_in_order(first, hole.last);
+        let mut causes: Vec<&Damage> = holes.iter().filter(may_overlap).collect();
+        if causes.is_empty() {
+            // The range of a hole can come from damaged keys, so any hole may be the cause.
+            causes = holes.iter().collect();
         }
         let mut detail = Damage::missing(first, last).detail;
-        for (n, hole) in here.iter().take(3).enumerate() {
+        for (n, hole) in causes.iter().take(MAX_DESCRIBED_HOLES).enumerate() {
             detail.push_str(if n == 0 { ": " } else { "; " });
             detail.push_str(&hole.detail);
         }
-        if here.len() > 3 {
-            detail.push_str(&format!("; and {} more places", here.len() - 3));
+        if causes.len() > MAX_DESCRIBED_HOLES {
+            detail.push_str(&format!("; and {} more places", causes.len() - MAX_DESCRIBED_HOLES));
         }
-        let offset = here.first().and_then(|hole| hole.offset);
+        let offset = causes.first().and_then(|hole| hole.offset);
         (self.sink)(Scanned::Damaged(Damage { kind: DamageKind::Gap, first, last, offset, detail }))
     }
 
-    /// Tells all that is missing up to and including `upto`.
-    fn flush(&mut self, upto: Index) -> ControlFlow<()> {
-        let bad = std::mem::take(&mut self.bad);
+    /// Reports everything that is missing up to and including `last`.
+    fn flush(&mut self, last: Index) -> ControlFlow<()> {
+        let bad_entries = std::mem::take(&mut self.bad);
         let holes = std::mem::take(&mut self.holes);
-        if bad.is_empty() && holes.is_empty() && self.next.is_none_or(|next| next > upto) {
+        if bad_entries.is_empty() && holes.is_empty() && self.next.is_none_or(|next| next > last) {
             return ControlFlow::Continue(());
         }
+        // Before the first entry of the log, only the damage shows where the missing indexes begin.
         let first = self.next.or_else(|| {
-            let known = bad.iter().filter_map(|bad| bad.key).chain(holes.iter().filter_map(|hole| hole.first));
-            known.filter(|&index| index <= upto).min()
+            let keys = bad_entries.iter().filter_map(|bad| bad.key);
+            let hole_starts = holes.iter().filter_map(|hole| hole.first);
+            keys.chain(hole_starts).filter(|&index| index <= last).min()
         });
-        let mut placed: Vec<(Option<Index>, BadEntry)> = Vec::new();
-        let mut taken = std::collections::BTreeSet::new();
-        for bad in bad {
-            let fits = |index: &Index| first.is_some_and(|first| *index >= first) && *index <= upto;
-            let index = bad.key.filter(fits).or(bad.inner.filter(fits)).filter(|index| taken.insert(*index));
-            placed.push((index, bad));
-        }
-        placed.sort_by_key(|(index, _)| *index);
         let mut next = first;
-        for (index, bad) in placed {
+        for (index, bad) in assign_indexes(bad_entries, first, last) {
             if let (Some(index), Some(from)) = (index, next) {
                 if index > from {
-                    self.gap(Some(from), Some(index.prev()), &holes)?;
+                    self.report_gap(Some(from), Some(index.prev()), &holes)?;
                 }
                 next = Some(index.next());
             }
-            self.tell(bad, index)?;
+            self.report_bad(bad, index)?;
         }
-        if next.is_some_and(|next| next <= upto) || (next.is_none() && !holes.is_empty()) {
-            self.gap(next, Some(upto), &holes)?;
+        let has_final_gap = match next {
+            Some(next) => next <= last,
+            None => !holes.is_empty(),
+        };
+        if has_final_gap {
+            self.report_gap(next, Some(last), &holes)?;
         }
-        self.next = Some(upto.next());
+        self.next = Some(last.next());
         ControlFlow::Continue(())
     }
 
-    /// Tells what is left where no later entry says how far it reaches.
+    /// Reports the pending damage at the end of the log, where no later entry shows how far it reaches.
     fn flush_tail(&mut self) -> ControlFlow<()> {
-        let mut bad = std::mem::take(&mut self.bad);
+        let mut bad_entries = std::mem::take(&mut self.bad);
         let holes = std::mem::take(&mut self.holes);
-        bad.sort_by_key(|bad| bad.key);
-        for bad in bad {
-            let expected = |index: &Index| self.next.is_none_or(|next| *index == next);
-            let index = bad.key.filter(expected).or(bad.inner.filter(expected));
-            if index.is_some_and(|index| index > self.end) {
-                continue;
+        bad_entries.sort_by_key(|bad| bad.key);
+        for bad in bad_entries {
+            let index = bad.index_where(|index| self.next.is_none_or(|next| index == next));
+            if let Some(index) = index {
+                if index > self.end {
+                    continue;
+                }
+                self.next = Some(index.next());
             }
-            self.next = index.map(Index::next).or(self.next);
-            self.tell(bad, index)?;
+            self.report_bad(bad, index)?;
         }
         let first = self.next.or_else(|| holes.iter().filter_map(|hole| hole.first).min());
         if holes.is_empty() || first.is_some_and(|first| first > self.end) {
             return ControlFlow::Continue(());
         }
-        let open = holes.iter().any(|hole| hole.last.is_none());
-        let last = holes.iter().filter_map(|hole| hole.last).max().filter(|_| !open);
-        let last = last.map_or((self.end < Index(u64::MAX)).then_some(self.end), |last| Some(last.min(self.end)));
-        if last.is_some_and(|last| first.is_some_and(|first| last < first)) {
+        let last = if holes.iter().any(|hole| hole.last.is_none()) {
+            // A hole has no known end, so the gap reaches to the end of the wanted range, if that has one.
+            (self.end < Index(u64::MAX)).then_some(self.end)
+        } else {
+            holes.iter().filter_map(|hole| hole.last).max().map(|last| last.min(self.end))
+        };
+        if !may_be_in_order(first, last) {
             return ControlFlow::Continue(());
         }
-        self.gap(first, last, &holes)
+        self.report_gap(first, last, &holes)
+    }
+}
+
+/// Gives each bad entry an index from `first` to `last`, if its key or its content has one that no earlier entry has
+/// taken. The result is sorted by that index, and the entries without one come first.
+fn assign_indexes(bad_entries: Vec<BadEntry>, first: Option<Index>, last: Index) -> Vec<(Option<Index>, BadEntry)> {
+    let mut assigned = Vec::new();
+    let mut taken = BTreeSet::new();
+    for bad in bad_entries {
+        let index = bad.index_where(|index| first.is_some_and(|first| index >= first) && index <= last);
+        let is_free = index.is_some_and(|index| taken.insert(index));
+        assigned.push((if is_free { index } else { None }, bad));
+    }
+    assigned.sort_by_key(|(index, _)| *index);
+    assigned
+}
+
+/// Returns false only if both indexes are known, and `earlier` comes after `later`.
+fn may_be_in_order(earlier: Option<Index>, later: Option<Index>) -> bool {
+    match (earlier, later) {
+        (Some(earlier), Some(later)) => earlier <= later,
+        _ => true,
     }
 }
 
@@ -206,20 +251,20 @@ mod tests {
     use crate::evidence::LogType;
     use crate::types::Term;
 
-    /// What a reader meets.
+    /// One thing that a store's reader meets.
     #[derive(Clone, Copy)]
-    enum Met {
+    enum Input {
         Entry(u64),
         Bad(u64, Option<u64>),
         Hole(Option<u64>, Option<u64>),
     }
-    use Met::{Bad, Entry, Hole};
+    use Input::{Bad, Entry, Hole};
 
     /// Returns what the sink receives, as text: `5` for an entry, and `gap 6-8` or `bad 9-9` for damage.
-    fn told(next: Option<u64>, end: u64, met: &[Met]) -> String {
+    fn reported(next: Option<u64>, end: u64, inputs: &[Input]) -> String {
         let mut out = Vec::new();
-        let sink = &mut |met: Scanned<'_>| {
-            out.push(match met {
+        let sink = &mut |scanned: Scanned<'_>| {
+            out.push(match scanned {
                 Scanned::Entry(record) => record.index.to_string(),
                 Scanned::Damaged(damage) => {
                     let kind = if damage.kind == DamageKind::Gap { "gap" } else { "bad" };
@@ -230,7 +275,7 @@ mod tests {
             ControlFlow::Continue(())
         };
         let mut sequence = Sequence::new(next.map(Index), Index(end), sink);
-        let flow = met.iter().try_for_each(|met| match *met {
+        let flow = inputs.iter().try_for_each(|input| match *input {
             Entry(index) => {
                 let index = Index(index);
                 let kind = LogType::Noop;
@@ -256,25 +301,25 @@ mod tests {
     }
 
     #[test]
-    fn each_missing_index_is_told_once() {
+    fn each_missing_index_is_reported_once() {
         const ALL: u64 = u64::MAX;
-        for (next, end, met, want) in [
+        for (next, end, inputs, want) in [
             (None, 99, &[Entry(5), Entry(6), Entry(9)][..], "5, 6, gap 7-8, 9"),
-            // A range begins with the gap at its start, and nothing behind its end is told.
+            // A range begins with the gap at its start, and nothing after its end is reported.
             (Some(4), 7, &[Entry(9)], "gap 4-7"),
             (Some(4), 7, &[Entry(6)], "gap 4-5, 6"),
             // An entry under a wrong key takes the index that is missing.
             (None, ALL, &[Entry(5), Bad(900_000, Some(6)), Entry(8)], "5, bad 6-6, gap 7-7, 8"),
             (None, ALL, &[Entry(5), Bad(6, None), Bad(7, None)], "5, bad 6-6, bad 7-7"),
-            // A lost page at either end is told as far as it is known.
+            // A lost page at either end is reported as far as its range is known.
             (None, ALL, &[Hole(Some(1), Some(3)), Entry(4)], "gap 1-3, 4"),
             (None, ALL, &[Entry(4), Hole(Some(5), None)], "4, gap 5-?"),
             (None, 8, &[Entry(4), Hole(Some(5), None)], "4, gap 5-8"),
             (None, 4, &[Entry(4), Hole(Some(5), None)], "4"),
-            // Nothing is missing of this one.
+            // A hole between consecutive entries has lost nothing.
             (None, ALL, &[Entry(4), Hole(None, None), Entry(5)], "4, 5"),
         ] {
-            assert_eq!(told(next, end, met), want);
+            assert_eq!(reported(next, end, inputs), want);
         }
     }
 }

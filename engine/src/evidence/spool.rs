@@ -1,6 +1,6 @@
-//! A private copy of log entries, which no server can compact.
+//! A spool is a private copy of log entries, which no server can compact.
 //!
-//! Payloads lie in temporary files without a name, so their secrets vanish with the process, however it ends.
+//! The payloads are kept in unnamed temporary files, so their secrets vanish with the process, however it ends.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -16,10 +16,11 @@ use super::window::{TermSpan, extend_terms};
 use super::{Damage, DamageKind, EvidenceError, Log, LogSink, LogType, Record, Scanned};
 use crate::types::{Index, IndexSpan, Term};
 
-/// Disk space is freed a file at a time. Each takes this many bytes, or an eighth of the spool if that is more.
-const SMALLEST_FILE: u64 = 1 << 20;
+/// The payloads are spread over several files, because disk space is freed a file at a time. A new file is started once
+/// the last one has this many bytes, or an eighth of the spool if that is more.
+const MIN_FILE_LEN: u64 = 1 << 20;
 
-/// Identifies an entry on every server of its cluster.
+/// Identifies an entry. It is equal on every server of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct EntryMark {
     pub index: Index,
@@ -35,14 +36,14 @@ impl EntryMark {
         EntryMark { index, term, kind, appended_at, hash: record.hash() }
     }
 
-    /// `None` if the log has no readable entry there.
+    /// Returns the mark of the entry at `index`, or `None` if the log has no readable entry there.
     pub fn at(log: &dyn Log, index: Index) -> Option<Self> {
         let mut mark = None;
         log.entries(index..=index, &mut |record| mark = Some(EntryMark::of(&record))).ok()?;
         mark
     }
 
-    /// Whether it was appended no later than `other`; `None` if either has no time.
+    /// Returns whether this entry was appended no later than `other`, or `None` if either has no time.
     pub fn precedes(&self, other: &EntryMark) -> Option<bool> {
         Some(self.appended_at? <= other.appended_at?)
     }
@@ -54,14 +55,14 @@ struct SpooledEntry {
     file: Arc<fs::File>,
     offset: u64,
     len: usize,
-    /// Unreadable entries right before this one.
+    /// The unreadable entries just before this one. Each damage has both its first and its last index.
     damage: Box<[Damage]>,
 }
 
 impl SpooledEntry {
     fn read<'b>(&self, buffer: &'b mut Vec<u8>) -> Result<Record<'b>, EvidenceError> {
         buffer.resize(self.len, 0);
-        read_exact_at(&self.file, self.offset, buffer).map_err(failure)?;
+        read_exact_at(&self.file, self.offset, buffer).map_err(spool_error)?;
         let EntryMark { index, term, kind, appended_at, .. } = self.mark;
         Ok(Record { index, term, kind, appended_at, data: buffer })
     }
@@ -70,23 +71,25 @@ impl SpooledEntry {
 #[derive(Default)]
 struct Content {
     entries: VecDeque<SpooledEntry>,
+    /// The total length of the payloads.
     bytes: u64,
-    /// A server that changes its store can fall back to an earlier term.
+    /// The runs of entries of one term. A server that changes its store can fall back to an earlier term.
     terms: Vec<TermSpan>,
-    /// Damage after the last entry, or without a place.
+    /// The damage that follows the last entry, or whose indexes are unknown.
     doubts: Vec<Damage>,
 }
 
 impl Content {
     fn push(&mut self, record: &Record<'_>) -> io::Result<()> {
         let (file, offset) = match self.entries.back() {
-            Some(last) if last.offset < SMALLEST_FILE.max(self.bytes / 8) => {
+            Some(last) if last.offset < MIN_FILE_LEN.max(self.bytes / 8) => {
                 (last.file.clone(), last.offset + last.len as u64)
             }
             _ => (Arc::new(tempfile::tempfile()?), 0),
         };
         (&*file).seek(SeekFrom::Start(offset))?;
         (&*file).write_all(record.data)?;
+        // Damage with known indexes now lies before this entry.
         let damage = self.doubts.extract_if(.., |damage| damage.first.is_some() && damage.last.is_some()).collect();
         self.entries.push_back(SpooledEntry {
             mark: EntryMark::of(record),
@@ -101,7 +104,7 @@ impl Content {
     }
 }
 
-fn failure(source: io::Error) -> EvidenceError {
+fn spool_error(source: io::Error) -> EvidenceError {
     let path = format!("the temporary copy of the log in {} (set TMPDIR to move it)", std::env::temp_dir().display());
     EvidenceError::Io { path, source }
 }
@@ -118,9 +121,9 @@ impl Spool {
         self.0.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Copies the entries that follow its own, up to `last`. `lost` explains a gap before them.
+    /// Copies the entries of `log` that follow the spool's last entry, up to `last`. `lost` explains a gap before them.
     pub fn extend(&self, log: &dyn Log, last: Index, lost: Option<Damage>) -> Result<(), EvidenceError> {
-        let first = self.bounds().map_or(Index(0), |(_, last)| last.next());
+        let first = self.bounds().map_or(Index(0), |(_, spooled_last)| spooled_last.next());
         if first > last {
             return Ok(());
         }
@@ -130,20 +133,21 @@ impl Spool {
         log.scan(first..=last, &mut |scanned| {
             match scanned {
                 Scanned::Entry(record) => written = content.push(&record),
-                // The indexes themselves show a plain gap.
+                // A plain gap need not be stored, because the indexes of the entries show it.
                 Scanned::Damaged(Damage { kind: DamageKind::Gap, offset: None, last: Some(_), .. }) => {}
                 Scanned::Damaged(damage) => content.doubts.push(damage),
             }
             if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
-        written.map_err(failure)
+        written.map_err(spool_error)
     }
 
-    /// Notes why entries may be missing at the end. The next entry settles it.
+    /// Records reasons why entries may be missing at the end. They are dropped when the spool is next extended.
     pub fn doubt(&self, reasons: Vec<String>) {
         self.content_mut().doubts.extend(reasons.into_iter().map(Damage::somewhere));
     }
 
+    /// Drops the entries outside of `range`.
     pub fn retain(&self, range: RangeInclusive<Index>) {
         let mut content = self.content_mut();
         content.entries.retain(|entry| range.contains(&entry.mark.index));
@@ -176,12 +180,15 @@ impl Spool {
         let (start, end) = range.into_inner();
         let mut buffer = Vec::new();
         let mut sequence = Sequence::new((start > first).then_some(start), end.min(limit), sink);
-        // A sink can take any time, so no lock is held while it runs.
-        let next = |entry: &SpooledEntry| self.at_or_after(entry.mark.index.next()).filter(|_| entry.mark.index < last);
-        for entry in std::iter::successors(self.at_or_after(start).filter(|_| start <= end.min(limit)), next) {
-            for damage in entry.damage.iter().filter(|damage| damage.last >= Some(start)) {
-                let (from, to) = damage.first.zip(damage.last).unwrap_or_default();
-                if sequence.lost(from.max(start), to, damage.clone()).is_break() {
+        let mut next_entry = if start <= end.min(limit) { self.at_or_after(start) } else { None };
+        // A sink can take any time, so each entry is looked up separately, and no lock is held while the sink runs.
+        while let Some(entry) = next_entry {
+            next_entry = if entry.mark.index < last { self.at_or_after(entry.mark.index.next()) } else { None };
+            for damage in &entry.damage {
+                if let (Some(from), Some(to)) = (damage.first, damage.last)
+                    && to >= start
+                    && sequence.lost(from.max(start), to, damage.clone()).is_break()
+                {
                     return Ok(());
                 }
             }
@@ -189,14 +196,19 @@ impl Spool {
                 return Ok(());
             }
         }
+        // The doubts concern only a scan that goes past the last entry.
         if start <= end && last < end && last <= limit {
             let doubts = self.content().doubts.clone();
-            let _ = doubts.into_iter().map(Scanned::Damaged).try_for_each(sink);
+            for doubt in doubts {
+                if sink(Scanned::Damaged(doubt)).is_break() {
+                    break;
+                }
+            }
         }
         Ok(())
     }
 
-    /// Of the entries up to `last`.
+    /// Returns the runs of one term among the entries up to `last`.
     pub fn terms(&self, last: Index) -> Vec<TermSpan> {
         let content = self.content();
         let begun = content.terms.iter().take_while(|span| span.first_index <= last);
@@ -224,7 +236,7 @@ impl Log for Spool {
     }
 }
 
-/// A spool as it was when it ended at `last`.
+/// A spool without the entries after `last`.
 pub(super) struct SpoolView {
     pub spool: Arc<Spool>,
     pub last: Index,

@@ -1,4 +1,4 @@
-//! The kinds of files that keep a log (storage.md 1).
+//! The kinds of files that hold a log, which are called stores (storage.md 1).
 
 use super::bolt::Bolt;
 use super::bolt::meta::{self, Metas};
@@ -18,11 +18,11 @@ pub enum Store {
     RaftDb(Box<RaftDb>),
     Wal(Box<Wal>),
     Json(JsonLog),
-    /// Nothing: there are only snapshots. The path that was given.
+    /// The evidence at this path has only snapshots, and no log is expected.
     None(String),
-    /// There should be a log beside the snapshots of this directory.
+    /// This directory has snapshots, but the log that should be beside them is missing.
     Missing(String),
-    /// A file whose log cannot be read; only carving finds something in it.
+    /// The log in this file cannot be read. Only `salvage` can find entries in it.
     Lost(File),
 }
 
@@ -45,7 +45,7 @@ impl Store {
         }
     }
 
-    /// Why a server's store may lack entries.
+    /// Returns the reasons why a server's store may lack entries.
     pub(super) fn doubts(&self) -> &[String] {
         match self {
             Store::RaftDb(db) => &db.remarks.doubts,
@@ -73,6 +73,7 @@ impl Store {
     }
 }
 
+/// Returns true if the file begins with bolt's magic number, or has a valid meta page.
 pub fn is_bolt(file: &File) -> bool {
     file.read_up_to(0, 64).is_ok_and(|head| meta::has_magic(&head)) || Metas::read(file).is_ok()
 }

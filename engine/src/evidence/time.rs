@@ -1,4 +1,4 @@
-//! Go's `time.Time` as it stands in entries (storage.md 3.3) and as Go prints it (state-rows.md 1.5).
+//! Go's `time.Time`, as it is encoded in entries (storage.md 3.3) and as Go prints it (state-rows.md 1.5).
 
 use std::fmt;
 
@@ -6,10 +6,10 @@ use jiff::Timestamp;
 use jiff::tz::Offset;
 use serde::{Serialize, Serializer};
 
-/// Seconds between Go's epoch, the start of year 1, and the unix epoch.
+/// The number of seconds between Go's epoch, the start of year 1, and the Unix epoch.
 pub const GO_TO_UNIX: i64 = 62_135_596_800;
 
-const SECOND: i64 = 1_000_000_000;
+const NANOS_PER_SECOND: i64 = 1_000_000_000;
 
 /// A moment with the zone it was written in. The default is Go's zero time, the start of year 1 in UTC.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,73 +22,80 @@ pub struct GoTime {
 }
 
 impl GoTime {
-    /// True for Go's zero time, which stands for "not set".
+    /// Returns true for Go's zero time, which stands for "not set".
     pub fn is_zero(self) -> bool {
         self.seconds == 0 && self.nanos == 0
     }
 
     pub fn from_unix_nanos(nanos: i64) -> Self {
-        GoTime { seconds: nanos.div_euclid(SECOND) + GO_TO_UNIX, nanos: nanos.rem_euclid(SECOND) as u32, zone: 0 }
+        GoTime {
+            seconds: nanos.div_euclid(NANOS_PER_SECOND) + GO_TO_UNIX,
+            nanos: nanos.rem_euclid(NANOS_PER_SECOND) as u32,
+            zone: 0,
+        }
     }
 
-    /// A moment in UTC from unix seconds; out of range saturates.
+    /// Returns the moment in UTC for these Unix seconds. A value that is out of range saturates.
     pub fn from_unix_seconds(seconds: i64) -> Self {
         GoTime { seconds: seconds.saturating_add(GO_TO_UNIX), nanos: 0, zone: 0 }
     }
 
-    /// Unix nanoseconds; out of range wraps, as in Go.
+    /// Returns the Unix time in nanoseconds. A value that is out of range wraps, as in Go.
     pub fn unix_nanos(self) -> i64 {
-        self.seconds.wrapping_sub(GO_TO_UNIX).wrapping_mul(SECOND).wrapping_add(i64::from(self.nanos))
+        self.seconds.wrapping_sub(GO_TO_UNIX).wrapping_mul(NANOS_PER_SECOND).wrapping_add(i64::from(self.nanos))
     }
 
-    /// This moment and `nanos` more, in the same zone.
+    /// Returns the moment that is `nanos` later, in the same zone.
     pub fn plus(self, nanos: i64) -> Self {
-        let total = i64::from(self.nanos) + nanos.rem_euclid(SECOND);
-        let seconds = self.seconds.saturating_add(nanos.div_euclid(SECOND)).saturating_add(total / SECOND);
-        GoTime { seconds, nanos: (total % SECOND) as u32, ..self }
+        let total = i64::from(self.nanos) + nanos.rem_euclid(NANOS_PER_SECOND);
+        let seconds =
+            self.seconds.saturating_add(nanos.div_euclid(NANOS_PER_SECOND)).saturating_add(total / NANOS_PER_SECOND);
+        GoTime { seconds, nanos: (total % NANOS_PER_SECOND) as u32, ..self }
     }
 
-    /// When an entry was appended, from a raw value; `None` for the zero time and for what is no time.
+    /// Decodes the time at which an entry was appended. Returns `None` for the zero time, and for bytes that are not a
+    /// time.
     pub fn appended_at(raw: &[u8]) -> Option<Timestamp> {
         Self::from_raw(raw).filter(|time| !time.is_zero())?.timestamp()
     }
 
-    /// The moment in a raw value: 15 or 16 bytes of Go's binary form, or 4, 8 or 12 bytes of
-    /// msgpack's; `None` for any other content.
+    /// Decodes 15 or 16 bytes of Go's binary form, or 4, 8 or 12 bytes of a msgpack timestamp. Returns `None` for any
+    /// other bytes.
     pub fn from_raw(raw: &[u8]) -> Option<Self> {
-        match raw.len() {
-            15 | 16 => Self::from_binary(raw),
-            4 => Some(Self::from_unix_seconds(i64::from(u32::from_be_bytes(raw.try_into().ok()?)))),
+        let time = match raw.len() {
+            15 | 16 => Self::from_binary(raw)?,
+            4 => Self::from_unix_seconds(i64::from(u32::from_be_bytes(raw.try_into().ok()?))),
             8 => {
-                let n = u64::from_be_bytes(raw.try_into().ok()?);
-                Some(GoTime { nanos: (n >> 34) as u32, ..Self::from_unix_seconds((n & 0x3_ffff_ffff) as i64) })
+                // The upper 30 bits are the nanoseconds, and the lower 34 bits are the seconds.
+                let bits = u64::from_be_bytes(raw.try_into().ok()?);
+                GoTime { nanos: (bits >> 34) as u32, ..Self::from_unix_seconds((bits & 0x3_ffff_ffff) as i64) }
             }
             12 => {
                 let (nanos, seconds) = raw.split_at(4);
                 let seconds = i64::from_be_bytes(seconds.try_into().ok()?);
-                Some(GoTime { nanos: u32::from_be_bytes(nanos.try_into().ok()?), ..Self::from_unix_seconds(seconds) })
+                GoTime { nanos: u32::from_be_bytes(nanos.try_into().ok()?), ..Self::from_unix_seconds(seconds) }
             }
-            _ => None,
-        }
-        .filter(|t| t.nanos < 1_000_000_000)
+            _ => return None,
+        };
+        (time.nanos < 1_000_000_000).then_some(time)
     }
 
-    /// Go's MarshalBinary form: version, seconds, nanoseconds, zone in minutes, and for version 2
-    /// its seconds. A zone of -1 minute is UTC.
+    /// Decodes the form that Go's `MarshalBinary` writes: a version, the seconds, the nanoseconds, the zone's offset in
+    /// minutes and, in version 2, the further seconds of that offset. An offset of -1 minute means UTC.
     fn from_binary(raw: &[u8]) -> Option<Self> {
         if !matches!((raw[0], raw.len()), (1, 15) | (2, 16)) {
             return None;
         }
         let minutes = i16::from_be_bytes(raw[13..15].try_into().ok()?);
-        let rest = raw.get(15).map_or(0, |b| i32::from(*b as i8));
+        let zone_seconds = raw.get(15).map_or(0, |byte| i32::from(*byte as i8));
         Some(GoTime {
             seconds: i64::from_be_bytes(raw[1..9].try_into().ok()?),
             nanos: u32::from_be_bytes(raw[9..13].try_into().ok()?),
-            zone: if minutes == -1 { 0 } else { i32::from(minutes) * 60 + rest },
+            zone: if minutes == -1 { 0 } else { i32::from(minutes) * 60 + zone_seconds },
         })
     }
 
-    /// A time as it is printed; `None` for other text.
+    /// Parses a time as Go prints it. Returns `None` for any other text.
     pub fn parse(text: &str) -> Option<Self> {
         let at: Timestamp = text.parse().ok()?;
         let zone = match text.as_bytes() {
@@ -100,13 +107,13 @@ impl GoTime {
             }
             _ => return None,
         };
-        // The nanoseconds of a moment before 1970 count back from its second.
-        let nanos = at.as_nanosecond().rem_euclid(SECOND.into());
-        let seconds = i64::try_from(at.as_nanosecond().div_euclid(SECOND.into())).ok()?;
+        // jiff counts the nanoseconds of a moment before 1970 backwards, whereas Go always counts them forwards.
+        let nanos = at.as_nanosecond().rem_euclid(NANOS_PER_SECOND.into());
+        let seconds = i64::try_from(at.as_nanosecond().div_euclid(NANOS_PER_SECOND.into())).ok()?;
         Some(GoTime { seconds: seconds + GO_TO_UNIX, nanos: u32::try_from(nanos).ok()?, zone })
     }
 
-    /// Go's MarshalBinary form, version 1; seconds of the zone are dropped.
+    /// Encodes the time as version 1 of Go's `MarshalBinary`, which drops the seconds of the zone's offset.
     pub fn to_binary(self) -> [u8; 15] {
         let mut out = [1; 15];
         let minutes = if self.zone == 0 { -1 } else { i16::try_from(self.zone / 60).unwrap_or(-1) };
@@ -116,26 +123,28 @@ impl GoTime {
         out
     }
 
-    /// `None` outside what jiff holds.
+    /// Returns `None` if the time is outside of jiff's range.
     fn timestamp(self) -> Option<Timestamp> {
         Timestamp::new(self.seconds.checked_sub(GO_TO_UNIX)?, i32::try_from(self.nanos).ok()?).ok()
     }
 
-    /// The wall clock in the stored zone; `None` outside the years 0 to 9999, which no JSON time can tell.
+    /// Returns the wall clock in the stored zone, or `None` outside the years 0 to 9999, which a time in JSON cannot
+    /// express.
     fn civil(self) -> Option<jiff::civil::DateTime> {
         let civil = Offset::from_seconds(self.zone).ok()?.to_datetime(self.timestamp()?);
         (0..=9999).contains(&civil.year()).then_some(civil)
     }
 
-    /// This time, or `None` if it cannot be printed: outside the years 0 to 9999, or in a zone beyond a day.
+    /// Returns this time, or `None` if it cannot be printed, because its year is not 0 to 9999 or its zone's offset is
+    /// more than about a day.
     pub fn printable(self) -> Option<Self> {
         self.civil().map(|_| self)
     }
 }
 
 impl fmt::Display for GoTime {
-    /// As Go's JSON has it: RFC 3339, the fraction without trailing zeros, `Z` for UTC. A time that is not
-    /// [printable](GoTime::printable) shows as Go's zero time.
+    /// Formats the time as Go's JSON does: RFC 3339, without trailing zeros in the fraction, and with `Z` for UTC. A
+    /// time that is not [printable](GoTime::printable) is shown as Go's zero time.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(civil) = self.civil() else { return f.write_str("0001-01-01T00:00:00Z") };
         write!(f, "{civil}")?;
@@ -216,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_a_time_is_refused() {
+    fn bytes_that_are_not_a_time_are_refused() {
         for raw in [
             &[][..],
             &[1; 15],

@@ -1,4 +1,5 @@
-//! What is known about the evidence without reading all of it.
+//! The window is a summary of a log and its store: its first and last index, its terms and its servers. It is found
+//! without reading the whole log.
 
 use serde::Serialize;
 
@@ -8,43 +9,51 @@ use super::log::{Log, LogType, Remarks, at_or_after};
 use super::store::Store;
 use crate::types::{Index, Term};
 
-/// Spans of terms are looked for one after the other; a log with more elections than this is told in part.
-const MOST_TERM_SPANS: usize = 1000;
+/// Each run of one term takes a search of its own, so at most this many are listed.
+const MAX_TERM_SPANS: usize = 1000;
 
-/// How many entries at the log's start, at its end and after each election are looked at for the servers.
-const LOOKED_AT: u64 = 64;
+/// In a large log, the servers are looked for in this many entries at its start, at its end and after an election.
+const SAMPLED_ENTRIES: u64 = 64;
 
-/// Logs of up to this many bytes, or entries, are looked through for the servers as a whole.
-const SMALL: u64 = 16 << 20;
-const FEW: u64 = 1000;
+/// In a large log, the servers are looked for after this many of the last elections.
+const SAMPLED_ELECTIONS: usize = 8;
+
+/// A log of up to this many bytes is searched for the servers as a whole.
+const SMALL_LOG_BYTES: u64 = 16 << 20;
+
+/// A log of up to this many entries is searched for the servers as a whole.
+const SMALL_LOG_ENTRIES: u64 = 1000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StoreKind {
+    /// A `raft.db`.
     Boltdb,
     /// The write-ahead log of Nomad 2.0 and newer.
     Wal,
+    /// The evidence has no log.
     #[default]
     Snapshot,
-    /// What `nomad operator raft logs` printed.
+    /// The output of `nomad operator raft logs`.
     Json,
 }
 
+/// A summary of a log and its store.
 #[derive(Clone, Debug, Default)]
 pub struct Window {
     pub path: String,
     pub store: StoreKind,
-    /// Size of the file in bytes; of all files of a write-ahead log.
+    /// The size of the file in bytes, or the total size of the segments of a write-ahead log.
     pub size: Option<u64>,
     pub first_index: Option<Index>,
     pub last_index: Option<Index>,
-    /// The bolt file that the log is in, or that describes the write-ahead log.
+    /// The layout of the bolt file that holds the log, or that lists the segments of a write-ahead log.
     pub bolt: Option<BoltFacts>,
     pub stable: Stable,
-    /// Runs of entries of one term, found by bisection: right where terms never go down.
+    /// The runs of entries of one term. They are found by bisection, so they are right only if terms never decrease.
     pub terms: Vec<TermSpan>,
     pub servers: Option<KnownServers>,
-    /// What a reader should know, a sentence each; for standard error.
+    /// Sentences that the user should read, for standard error.
     pub notes: Vec<String>,
 }
 
@@ -56,17 +65,18 @@ pub struct TermSpan {
     pub last_index: Index,
 }
 
-/// The servers as one entry names them.
+/// The servers according to the configuration entry at `index`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct KnownServers {
     pub index: Index,
-    /// True when no later entry can hold another: the log was small enough to be looked through.
-    /// Else only the places near elections and both ends of the log were.
+    /// True if the whole log was searched, so that no later entry has another configuration. Otherwise only both ends
+    /// of the log and the entries after elections were searched.
     pub newest: bool,
     pub servers: Vec<Server>,
 }
 
-/// The window of a store, and why its log may lack entries; `remarks` are those that were made on the way to it.
+/// Returns the window of a store, and the reasons why its log may lack entries. `remarks` are those that were made
+/// while the store was located.
 pub fn of(store: &Store, mut remarks: Remarks) -> (Window, Vec<String>) {
     let mut window = Window { path: store.path().into(), ..Window::default() };
     match store {
@@ -100,10 +110,11 @@ pub fn of(store: &Store, mut remarks: Remarks) -> (Window, Vec<String>) {
         window.first_index = bounds.map(|(first, _)| first);
         window.last_index = bounds.map(|(_, last)| last);
         window.terms = term_spans(log, &mut remarks.notes);
-        let few = bounds.is_some_and(|(first, last)| last.0.saturating_sub(first.0) < FEW);
-        window.servers = find_servers(log, &window.terms, few || window.size.is_some_and(|size| size <= SMALL));
+        let has_few_entries = bounds.is_some_and(|(first, last)| last.0.saturating_sub(first.0) < SMALL_LOG_ENTRIES);
+        let is_small = has_few_entries || window.size.is_some_and(|size| size <= SMALL_LOG_BYTES);
+        window.servers = find_servers(log, &window.terms, is_small);
     }
-    // What doubt there is of a snapshot, its own sum settles.
+    // If no log is expected, the doubts become mere notes, because a snapshot's checksum shows whether it is whole.
     let doubts = if matches!(store, Store::None(_)) { Vec::new() } else { std::mem::take(&mut remarks.doubts) };
     window.notes = remarks.notes;
     window.notes.extend(remarks.doubts);
@@ -118,31 +129,32 @@ pub(super) fn extend_terms(spans: &mut Vec<TermSpan>, index: Index, term: Term) 
     }
 }
 
-/// Runs of entries of one term. Terms never go down in a healthy log, so each run's end is bisected.
+/// Returns the runs of entries of one term. Terms never decrease in a healthy log, so bisection finds the end of each
+/// run.
 fn term_spans(log: &dyn Log, notes: &mut Vec<String>) -> Vec<TermSpan> {
     let mut spans = Vec::new();
     let Some((first, last)) = log.bounds() else { return spans };
     let Some((_, last_term)) = at_or_after(log, last) else { return spans };
     let mut start = at_or_after(log, first);
     while let Some((first_index, term)) = start {
-        if spans.len() == MOST_TERM_SPANS {
-            notes.push(format!("the log has more than {MOST_TERM_SPANS} terms; the first are listed"));
+        if spans.len() == MAX_TERM_SPANS {
+            notes.push(format!("the log has more than {MAX_TERM_SPANS} terms; the first are listed"));
             break;
         }
         if term >= last_term {
             spans.push(TermSpan { term, first_index, last_index: last });
             break;
         }
-        // Invariant: `low` is of this term, and the first entry at or after `high` is of a later one.
+        // `low` is always an entry of this term. `next` is the first entry at or after `high`, and has a later term.
         let mut low = first_index;
         let mut high = last;
         let mut next = (last, last_term);
         while low.next() < high {
             let middle = Index(low.0 + (high.0 - low.0) / 2);
             match at_or_after(log, middle) {
-                Some((found, at)) if at <= term => low = found,
-                Some(found) => {
-                    next = found;
+                Some((index, middle_term)) if middle_term <= term => low = index,
+                Some(later) => {
+                    next = later;
                     high = middle;
                 }
                 None => high = middle,
@@ -152,32 +164,34 @@ fn term_spans(log: &dyn Log, notes: &mut Vec<String>) -> Vec<TermSpan> {
             }
         }
         spans.push(TermSpan { term, first_index, last_index: low });
-        start = Some(next).filter(|next| next.0 > first_index);
+        let (next_index, _) = next;
+        start = (next_index > first_index).then_some(next);
     }
     spans
 }
 
-/// The newest configuration: of the whole log, or near the places where one is likely to stand.
-fn find_servers(log: &dyn Log, terms: &[TermSpan], whole: bool) -> Option<KnownServers> {
+/// Returns the newest configuration of a small log. A large log is searched only where a configuration is likely.
+fn find_servers(log: &dyn Log, terms: &[TermSpan], is_small: bool) -> Option<KnownServers> {
     let (first, last) = log.bounds()?;
-    if whole {
-        return newest_configuration(log, first, last).map(|found| KnownServers { newest: true, ..found });
+    if is_small {
+        return newest_configuration(log, first, last).map(|servers| KnownServers { newest: true, ..servers });
     }
-    let starts = terms.iter().rev().map(|span| (span.first_index, span.last_index)).take(8);
-    let tail = Index(last.0.saturating_sub(LOOKED_AT)).max(first);
-    let mut places = std::iter::once((tail, last)).chain(starts).chain([(first, last)]);
-    places.find_map(|(from, to)| newest_configuration(log, from, Index(from.0.saturating_add(LOOKED_AT)).min(to)))
+    let tail_start = Index(last.0.saturating_sub(SAMPLED_ENTRIES)).max(first);
+    let last_terms = terms.iter().rev().take(SAMPLED_ELECTIONS).map(|span| (span.first_index, span.last_index));
+    // The ranges go from the newest to the oldest, and only the beginning of each is read.
+    let mut ranges = std::iter::once((tail_start, last)).chain(last_terms).chain([(first, last)]);
+    ranges.find_map(|(from, to)| newest_configuration(log, from, Index(from.0.saturating_add(SAMPLED_ENTRIES)).min(to)))
 }
 
 fn newest_configuration(log: &dyn Log, from: Index, to: Index) -> Option<KnownServers> {
-    let mut found = None;
-    // A log that cannot be read says so to whoever scans it next.
+    let mut newest = None;
+    // If the log cannot be read, the next scan reports the error.
     let _ = log.entries(from..=to, &mut |record| {
         if record.kind == LogType::Configuration
             && let Ok(servers) = configuration::servers(record.data)
         {
-            found = Some(KnownServers { index: record.index, newest: false, servers });
+            newest = Some(KnownServers { index: record.index, newest: false, servers });
         }
     });
-    found
+    newest
 }

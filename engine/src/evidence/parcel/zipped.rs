@@ -6,9 +6,9 @@ use std::path::Path;
 use zip::result::ZipError;
 use zip::{CompressionMethod, ZipArchive};
 
-use super::{EvidenceError, File, MOST_FILES, Parcel, Remarks, Spill, clean, unpacking_failure};
+use super::{EvidenceError, File, MAX_FILES, Parcel, Remarks, Spill, relative_path, unpacking_failure};
 
-const METHODS: [CompressionMethod; 3] =
+const SUPPORTED_METHODS: [CompressionMethod; 3] =
     [CompressionMethod::STORE, CompressionMethod::DEFLATE, CompressionMethod::BZIP2];
 
 pub(in crate::evidence) fn open_zip(file: &File, remarks: &mut Remarks) -> Result<Parcel, EvidenceError> {
@@ -26,20 +26,23 @@ pub(in crate::evidence) fn open_zip(file: &File, remarks: &mut Remarks) -> Resul
 
 fn unpack(file: &File, remarks: &mut Remarks) -> Result<Parcel, ZipError> {
     let mut archive = ZipArchive::new(BufReader::new(file.reader()))?;
-    if archive.len() > MOST_FILES {
-        remarks.doubts.push(format!("{} holds more than {MOST_FILES} files; the rest is ignored", file.path()));
+    if archive.len() > MAX_FILES {
+        remarks.doubts.push(format!("{} holds more than {MAX_FILES} files; the rest is ignored", file.path()));
     }
     // All members share one temporary file, so the limit applies to their sum.
     let mut spill = Spill::new();
     let mut members = Vec::new();
     let mut stored = 0_u64;
     let mut damage = None;
-    for number in 0..archive.len().min(MOST_FILES) {
+    for number in 0..archive.len().min(MAX_FILES) {
         let mut member = archive.by_index(number)?;
         // Windows PowerShell writes backslashes.
         let name = String::from_utf8_lossy(member.name_raw()).replace('\\', "/");
-        let Some(path) = clean(Path::new(&name)).filter(|_| member.is_file()) else { continue };
-        if !METHODS.contains(&member.compression()) {
+        let Some(path) = relative_path(Path::new(&name)) else { continue };
+        if !member.is_file() {
+            continue;
+        }
+        if !SUPPORTED_METHODS.contains(&member.compression()) {
             return Err(ZipError::UnsupportedArchive(
                 "this zip archive uses a compression other than deflate or bzip2",
             ));
@@ -55,8 +58,10 @@ fn unpack(file: &File, remarks: &mut Remarks) -> Result<Parcel, ZipError> {
         }
         members.push((path, start..spill.len));
     }
-    // If nothing could be unpacked, the members would pass for empty files.
-    if let Some(error) = damage.filter(|_| spill.len == 0) {
+    // If nothing could be unpacked, the members would be mistaken for empty files.
+    if let Some(error) = damage
+        && spill.len == 0
+    {
         return Err(error.into());
     }
     let unpacked = spill.finish(file.path())?;

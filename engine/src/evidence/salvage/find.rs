@@ -1,4 +1,5 @@
-//! Opens evidence for carving, the bolt file of a log that cannot be read included.
+//! Opens evidence for carving, which recovers the entries that are in the files but not in the log. This also accepts a
+//! bolt file whose log cannot be read.
 
 use std::path::Path;
 
@@ -16,18 +17,19 @@ use super::pages::Pages;
 use super::segments::Segments;
 use super::{CarveSource, Carver};
 
-/// As [`crate::evidence::open`], with a carver of its bolt file or its segments; `None` where the log is in
-/// neither. A bolt file whose log cannot be read has an empty log here, and notes that say why.
+/// Opens evidence as [`crate::evidence::open`] does, together with a carver. The carver is `None` unless the log is in
+/// a bolt file or a write-ahead log. A bolt file whose log cannot be read gives an empty log, and a note that says why.
 pub fn open(path: &Path, numbers: TypeNumber) -> Result<(Evidence, Option<Carver>), EvidenceError> {
     with_carver(locate(path, numbers))
 }
 
-/// As [`open`], of a file that is open already, or of bytes in memory, with nothing beside it.
+/// Works like [`open`] for a file that is already open or in memory, and ignores any files beside it.
 pub fn open_file(file: File, numbers: TypeNumber) -> Result<(Evidence, Option<Carver>), EvidenceError> {
     with_carver(in_open_file(file, numbers))
 }
 
-/// As [`open`], of a directory, which may be one in a parcel. A JSON log in it must give its message types as numbers.
+/// Works like [`open`] for a directory, which may be inside an archive. A JSON log in it must give its message types as
+/// numbers.
 pub fn open_dir(dir: &Dir) -> Result<(Evidence, Option<Carver>), EvidenceError> {
     with_carver(in_dir(dir, 0, |name| name.parse().ok(), Remarks::default()))
 }
@@ -44,23 +46,27 @@ fn with_carver(located: LocateResult) -> Result<(Evidence, Option<Carver>), Evid
         }
         Err(LocateFailure { error, file: None }) => return Err(error),
         Err(LocateFailure { error, file: Some(file) }) => {
-            let pages = match Bolt::open(file.clone()) {
-                Ok(bolt) => Some(Pages::of(&bolt, PageSet::default())),
-                Err(_) => Pages::probed(file.clone())?,
-            };
-            let Some(pages) = pages else {
-                if Product::of_state(&file.read_up_to(0, 4096).unwrap_or_default()).is_some_and(Product::is_foreign) {
-                    return Err(error);
-                }
-                let detail =
-                    "no page of a bolt file can be made out in it, so nothing can be carved; give another copy";
-                return Err(EvidenceError::Unreadable { path: file.path().into(), detail: detail.into() });
-            };
-            let notes = vec![format!("there is no live log, only carved entries can be had: {error}")];
-            let remarks = Remarks { notes, ..Remarks::default() };
-            let located = Located::new(Store::Lost(file), Vec::new(), remarks);
+            let (located, pages) = without_log(file, error)?;
             (located, Some(Box::new(pages) as _))
         }
     };
-    Ok((located.only_nomads()?.into(), source.map(Carver)))
+    Ok((located.refuse_other_products()?.into(), source.map(Carver)))
+}
+
+/// Finds the bolt pages of a file whose log cannot be read because of `error`.
+fn without_log(file: File, error: EvidenceError) -> Result<(Located, Pages), EvidenceError> {
+    let pages = match Bolt::open(file.clone()) {
+        Ok(bolt) => Some(Pages::of(&bolt, PageSet::default())),
+        Err(_) => Pages::probed(file.clone())?,
+    };
+    let Some(pages) = pages else {
+        if Product::of_state(&file.read_up_to(0, 4096).unwrap_or_default()).is_some_and(Product::is_foreign) {
+            return Err(error);
+        }
+        let detail = "no page of a bolt file can be made out in it, so nothing can be carved; give another copy";
+        return Err(EvidenceError::Unreadable { path: file.path().into(), detail: detail.into() });
+    };
+    let notes = vec![format!("there is no live log, only carved entries can be had: {error}")];
+    let remarks = Remarks { notes, ..Remarks::default() };
+    Ok((Located::new(Store::Lost(file), Vec::new(), remarks), pages))
 }

@@ -26,59 +26,82 @@ use crate::types::{Index, Term};
 
 pub use find::{open, open_dir, open_file};
 
+/// An entry that was recovered from the files.
 #[derive(Clone, Debug)]
 pub struct Carved<'a> {
     pub record: Record<'a>,
     pub origin: CarvedFrom,
-    /// Offset of its envelope in the file, in bytes; of its payload in a segment.
+    /// The offset in bytes of the entry's envelope in a bolt file, or of its payload in a segment.
     pub offset: u64,
-    /// The term of the entry that the live log holds at this index; `None` where it holds none. Where
-    /// it is the entry's own term, the content is another.
+    /// The term of the entry that the log has at this index, or `None` if it has none. If that is also the carved
+    /// entry's term, the two differ in their content.
     pub live_term: Option<Term>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub enum CarvedFrom {
-    /// A page of a bolt file, the one that it begins on.
+    /// The ID of the page of a bolt file on which the entry begins.
     Page(u64),
-    /// A segment of a write-ahead log, by its path.
+    /// The path of a segment of a write-ahead log.
     Segment(Arc<str>),
 }
 
-/// A page and the number of an element on it, or the number of a segment and an offset in it.
-type Spot = (u64, u64);
+/// The position of an entry in a [`CarveSource`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Location {
+    /// The ID of a page, or the number of a segment.
+    container: u64,
+    /// The number of an element on that page, or an offset in that segment.
+    item: u64,
+}
 
-/// Takes carved entries, until it breaks off.
+/// Receives carved entries, and can stop the carving by returning `Break`.
 pub type CarveSink<'s> = &'s mut dyn FnMut(Carved<'_>) -> ControlFlow<()>;
 
-/// Files that may hold entries which their log does not count.
+/// Files that may hold entries which are not part of their log.
 trait CarveSource: fmt::Debug + Send + Sync {
-    /// Bytes of a page, where there are pages.
+    /// Returns the size of a page in bytes, or `None` for a write-ahead log.
     fn page_size(&self) -> Option<u32>;
 
-    /// True while no server has written to the log since it was opened.
+    /// Returns true if no server has written to the log since it was opened.
     fn is_unchanged(&self) -> bool;
 
-    /// Calls `sink` for each entry, but for those that surely are in the log.
-    fn each_entry(&self, sink: &mut dyn FnMut(Spot, &Record<'_>));
+    /// Calls `sink` for each entry, except for those that are certainly in the log.
+    fn each_entry(&self, sink: &mut dyn FnMut(Location, &Record<'_>));
 
-    /// Calls `sink` with the entry at a spot, if it is still there, where it comes from, and its offset.
-    fn at(&self, spot: Spot, sink: &mut dyn FnMut(&Record<'_>, CarvedFrom, u64));
+    /// Calls `sink` with the entry at `location`, its origin and its offset, if the entry is still there.
+    fn at(&self, location: Location, sink: &mut dyn FnMut(&Record<'_>, CarvedFrom, u64));
 }
 
 /// Carves the files of one log.
 #[derive(Debug)]
 pub struct Carver(Box<dyn CarveSource>);
 
-/// What tells carved entries apart and brings them into order: index, term, digest of the content.
-type Key = (u64, u64, u64);
+/// Identifies a carved entry. Entries are reported in the order of their keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct EntryKey {
+    index: Index,
+    term: Term,
+    content_hash: u64,
+}
 
+impl EntryKey {
+    fn of(record: &Record<'_>) -> Self {
+        let mut hasher = foldhash::quality::FixedState::default().build_hasher();
+        record.kind.name().hash(&mut hasher);
+        record.appended_at.hash(&mut hasher);
+        record.data.hash(&mut hasher);
+        EntryKey { index: record.index, term: record.term, content_hash: hasher.finish() }
+    }
+}
+
+/// An entry that was found in the files. Its content is read again if it is reported.
 #[derive(Clone, Copy, Debug)]
-struct CarvedSpot {
-    key: Key,
-    spot: Spot,
-    /// The term of the entry that the log holds at this index.
-    live: Option<Term>,
+struct Candidate {
+    key: EntryKey,
+    location: Location,
+    /// The term of the entry that the log has at this index.
+    live_term: Option<Term>,
 }
 
 impl Carver {
@@ -86,27 +109,28 @@ impl Carver {
         self.0.page_size()
     }
 
-    /// True while no server has written to the log since it was opened.
+    /// Returns true if no server has written to the log since it was opened.
     pub fn is_unchanged(&self) -> bool {
         self.0.is_unchanged()
     }
 
-    /// Calls `sink` for each carved entry of `range` that is not in `log` with the same term and
-    /// content, in order of index and term, each once, until the sink breaks off.
+    /// Calls `sink` once for each carved entry of `range` that is not in `log` with the same term and content. The
+    /// entries come in order of index and term, until the sink returns `Break`.
     pub fn carve(&self, log: &dyn Log, range: RangeInclusive<Index>, sink: CarveSink<'_>) -> Result<(), EvidenceError> {
-        let mut spots = Vec::new();
-        self.0.each_entry(&mut |spot, record| {
+        let mut candidates = Vec::new();
+        self.0.each_entry(&mut |location, record| {
             if range.contains(&record.index) {
-                spots.push(CarvedSpot { key: key(record), spot, live: None });
+                candidates.push(Candidate { key: EntryKey::of(record), location, live_term: None });
             }
         });
-        spots.sort_by_key(|found| (found.key, found.spot));
-        spots.dedup_by_key(|found| found.key);
-        for CarvedSpot { key: wanted, spot, live } in strangers(spots, log)? {
+        candidates.sort_by_key(|candidate| (candidate.key, candidate.location));
+        candidates.dedup_by_key(|candidate| candidate.key);
+        for Candidate { key, location, live_term } in not_in_log(candidates, log)? {
             let mut flow = ControlFlow::Continue(());
-            self.0.at(spot, &mut |record, origin, offset| {
-                if key(record) == wanted {
-                    flow = sink(Carved { record: *record, origin, offset, live_term: live });
+            self.0.at(location, &mut |record, origin, offset| {
+                // A server may have overwritten the entry since it was found.
+                if EntryKey::of(record) == key {
+                    flow = sink(Carved { record: *record, origin, offset, live_term });
                 }
             });
             if flow.is_break() {
@@ -117,35 +141,32 @@ impl Carver {
     }
 }
 
-fn key(record: &Record<'_>) -> Key {
-    let mut hasher = foldhash::quality::FixedState::default().build_hasher();
-    record.kind.name().hash(&mut hasher);
-    record.appended_at.hash(&mut hasher);
-    record.data.hash(&mut hasher);
-    (record.index.0, record.term.0, hasher.finish())
-}
-
-/// Returns the spots whose entry is not in the log. `spots` must be sorted by index.
-fn strangers(mut spots: Vec<CarvedSpot>, log: &dyn Log) -> Result<Vec<CarvedSpot>, EvidenceError> {
-    let ends = spots.first().zip(spots.last()).map(|(first, last)| (Index(first.key.0), Index(last.key.0)));
-    let Some((from, to)) = ends.filter(|_| log.bounds().is_some()) else { return Ok(spots) };
-    let mut at = 0;
-    let mut known = HashSet::new();
-    log.scan(from..=to, &mut |scanned| {
+/// Returns the candidates that the log does not have, and sets their `live_term`. They must be sorted by index.
+fn not_in_log(mut candidates: Vec<Candidate>, log: &dyn Log) -> Result<Vec<Candidate>, EvidenceError> {
+    let (Some(first), Some(last)) = (candidates.first(), candidates.last()) else { return Ok(candidates) };
+    let range = first.key.index..=last.key.index;
+    if log.bounds().is_none() {
+        return Ok(candidates);
+    }
+    let mut next = 0;
+    let mut in_log = HashSet::new();
+    log.scan(range, &mut |scanned| {
         let Scanned::Entry(record) = scanned else { return ControlFlow::Continue(()) };
-        let mut live = None;
-        while let Some(spot) = spots.get_mut(at).filter(|spot| spot.key.0 <= record.index.0) {
-            if spot.key.0 == record.index.0 {
-                spot.live = Some(record.term);
-                let live = *live.get_or_insert_with(|| key(&record));
-                if live == spot.key {
-                    known.insert(live);
+        // The entry is hashed at most once, and only if a candidate has its index.
+        let mut live_key = None;
+        while let Some(candidate) = candidates.get_mut(next)
+            && candidate.key.index <= record.index
+        {
+            if candidate.key.index == record.index {
+                candidate.live_term = Some(record.term);
+                if candidate.key == *live_key.get_or_insert_with(|| EntryKey::of(&record)) {
+                    in_log.insert(candidate.key);
                 }
             }
-            at += 1;
+            next += 1;
         }
-        if at < spots.len() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        if next < candidates.len() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     })?;
-    spots.retain(|spot| !known.contains(&spot.key));
-    Ok(spots)
+    candidates.retain(|candidate| !in_log.contains(&candidate.key));
+    Ok(candidates)
 }

@@ -1,5 +1,7 @@
-//! The page size and the byte order of a bolt file whose meta pages are lost: each page names its own
-//! position, so the offset of a header divided by its page id is the page size.
+//! Finds the page size and the byte order of a bolt file whose meta pages are lost.
+//!
+//! Each page's header has the page's ID, so the header's offset divided by that ID is the page size. Every possible
+//! header in the file votes for a size and an order.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -7,32 +9,32 @@ use std::io;
 use super::super::bolt::page::{ByteOrder, HEADER_SIZE, is_page_kind};
 use super::super::file::{File, Pieces};
 
-/// Page sizes that are looked for, as powers of two.
-const SIZES: std::ops::Range<u32> = 9..25;
+/// The page sizes that are tried, as exponents of two.
+const SIZE_BITS: std::ops::Range<u32> = 9..25;
 
 /// The search stops as soon as this number of page headers agree on a page size and a byte order.
-const ENOUGH: u32 = 256;
+const ENOUGH_VOTES: u32 = 256;
 
-/// The page size that most headers in the file agree on, in bytes; `None` where there is no header.
+/// Returns the page size in bytes and the byte order that most headers agree on, or `None` if the file has no header.
 pub fn probe(file: &File) -> io::Result<Option<(u32, ByteOrder)>> {
     let mut pieces = Pieces::new(file.clone());
     let mut votes = BTreeMap::new();
-    let step = 1 << SIZES.start;
+    let step = 1 << SIZE_BITS.start;
     for offset in (step..file.len().saturating_sub(HEADER_SIZE - 1)).step_by(step as usize) {
         let head = pieces.read(offset, HEADER_SIZE as usize)?;
         for order in [ByteOrder::Little, ByteOrder::Big] {
             let Some(size) = vote(head, offset, order) else { continue };
             let count = votes.entry((size, order)).or_insert(0);
             *count += 1;
-            if *count >= ENOUGH {
+            if *count >= ENOUGH_VOTES {
                 return Ok(Some((size, order)));
             }
         }
     }
-    Ok(votes.into_iter().max_by_key(|(_, count)| *count).map(|(found, _)| found))
+    Ok(votes.into_iter().max_by_key(|(_, count)| *count).map(|(winner, _)| winner))
 }
 
-/// The page size for which these bytes are a header at this offset.
+/// Returns the page size with which these bytes would be a valid header at this offset.
 fn vote(head: &[u8], offset: u64, order: ByteOrder) -> Option<u32> {
     let id = order.u64(head, 0)?;
     let flags = order.u16(head, 8)?;
@@ -41,5 +43,5 @@ fn vote(head: &[u8], offset: u64, order: ByteOrder) -> Option<u32> {
         return None;
     }
     let size = offset / id;
-    (size.is_power_of_two() && SIZES.contains(&size.ilog2())).then_some(size as u32)
+    (size.is_power_of_two() && SIZE_BITS.contains(&size.ilog2())).then_some(size as u32)
 }

@@ -1,6 +1,9 @@
-//! Entries in the files of a write-ahead log that the log does not count (storage.md 5.4): those that another leader's
-//! have replaced, which stay in a closed segment; compacted ones at the head; those of segments that are not listed any
-//! more; and those of a batch whose sum does not fit or that was never finished.
+//! Carves the entries that are in the segment files of a write-ahead log, but not in the log (storage.md 5.4):
+//!
+//! - entries that another leader has replaced, which stay in a closed segment;
+//! - compacted entries at the start of the log;
+//! - the entries of segments that are no longer listed;
+//! - the entries of a batch that has a wrong checksum or was never finished.
 
 use std::sync::Arc;
 
@@ -10,7 +13,7 @@ use super::super::wal::Wal;
 use super::super::wal::parts::{SegmentFile, SegmentPart};
 use super::super::wal::segment;
 use super::super::{Log, Record};
-use super::{CarveSource, CarvedFrom, Spot};
+use super::{CarveSource, CarvedFrom, Location};
 use crate::types::IndexSpan;
 
 #[derive(Debug)]
@@ -24,18 +27,16 @@ pub struct Segments {
 struct Segment {
     name: Arc<str>,
     file: SegmentFile,
-    /// What of it the log counts; `None` for a file that is not listed.
+    /// The part of the file that belongs to the log, or `None` if the file is not listed.
     part: Option<SegmentPart>,
 }
 
 impl Segments {
-    /// The files of a log, listed ones and others.
+    /// Collects all segment files of a log, whether they are listed or not.
     pub fn of(wal: &Wal) -> Self {
-        let listed = wal.parts.iter().filter_map(|part| Some((part.file.clone()?, Some(part.clone()))));
-        let others = wal.orphans.iter().map(|file| (file.clone(), None));
-        let segment =
-            |(file, part): (SegmentFile, Option<SegmentPart>)| Segment { name: file.placed.shown().into(), file, part };
-        Segments { dir: wal.dir.clone(), bounds: wal.bounds(), files: listed.chain(others).map(segment).collect() }
+        let listed = wal.parts.iter().filter_map(|part| Some(Segment::new(part.file.clone()?, Some(part.clone()))));
+        let unlisted = wal.orphans.iter().map(|file| Segment::new(file.clone(), None));
+        Segments { dir: wal.dir.clone(), bounds: wal.bounds(), files: listed.chain(unlisted).collect() }
     }
 }
 
@@ -48,13 +49,14 @@ impl CarveSource for Segments {
         Wal::open(&self.dir).is_ok_and(|now| now.bounds() == self.bounds)
     }
 
-    fn each_entry(&self, sink: &mut dyn FnMut(Spot, &Record<'_>)) {
+    fn each_entry(&self, sink: &mut dyn FnMut(Location, &Record<'_>)) {
         for (number, segment) in self.files.iter().enumerate() {
-            segment.each_entry(&mut |offset, record| sink((number as u64, offset), record));
+            segment.each_entry(&mut |offset, record| sink(Location { container: number as u64, item: offset }, record));
         }
     }
 
-    fn at(&self, (number, offset): Spot, sink: &mut dyn FnMut(&Record<'_>, CarvedFrom, u64)) {
+    fn at(&self, location: Location, sink: &mut dyn FnMut(&Record<'_>, CarvedFrom, u64)) {
+        let Location { container: number, item: offset } = location;
         let Some(segment) = usize::try_from(number).ok().and_then(|n| self.files.get(n)) else { return };
         let Ok(file) = segment.file.raw() else { return };
         if let Some((record, _)) = segment::carve_at(&mut Pieces::new(file), segment.file.base, offset) {
@@ -64,16 +66,21 @@ impl CarveSource for Segments {
 }
 
 impl Segment {
-    /// Calls `sink` with the offset and the entry of each frame that holds one and is not counted. Frames that cannot
-    /// be followed are looked for: they begin at multiples of 8.
+    fn new(file: SegmentFile, part: Option<SegmentPart>) -> Self {
+        Segment { name: file.placed.shown().into(), file, part }
+    }
+
+    /// Calls `sink` with the offset and the entry of each frame whose entry is not part of the log. After bytes that
+    /// are not a frame, the search continues at the next multiple of 8, where every frame begins.
     fn each_entry(&self, sink: &mut dyn FnMut(u64, &Record<'_>)) {
         let Ok(file) = self.file.raw() else { return };
-        let counted = self.part.as_ref().and_then(|part| Some((part, part.content().ok()?)));
-        let counts = |offset: u64| {
-            counted.as_ref().is_some_and(|(part, table)| {
-                let place = table.entries.binary_search_by_key(&offset, |place| place.offset);
-                place.is_ok_and(|n| table.entries.get(n).is_some_and(|place| part.holds(place.index)))
-            })
+        let content = self.part.as_ref().and_then(|part| part.content().ok());
+        let is_in_log = |offset: u64| {
+            let (Some(part), Some(content)) = (&self.part, &content) else { return false };
+            let Ok(position) = content.entries.binary_search_by_key(&offset, |entry| entry.offset) else {
+                return false;
+            };
+            content.entries.get(position).is_some_and(|entry| part.holds(entry.index))
         };
         let mut pieces = Pieces::new(file);
         let mut at = segment::HEADER_SIZE;
@@ -85,7 +92,7 @@ impl Segment {
             let offset = at + segment::FRAME_HEADER;
             at = match segment::carve_at(&mut pieces, self.file.base, offset) {
                 Some((record, end)) => {
-                    if !counts(offset) {
+                    if !is_in_log(offset) {
                         sink(offset, &record);
                     }
                     end

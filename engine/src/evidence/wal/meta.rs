@@ -1,10 +1,12 @@
-//! `wal-meta.db`: which segments make up the log, and the stable store (storage.md 5.1).
+//! Reads `wal-meta.db`, the bolt file that lists the segments of a write-ahead log and holds the stable store
+//! (storage.md 5.1).
 
 use serde::Deserialize;
 
 use super::super::bolt::Bolt;
 use super::super::bolt::facts::{BoltFacts, Stable};
 use super::super::bolt::meta::Meta;
+use super::super::bolt::page::Root;
 use super::super::file::File;
 
 /// One segment as the metadata lists it. It ends where the next one begins.
@@ -13,16 +15,26 @@ use super::super::file::File;
 pub struct Listed {
     #[serde(rename = "ID")]
     pub id: u64,
-    /// The index of the first entry in its file.
+    /// The index of the first entry in the segment's file.
     pub base_index: u64,
-    /// The first index that counts.
+    /// The first index that belongs to the log. Earlier entries of the file have been compacted.
     pub min_index: u64,
-    /// The last index that counts; 0 in the newest segment.
+    /// The last index that belongs to the log. It is 0 in the newest segment.
     #[serde(default)]
     max_index: u64,
-    /// Bytes that its file is allotted.
+    /// The number of bytes that are allocated for the segment's file.
     #[serde(default)]
     pub size_limit: u64,
+}
+
+impl Listed {
+    /// Returns true if this segment begins right after `previous`. Only the first segment can have lost its first
+    /// entries.
+    fn follows(&self, previous: &Listed) -> bool {
+        self.id > previous.id
+            && previous.max_index.checked_add(1) == Some(self.base_index)
+            && self.min_index == self.base_index
+    }
 }
 
 #[derive(Deserialize)]
@@ -38,47 +50,46 @@ pub struct WalMeta {
     /// The segments in order of base index.
     pub segments: Vec<Listed>,
     pub stable: Stable,
-    /// Why the list may not be the newest.
+    /// The reasons why the list may be outdated or wrong.
     pub doubts: Vec<String>,
 }
 
-/// Reads the metadata; else says why the segments are not known.
+/// Reads the metadata. The error says why the segments are not known.
 pub fn read(file: File) -> Result<WalMeta, String> {
     let bolt = Bolt::open(file).map_err(|error| format!("neither meta page is valid (page 0: {error})"))?;
     bolt.newest(read_once).unwrap_or_else(|| Err("its server writes to it faster than it can be read".into()))
 }
 
+/// Reads the state of the active meta page or, if that fails, the older state of the other one.
 fn read_once(bolt: &Bolt) -> Result<WalMeta, String> {
-    let first = bolt.metas().active();
-    let mut why = None;
+    let active = bolt.metas().active();
+    let inactive = 1 - active;
+    let mut first_error = None;
     let mut doubts = Vec::new();
-    if let Err(error) = &bolt.metas().pages[1 - first]
-        && !bolt.is_older(1 - first)
+    if let Err(error) = &bolt.metas().pages[inactive]
+        && !bolt.is_older(inactive)
     {
-        doubts.push(format!("meta page {} of wal-meta.db is not valid ({error}): segments may be missing", 1 - first));
+        doubts.push(format!("meta page {inactive} of wal-meta.db is not valid ({error}): segments may be missing"));
     }
-    for active in [first, 1 - first] {
-        let Ok(meta) = bolt.metas().pages[active] else { continue };
-        match read_state(bolt, &meta) {
-            Ok((segments, stable)) => {
-                let older =
-                    |why| format!("the newest list of segments cannot be read ({why}); this is the one before it");
-                doubts.extend(why.map(older));
-                // Only the first segment can have lost its first entries.
-                let follows = |a: &Listed, b: &Listed| {
-                    b.id > a.id && a.max_index.checked_add(1) == Some(b.base_index) && b.min_index == b.base_index
-                };
-                if !segments.is_sorted_by(follows) {
-                    doubts
-                        .push("the list of segments in wal-meta.db contradicts itself: entries may be missing".into());
-                }
-                let facts = BoltFacts::new(bolt.metas(), (active, &meta));
-                return Ok(WalMeta { facts, segments, stable, doubts });
+    for page in [active, inactive] {
+        let Ok(meta) = bolt.metas().pages[page] else { continue };
+        let (segments, stable) = match read_state(bolt, &meta) {
+            Ok(state) => state,
+            Err(error) => {
+                first_error.get_or_insert(error);
+                continue;
             }
-            Err(error) => why = why.or(Some(error)),
+        };
+        if let Some(why) = first_error {
+            doubts.push(format!("the newest list of segments cannot be read ({why}); this is the one before it"));
         }
+        if !segments.is_sorted_by(|previous, next| next.follows(previous)) {
+            doubts.push("the list of segments in wal-meta.db contradicts itself: entries may be missing".into());
+        }
+        let facts = BoltFacts::new(bolt.metas(), (page, &meta));
+        return Ok(WalMeta { facts, segments, stable, doubts });
     }
-    Err(why.unwrap_or_default())
+    Err(first_error.unwrap_or_default())
 }
 
 fn read_state(bolt: &Bolt, meta: &Meta) -> Result<(Vec<Listed>, Stable), String> {
@@ -87,12 +98,8 @@ fn read_state(bolt: &Bolt, meta: &Meta) -> Result<(Vec<Listed>, Stable), String>
         let lost = buckets.lost.first().cloned();
         lost.unwrap_or_else(|| format!("it has no bucket wal-meta but {}", buckets.names()))
     })?;
-    let pairs = |root, sink: &mut dyn FnMut(&[u8], &[u8])| {
-        let lost = bolt.pairs(meta, root, sink).map_err(|error| error.to_string())?;
-        lost.into_iter().next().map_or(Ok(()), Err)
-    };
     let mut state = Ok(State { segments: None });
-    pairs(root, &mut |key, value| {
+    read_bucket(bolt, meta, root, &mut |key, value| {
         if key == b"m" {
             state = serde_json::from_slice::<State>(value);
         }
@@ -102,7 +109,16 @@ fn read_state(bolt: &Bolt, meta: &Meta) -> Result<(Vec<Listed>, Stable), String>
     segments.sort_by_key(|segment| (segment.base_index, segment.id));
     let mut stable = Stable::default();
     if let Some(root) = buckets.root("stable") {
-        pairs(root, &mut |key, value| stable.take(key, value, u64::from_le_bytes))?;
+        read_bucket(bolt, meta, root, &mut |key, value| stable.take(key, value, u64::from_le_bytes))?;
     }
     Ok((segments, stable))
+}
+
+/// Calls `sink` for each key and value of a bucket, and fails if any part of it cannot be read.
+fn read_bucket(bolt: &Bolt, meta: &Meta, root: Root, sink: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), String> {
+    let lost = bolt.pairs(meta, root, sink).map_err(|error| error.to_string())?;
+    match lost.into_iter().next() {
+        Some(reason) => Err(reason),
+        None => Ok(()),
+    }
 }

@@ -1,4 +1,4 @@
-//! Segments of the write-ahead log (storage.md 5.2, 5.3), always little endian.
+//! Decodes and verifies one segment file of the write-ahead log (storage.md 5.2, 5.3). All numbers are little endian.
 //!
 //! ```text
 //! file header, 32 bytes             frame, at multiples of 8
@@ -10,7 +10,8 @@
 //!  24  u64  codec
 //! ```
 //!
-//! A batch is the frames up to and including a commit. Its entries count only when its sum fits.
+//! A batch is the frames up to and including a commit. Its entries count only if the commit's checksum is right. After
+//! a damaged batch, the reader searches for the next good one, and reports the entries in between as lost.
 
 use std::io;
 
@@ -22,34 +23,37 @@ use crate::types::{Index, Term};
 const MAGIC: u64 = 0x58eb_6b0d;
 pub const HEADER_SIZE: u64 = 32;
 pub const FRAME_HEADER: u64 = 8;
-const LARGEST_ENTRY: u32 = 64 << 20;
-/// How far a batch is looked for behind zeros that may stand in the place of others, and behind one that was found after
-/// damage and may be a copy of it.
-const NEAR: u64 = 1 << 20;
+const MAX_ENTRY_LEN: u32 = 64 << 20;
+/// The search for a good batch continues for only this many bytes after zeros, which usually mark the end of the
+/// segment, and after a good batch, which may be a misplaced copy of a later one.
+const SEARCH_DISTANCE: u64 = 1 << 20;
 /// Limits the search for the next batch after damage, as a multiple of the segment's length. In a crafted segment,
 /// every offset can look like the start of a batch that reaches to the end.
-const MOST_READS: u64 = 64;
-/// What following a frame costs, in bytes that could be summed meanwhile.
+const MAX_EFFORT_FACTOR: u64 = 64;
+/// The effort of reading a frame's header, as the number of bytes that could be checksummed in the same time.
 const FRAME_COST: u64 = 64;
-/// Zeros are passed over in pieces of this size.
+/// Zeros are skipped in pieces of this size.
 pub const ZEROS: u64 = 4096;
-/// An entry without a payload: five numbers of a byte each and the time of 15 bytes.
-const SMALLEST_FRAME: u64 = FRAME_HEADER + 24;
+/// The frame of an entry without data has five numbers of one byte each and a time of 15 bytes, with padding.
+const MIN_FRAME_LEN: u64 = FRAME_HEADER + 24;
 
 const ENTRY: u8 = 1;
 const INDEX: u8 = 2;
 const COMMIT: u8 = 3;
 
-/// raft-wal's own way to write entries; it knows no other.
+/// The ID of raft-wal's only codec for entries.
 const CODEC: u64 = 1;
 
+/// Returns the base index and the ID from the name of a segment file.
 pub fn parse_name(name: &str) -> Option<(u64, u64)> {
     let (base, id) = name.strip_suffix(".wal")?.split_once('-')?;
-    let well_formed = base.len() == 20 && id.len() == 16;
-    Some((base.parse().ok()?, u64::from_str_radix(id, 16).ok()?)).filter(|_| well_formed)
+    if base.len() != 20 || id.len() != 16 {
+        return None;
+    }
+    Some((base.parse().ok()?, u64::from_str_radix(id, 16).ok()?))
 }
 
-/// Where the payload of an entry lies in its file.
+/// The position of an entry's payload in its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EntrySpan {
     pub index: Index,
@@ -57,46 +61,73 @@ pub struct EntrySpan {
     pub len: u32,
 }
 
-/// All that a segment holds, with every batch's sum verified.
+impl EntrySpan {
+    /// Returns true if the frame of `next` directly follows this entry's frame, with no commit between them.
+    fn adjoins(&self, next: &EntrySpan) -> bool {
+        self.offset + u64::from(self.len).next_multiple_of(8) + FRAME_HEADER == next.offset
+    }
+}
+
+/// Everything that a segment holds.
 #[derive(Clone, Debug, Default)]
 pub struct SegmentContent {
+    /// The entries of all batches whose checksum is right.
     pub entries: Vec<EntrySpan>,
-    /// Batches that cannot be believed, since the sum over them does not fit or their frames cannot be followed, and
-    /// that good ones follow. In order of index.
+    /// The damaged batches that are followed by good ones, in order of index. Either their checksum is wrong, or their
+    /// frames cannot be followed.
     pub broken: Vec<Damage>,
-    /// What stands behind the last good batch: a batch that was not finished, or damage.
+    /// Whatever follows the last good batch, apart from zeros. It is an unfinished batch or damage.
     pub rest: Option<Damage>,
-    /// It looks like a batch that was never finished. Zeros follow such, or what is left of an older one.
+    /// True if `rest` looks like a batch that was never finished. Such a batch is followed by zeros, or by the remains
+    /// of an older batch.
     pub is_unfinished: bool,
 }
 
 struct Batch {
     entries: Vec<EntrySpan>,
-    /// Where the next batch begins.
+    /// The offset at which the next batch begins.
     end: u64,
-    good: bool,
+    /// True if the checksum is right.
+    is_good: bool,
 }
 
+/// The result of following the frames from the start of a batch.
 enum Frames {
-    /// A whole batch, whose sum may not fit.
+    /// The batch has a commit, but its checksum may be wrong.
     Batch(Batch),
-    /// Nothing but zeros follow the batch before.
+    /// Zeros or the end of the file are where the batch should begin.
     End,
-    /// The frames break off: how many entries there were, and why.
-    Broken(u64, String),
-    /// As many entries are followed by bytes that are neither a frame nor zeros, at this place.
-    Foreign(u64, u64),
+    /// The frames break off after this many entries.
+    Broken { entries: u64, detail: String },
+    /// After this many entries, the bytes at `offset` are neither a frame nor zeros.
+    Garbage { entries: u64, offset: u64 },
+}
+
+#[derive(Clone, Copy)]
+struct BatchStart {
+    offset: u64,
+    first_index: u64,
+}
+
+/// The result of searching for the next good batch after damage.
+enum BatchSearch {
+    Found(BatchStart),
+    /// There is no good batch. `ends_in_commit` is true if the last bytes other than zeros look like a commit.
+    NotFound {
+        ends_in_commit: bool,
+    },
 }
 
 #[derive(Debug)]
 pub struct Segment {
     pieces: Pieces,
     base: u64,
-    /// Bytes that were read, or might have been in the same time.
+    /// The work that has been done on this segment so far, measured in bytes read.
     effort: u64,
 }
 
 impl Segment {
+    /// Checks that the file's header has this base index and ID. The error says what is wrong with the header.
     pub fn open(file: File, base: u64, id: u64) -> Result<Self, String> {
         let mut header = [0; HEADER_SIZE as usize];
         file.read_at(0, &mut header).map_err(|error| format!("its header cannot be read: {error}"))?;
@@ -115,73 +146,73 @@ impl Segment {
         Ok(Segment { pieces: Pieces::new(file), base, effort: 0 })
     }
 
-    pub fn payload(&mut self, place: &EntrySpan) -> io::Result<&[u8]> {
-        self.pieces.read(place.offset, place.len as usize)
+    pub fn payload(&mut self, span: &EntrySpan) -> io::Result<&[u8]> {
+        self.pieces.read(span.offset, span.len as usize)
     }
 
-    /// True where the file is known to have gone on behind its end.
+    /// Returns true if the file is cut off, because the archive that contains it is.
     pub fn is_cut(&self) -> bool {
         self.pieces.file().is_cut()
     }
 
-    /// Reads all frames and verifies every batch's sum.
+    /// Reads all frames, and verifies the checksum of every batch.
     pub fn content(&mut self) -> SegmentContent {
         self.content_from(0, self.base, Vec::new())
     }
 
-    /// Returns the segment's content without rereading all the `known` entries from an earlier read. If their last
+    /// Returns the segment's content without rereading all the `verified` entries from an earlier read. If their last
     /// batch has changed, this is no longer the same segment, and it is read from the start.
-    pub(super) fn content_after(&mut self, known: &[EntrySpan]) -> SegmentContent {
-        let adjoin =
-            |a: &EntrySpan, b: &EntrySpan| a.offset + u64::from(a.len).next_multiple_of(8) + FRAME_HEADER == b.offset;
-        if let Some(last @ [first, ..]) = known.chunk_by(adjoin).next_back()
+    pub(super) fn content_after(&mut self, verified: &[EntrySpan]) -> SegmentContent {
+        if let Some(last_batch @ [first, ..]) = verified.chunk_by(EntrySpan::adjoins).next_back()
             && let Frames::Batch(batch) = self.batch(first.offset - FRAME_HEADER, first.index.0)
-            && batch.good
-            && batch.entries == last
+            && batch.is_good
+            && batch.entries == last_batch
         {
-            return self.content_from(batch.end, first.index.0.saturating_add(last.len() as u64), known.to_vec());
+            let next = first.index.0.saturating_add(last_batch.len() as u64);
+            return self.content_from(batch.end, next, verified.to_vec());
         }
         self.content()
     }
 
-    /// Adds to `entries` the batches from byte `at`, which begin with entry `next`.
+    /// Reads the batches from the offset `at`, whose first entry has the index `next`, and adds them to `entries`.
     fn content_from(&mut self, mut at: u64, mut next: u64, entries: Vec<EntrySpan>) -> SegmentContent {
         let mut content = SegmentContent { entries, ..SegmentContent::default() };
         loop {
-            let found = self.batch(at, next);
-            let is_end = matches!(found, Frames::End);
-            let breaks_off = is_end || matches!(found, Frames::Broken(..));
+            let frames = self.batch(at, next);
+            let is_end = matches!(frames, Frames::End);
+            let breaks_off = is_end || matches!(frames, Frames::Broken { .. });
             let mut is_unfinished = true;
-            let (count, detail) = match found {
+            let (count, detail) = match frames {
                 Frames::End => (0, "there are zeros where it should begin".to_string()),
-                Frames::Batch(batch) if batch.good => {
+                Frames::Batch(batch) if batch.is_good => {
                     next = next.saturating_add(batch.entries.len() as u64);
                     content.entries.extend(batch.entries);
                     at = batch.end;
                     continue;
                 }
                 Frames::Batch(batch) => (batch.entries.len() as u64, "its checksum does not fit".to_string()),
-                Frames::Broken(count, detail) => (count, detail),
-                Frames::Foreign(count, at) => {
-                    is_unfinished = count == 0;
-                    (count, format!("there is no frame at byte {at}"))
+                Frames::Broken { entries, detail } => (entries, detail),
+                Frames::Garbage { entries, offset: at } => {
+                    is_unfinished = entries == 0;
+                    (entries, format!("there is no frame at byte {at}"))
                 }
             };
             let first = Some(Index(next));
             let mut broken = Damage { kind: DamageKind::Checksum, first, last: None, offset: Some(at), detail };
-            // Lost in part: go on at the next batch whose sum fits and whose entries say who they are.
-            match self.next_good(at, next, is_end) {
-                Ok((start, index)) => {
-                    broken.last = Some(Index(index).prev());
-                    if index > next {
+            match self.find_good_batch(at, next, is_end) {
+                // Only some entries are lost, so continue with the good batch.
+                BatchSearch::Found(start) => {
+                    broken.last = Some(Index(start.first_index).prev());
+                    if start.first_index > next {
                         content.broken.push(broken);
                     }
-                    at = start;
-                    next = index;
+                    at = start.offset;
+                    next = start.first_index;
                 }
-                Err(ends_in_commit) if is_end && !ends_in_commit => break,
-                Err(ends_in_commit) => {
-                    // A commit is written last, so what breaks off before one was whole once.
+                // This is the normal end of a segment.
+                BatchSearch::NotFound { ends_in_commit: false } if is_end => break,
+                BatchSearch::NotFound { ends_in_commit } => {
+                    // A commit is written last, so a batch that breaks off before one was once complete.
                     if breaks_off && ends_in_commit {
                         is_unfinished = false;
                         broken.detail = "a part of what was written there is lost".into();
@@ -198,116 +229,130 @@ impl Segment {
         content
     }
 
-    /// The batch that begins at `start`, its first entry being `next`.
+    /// Follows the frames of the batch that begins at the offset `start`, and numbers its entries from `next`.
     fn batch(&mut self, start: u64, next: u64) -> Frames {
-        let mut at = start.max(HEADER_SIZE);
-        let mut batch = Batch { entries: Vec::new(), end: 0, good: false };
+        // The first batch includes the file's header, which is not a frame.
+        let first_frame = start.max(HEADER_SIZE);
+        let mut at = first_frame;
+        let mut batch = Batch { entries: Vec::new(), end: 0, is_good: false };
         loop {
             let count = batch.entries.len() as u64;
             self.effort += FRAME_COST;
-            // By itself: the piece that is held is for the sum.
+            // The frame's header is read past the buffer of `pieces`, which stays in place for the checksum.
             let mut header = [0; FRAME_HEADER as usize];
             if self.pieces.file().read_at(at, &mut header).is_err() {
-                // A file may end right behind a commit.
-                let whole = at == self.pieces.file().len() && at == start.max(HEADER_SIZE);
-                return if whole { Frames::End } else { Frames::Broken(count, format!("it breaks off at byte {at}")) };
+                // A file may end right after a commit.
+                if at == first_frame && at == self.pieces.file().len() {
+                    return Frames::End;
+                }
+                return Frames::Broken { entries: count, detail: format!("it breaks off at byte {at}") };
             }
             let [kind, 0, 0, 0, a, b, c, d] = header else {
-                return Frames::Foreign(count, at);
+                return Frames::Garbage { entries: count, offset: at };
             };
+            // This is the length of the payload, or the checksum in a commit.
             let value = u32::from_le_bytes([a, b, c, d]);
             let payload = at + FRAME_HEADER;
             match kind {
-                0 if value == 0 && at == start.max(HEADER_SIZE) => return Frames::End,
-                0 if value == 0 => return Frames::Broken(count, "it was never finished".into()),
-                ENTRY if value <= LARGEST_ENTRY => match next.checked_add(count) {
-                    Some(index) => batch.entries.push(EntrySpan { index: Index(index), offset: payload, len: value }),
-                    None => return Frames::Broken(count, format!("the index of the entry at byte {at} is too large")),
-                },
+                0 if value == 0 && at == first_frame => return Frames::End,
+                0 if value == 0 => return Frames::Broken { entries: count, detail: "it was never finished".into() },
+                ENTRY if value <= MAX_ENTRY_LEN => {
+                    let Some(index) = next.checked_add(count) else {
+                        let detail = format!("the index of the entry at byte {at} is too large");
+                        return Frames::Broken { entries: count, detail };
+                    };
+                    batch.entries.push(EntrySpan { index: Index(index), offset: payload, len: value });
+                }
                 INDEX => {}
                 COMMIT => {
                     batch.end = payload;
-                    batch.good = self.sum(start, at) == Some(value);
+                    batch.is_good = self.checksum(start, at) == Some(value);
                     return Frames::Batch(batch);
                 }
-                _ => return Frames::Foreign(count, at),
+                _ => return Frames::Garbage { entries: count, offset: at },
             }
             at = payload + u64::from(value).next_multiple_of(8);
         }
     }
 
-    /// CRC-32C of the bytes from `start` up to `end`.
-    fn sum(&mut self, start: u64, end: u64) -> Option<u32> {
+    /// Returns the CRC-32C of the bytes from `start` up to `end`.
+    fn checksum(&mut self, start: u64, end: u64) -> Option<u32> {
         self.effort += end - start;
-        let mut sum = 0;
+        let mut checksum = 0;
         let mut at = start;
         while at < end {
             let ahead = self.pieces.ahead(at, 1).ok()?;
             let piece = ahead.get(..(end - at).min(ahead.len() as u64) as usize)?;
-            sum = crc32c::crc32c_append(sum, piece);
+            checksum = crc32c::crc32c_append(checksum, piece);
             at += piece.len() as u64;
         }
-        Some(sum)
+        Some(checksum)
     }
 
-    /// The first good batch with entries after the broken one at `broken`: where it begins and its
-    /// first index, which must not be below `next`; behind what looks like the end, only near it.
-    /// Any place may be a batch's start, since the commit before it may be what is damaged; the sum
-    /// decides. A block that was written to a wrong place can hold a copy of a later batch: then the
-    /// later one, at or below its index, is the right one. Without any: whether the last that is there is a commit.
-    fn next_good(&mut self, broken: u64, next: u64, is_end: bool) -> Result<(u64, u64), bool> {
+    /// Searches for the first good batch after the broken one at the offset `broken`. Its first index must be at least
+    /// `next`. `is_end` says that the broken batch is only zeros, so that the search can be short.
+    ///
+    /// The commit before a batch may itself be damaged, so every multiple of 8 is tried as a start, and the checksum
+    /// decides. A block that the disk wrote to a wrong position can hold a copy of a later batch. The search therefore
+    /// continues for a while after a find, and prefers a later batch whose first index is not higher.
+    fn find_good_batch(&mut self, broken: u64, next: u64, is_end: bool) -> BatchSearch {
         let mut at = broken.max(HEADER_SIZE) + FRAME_HEADER;
-        let mut found: Option<(u64, u64)> = None;
+        let mut best: Option<BatchStart> = None;
+        let mut search_end = if is_end { broken + SEARCH_DISTANCE } else { u64::MAX };
         let mut ends_in_commit = false;
-        let most = self.pieces.file().len().saturating_mul(MOST_READS);
+        let max_effort = self.pieces.file().len().saturating_mul(MAX_EFFORT_FACTOR);
         while let Ok(header) = self.pieces.read(at, FRAME_HEADER as usize) {
             self.effort += FRAME_HEADER;
-            if self.effort > most {
+            if self.effort > max_effort {
                 break;
             }
             let begins_entry = header.starts_with(&[ENTRY, 0, 0, 0]);
             if header != [0; FRAME_HEADER as usize] {
                 ends_in_commit = header.starts_with(&[COMMIT, 0, 0, 0]);
             }
-            let from = found.map(|(start, _)| start).or(is_end.then_some(broken));
-            if from.is_some_and(|from| at > from + NEAR) {
+            if at > search_end {
                 break;
             }
-            // Segments are allotted far ahead.
+            // Segments are allocated far ahead, so they can have many zeros.
             if is_blank(&mut self.pieces, at) {
                 at += ZEROS;
                 continue;
             }
             if begins_entry
                 && let Frames::Batch(batch) = self.batch(at, 0)
-                && batch.good
+                && batch.is_good
                 && let Some(index) = self.first_index(&batch)
                 && index >= next
                 // The missing entries must fit into the bytes that were skipped.
-                && (index - next).saturating_mul(SMALLEST_FRAME) <= at - broken
+                && (index - next).saturating_mul(MIN_FRAME_LEN) <= at - broken
             {
-                if found.is_none_or(|(_, other)| index <= other) {
-                    found = Some((at, index));
+                if best.is_none_or(|best| index <= best.first_index) {
+                    best = Some(BatchStart { offset: at, first_index: index });
+                    search_end = at + SEARCH_DISTANCE;
                 }
                 at = batch.end;
                 continue;
             }
             at += FRAME_HEADER;
         }
-        found.ok_or(ends_in_commit)
+        match best {
+            Some(start) => BatchSearch::Found(start),
+            None => BatchSearch::NotFound { ends_in_commit },
+        }
     }
 
+    /// Returns the index that is stored in the batch's first entry.
     fn first_index(&mut self, batch: &Batch) -> Option<u64> {
         decode(self.payload(batch.entries.first()?).ok()?).ok().map(|record| record.index.0)
     }
 }
 
-/// True where a piece of [`ZEROS`] bytes begins at `at` that holds nothing else.
+/// Returns true if `at` is a multiple of [`ZEROS`], and that many zeros begin there.
 pub fn is_blank(pieces: &mut Pieces, at: u64) -> bool {
     at.is_multiple_of(ZEROS) && pieces.read(at, ZEROS as usize).is_ok_and(|bytes| bytes == [0; ZEROS as usize])
 }
 
-/// True if the first `len` bytes of a file are zeros, or all of a shorter one.
+/// Returns true if the first `len` bytes of a file are zeros, or if all bytes of a shorter file are.
 pub(super) fn begins_with_zeros(file: File, len: u64) -> bool {
     let end = len.min(file.len());
     let mut at = 0;
@@ -322,56 +367,59 @@ pub(super) fn begins_with_zeros(file: File, len: u64) -> bool {
     true
 }
 
-/// The entry whose payload begins at `offset`, and where the next frame would begin, if this one looks in every part
-/// like a frame of a segment that begins at index `base`: no sum vouches for it.
+/// Returns the entry whose payload begins at `offset`, and the offset of the next frame. No checksum confirms such an
+/// entry, so everything about it must be plausible for a segment that begins at index `base`.
 pub fn carve_at(pieces: &mut Pieces, base: u64, offset: u64) -> Option<(Record<'_>, u64)> {
     let header = pieces.read(offset.checked_sub(FRAME_HEADER)?, FRAME_HEADER as usize).ok()?;
     let &[ENTRY, 0, 0, 0, a, b, c, d] = header else { return None };
     let len = u32::from_le_bytes([a, b, c, d]);
     let end = offset.checked_add(u64::from(len))?;
-    if len > LARGEST_ENTRY {
+    if len > MAX_ENTRY_LEN {
         return None;
     }
-    let (record, rest) = parts(pieces.read(offset, len as usize).ok()?).ok()?;
-    let room = (offset - HEADER_SIZE) / SMALLEST_FRAME;
-    let placed = record.index.0.checked_sub(base).is_some_and(|before| before <= room);
-    let timed = matches!((rest.first(), rest.len()), (Some(1), 15) | (Some(2), 16));
-    let known = !matches!(record.kind, LogType::Other(_)) && record.term > Term(0);
-    (placed && timed && known).then_some((record, end.next_multiple_of(8)))
+    let (record, time_bytes) = decode_with_time_bytes(pieces.read(offset, len as usize).ok()?).ok()?;
+    let max_earlier_entries = (offset - HEADER_SIZE) / MIN_FRAME_LEN;
+    let has_plausible_index = record.index.0.checked_sub(base).is_some_and(|earlier| earlier <= max_earlier_entries);
+    // Go's binary form of a time has 15 bytes in version 1, and 16 bytes in version 2.
+    let has_time = matches!((time_bytes.first(), time_bytes.len()), (Some(1), 15) | (Some(2), 16));
+    let has_type_and_term = !matches!(record.kind, LogType::Other(_)) && record.term > Term(0);
+    (has_plausible_index && has_time && has_type_and_term).then_some((record, end.next_multiple_of(8)))
 }
 
-/// Decodes an entry's payload; `Err` says what is wrong, the end of a sentence.
+/// Decodes the payload of an entry's frame. The error is a phrase that says what is wrong.
 pub fn decode(payload: &[u8]) -> Result<Record<'_>, &'static str> {
-    parts(payload).map(|(record, _)| record)
+    decode_with_time_bytes(payload).map(|(record, _)| record)
 }
 
-/// An entry, and what stands behind its extensions: its time.
-fn parts(payload: &[u8]) -> Result<(Record<'_>, &[u8]), &'static str> {
+/// Decodes an entry, and also returns the bytes after its extensions, which hold its time.
+fn decode_with_time_bytes(payload: &[u8]) -> Result<(Record<'_>, &[u8]), &'static str> {
     let mut rest = payload;
     let early = "the entry ends early";
     let index = uvarint(&mut rest).ok_or(early)?;
     let term = uvarint(&mut rest).ok_or(early)?;
     let kind = uvarint(&mut rest).ok_or(early)?;
     let data = sized(&mut rest).ok_or(early)?;
+    // The extensions are not used.
     sized(&mut rest).ok_or(early)?;
     let appended_at = GoTime::appended_at(rest);
     let kind = LogType::from_number(kind);
     Ok((Record { index: Index(index), term: Term(term), kind, data, appended_at }, rest))
 }
 
+/// Takes a length, and then that many bytes, from the front of `rest`.
 pub(in crate::evidence) fn sized<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let len = usize::try_from(uvarint(rest)?).ok()?;
-    let (bytes, behind) = rest.split_at_checked(len)?;
-    *rest = behind;
+    let (bytes, after) = rest.split_at_checked(len)?;
+    *rest = after;
     Some(bytes)
 }
 
-/// A number in base 128, the low groups first.
+/// Takes a number from the front of `rest`. It has seven bits in each byte, and the lowest bits come first.
 pub(in crate::evidence) fn uvarint(rest: &mut &[u8]) -> Option<u64> {
     let mut value = 0;
     for shift in (0..64).step_by(7) {
-        let (&byte, behind) = rest.split_first()?;
-        *rest = behind;
+        let (&byte, after) = rest.split_first()?;
+        *rest = after;
         value |= u64::from(byte & 0x7f).checked_shl(shift)?;
         if byte & 0x80 == 0 {
             return Some(value);
