@@ -1,11 +1,14 @@
-//! Finds and tests one field of a row. Its type in Nomad decides which tests fit it, and JSON does not always show that
-//! type: a time looks like text, and a nil map like a nil pointer.
+//! Finds and tests one field of a row.
+//!
+//! The field's type in Nomad decides which tests fit it. JSON does not always show that type, because a time looks like
+//! text, and a nil map looks like a nil pointer.
 
 use serde_json::Value;
 
 use super::{Test, literals};
 use crate::types::shapes::{self, FieldKind};
 
+/// A JSON value with its type in Nomad.
 #[derive(Clone, Copy)]
 pub(super) struct FilterField<'v> {
     pub value: &'v Value,
@@ -62,7 +65,7 @@ impl<'v> FilterField<'v> {
         }
     }
 
-    /// Returns `None` if the test does not fit the field's type.
+    /// Returns whether the field passes the test, or `None` if the test does not fit the field's type.
     pub fn passes(self, test: &Test) -> Option<bool> {
         if !fits(test, self.kind) {
             return None;
@@ -77,7 +80,12 @@ impl<'v> FilterField<'v> {
             (Test::Contains(wanted), Value::String(text)) => Some(text.contains(wanted)),
             (Test::Contains(wanted), Value::Object(map)) => Some(map.contains_key(wanted)),
             (Test::Contains(wanted), Value::Array(items)) => {
-                items.iter().try_fold(false, |found, item| Some(found || equals(item, wanted)?))
+                for item in items {
+                    if equals(item, wanted)? {
+                        return Some(true);
+                    }
+                }
+                Some(false)
             }
             (Test::Matches(regex), Value::String(text)) => Some(regex.is_match(text)),
             _ => None,
@@ -85,6 +93,7 @@ impl<'v> FilterField<'v> {
     }
 }
 
+/// Returns true if Nomad allows this test on a field of this type.
 fn fits(test: &Test, kind: &FieldKind) -> bool {
     match kind {
         FieldKind::Any => true,
@@ -95,12 +104,13 @@ fn fits(test: &Test, kind: &FieldKind) -> bool {
     }
 }
 
-/// The wanted value takes the type of the field.
+/// Compares a value with the `wanted` text, which is converted to the value's type. Returns `None` if that is not
+/// possible.
 fn equals(value: &Value, wanted: &str) -> Option<bool> {
     match value {
         Value::String(text) => Some(text == wanted),
         Value::Bool(flag) => Some(*flag == literals::boolean(wanted)?),
-        // Nanoseconds have more digits than a float keeps.
+        // Integers are compared as such, because nanoseconds have more digits than a float keeps.
         Value::Number(number) => match number.as_i128() {
             Some(integer) => Some(integer == literals::integer(wanted)?),
             None => Some(number.as_f64()? == wanted.parse::<f64>().ok()?),

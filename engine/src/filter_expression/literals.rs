@@ -28,13 +28,19 @@ fn escape(chars: &mut Chars<'_>) -> Option<Vec<u8>> {
         'u' => char::from_u32(digits(chars, 4, 16)?)?,
         'U' => char::from_u32(digits(chars, 8, 16)?)?,
         'x' => return Some(vec![digits(chars, 2, 16)?.try_into().ok()?]),
+        // An octal escape has three digits.
         first => return Some(vec![(first.to_digit(8)? * 64 + digits(chars, 2, 8)?).try_into().ok()?]),
     };
     Some(character.to_string().into_bytes())
 }
 
+/// Reads a number that has exactly `count` digits.
 fn digits(chars: &mut Chars<'_>, count: usize, radix: u32) -> Option<u32> {
-    (0..count).try_fold(0, |number, _| Some(number * radix + chars.next()?.to_digit(radix)?))
+    let mut number = 0;
+    for _ in 0..count {
+        number = number * radix + chars.next()?.to_digit(radix)?;
+    }
+    Some(number)
 }
 
 pub(super) fn integer(text: &str) -> Option<i128> {

@@ -15,7 +15,7 @@ use serde_json::Value;
 use crate::types::shapes;
 use field::FilterField;
 
-/// Field names, map keys and list positions, from the outside in.
+/// The path to a field, as field names, map keys and list positions from the outside in.
 type Selector = Vec<String>;
 
 pub enum FilterExpression {
@@ -23,7 +23,7 @@ pub enum FilterExpression {
     And(Vec<FilterExpression>),
     Not(Box<FilterExpression>),
     Test(Selector, Test),
-    /// `any LIST as NAME { BODY }`. `all` is its negation.
+    /// `any LIST as NAME { BODY }`. The parser expresses `all` as a negated `any` with a negated body.
     Any {
         collection: Selector,
         names: Names,
@@ -33,24 +33,22 @@ pub enum FilterExpression {
 
 pub enum Test {
     Equals(String),
-    /// An item of a list, a key of a map, or a part of a text.
+    /// The field has this item of a list, this key of a map, or this part of a text.
     Contains(String),
     Matches(Regex),
     IsEmpty,
     IsNil,
 }
 
-/// What the body of `any` calls each element.
+/// The names by which the body of `any` refers to each element.
 pub enum Names {
-    /// The item of a list, or the key of a map.
+    /// The name stands for the item of a list, or for the key of a map.
     One(String),
-    Two {
-        key: String,
-        value: String,
-    },
+    /// The names stand for the position or key, and for the item or value.
+    Two { key: String, value: String },
 }
 
-/// A name of an enclosing `any`, and its value.
+/// A name that an enclosing `any` has introduced, and its value.
 type Binding<'v> = (&'v str, FilterField<'v>);
 
 /// What the selectors of an expression can refer to.
@@ -63,7 +61,7 @@ struct Scope<'v> {
 }
 
 impl FilterExpression {
-    /// Whether it may look at this field of a row.
+    /// Returns true if the expression may look at this top-level field of a row.
     pub fn reads(&self, field: &str) -> bool {
         let begins_with_it = |selector: &Selector| selector.first().is_some_and(|first| first == field);
         match self {
@@ -74,8 +72,8 @@ impl FilterExpression {
         }
     }
 
-    /// Tests a row whose struct is unknown. JSON does not tell a struct from a map, so a missing nested field counts as
-    /// nil. It is an error if the row itself lacks a field, or if a field's type does not fit its test.
+    /// Tests a row whose struct is unknown. JSON does not distinguish a struct from a map, so a missing nested field
+    /// counts as nil. It is an error if the row itself lacks a field, or if a field's type does not fit its test.
     pub fn matches(&self, row: &Value) -> Result<bool, String> {
         self.evaluate(Scope { row: FilterField::untyped(row), bound: &[], allows_missing_key: &|| true })
     }
@@ -97,7 +95,10 @@ impl FilterExpression {
     fn evaluate(&self, scope: Scope<'_>) -> Result<bool, String> {
         match self {
             Self::Or(parts) => any(parts, |part| part.evaluate(scope)),
-            Self::And(parts) => Ok(!any(parts, |part| Ok(!part.evaluate(scope)?))?),
+            Self::And(parts) => {
+                let has_false_part = any(parts, |part| Ok(!part.evaluate(scope)?))?;
+                Ok(!has_false_part)
+            }
             Self::Not(inner) => Ok(!inner.evaluate(scope)?),
             Self::Test(selector, test) => {
                 let outcome = scope.select(selector)?.passes(test);
@@ -109,13 +110,13 @@ impl FilterExpression {
                     selected.elements().ok_or_else(|| format!("{} is not a list or a map", collection.join(".")))?;
                 any(&elements, |(position, element)| {
                     let position = FilterField::untyped(position);
-                    let own: &[Binding<'_>] = match names {
+                    let bindings: &[Binding<'_>] = match names {
                         Names::One(name) => &[(name, if selected.value.is_object() { position } else { *element })],
                         Names::Two { key, value } => &[(key, position), (value, *element)],
                     };
                     body.evaluate(Scope {
                         row: scope.row,
-                        bound: &[own, scope.bound].concat(),
+                        bound: &[bindings, scope.bound].concat(),
                         allows_missing_key: scope.allows_missing_key,
                     })
                 })
@@ -124,11 +125,18 @@ impl FilterExpression {
     }
 }
 
+/// Returns true as soon as `holds` is true for an item, and stops at the first error.
 fn any<T>(items: &[T], holds: impl Fn(&T) -> Result<bool, String>) -> Result<bool, String> {
-    items.iter().map(holds).find(|outcome| *outcome != Ok(false)).unwrap_or(Ok(false))
+    for item in items {
+        if holds(item)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 impl<'v> Scope<'v> {
+    /// Returns the field that a selector refers to. A name from an enclosing `any` hides a field of the row.
     fn select(self, selector: &Selector) -> Result<FilterField<'v>, String> {
         let Some((first, rest)) = selector.split_first() else { return Ok(self.row) };
         let mut field = match self.bound.iter().find(|(name, _)| name == first) {

@@ -1,4 +1,4 @@
-//! The grammar of filter expressions.
+//! Parses filter expressions by recursive descent. `or` binds most weakly, then `and`, and then `not`.
 
 use regex_lite::Regex;
 
@@ -6,7 +6,7 @@ use super::{FilterExpression, Names, Selector, Test, literals};
 
 const SYMBOLS: [&str; 9] = ["==", "!=", "(", ")", "{", "}", "[", "]", ","];
 
-/// Limits the recursion.
+/// The maximum nesting of an expression, which limits the parser's recursion.
 const MAX_DEPTH: usize = 64;
 
 #[derive(Clone, PartialEq)]
@@ -19,7 +19,7 @@ enum Token<'t> {
 }
 
 impl FilterExpression {
-    /// The error says what is not understood.
+    /// Parses a filter. The error says which part is not understood.
     pub fn parse(text: &str) -> Result<Self, String> {
         let tokens = tokens(text)?;
         let mut parser = Parser { tokens: &tokens };
@@ -59,11 +59,13 @@ fn tokens(text: &str) -> Result<Vec<Token<'_>>, String> {
     Ok(tokens)
 }
 
+/// Returns true if the text between two quotes has the form of a JSON pointer.
 fn is_path(source: &str) -> bool {
     let Some(parts) = source.strip_prefix('/') else { return false };
     parts.split('/').all(|part| !part.is_empty() && part.chars().all(|c| c.is_alphanumeric() || "-_.~:|".contains(c)))
 }
 
+/// Splits a JSON pointer at its slashes, and undoes its escapes.
 fn path_parts(text: &str) -> Selector {
     let parts = text.strip_prefix('/').unwrap_or(text).split('/');
     parts.map(|part| part.replace("~1", "/").replace("~0", "~")).collect()
@@ -88,10 +90,15 @@ impl Parser<'_> {
         }
     }
 
+    /// Skips the next token and returns true if it is this keyword or symbol.
     fn take(&mut self, word: &str) -> bool {
-        let rest = self.tokens.split_first().filter(|(first, _)| **first == Token::Bare(word));
-        self.tokens = rest.map_or(self.tokens, |(_, rest)| rest);
-        rest.is_some()
+        match self.tokens {
+            [Token::Bare(first), rest @ ..] if *first == word => {
+                self.tokens = rest;
+                true
+            }
+            _ => false,
+        }
     }
 
     fn require(&mut self, word: &str) -> Result<(), String> {
@@ -123,7 +130,8 @@ impl Parser<'_> {
         }
         if self.take("(") {
             let inner = self.or(depth + 1)?;
-            return self.require(")").map(|()| inner);
+            self.require(")")?;
+            return Ok(inner);
         }
         let is_all = self.take("all");
         if !is_all && !self.take("any") {
@@ -135,6 +143,7 @@ impl Parser<'_> {
         let names =
             if self.take(",") { Names::Two { key: first, value: self.operand()?.value } } else { Names::One(first) };
         self.require("{")?;
+        // `all` holds if there is no element for which its body fails.
         let body = Box::new(self.or(depth + 1)?.negated_if(is_all));
         self.require("}")?;
         Ok(FilterExpression::Any { collection, names, body }.negated_if(is_all))
@@ -145,7 +154,12 @@ impl Parser<'_> {
         let is_unary = self.take("is");
         let mut is_negated = self.take("not");
         let test = if is_unary {
-            if self.take("nil") { Test::IsNil } else { self.require("empty").map(|()| Test::IsEmpty)? }
+            if self.take("nil") {
+                Test::IsNil
+            } else {
+                self.require("empty")?;
+                Test::IsEmpty
+            }
         } else if self.take("in") {
             selector = self.operand()?.selector;
             Test::Contains(value)
@@ -164,7 +178,7 @@ impl Parser<'_> {
         Ok(FilterExpression::Test(selector, test).negated_if(is_negated))
     }
 
-    /// As a selector: `Meta.owner`, `Meta["a.b"]` or `"/Meta/owner"`.
+    /// Parses a value or a selector. A selector can have the form `Meta.owner`, `Meta["a.b"]` or `"/Meta/owner"`.
     fn operand(&mut self) -> Result<Operand, String> {
         let mut operand = match self.tokens.first() {
             Some(Token::Bare(text)) if !SYMBOLS.contains(text) => {

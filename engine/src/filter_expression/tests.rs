@@ -1,3 +1,5 @@
+//! Tests the parsing and the evaluation of filter expressions.
+
 use serde_json::json;
 
 use super::FilterExpression;
@@ -51,7 +53,7 @@ fn an_error_says_what_is_wrong() {
 }
 
 #[test]
-fn a_known_struct_tells_a_missing_key_from_an_error() {
+fn a_known_struct_distinguishes_a_missing_key_from_an_error() {
     let row = json!({"WaitUntil": "x", "QueuedAllocations": null, "FailedTGAllocs": {"g": {"NodesEvaluated": 0}}});
     let outcome = |text: &str, allows_missing_key: bool| {
         FilterExpression::parse(text).unwrap().matches_struct("Evaluation", &row, &|| allows_missing_key).ok()
