@@ -55,14 +55,16 @@ pub struct ChildId<'a> {
 }
 
 impl<'a> ChildId<'a> {
-    /// Returns `None` unless the ID has the form of a child's. If it has several readings, the longest parent wins.
+    /// Returns `None` unless the ID has the form of a child's ID. If it can be split in several ways, a split with a
+    /// launch time is preferred, and then the one with the longest parent.
     pub fn parse(id: &'a str) -> Option<Self> {
         let timed = ChildId::readings(id).find(|child| child.launch_second.is_some());
         timed.or_else(|| ChildId::readings(id).find(ChildId::is_whole_name))
     }
 
-    /// Only the prefix of a dispatch can put a slash into a name, and such a name has its time. Any other slash belongs
-    /// to a later generation, or to a job that is not a child.
+    /// Returns true if `name` can be the name of a single child. Only the prefix of a dispatch can put a slash into a
+    /// name, and such a name has a launch time. Any other slash belongs to a later generation, or to a job that is not
+    /// a child.
     fn is_whole_name(&self) -> bool {
         self.launch_second.is_some() || !self.name.contains('/')
     }
@@ -107,7 +109,7 @@ impl<'a> ChildId<'a> {
         }
     }
 
-    /// Returns the ID of the job that a user registered: the ID itself, its parent, or the parent of that one.
+    /// Returns the ID of the job that a user registered, by going from each child to its parent.
     pub fn root(id: &str) -> &str {
         let mut root = id;
         while let Some(child) = ChildId::parse(root) {

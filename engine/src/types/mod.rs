@@ -23,17 +23,17 @@ mod version;
 pub use child_id::{ChildId, LaunchKind};
 pub use version::Version;
 
-/// A raft log index, counted from 1; 0 stands for "before the first entry".
+/// The index of an entry in a raft log. Entries are counted from 1, and 0 stands for "before the first entry".
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Index(pub u64);
 
-/// A raft term, counted from 1; 0 stands for "not known".
+/// A raft term. Terms are counted from 1, and 0 stands for "not known".
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Term(pub u64);
 
-/// The first and the last of some indexes; `None` where there are none.
+/// The first and the last index of a range, or `None` if it is empty.
 pub type IndexSpan = Option<(Index, Index)>;
 
 /// The index of an entry, and its term.
@@ -52,30 +52,29 @@ impl fmt::Display for Term {
 }
 
 impl Index {
-    /// The index after this one; saturates at the largest.
+    /// Returns the index after this one. It saturates at the largest index.
     pub fn next(self) -> Self {
         Index(self.0.saturating_add(1))
     }
 
-    /// The index before this one; saturates at 0.
+    /// Returns the index before this one. It saturates at 0.
     pub fn prev(self) -> Self {
         Index(self.0.saturating_sub(1))
     }
 }
 
-/// The namespace and the ID of a job, both compared exactly (case matters).
+/// The namespace and the ID of a job. Both are case-sensitive.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct JobName {
-    /// The namespace, `default` for most.
     pub namespace: Arc<str>,
-    /// The job ID, for a child `<parent>/periodic-<unix>` or `<parent>/dispatch-…`.
+    /// The job's ID. A child's ID has the form `<parent>/periodic-<unix>` or `<parent>/dispatch-…`.
     pub id: Arc<str>,
 }
 
-/// The name of a job, to look it up by.
+/// The name of a job, as a key for maps and sets.
 ///
-/// Ordered by namespace, then ID, bytewise, which is Nomad's own row order (state-rows.md 2). It cannot be altered,
-/// since its hash is worked out only once: a replay looks up a job dozens of times for each name that it meets.
+/// Keys are ordered by the bytes of the namespace and then of the ID, as Nomad orders its rows (state-rows.md 2). A key
+/// cannot be changed, because its hash is computed only once. A replay looks up each name dozens of times.
 #[derive(Clone, Deserialize)]
 #[serde(from = "JobName")]
 pub struct JobKey {
@@ -103,7 +102,7 @@ impl JobKey {
 
 impl From<JobName> for JobKey {
     fn from(name: JobName) -> Self {
-        // Seeded anew in each process, so that nobody can make up names that collide.
+        // Each process has its own seed, so that nobody can craft names whose hashes collide.
         static SEED: LazyLock<foldhash::fast::RandomState> = LazyLock::new(Default::default);
         let hash = SEED.hash_one((&*name.namespace, &*name.id));
         JobKey { name, hash }
@@ -120,7 +119,7 @@ impl Deref for JobKey {
 
 impl PartialEq for JobKey {
     fn eq(&self, other: &Self) -> bool {
-        // Most texts that are equal are one and the same.
+        // Equal strings usually share one allocation.
         let same = |a: &Arc<str>, b: &Arc<str>| Arc::ptr_eq(a, b) || a == b;
         self.hash == other.hash && same(&self.id, &other.id) && same(&self.namespace, &other.namespace)
     }
@@ -162,7 +161,7 @@ impl fmt::Debug for JobKey {
 }
 
 impl fmt::Display for JobKey {
-    /// `namespace/id`, as the recordings write it.
+    /// Formats the key as `namespace/id`, as the recordings do.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.namespace, self.id)
     }

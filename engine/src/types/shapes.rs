@@ -1,6 +1,7 @@
-//! The structs of Nomad's state, with the kind of each field. They are data, in `shapes.txt`.
+//! The table of the structs in Nomad's state, with the name and the type of each field. A struct's list of fields is
+//! called its shape. The table is read from `shapes.txt`.
 //!
-//! `rows` prints msgpack by this table, and `evidence` uses it to turn JSON back into msgpack.
+//! `rows` uses the table to print msgpack as Nomad does, and `evidence` uses it to turn JSON back into msgpack.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -15,12 +16,13 @@ pub(crate) enum FieldKind {
     Bool,
     Time,
     Bytes,
+    /// A free-form value of any type.
     Any,
-    /// Nanoseconds, printed as Go prints a duration; `""` for none.
+    /// A number of nanoseconds, which is printed as Go prints a duration, or as `""` if there is none.
     Duration,
-    /// Another struct, by its place in the table.
+    /// Another struct, given by its position in the table.
     Struct(usize),
-    /// null when absent.
+    /// A value that is printed as null if it is absent.
     Nullable(Box<FieldKind>),
     List(Box<FieldKind>),
     Map(Box<FieldKind>),
@@ -30,8 +32,9 @@ pub(crate) enum FieldKind {
 pub(crate) struct StructField {
     pub name: &'static str,
     pub kind: FieldKind,
+    /// True if the field is not printed when it is zero.
     pub omit_zero: bool,
-    /// The fields of all structs are numbered from 0.
+    /// A number that is unique among the fields of all structs. The numbers begin at 0.
     pub number: usize,
 }
 
@@ -46,6 +49,7 @@ pub(crate) struct StructShape {
 }
 
 impl StructShape {
+    /// Returns the position in `fields` of the field with this name.
     pub fn position(&self, name: &[u8]) -> Option<usize> {
         let position = *self.positions.get(&FieldKey::of(name))?;
         let is_same = name.len() <= FieldKey::EXACT_LENGTH || self.fields.get(position)?.name.as_bytes() == name;
@@ -65,9 +69,10 @@ impl FieldKey {
     const EXACT_LENGTH: usize = 16;
 
     fn of(name: &[u8]) -> Self {
-        let ends = if let (Some(first), Some(last)) = (name.first_chunk(), name.last_chunk()) {
+        // Take 8 bytes from each end, or 4 bytes from a shorter name. A name below 4 bytes is packed as a whole.
+        let ends = if let (Some(first), Some(last)) = (name.first_chunk::<8>(), name.last_chunk::<8>()) {
             [u64::from_le_bytes(*first), u64::from_le_bytes(*last)]
-        } else if let (Some(first), Some(last)) = (name.first_chunk(), name.last_chunk()) {
+        } else if let (Some(first), Some(last)) = (name.first_chunk::<4>(), name.last_chunk::<4>()) {
             [u32::from_le_bytes(*first).into(), u32::from_le_bytes(*last).into()]
         } else {
             [name.iter().fold(0, |packed, byte| packed << 8 | u64::from(*byte)), 0]
@@ -83,11 +88,11 @@ struct Table {
 
 static TABLE: LazyLock<Table> = LazyLock::new(|| parse(include_str!("shapes.txt")));
 
-/// Reads the table: one struct a paragraph, `Name: field kind, field kind, …`. A kind that is no known word names a
-/// struct; one that is not there reads as free-form, which a test rules out.
+/// Reads the table. Each paragraph is one struct, in the form `Name: field kind, field kind, …`. A kind that is not a
+/// known word is the name of a struct. An unknown struct would be read as free-form, but a test rules that out.
 fn parse(source: &'static str) -> Table {
     let mut paragraphs: Vec<(&str, Vec<&str>)> = Vec::new();
-    for line in source.lines().filter(|l| !l.starts_with('#') && !l.trim().is_empty()) {
+    for line in source.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty()) {
         let body = match (line.starts_with(' '), line.split_once(':')) {
             (false, Some((name, body))) => {
                 paragraphs.push((name, Vec::new()));
@@ -96,7 +101,7 @@ fn parse(source: &'static str) -> Table {
             _ => line,
         };
         if let Some((_, words)) = paragraphs.last_mut() {
-            words.extend(body.split_whitespace().map(|w| w.trim_end_matches(',')));
+            words.extend(body.split_whitespace().map(|word| word.trim_end_matches(',')));
         }
     }
     let by_name: HashMap<_, _> = paragraphs.iter().enumerate().map(|(i, (name, _))| (*name, i)).collect();
@@ -112,13 +117,18 @@ fn parse_fields(words: &[&'static str], by_name: &HashMap<&str, usize>) -> Struc
     let mut dropped = Vec::new();
     let mut words = words.iter();
     while let Some(name) = words.next() {
-        if let Some(old) = name.strip_prefix('-') {
-            dropped.push(old);
+        if let Some(dropped_name) = name.strip_prefix('-') {
+            dropped.push(dropped_name);
             continue;
         }
         let kind = words.next().copied().unwrap_or("any");
-        let bare = kind.trim_end_matches('~');
-        fields.push(StructField { name, kind: parse_kind(bare, by_name), omit_zero: bare != kind, number: 0 });
+        let plain_kind = kind.trim_end_matches('~');
+        fields.push(StructField {
+            name,
+            kind: parse_kind(plain_kind, by_name),
+            omit_zero: plain_kind != kind,
+            number: 0,
+        });
     }
     let positions = fields.iter().enumerate().map(|(i, field)| (FieldKey::of(field.name.as_bytes()), i)).collect();
     let omits_fields = fields.iter().any(|field| field.omit_zero);
@@ -126,14 +136,14 @@ fn parse_fields(words: &[&'static str], by_name: &HashMap<&str, usize>) -> Struc
 }
 
 fn parse_kind(text: &str, by_name: &HashMap<&str, usize>) -> FieldKind {
-    let inner = |open, close| text.strip_prefix(open).and_then(|t: &str| t.strip_suffix(close));
+    let enclosed_by = |open, close| text.strip_prefix(open).and_then(|rest: &str| rest.strip_suffix(close));
     if let Some(inner) = text.strip_suffix('?') {
         return FieldKind::Nullable(Box::new(parse_kind(inner, by_name)));
     }
-    if let Some(inner) = inner('[', ']') {
+    if let Some(inner) = enclosed_by('[', ']') {
         return FieldKind::List(Box::new(parse_kind(inner, by_name)));
     }
-    if let Some(inner) = inner('{', '}') {
+    if let Some(inner) = enclosed_by('{', '}') {
         return FieldKind::Map(Box::new(parse_kind(inner, by_name)));
     }
     match text {
@@ -148,7 +158,8 @@ fn parse_kind(text: &str, by_name: &HashMap<&str, usize>) -> FieldKind {
     }
 }
 
-/// The struct of that name, spelled as in docs/nomad/state-rows.md 10. One that is not in the table reads as free-form.
+/// Returns the kind for the struct with this name, spelled as in docs/nomad/state-rows.md 10. A struct that is not in
+/// the table is free-form.
 pub(crate) fn kind_of(name: &str) -> FieldKind {
     TABLE.by_name.get(name).map_or(FieldKind::Any, |&i| FieldKind::Struct(i))
 }
@@ -157,7 +168,7 @@ pub(crate) fn named(name: &str) -> Option<&'static StructShape> {
     at(*TABLE.by_name.get(name)?)
 }
 
-/// The struct of a [`FieldKind::Struct`].
+/// Returns the struct that a [`FieldKind::Struct`] refers to.
 pub(crate) fn at(position: usize) -> Option<&'static StructShape> {
     TABLE.structs.get(position)
 }
@@ -166,8 +177,9 @@ pub(crate) fn field_count() -> usize {
     TABLE.structs.iter().map(|shape| shape.fields.len()).sum()
 }
 
-/// The likely kind of a field whose struct is not in the table, such as that of a request. It is the kind that fields of
-/// this name have in the table, and a time if any of them is one. Text is never taken for bytes on such a guess.
+/// Guesses the kind of a field whose struct is not in the table, such as a request's. The guess is the kind of the
+/// first field with this name in the table, or a time if any such field is one. It is never [`FieldKind::Bytes`], so
+/// that text is not mistaken for base64.
 pub(crate) fn kind_by_field_name(name: &str) -> Option<&'static FieldKind> {
     static KINDS: LazyLock<HashMap<&str, &FieldKind, FixedState>> = LazyLock::new(|| {
         let mut kinds = HashMap::default();
@@ -199,9 +211,9 @@ pub(crate) fn field_name_in_other_case(name: &str) -> Option<&'static str> {
 mod tests {
     use super::*;
 
-    fn kinds(kind: &FieldKind) -> &FieldKind {
+    fn innermost(kind: &FieldKind) -> &FieldKind {
         match kind {
-            FieldKind::Nullable(inner) | FieldKind::List(inner) | FieldKind::Map(inner) => kinds(inner),
+            FieldKind::Nullable(inner) | FieldKind::List(inner) | FieldKind::Map(inner) => innermost(inner),
             other => other,
         }
     }
@@ -211,9 +223,13 @@ mod tests {
         let source = include_str!("shapes.txt");
         let free = source
             .split_whitespace()
-            .filter(|w| w.trim_end_matches(',').trim_matches(['{', '}', '[', ']', '?']) == "any");
-        let read = TABLE.structs.iter().flat_map(|s| &s.fields).filter(|f| *kinds(&f.kind) == FieldKind::Any);
-        // One more word in the comment at the top.
+            .filter(|word| word.trim_end_matches(',').trim_matches(['{', '}', '[', ']', '?']) == "any");
+        let read = TABLE
+            .structs
+            .iter()
+            .flat_map(|shape| &shape.fields)
+            .filter(|field| *innermost(&field.kind) == FieldKind::Any);
+        // The comment at the top of the file has the word once more.
         assert_eq!(read.count() + 1, free.count());
         assert_eq!(TABLE.structs.len(), TABLE.by_name.len());
         for wanted in ["Job", "Node", "Allocation", "Evaluation", "Deployment"] {

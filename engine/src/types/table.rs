@@ -1,23 +1,24 @@
-//! Every table of the state, declared once.
+//! Declares every table of Nomad's state, with its name, when it is printed, and its columns.
 
 use std::str::FromStr;
 
 use super::suggest;
 
-/// When `state` prints a table.
+/// The condition under which `state` prints a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Printed {
-    /// Even if it is empty, as `nomad operator raft state` does.
+    /// The table is printed even if it is empty, as `nomad operator raft state` does.
     Always,
-    /// If it has rows. Nomad's tool does not print these, or only up to 1.9.
+    /// The table is printed if it has rows. Nomad's tool does not print these tables, or did so only up to 1.9.
     IfAny,
-    /// Only with `--tables`.
+    /// The table is printed only with `--tables`.
     OnRequest,
 }
 
 macro_rules! tables {
     ($($variant:ident $name:literal $printed:ident $columns:literal,)*) => {
-        /// A table of the state. They are ordered as `state` prints them (docs/nomad/state-rows.md 1.1).
+        /// A table of the state. The variants are in the order in which `state` prints the tables
+        /// (docs/nomad/state-rows.md 1.1).
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
         pub enum TableName {
             $($variant,)*
@@ -26,7 +27,7 @@ macro_rules! tables {
         impl TableName {
             pub const ALL: &[TableName] = &[$(TableName::$variant,)*];
 
-            /// The table's key in the JSON document.
+            /// Returns the table's key in the JSON document.
             pub fn name(self) -> &'static str {
                 match self {
                     $(TableName::$variant => $name,)*
@@ -39,7 +40,7 @@ macro_rules! tables {
                 }
             }
 
-            /// The fields that people see in a table, separated by spaces; numbers begin with `#`.
+            /// Returns the fields that a table for people shows, separated by spaces. Numeric fields begin with `#`.
             pub fn columns(self) -> &'static str {
                 match self {
                     $(TableName::$variant => $columns,)*
@@ -72,7 +73,7 @@ tables! {
     ScalingPolicies "ScalingPolicies" Always "ID Type Target #Min #Max Enabled #CreateIndex #ModifyIndex",
     Namespaces "Namespaces" IfAny "Name Description #CreateIndex #ModifyIndex",
     NodePools "NodePools" IfAny "Name Description #CreateIndex #ModifyIndex",
-    // Job restarts of an early design, which no release has.
+    // This table belongs to an early design of job restarts, which no release has.
     JobRestarts "JobRestarts" IfAny
         "ID Namespace JobID Status #BatchSize #BatchWait #CreateIndex #ModifyIndex",
     SiTokenAccessors "SITokenAccessors" IfAny "AllocID NodeID Accessor AccessorID #CreateIndex",
@@ -97,15 +98,16 @@ tables! {
 impl FromStr for TableName {
     type Err = String;
 
-    /// Takes a name in any case.
+    /// Parses a table's name, and ignores its case.
     fn from_str(text: &str) -> Result<Self, String> {
-        let found = TableName::ALL.iter().copied().find(|table| table.name().eq_ignore_ascii_case(text.trim()));
-        let names = || TableName::ALL.iter().map(|table| table.name());
-        found.ok_or_else(|| match suggest::hint(text, names()) {
-            hint if hint.is_empty() => {
-                format!("there is no table `{text}`; there are {}", names().collect::<Vec<_>>().join(", "))
-            }
-            hint => format!("there is no table `{text}`{hint}"),
-        })
+        if let Some(table) = TableName::ALL.iter().find(|table| table.name().eq_ignore_ascii_case(text.trim())) {
+            return Ok(*table);
+        }
+        let names: Vec<_> = TableName::ALL.iter().map(|table| table.name()).collect();
+        let hint = suggest::hint(text, names.iter().copied());
+        if hint.is_empty() {
+            return Err(format!("there is no table `{text}`; there are {}", names.join(", ")));
+        }
+        Err(format!("there is no table `{text}`{hint}"))
     }
 }

@@ -1,16 +1,19 @@
-//! Shortens text for display.
+//! Prepares text for display: shortens it, and recognises characters that are unsafe in a terminal.
 
 use std::borrow::Cow;
 
-/// The first `most` characters, followed by `…` if there are more.
-pub fn cut(text: &str, most: usize) -> Cow<'_, str> {
-    match text.char_indices().nth(most) {
-        Some((end, _)) => format!("{}…", text.split_at(end).0).into(),
+/// Returns the first `max_chars` characters, followed by `…` if there are more.
+pub fn cut(text: &str, max_chars: usize) -> Cow<'_, str> {
+    match text.char_indices().nth(max_chars) {
+        Some((end, _)) => {
+            let (kept, _) = text.split_at(end);
+            format!("{kept}…").into()
+        }
         None => text.into(),
     }
 }
 
-/// True for characters that move the cursor, hide text or turn its direction round.
+/// Returns true for a character that moves the cursor, hides text or reverses its direction.
 #[doc(hidden)]
 pub fn is_tricky(c: char) -> bool {
     matches!(c,

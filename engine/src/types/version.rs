@@ -1,4 +1,4 @@
-//! Releases of Nomad.
+//! The version number of a Nomad release.
 
 use std::fmt;
 use std::str::FromStr;
@@ -16,7 +16,7 @@ impl Version {
     /// The newest version whose behaviour is known.
     pub const NEWEST: Version = Version::new(2, 0, 5);
 
-    /// The oldest version whose behaviour is described.
+    /// The oldest version whose behaviour is known.
     pub const OLDEST: Version = Version::new(0, 8, 0);
 
     pub const fn new(major: u16, minor: u16, patch: u16) -> Self {
@@ -43,13 +43,13 @@ pub struct VersionError(String);
 impl FromStr for Version {
     type Err = VersionError;
 
-    /// `1.6.2`, `v1.6.2`, `1.6.2+ent`, `1.6.2-rc1`.
+    /// Parses a version such as `1.6.2`, `v1.6.2`, `1.6.2+ent` or `1.6.2-rc1`.
     fn from_str(text: &str) -> Result<Self, VersionError> {
         let plain = text.strip_prefix('v').unwrap_or(text);
         let plain = plain.split(['-', '+']).next().unwrap_or_default();
-        let mut parts = plain.split('.').map(|p| p.parse().ok());
-        match (parts.next(), parts.next(), parts.next(), parts.next()) {
-            (Some(Some(major)), Some(Some(minor)), Some(Some(patch)), None) => Ok(Version::new(major, minor, patch)),
+        let numbers: Vec<Option<u16>> = plain.split('.').map(|part| part.parse().ok()).collect();
+        match numbers[..] {
+            [Some(major), Some(minor), Some(patch)] => Ok(Version::new(major, minor, patch)),
             _ => Err(VersionError(text.to_owned())),
         }
     }
@@ -60,7 +60,7 @@ mod tests {
     use super::Version;
 
     #[test]
-    fn a_version_reads_with_its_decorations() {
+    fn prefixes_and_suffixes_are_ignored() {
         assert_eq!("v1.10.9+ent".parse(), Ok(Version::new(1, 10, 9)));
         assert_eq!("2.0.0-beta.1".parse(), Ok(Version::new(2, 0, 0)));
         for bad in ["", "1", "1.2", "1.2.3.4", "a.b.c", "1.-2.3", "1.+2.3"] {
