@@ -1,4 +1,4 @@
-//! Rows of ACLPolicies and ACLTokens (docs/nomad/state-rows.md 6.3, 6.4).
+//! Builds the rows of the tables ACLPolicies and ACLTokens (docs/nomad/state-rows.md 6.3, 6.4).
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -18,12 +18,13 @@ pub fn policy(row: &TableRow, bodies: &dyn Bodies) -> Result<Row, RowError> {
     for key in &["Namespace", "JobID", "Group", "Task"] {
         hash.update(policy["JobACL"].text(key));
     }
-    default_hash(&mut policy, hash);
+    set_missing_hash(&mut policy, hash);
     Ok(policy)
 }
 
 pub fn token(row: &TableRow, bodies: &dyn Bodies) -> Result<Row, RowError> {
     let mut token = object(bodies, "ACLToken", row.origin)?;
+    // An update of a token keeps these fields from the token's first write.
     for key in ["SecretID", "CreateTime"] {
         token.set(key, field(bodies, "ACLToken", key, row.first)?);
     }
@@ -38,12 +39,12 @@ pub fn token(row: &TableRow, bodies: &dyn Bodies) -> Result<Row, RowError> {
     for role in token.list("Roles") {
         hash.update(role.text("ID"));
     }
-    default_hash(&mut token, hash);
+    set_missing_hash(&mut token, hash);
     Ok(token)
 }
 
-/// Sets the hash of a row that came without one.
-pub(super) fn default_hash(row: &mut Row, hash: Blake2b256) {
+/// Sets the field `Hash` of a row, unless the row already has a hash.
+pub(super) fn set_missing_hash(row: &mut Row, hash: Blake2b256) {
     if row.text("Hash").is_empty() {
         row.set("Hash", STANDARD.encode(hash.finalize()));
     }

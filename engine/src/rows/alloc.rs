@@ -1,4 +1,4 @@
-//! Rows of Allocs (docs/nomad/state-rows.md 4.2 to 4.7).
+//! Builds the rows of the table Allocs (docs/nomad/state-rows.md 4.2 to 4.7).
 
 use super::bodies::{Bodies, RowError, field, list, object_without};
 use super::canonical;
@@ -9,11 +9,12 @@ use crate::fsm::row::{Alloc, Source};
 
 pub fn alloc(row: &Alloc, bodies: &dyn Bodies) -> Result<Row, RowError> {
     let mut alloc = object_without(bodies, "Allocation", "Job", row.origin)?;
-    // As the plan carried it; a restored one has defaults (docs/nomad/state-rows.md 7).
+    // The job is printed as the plan wrote it. It has defaults only if the allocation was restored from a snapshot
+    // (docs/nomad/state-rows.md 7).
     let job = row.job.as_ref().map(|job| canonical::job_of(job.origin, row.job_defaults, bodies)).transpose()?;
     alloc.set("Job", job.unwrap_or_default());
     if alloc["Resources"].is_null() && !has_dropped_resources(&alloc, row.origin.source) {
-        let sum = resources(&alloc);
+        let sum = total_resources(&alloc);
         alloc.set("Resources", sum);
     }
     alloc.set("DesiredStatus", row.desired_status.as_str());
@@ -41,38 +42,40 @@ pub fn alloc(row: &Alloc, bodies: &dyn Bodies) -> Result<Row, RowError> {
     Ok(alloc)
 }
 
-/// Returns true if the writer has left out the deprecated resources of the tasks, so that a sum would be invented. For an
-/// entry without any of the parts, the recorded servers do store a sum of zeros (docs/nomad/state-rows.md 4.5).
+/// Returns true if the server that wrote the allocation left out the deprecated resources of its tasks, so that a sum
+/// would be invented. If an entry has neither task resources nor shared resources, the recorded servers do store a sum
+/// of zeros (docs/nomad/state-rows.md 4.5).
 fn has_dropped_resources(alloc: &Row, source: Source) -> bool {
     alloc["TaskResources"].is_empty() && (matches!(source, Source::Snapshot(_)) || !alloc["SharedResources"].is_null())
 }
 
-/// What the allocation uses in all, which the FSM adds up where the entry does not say (docs/nomad/state-rows.md 4.5).
-fn resources(alloc: &Row) -> Row {
+/// Adds up the resources of the allocation's tasks and its shared resources. The state machine does this if the entry
+/// has no total (docs/nomad/state-rows.md 4.5).
+fn total_resources(alloc: &Row) -> Row {
     let mut sum = zeros("Resources");
-    let tasks = alloc["TaskResources"].fields().map(|(_, part)| part);
-    for part in tasks.chain([&alloc["SharedResources"]]) {
+    let task_resources = alloc["TaskResources"].fields().map(|(_, resources)| resources);
+    for resources in task_resources.chain([&alloc["SharedResources"]]) {
         for key in ["CPU", "Cores", "MemoryMB", "DiskMB", "SecretsMB"] {
-            add(&mut sum, key, part.int(key));
+            add(&mut sum, key, resources.int(key));
         }
-        let max = part.int("MemoryMaxMB");
-        add(&mut sum, "MemoryMaxMB", if max > 0 { max } else { part.int("MemoryMB") });
-        merge(&mut sum, part, "Networks", "Device", &["ReservedPorts", "DynamicPorts"], "MBits");
-        merge(&mut sum, part, "Devices", "Name", &[], "Count");
+        let max = resources.int("MemoryMaxMB");
+        add(&mut sum, "MemoryMaxMB", if max > 0 { max } else { resources.int("MemoryMB") });
+        NETWORKS.merge(&mut sum, resources);
+        DEVICES.merge(&mut sum, resources);
     }
-    // One element for each device that the allocation was given: `vendor/type/name` and how many of it.
+    // Each allocated device adds one item, with the name `vendor/type/name` and the number of its instances.
     let tasks = alloc["AllocatedResources"]["Tasks"].fields();
     for device in tasks.flat_map(|(_, task)| task.list("Devices")) {
-        let mut one = zeros("RequestedDevice");
-        one.set("Name", ["Vendor", "Type", "Name"].map(|key| device.text(key)).join("/"));
-        one.set("Count", device.list("DeviceIDs").len());
-        push(&mut sum, "Devices", one);
+        let mut requested = zeros("RequestedDevice");
+        requested.set("Name", ["Vendor", "Type", "Name"].map(|key| device.text(key)).join("/"));
+        requested.set("Count", device.list("DeviceIDs").len());
+        push(&mut sum, "Devices", requested);
     }
     sum
 }
 
-fn add(sum: &mut Row, key: &'static str, n: i64) {
-    let total = sum.int(key).saturating_add(n);
+fn add(sum: &mut Row, key: &'static str, amount: i64) {
+    let total = sum.int(key).saturating_add(amount);
     sum.set(key, total);
 }
 
@@ -83,18 +86,40 @@ fn push(sum: &mut Row, key: &'static str, item: Row) {
     }
 }
 
-/// Appends the items of a part's list to the sum's: one with the same `id` grows by `number`, and by the items of
-/// `lists`.
-fn merge(sum: &mut Row, part: &Row, key: &'static str, id: &str, lists: &[&'static str], number: &'static str) {
-    for new in part.list(key) {
-        let Some(known) = sum.list_mut(key).iter_mut().find(|known| known.text(id) == new.text(id)) else {
-            push(sum, key, new.clone());
-            continue;
-        };
-        add(known, number, new.int(number));
-        for list in lists {
-            for one in new.list(list) {
-                push(known, list, one.clone());
+/// A list in a `Resources` struct, with the rule for adding up its items.
+struct ResourceList {
+    key: &'static str,
+    /// Items that agree on this field are combined into one item.
+    id_field: &'static str,
+    /// The number in this field is added up when items are combined.
+    amount_field: &'static str,
+    /// The lists in these fields are concatenated when items are combined.
+    list_fields: &'static [&'static str],
+}
+
+const NETWORKS: ResourceList = ResourceList {
+    key: "Networks",
+    id_field: "Device",
+    amount_field: "MBits",
+    list_fields: &["ReservedPorts", "DynamicPorts"],
+};
+const DEVICES: ResourceList =
+    ResourceList { key: "Devices", id_field: "Name", amount_field: "Count", list_fields: &[] };
+
+impl ResourceList {
+    /// Adds the items of this list in `resources` to the same list in `sum`.
+    fn merge(&self, sum: &mut Row, resources: &Row) {
+        for item in resources.list(self.key) {
+            let id = item.text(self.id_field);
+            let Some(total) = sum.list_mut(self.key).iter_mut().find(|total| total.text(self.id_field) == id) else {
+                push(sum, self.key, item.clone());
+                continue;
+            };
+            add(total, self.amount_field, item.int(self.amount_field));
+            for field in self.list_fields {
+                for element in item.list(field) {
+                    push(total, field, element.clone());
+                }
             }
         }
     }

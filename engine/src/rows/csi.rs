@@ -1,4 +1,4 @@
-//! Rows of CSIPlugins and CSIVolumes (docs/nomad/state-rows.md 6.6, 6.7).
+//! Builds the rows of the tables CSIPlugins and CSIVolumes (docs/nomad/state-rows.md 6.6, 6.7).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,18 +10,18 @@ use crate::fsm::csi::{Info, JobShares, Plugin, Volume};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Indexes, Origin};
 
-/// A plugin. Its times are a server's clock, null where no snapshot told them.
+/// Builds the row of a plugin. Its times come from a server's clock, so they are null unless a snapshot had them.
 pub fn plugin(row: &Plugin, indexes: Indexes, bodies: &dyn Bodies) -> Result<Row, RowError> {
     Ok(json!({
         "ID": row.id,
         "Provider": row.provider,
         "Version": row.version,
         "ControllerRequired": row.controller_required,
-        "Controllers": infos(&row.controllers.infos, bodies)?,
-        "Nodes": infos(&row.nodes.infos, bodies)?,
+        "Controllers": infos_by_node(&row.controllers.infos, bodies)?,
+        "Nodes": infos_by_node(&row.nodes.infos, bodies)?,
         "Allocations": null,
-        "ControllerJobs": shares(&row.controllers.jobs),
-        "NodeJobs": shares(&row.nodes.jobs),
+        "ControllerJobs": jobs_by_namespace(&row.controllers.jobs),
+        "NodeJobs": jobs_by_namespace(&row.nodes.jobs),
         "ControllersHealthy": row.controllers.healthy,
         "ControllersExpected": row.controllers.expected,
         "NodesHealthy": row.nodes.healthy,
@@ -33,17 +33,24 @@ pub fn plugin(row: &Plugin, indexes: Indexes, bodies: &dyn Bodies) -> Result<Row
     }))
 }
 
-fn infos(infos: &BTreeMap<Id, Arc<Info>>, bodies: &dyn Bodies) -> Result<Row, RowError> {
-    let info = |(node, info): (&Id, &Arc<Info>)| Ok((node.to_string(), object(bodies, "CSIInfo", Some(info.origin))?));
-    Ok(Row::object(infos.iter().map(info).collect::<Result<Vec<_>, RowError>>()?))
+fn infos_by_node(infos: &BTreeMap<Id, Arc<Info>>, bodies: &dyn Bodies) -> Result<Row, RowError> {
+    let mut by_node = Vec::new();
+    for (node, info) in infos {
+        by_node.push((node.to_string(), object(bodies, "CSIInfo", Some(info.origin))?));
+    }
+    Ok(Row::object(by_node))
 }
 
-fn shares(jobs: &JobShares) -> Row {
-    let of_namespace = |(namespace, jobs): (&Arc<str>, &BTreeMap<Arc<str>, i64>)| {
-        let share = |id, expected| json!({"Namespace": namespace, "ID": id, "Expected": expected});
-        (namespace.to_string(), Row::object(jobs.iter().map(|(id, expected)| (id.to_string(), share(id, expected)))))
-    };
-    Row::object(jobs.iter().map(of_namespace))
+/// Lists the jobs that run a plugin, by namespace and ID, with the number of instances that is expected of each job.
+fn jobs_by_namespace(shares: &JobShares) -> Row {
+    let mut namespaces = Vec::new();
+    for (namespace, jobs) in shares {
+        let jobs = jobs
+            .iter()
+            .map(|(id, expected)| (id.to_string(), json!({"Namespace": namespace, "ID": id, "Expected": expected})));
+        namespaces.push((namespace.to_string(), Row::object(jobs)));
+    }
+    Row::object(namespaces)
 }
 
 pub fn volume(row: &Volume, origin: Option<Origin>, bodies: &dyn Bodies) -> Result<Row, RowError> {
@@ -51,11 +58,11 @@ pub fn volume(row: &Volume, origin: Option<Origin>, bodies: &dyn Bodies) -> Resu
     volume.set("AccessMode", &*row.access_mode);
     volume.set("AttachmentMode", &*row.attachment_mode);
     if row.rebuilt {
-        rebuild(&mut volume, row);
+        apply_claim_rewrite(&mut volume, row);
     }
     for (key, allocs) in [("ReadAllocs", &row.read_allocs), ("WriteAllocs", &row.write_allocs)] {
         if row.rebuilt || !allocs.is_empty() {
-            volume.set(key, names(allocs));
+            volume.set(key, alloc_ids(allocs));
         }
     }
     for (key, value) in json!(row.plugin).fields() {
@@ -65,8 +72,9 @@ pub fn volume(row: &Volume, origin: Option<Origin>, bodies: &dyn Bodies) -> Resu
     Ok(volume)
 }
 
-/// What a claim's copy of the row makes of what the body lacks.
-fn rebuild(volume: &mut Row, row: &Volume) {
+/// Makes the changes that Nomad makes when a claim rewrites a volume. Null maps and lists become empty ones, and the
+/// capabilities are those that the state holds.
+fn apply_claim_rewrite(volume: &mut Row, row: &Volume) {
     for (key, empty) in [
         ("Secrets", json!({})),
         ("Parameters", json!({})),
@@ -85,7 +93,7 @@ fn rebuild(volume: &mut Row, row: &Volume) {
     }
 }
 
-/// Allocations as a map from their IDs to null: the rows themselves stand in their own table.
-fn names(allocs: &BTreeSet<Id>) -> Row {
+/// Returns a map from each allocation's ID to null. The allocations themselves are printed in the table Allocs.
+fn alloc_ids(allocs: &BTreeSet<Id>) -> Row {
     Row::object(allocs.iter().map(|id| (id.to_string(), Row::Null)))
 }

@@ -1,4 +1,4 @@
-//! Rows of Evals and Deployments (docs/nomad/state-rows.md 4.1, 4.8 to 4.10).
+//! Builds the rows of the tables Evals and Deployments (docs/nomad/state-rows.md 4.1, 4.8 to 4.10).
 
 use super::bodies::{Bodies, RowError, object};
 use super::row::Row;
@@ -23,7 +23,8 @@ pub fn eval(row: &Eval, bodies: &dyn Bodies) -> Result<Row, RowError> {
     Ok(eval)
 }
 
-/// A deployment. `RequireProgressBy` is null where only the server's clock knew it (docs/nomad/state-rows.md 9).
+/// Builds the row of a deployment. A group's `RequireProgressBy` is null if the server took it from its own clock
+/// (docs/nomad/state-rows.md 9).
 pub fn deployment(row: &Deployment, bodies: &dyn Bodies) -> Result<Row, RowError> {
     let mut deployment = object(bodies, "Deployment", Some(row.origin))?;
     deployment.set("JobVersion", row.job_version);
@@ -31,8 +32,11 @@ pub fn deployment(row: &Deployment, bodies: &dyn Bodies) -> Result<Row, RowError
     deployment.set("JobSpecModifyIndex", row.job_spec_modify_index);
     deployment.set("JobCreateIndex", row.job_create_index);
     if !row.groups.is_empty() {
-        let groups = row.groups.iter().map(|(name, group)| Ok((name.to_string(), progress(group, bodies)?)));
-        deployment.set("TaskGroups", Row::object(groups.collect::<Result<Vec<(String, Row)>, RowError>>()?));
+        let mut groups = Vec::new();
+        for (name, group) in &row.groups {
+            groups.push((name.to_string(), deployment_group(group, bodies)?));
+        }
+        deployment.set("TaskGroups", Row::object(groups));
     }
     deployment.set("Status", row.status.as_str());
     deployment.set("StatusDescription", &*row.description);
@@ -41,7 +45,7 @@ pub fn deployment(row: &Deployment, bodies: &dyn Bodies) -> Result<Row, RowError
     Ok(deployment)
 }
 
-fn progress(row: &DeploymentGroup, bodies: &dyn Bodies) -> Result<Row, RowError> {
+fn deployment_group(row: &DeploymentGroup, bodies: &dyn Bodies) -> Result<Row, RowError> {
     let mut group = object(bodies, "DeploymentState", Some(row.origin))?;
     group.set("ProgressDeadline", row.progress_deadline);
     group.set("RequireProgressBy", row.require_progress_by.map(|time| time.to_string()));

@@ -1,4 +1,4 @@
-//! Rows of Jobs, JobVersions and JobSummaries (docs/nomad/state-rows.md 3).
+//! Builds the rows of the tables Jobs, JobVersions and JobSummaries (docs/nomad/state-rows.md 3).
 
 use super::bodies::{Bodies, RowError, object};
 use super::canonical;
@@ -23,38 +23,39 @@ pub fn job(row: &row::Job, bodies: &dyn Bodies) -> Result<Row, RowError> {
     let tag = row.tag.as_ref().map(|tag| object(bodies, "JobVersionTag", Some(tag.origin))).transpose()?;
     job.set("VersionTag", tag.unwrap_or_default());
     overlay_groups(&mut job, &row.groups);
-    if let Some(from) = &row.resources_from {
-        preserve_resources(&mut job, from, bodies)?;
+    if let Some(earlier_job) = &row.resources_from {
+        preserve_resources(&mut job, earlier_job, bodies)?;
     }
     Ok(job)
 }
 
-pub(super) fn overlay_groups(job: &mut Row, known: &[row::TaskGroup]) {
-    for (group, known) in job.list_mut("TaskGroups").iter_mut().zip(known) {
-        // A register may take the counts over from the job before it (PreserveCounts).
-        group.set("Count", known.count);
-        if let (Some(policy), Some(known)) = (group.get_mut("Scaling"), &known.scaling) {
-            scaling::overlay(policy, known);
+/// Overwrites the counts and the scaling policies of a job's task groups with the values that the state holds.
+pub(super) fn overlay_groups(job: &mut Row, stored_groups: &[row::TaskGroup]) {
+    for (group, stored) in job.list_mut("TaskGroups").iter_mut().zip(stored_groups) {
+        // With PreserveCounts, a registration keeps the counts of the job's previous version.
+        group.set("Count", stored.count);
+        if let (Some(policy), Some(stored_policy)) = (group.get_mut("Scaling"), &stored.scaling) {
+            scaling::overlay(policy, stored_policy);
         }
     }
 }
 
-/// Whether the counts are all that the state changes in the job's task groups.
+/// Returns true if the state overwrites nothing in the job's task groups except their counts.
 pub(super) fn changes_only_counts(row: &row::Job) -> bool {
     row.resources_from.is_none() && row.groups.iter().all(|group| group.scaling.is_none())
 }
 
-/// The resources of each task are those of the task with the same name in the job before it (1.11.0 and newer), which
-/// may have taken them over itself.
-fn preserve_resources(job: &mut Row, from: &row::Job, bodies: &dyn Bodies) -> Result<(), RowError> {
-    let mut next = Some(from);
+/// Gives each task the resources of the task with the same name in `earlier_job`, as PreserveResources does since Nomad
+/// 1.11.0. That job may have inherited its resources too, so the loop follows the chain of earlier jobs.
+fn preserve_resources(job: &mut Row, earlier_job: &row::Job, bodies: &dyn Bodies) -> Result<(), RowError> {
+    let mut next = Some(earlier_job);
     while let Some(row) = next {
-        let before = canonical::job_of(row.origin, row.defaults, bodies)?;
+        let old_job = canonical::job_of(row.origin, row.defaults, bodies)?;
         for group in job.list_mut("TaskGroups") {
-            let Some(old) = named(before.list("TaskGroups"), group.text("Name")) else { continue };
+            let Some(old_group) = find_by_name(old_job.list("TaskGroups"), group.text("Name")) else { continue };
             for task in group.list_mut("Tasks") {
-                if let Some(old) = named(old.list("Tasks"), task.text("Name")) {
-                    task.set("Resources", old["Resources"].clone());
+                if let Some(old_task) = find_by_name(old_group.list("Tasks"), task.text("Name")) {
+                    task.set("Resources", old_task["Resources"].clone());
                 }
             }
         }
@@ -63,11 +64,11 @@ fn preserve_resources(job: &mut Row, from: &row::Job, bodies: &dyn Bodies) -> Re
     Ok(())
 }
 
-fn named<'v>(list: &'v [Row], name: &str) -> Option<&'v Row> {
-    list.iter().find(|one| one.text("Name") == name)
+fn find_by_name<'v>(list: &'v [Row], name: &str) -> Option<&'v Row> {
+    list.iter().find(|item| item.text("Name") == name)
 }
 
-/// A job's summary. `Queued` is null where no replay can tell it (docs/nomad/state-rows.md 9).
+/// Builds the row of a job's summary. `Queued` is null if a replay cannot know it (docs/nomad/state-rows.md 9).
 pub fn summary(key: &JobKey, row: &Summary) -> Row {
     let groups = row.groups.iter().map(|(name, counts)| (name.to_string(), group_counts(counts)));
     Row::object([

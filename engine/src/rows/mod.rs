@@ -1,12 +1,13 @@
 //! This module builds the rows of the state as `nomad operator raft state` prints them.
 //!
-//! For each row, the state keeps only the fields that decide statuses and counts, and the row's place in the evidence
-//! ([`Origin`](crate::fsm::row::Origin)). This module rebuilds the full row in four steps. `bodies` reads the original
-//! value from the evidence, and `shape` converts it to the struct of the newest Nomad. `canonical` fills in Nomad's
-//! defaults. Finally, the table's own file, such as `job` or `alloc`, adds what the state machine has changed since.
+//! For each row, the state keeps only the fields that decide statuses and counts, and the row's position in the
+//! evidence ([`Origin`](crate::fsm::row::Origin)). This module rebuilds the full row in four steps. `bodies` reads the
+//! original value from the evidence, and `shape` converts it to the struct of the newest Nomad. `canonical` fills in
+//! Nomad's defaults. Finally, the table's own file, such as `job` or `alloc`, adds what the state machine has changed
+//! since.
 //!
-//! `print` writes whole tables as JSON, and `delta` compares two forms of a row. The module does not know how commands
-//! present the rows.
+//! `print` writes whole tables as JSON, and `delta` compares two versions of a row. The module does not know how
+//! commands present the rows.
 
 mod acl;
 mod alloc;
@@ -50,15 +51,16 @@ use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, Submission, TableName, TableRow, global};
 use crate::types::{Index, JobKey};
 
-/// Identifies a row. Ordered as Nomad prints rows: by table, then as docs/nomad/state-rows.md 2 says.
+/// Identifies a row. IDs sort in the order in which Nomad prints rows (docs/nomad/state-rows.md 2).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RowId {
     pub table: TableName,
-    /// Its CreateIndex, in the tables that are sorted by it; else 0.
+    /// The row's CreateIndex if its table is sorted by that index, and otherwise 0.
     pub create: Index,
-    /// Its namespace, empty where the table has none, and its ID or name. A job version has the ID in lower case.
+    /// The row's namespace and its ID or name. The namespace is empty if the table has no namespaces. A job version has
+    /// the job's ID in lower case.
     pub key: RowKey,
-    /// The version of a job version or a submission; else 0.
+    /// The version of a job version or of a submission. It is 0 for all other rows.
     pub version: u64,
 }
 
@@ -69,7 +71,7 @@ impl Serialize for RowId {
 }
 
 impl fmt::Display for RowId {
-    /// `default/web`, `default/web version 3`, `1a2b…`.
+    /// Writes the ID in a form such as `default/web`, `default/web version 3` or `1a2b…`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &*self.key.namespace {
             "" => f.write_str(&self.key.id)?,
@@ -82,7 +84,7 @@ impl fmt::Display for RowId {
     }
 }
 
-/// A row as the state holds it; cheap to keep.
+/// A row as the state holds it. It is cheap to clone and to keep, because it lacks most of the fields.
 #[derive(Clone, Debug, PartialEq)]
 pub enum StateRow {
     Job(Arc<Job>),
@@ -94,7 +96,7 @@ pub enum StateRow {
     Deployment(Arc<Deployment>),
     Node(Arc<Node>),
     Submission(JobKey, Submission),
-    /// The last index of one of the server's own tables.
+    /// The index of the last write to one of Nomad's tables.
     TableIndex(Cow<'static, str>, Index),
     /// A row of any other table.
     Other(TableName, RowKey, Arc<TableRow>),
@@ -104,30 +106,33 @@ pub type KeyedRow = (RowId, StateRow);
 
 impl StateRow {
     fn keyed(self) -> KeyedRow {
-        let id = |table, key: RowKey| RowId { table, create: Index(0), key, version: 0 };
-        let created = |table, create, key| RowId { create, ..id(table, global(key)) };
+        let row_id = |table, key: RowKey| RowId { table, create: Index(0), key, version: 0 };
+        let sorted_by_age = |table, create, id| RowId { create, ..row_id(table, global(id)) };
         let id = match &self {
-            StateRow::Job(row) => id(TableName::Jobs, row.key.clone()),
-            StateRow::JobVersion(key, row) => RowId { version: row.version, ..id(TableName::JobVersions, key.clone()) },
-            StateRow::Summary(key, _) => id(TableName::JobSummaries, key.clone()),
-            StateRow::Eval(row) => created(TableName::Evals, row.indexes.create, &row.id.to_string()),
-            StateRow::Alloc(row) => created(TableName::Allocs, row.indexes.create, &row.id.to_string()),
-            StateRow::Deployment(row) => created(TableName::Deployments, row.indexes.create, &row.id.to_string()),
-            StateRow::Node(row) => id(TableName::Nodes, global(&row.id.to_string())),
-            StateRow::Submission(key, row) => {
-                RowId { version: row.version, ..id(TableName::JobSubmissions, key.clone()) }
+            StateRow::Job(row) => row_id(TableName::Jobs, row.key.clone()),
+            StateRow::JobVersion(key, row) => {
+                RowId { version: row.version, ..row_id(TableName::JobVersions, key.clone()) }
             }
-            StateRow::TableIndex(table, _) => id(TableName::Indexes, global(table)),
+            StateRow::Summary(key, _) => row_id(TableName::JobSummaries, key.clone()),
+            StateRow::Eval(row) => sorted_by_age(TableName::Evals, row.indexes.create, &row.id.to_string()),
+            StateRow::Alloc(row) => sorted_by_age(TableName::Allocs, row.indexes.create, &row.id.to_string()),
+            StateRow::Deployment(row) => sorted_by_age(TableName::Deployments, row.indexes.create, &row.id.to_string()),
+            StateRow::Node(row) => row_id(TableName::Nodes, global(&row.id.to_string())),
+            StateRow::Submission(key, row) => {
+                RowId { version: row.version, ..row_id(TableName::JobSubmissions, key.clone()) }
+            }
+            StateRow::TableIndex(table, _) => row_id(TableName::Indexes, global(table)),
             StateRow::Other(table, key, row) => {
                 let is_sorted_by_age = matches!(table, TableName::AclTokens | TableName::Allocs);
                 let create = if is_sorted_by_age { row.indexes.create } else { Index(0) };
-                RowId { create, ..id(*table, key.clone()) }
+                RowId { create, ..row_id(*table, key.clone()) }
             }
         };
         (id, self)
     }
 
-    /// Returns a row that prints only the fields which the evidence has. Zeros in the others would pass for facts.
+    /// Converts a row of which the evidence has only a stub, as in the lists of Nomad's API. The result prints only the
+    /// fields of that stub, because zero values in the other fields would look like facts.
     fn into_stub(self) -> Self {
         let (indexes, origin) = match &self {
             StateRow::Job(row) => (row.indexes, Some(row.origin)),
@@ -140,7 +145,7 @@ impl StateRow {
         StateRow::Other(id.table, id.key, Arc::new(TableRow { indexes, origin, first: origin, ..TableRow::default() }))
     }
 
-    /// The whole row. Fails when the evidence cannot be read again.
+    /// Builds the row with all its fields. Fails if the evidence cannot be read again.
     pub fn build(&self, bodies: &dyn Bodies) -> Result<Row, RowError> {
         match self {
             StateRow::Job(row) | StateRow::JobVersion(_, row) => job::job(row, bodies),
@@ -150,7 +155,7 @@ impl StateRow {
             StateRow::Deployment(row) => eval::deployment(row, bodies),
             StateRow::Node(row) => node::node(row, bodies),
             StateRow::Submission(key, row) => {
-                let mut submission = other::carried(Some(row.origin), bodies)?;
+                let mut submission = other::as_written(Some(row.origin), bodies)?;
                 submission.set("Namespace", &*key.namespace);
                 submission.set("JobID", &*key.id);
                 submission.set("Version", row.version);
@@ -168,17 +173,18 @@ fn set_indexes(row: &mut Row, indexes: Indexes) {
     row.set("ModifyIndex", indexes.modify.0);
 }
 
-/// One printed row, or one for each version of a job's submissions, which the state keeps together.
-fn others(table: TableName, key: &RowKey, row: &Arc<TableRow>) -> Vec<StateRow> {
+/// Returns the printed rows for one stored row. There is exactly one, except for the submissions of a job: the state
+/// keeps all their versions in one row.
+fn printed_rows(table: TableName, key: &RowKey, row: &Arc<TableRow>) -> Vec<StateRow> {
     match row.submissions() {
         Some(rows) => rows.iter().map(|row| StateRow::Submission(key.clone(), *row)).collect(),
         None => vec![StateRow::Other(table, key.clone(), row.clone())],
     }
 }
 
-/// Every row of a table, in Nomad's order.
+/// Returns every row of a table, in the order in which Nomad prints them.
 pub fn all(table: TableName, state: &State) -> Vec<KeyedRow> {
-    const WORTH_A_THREAD: usize = 2000;
+    const MIN_ROWS_PER_THREAD: usize = 2000;
     let are_stubs = state.coverage().is_some_and(|coverage| coverage.of(table).stubs);
     let mut rows: Vec<StateRow> = match table {
         TableName::Allocs => state.allocs().cloned().map(StateRow::Alloc).collect(),
@@ -195,17 +201,18 @@ pub fn all(table: TableName, state: &State) -> Vec<KeyedRow> {
         }
         TableName::Jobs => state.jobs().cloned().map(StateRow::Job).collect(),
         TableName::Nodes => state.nodes().cloned().map(StateRow::Node).collect(),
-        other => state.rows(other).flat_map(|(key, row)| others(other, key, row)).collect(),
+        _ => state.rows(table).flat_map(|(key, row)| printed_rows(table, key, row)).collect(),
     };
     if are_stubs {
         rows = rows.into_iter().map(StateRow::into_stub).collect();
     }
-    let mut rows: Vec<KeyedRow> = rows.into_par_iter().with_min_len(WORTH_A_THREAD).map(StateRow::keyed).collect();
-    rows.par_sort_by(|a, b| a.0.cmp(&b.0));
+    let mut rows: Vec<KeyedRow> = rows.into_par_iter().with_min_len(MIN_ROWS_PER_THREAD).map(StateRow::keyed).collect();
+    rows.par_sort_by(|(a, _), (b, _)| a.cmp(b));
     rows
 }
 
-/// Hands each row, built, to `take`, in order. All cores build them: a large state has a hundred thousand.
+/// Builds each row and passes it to `take`, in order. All cores do the building, because a large state has a hundred
+/// thousand rows.
 pub fn build_all<E>(
     rows: &[KeyedRow],
     evidence: &Evidence,
@@ -214,8 +221,8 @@ pub fn build_all<E>(
     parallel::in_order(rows, evidence, StateRow::build, take)
 }
 
-/// Like [`build_all`], but a row may have only the fields that filters choose by: its indexes, its status, and the IDs of
-/// itself and what it belongs to. Most rows then need no evidence.
+/// Works like [`build_all`], but a row may have only the fields that filters select by. These are its indexes, its
+/// status, its ID and the IDs of the objects that it belongs to. Most rows can then be built without the evidence.
 pub fn outline_all<E>(
     rows: &[KeyedRow],
     evidence: &Evidence,
@@ -224,11 +231,11 @@ pub fn outline_all<E>(
     parallel::in_order(rows, evidence, StateRow::outline, take)
 }
 
-/// A row before and after an entry, or a run of entries. At least one of the two is there.
+/// A row before and after an entry, or a range of entries. At least one of the two sides is `Some`.
 #[derive(Clone, Debug)]
 pub struct ChangedRow {
     pub before: Option<KeyedRow>,
-    /// Has another place among the rows than before if the row was deleted and made again.
+    /// If the row was deleted and created again, this has a different [`RowId`] from `before`.
     pub after: Option<KeyedRow>,
 }
 
@@ -242,62 +249,72 @@ impl ChangedRow {
         self.after.as_ref().or(self.before.as_ref()).map(|(id, _)| id)
     }
 
+    /// Builds the full row before the change and the full row after it.
     pub fn build(&self, bodies: &dyn Bodies) -> Result<(Option<Row>, Option<Row>), RowError> {
         let built = |row: &Option<KeyedRow>| row.as_ref().map(|(_, row)| row.build(bodies)).transpose();
         Ok((built(&self.before)?, built(&self.after)?))
     }
 
+    /// Returns the rows that a change touched. `state` is the state after the change.
     fn of(change: &RowChange, state: &State) -> Vec<Self> {
         match change {
-            RowChange::Job { key, before } => Self::one(before, state.job(key), StateRow::Job),
+            RowChange::Job { key, before } => Self::single(before, state.job(key), StateRow::Job),
             RowChange::Version { key, version, before } => {
-                Self::one(before, state.version(key, *version), |row| StateRow::JobVersion(key.clone(), row))
+                Self::single(before, state.version(key, *version), |row| StateRow::JobVersion(key.clone(), row))
             }
             RowChange::Summary { key, before } => {
-                Self::one(before, state.summary(key), |row| StateRow::Summary(key.clone(), row))
+                Self::single(before, state.summary(key), |row| StateRow::Summary(key.clone(), row))
             }
-            RowChange::Eval { id, before } => Self::one(before, state.eval(id), StateRow::Eval),
-            RowChange::Alloc { id, before } => Self::one(before, state.alloc(id), StateRow::Alloc),
-            RowChange::Deployment { id, before } => Self::one(before, state.deployment(id), StateRow::Deployment),
-            RowChange::Node { id, before } => Self::one(before, state.node(id), StateRow::Node),
+            RowChange::Eval { id, before } => Self::single(before, state.eval(id), StateRow::Eval),
+            RowChange::Alloc { id, before } => Self::single(before, state.alloc(id), StateRow::Alloc),
+            RowChange::Deployment { id, before } => Self::single(before, state.deployment(id), StateRow::Deployment),
+            RowChange::Node { id, before } => Self::single(before, state.node(id), StateRow::Node),
             RowChange::TableIndex { table, before } => {
                 let index = state.table_indexes().get(table);
-                Self::one(before, index, |index| StateRow::TableIndex(table.clone(), index))
+                Self::single(before, index, |index| StateRow::TableIndex(table.clone(), index))
             }
             RowChange::Row { table, key, before } => {
-                let rows = |row: Option<&Arc<TableRow>>| row.map(|row| others(*table, key, row)).unwrap_or_default();
-                pairs(rows(before.as_ref()), rows(state.row(*table, key)))
+                let rows =
+                    |row: Option<&Arc<TableRow>>| row.map(|row| printed_rows(*table, key, row)).unwrap_or_default();
+                pair_by_version(rows(before.as_ref()), rows(state.row(*table, key)))
             }
         }
     }
 
-    fn one<T: Clone>(before: &Option<T>, after: Option<&T>, row: impl Fn(T) -> StateRow) -> Vec<Self> {
+    fn single<T: Clone>(before: &Option<T>, after: Option<&T>, row: impl Fn(T) -> StateRow) -> Vec<Self> {
         vec![ChangedRow::new(before.clone().map(&row), after.cloned().map(&row))]
     }
 }
 
-/// The rows of one key before and after. There are several only of submissions, which have their version to tell them
-/// apart.
-fn pairs(before: Vec<StateRow>, mut after: Vec<StateRow>) -> Vec<ChangedRow> {
+/// Pairs the old and the new rows of one key. Only submissions have several rows for a key, and their versions tell
+/// them apart.
+fn pair_by_version(before: Vec<StateRow>, mut after: Vec<StateRow>) -> Vec<ChangedRow> {
     let version = |row: &StateRow| if let StateRow::Submission(_, row) = row { row.version } else { 0 };
     let mut changes = Vec::new();
-    for row in before {
-        let same = after.iter().position(|a| version(a) == version(&row)).map(|at| after.remove(at));
-        changes.push(ChangedRow::new(Some(row), same));
+    for old in before {
+        match after.iter().position(|new| version(new) == version(&old)) {
+            Some(position) => changes.push(ChangedRow::new(Some(old), Some(after.remove(position)))),
+            None => changes.push(ChangedRow::new(Some(old), None)),
+        }
     }
     changes.extend(after.into_iter().map(|row| ChangedRow::new(None, Some(row))));
     changes
 }
 
-/// The rows of these tables that an entry touched, each once and in order, as they were before it and as they are in
-/// `state`, the one right after it. A touched row can be the same after as before.
+/// Returns the rows of these tables that an entry touched, each once and in the order of their IDs. `state` must be the
+/// state right after the entry. A touched row can be the same before and after.
 pub fn touched(tables: &[TableName], step: &FsmStep, state: &State) -> Vec<ChangedRow> {
     let mut seen = HashSet::new();
-    let mut rows: Vec<ChangedRow> = step.changes.iter().flat_map(|change| ChangedRow::of(change, state)).collect();
-    // The first change of a row knows how the row was before the entry.
-    rows.retain(|row| {
-        row.id().is_some_and(|id| tables.contains(&id.table) && seen.insert((id.table, id.key.clone(), id.version)))
-    });
+    let mut rows = Vec::new();
+    for row in step.changes.iter().flat_map(|change| ChangedRow::of(change, state)) {
+        // Keep only the first change of each row, because it has the row as it was before the entry.
+        if let Some(id) = row.id()
+            && tables.contains(&id.table)
+            && seen.insert((id.table, id.key.clone(), id.version))
+        {
+            rows.push(row);
+        }
+    }
     rows.sort_by(|a, b| a.id().cmp(&b.id()));
     rows
 }

@@ -1,4 +1,6 @@
-//! Rows of the tables that share [`TableRow`]: their value as it was carried, with what the state machine decided.
+//! Builds the rows of the smaller tables, which the state stores as a [`TableRow`].
+//!
+//! Most such rows are the value that an entry or a snapshot contains, plus the fields that the state machine sets.
 
 use super::bodies::{Bodies, RowError, any, field, object};
 use super::row::{Row, json};
@@ -11,18 +13,18 @@ pub fn row(table: TableName, key: &RowKey, row: &TableRow, bodies: &dyn Bodies) 
     let mut out = match &row.detail {
         Detail::ScalingPolicy(policy) => return scaling::policy(policy, bodies),
         Detail::ScalingEvents(events) => return scaling::events(key, row.indexes.modify, events, bodies),
-        Detail::Cluster(_) => return carried(row.origin, bodies),
+        Detail::Cluster(_) => return as_written(row.origin, bodies),
         Detail::Plugin(plugin) => return csi::plugin(plugin, row.indexes, bodies),
         Detail::Volume(volume) => csi::volume(volume, row.origin, bodies)?,
         Detail::Launch(launch) => json!({
             "ID": key.id,
             "Namespace": key.namespace,
-            // Null if only the server's clock knew it (docs/nomad/state-rows.md 9).
+            // The time is null if the server took it from its own clock (docs/nomad/state-rows.md 9).
             "Launch": launch.map(|time| time.to_string()),
         }),
         Detail::Quota(size) => json!({"Namespace": key.id, "Size": size}),
         Detail::VolumeClaim(claim) => json!({
-            // Servers make the ID by chance.
+            // Each server generates a random ID, which no replay can know.
             "ID": null,
             "Namespace": key.namespace,
             "JobID": claim.job_id,
@@ -32,12 +34,12 @@ pub fn row(table: TableName, key: &RowKey, row: &TableRow, bodies: &dyn Bodies) 
             "VolumeName": claim.volume_name,
         }),
         Detail::RootKey(state) => {
-            // What is said of the key, never its material (docs/nomad/state-rows.md 6.5).
-            let body = carried(row.origin, bodies)?;
+            // Only the key's metadata is printed, never the key itself (docs/nomad/state-rows.md 6.5).
+            let body = as_written(row.origin, bodies)?;
             json!({
                 "KeyID": key.id,
                 "Algorithm": body.text("Algorithm"),
-                "CreateTime": carried(row.first, bodies)?.int("CreateTime"),
+                "CreateTime": as_written(row.first, bodies)?.int("CreateTime"),
                 "CreateIndex": row.indexes.create,
                 "ModifyIndex": row.indexes.modify,
                 "State": state.as_str(),
@@ -63,12 +65,12 @@ pub fn row(table: TableName, key: &RowKey, row: &TableRow, bodies: &dyn Bodies) 
             TableName::AclAuthMethods | TableName::AclBindingRules => with_first_create_time(row, bodies)?,
             TableName::Namespaces => registry::namespace(key, row, bodies)?,
             TableName::NodePools => registry::node_pool(key, row, bodies)?,
-            // An early design, whose entry says more than the row.
+            // This table comes from an early design of job restarts, whose entry has more fields than the row.
             TableName::JobRestarts => {
-                let body = carried(row.origin, bodies)?;
+                let body = as_written(row.origin, bodies)?;
                 Row::object(restart::KEYS.iter().map(|key| (*key, body[key].clone())))
             }
-            _ => carried(row.origin, bodies)?,
+            _ => as_written(row.origin, bodies)?,
         },
     };
     set_indexes(&mut out, row.indexes);
@@ -78,16 +80,17 @@ pub fn row(table: TableName, key: &RowKey, row: &TableRow, bodies: &dyn Bodies) 
     Ok(out)
 }
 
+/// Returns the row's last written value, but with the `CreateTime` of its first write.
 fn with_first_create_time(row: &TableRow, bodies: &dyn Bodies) -> Result<Row, RowError> {
-    let mut out = carried(row.origin, bodies)?;
+    let mut out = as_written(row.origin, bodies)?;
     if row.first != row.origin {
-        out.set("CreateTime", carried(row.first, bodies)?["CreateTime"].clone());
+        out.set("CreateTime", as_written(row.first, bodies)?["CreateTime"].clone());
     }
     Ok(out)
 }
 
-/// A value as its entry carried it.
-pub fn carried(origin: Option<Origin>, bodies: &dyn Bodies) -> Result<Row, RowError> {
+/// Returns the value at `origin` with only the fields that were written. The result is always an object.
+pub fn as_written(origin: Option<Origin>, bodies: &dyn Bodies) -> Result<Row, RowError> {
     Ok(match any(bodies, origin)? {
         Row::Null => json!({}),
         object @ Row::Object(_) => object,

@@ -1,4 +1,4 @@
-//! Works on rows with all cores and hands out the results in order.
+//! Processes rows on all cores, and returns the results in the order of the rows.
 
 use rayon::prelude::*;
 
@@ -6,10 +6,12 @@ use super::shared_entries::SharedEntries;
 use super::{Bodies, KeyedRow, StateRow};
 use crate::evidence::Evidence;
 
-/// Two batches are in memory at a time, and one row can take a megabyte.
+/// The number of rows in a batch. It is small, because two batches are in memory at a time, and one row can take a
+/// megabyte.
 const BATCH: usize = 256;
 
-/// Calls `take` on this thread with what `make` returns for each row. The pool makes the next batch in the meantime.
+/// Runs `make` on each row in the thread pool, and passes the results to `take` on this thread. While `take` consumes
+/// one batch, the pool makes the next one.
 pub(super) fn in_order<T: Send, E>(
     rows: &[KeyedRow],
     evidence: &Evidence,

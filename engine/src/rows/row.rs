@@ -1,4 +1,4 @@
-//! The tree that a row is built in.
+//! Defines [`Row`], the JSON tree in which rows are built, edited and written.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -13,8 +13,8 @@ use crate::entry::redact::{Redactor, Secrecy};
 
 type Name = Cow<'static, str>;
 
-/// A row or a part of one: JSON with its fields in the order of output. A large state has millions of fields, but only a
-/// few hundred names, which are not copied.
+/// A row or a part of one, as a JSON value whose fields keep their order. A large state has millions of fields but only
+/// a few hundred field names, so the names are borrowed where possible.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[serde(untagged)]
 pub enum Row {
@@ -27,7 +27,7 @@ pub enum Row {
     Object(#[serde(serialize_with = "as_map")] Vec<(Name, Row)>),
 }
 
-/// A row as JSON writes it.
+/// Builds a [`Row`] from a JSON literal, like `serde_json::json!`.
 macro_rules! json {
     ($($json:tt)+) => { Row::from(serde_json::json!($($json)+)) };
 }
@@ -38,46 +38,53 @@ impl Row {
         Row::Object(fields.into_iter().map(|(key, value)| (key.into(), value.into())).collect())
     }
 
-    /// Puts a value under `key`: in its place if it is there, else at the end.
+    /// Sets the field `key` of an object. An existing field keeps its position, and a new one goes at the end.
     pub fn set(&mut self, key: impl Into<Name>, value: impl Into<Row>) {
         let Row::Object(fields) = self else { return };
         let key = key.into();
         let value = value.into();
-        match fields.iter_mut().find(|(known, _)| *known == key) {
-            Some((_, known)) => *known = value,
+        match fields.iter_mut().find(|(name, _)| *name == key) {
+            Some((_, old_value)) => *old_value = value,
             None => fields.push((key, value)),
         }
     }
 
-    /// The fields of an object; none of another value.
+    /// Returns the fields of an object. Any other value has no fields.
     pub fn fields(&self) -> slice::Iter<'_, (Name, Row)> {
         if let Row::Object(fields) = self { fields.iter() } else { [].iter() }
     }
 
-    /// The fields of this object and of another one side by side, in this one's order; what only the other has comes last.
-    /// An object can have a million fields, so each is not looked up by itself.
+    /// Returns each key of two objects with its value in `self` and its value in `other`. The keys are in the order of
+    /// `self`, followed by those that only `other` has.
     pub fn beside<'r>(&'r self, other: &'r Row) -> Vec<(&'r str, Option<&'r Row>, Option<&'r Row>)> {
-        let mut left: HashMap<&str, &Row> = other.fields().map(|(key, value)| (&**key, value)).collect();
-        let mut both: Vec<_> = self.fields().map(|(key, value)| (&**key, Some(value), left.remove(&**key))).collect();
-        let others = other.fields().filter(|(key, _)| left.contains_key(&**key));
-        both.extend(others.map(|(key, value)| (&**key, None, Some(value))));
-        both
+        // An object can have a million fields, so a linear search for each key would be too slow.
+        let mut unmatched: HashMap<&str, &Row> = other.fields().map(|(key, value)| (&**key, value)).collect();
+        let mut fields = Vec::with_capacity(self.fields().len());
+        for (key, value) in self.fields() {
+            fields.push((&**key, Some(value), unmatched.remove(&**key)));
+        }
+        for (key, value) in other.fields() {
+            if unmatched.contains_key(&**key) {
+                fields.push((&**key, None, Some(value)));
+            }
+        }
+        fields
     }
 
     pub fn get(&self, key: &str) -> Option<&Row> {
-        self.fields().find(|(known, _)| known == key).map(|(_, value)| value)
+        self.fields().find(|(name, _)| name == key).map(|(_, value)| value)
     }
 
     pub fn get_mut(&mut self, key: &str) -> Option<&mut Row> {
         let Row::Object(fields) = self else { return None };
-        fields.iter_mut().find(|(known, _)| known == key).map(|(_, value)| value)
+        fields.iter_mut().find(|(name, _)| name == key).map(|(_, value)| value)
     }
 
     pub fn is_null(&self) -> bool {
         matches!(self, Row::Null)
     }
 
-    /// Null, or without text, items or fields.
+    /// Returns true for null, and for an empty string, list or object.
     pub fn is_empty(&self) -> bool {
         match self {
             Row::Null => true,
@@ -100,17 +107,17 @@ impl Row {
         if let Row::Number(number) = self { number.as_i64() } else { None }
     }
 
-    /// The text under `key`, or an empty one.
+    /// Returns the string under `key`, or an empty string if that field is not a string.
     pub fn text(&self, key: &str) -> &str {
         self[key].as_text().unwrap_or_default()
     }
 
-    /// The integer under `key`, or 0.
+    /// Returns the integer under `key`, or 0 if that field is not an integer.
     pub fn int(&self, key: &str) -> i64 {
         self[key].as_int().unwrap_or_default()
     }
 
-    /// The items of the list under `key`. What is no list has none.
+    /// Returns the items of the list under `key`. The slice is empty if that field is not a list.
     pub fn list(&self, key: &str) -> &[Row] {
         if let Row::List(items) = &self[key] { items } else { &[] }
     }
@@ -120,9 +127,11 @@ impl Row {
         if let Some(Row::List(items)) = self.get_mut(key) { items } else { &mut [] }
     }
 
-    /// Appends it as JSON, its secrets hidden.
+    /// Appends the row to `out` as JSON, with its secrets hidden.
     pub fn write(&self, secrecy: Secrecy, redactor: &mut Redactor, out: &mut Vec<u8>) {
-        redactor.enter_record(Row::secrets_of(redactor.is_hiding().then_some(self), secrecy));
+        // A redactor that shows secrets has no use for them, so the search is skipped.
+        let searched = if redactor.is_hiding() { Some(self) } else { None };
+        redactor.enter_record(Row::secrets_of(searched, secrecy));
         self.write_part(secrecy, redactor, out);
         redactor.leave_record();
     }
@@ -131,15 +140,17 @@ impl Row {
         match self {
             Row::Null => out.extend_from_slice(b"null"),
             Row::Bool(b) => out.extend_from_slice(if *b { b"true" } else { b"false" }),
-            Row::Number(n) => match n.as_f64().filter(|_| n.is_f64()) {
-                Some(x) => redactor.write_number(secrecy, x, out, json_text::float),
-                None => redactor.write_number(secrecy, n, out, json_text::integer),
+            Row::Number(number) => match as_float(number) {
+                Some(float) => redactor.write_number(secrecy, float, out, json_text::float),
+                None => redactor.write_number(secrecy, number, out, json_text::integer),
             },
             Row::Text(text) => redactor.write_text(secrecy, text.as_bytes(), out),
             Row::List(items) => {
                 out.push(b'[');
                 for (i, item) in items.iter().enumerate() {
-                    out.extend_from_slice(if i > 0 { b"," } else { b"" });
+                    if i > 0 {
+                        out.push(b',');
+                    }
                     item.write_part(secrecy.item(), redactor, out);
                 }
                 out.push(b']');
@@ -147,7 +158,9 @@ impl Row {
             Row::Object(fields) => {
                 out.push(b'{');
                 for (i, (key, value)) in fields.iter().enumerate() {
-                    out.extend_from_slice(if i > 0 { b"," } else { b"" });
+                    if i > 0 {
+                        out.push(b',');
+                    }
                     json_text::string_or_base64(out, key.as_bytes());
                     out.push(b':');
                     value.write_part(value.secrecy_in(secrecy, key), redactor, out);
@@ -161,7 +174,7 @@ impl Row {
 impl Index<&str> for Row {
     type Output = Row;
 
-    /// The value under `key`, or null without such a field.
+    /// Returns the value under `key`, or null if there is no such field.
     fn index(&self, key: &str) -> &Row {
         self.get(key).unwrap_or(&Row::Null)
     }
@@ -184,6 +197,11 @@ impl<T: Into<Row>> FromIterator<T> for Row {
     fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
         Row::List(items.into_iter().map(T::into).collect())
     }
+}
+
+/// Returns `None` for an integer, which `Number::as_f64` would convert.
+pub(super) fn as_float(number: &Number) -> Option<f64> {
+    if number.is_f64() { number.as_f64() } else { None }
 }
 
 fn as_map<S: Serializer>(fields: &[(Name, Row)], serializer: S) -> Result<S::Ok, S::Error> {

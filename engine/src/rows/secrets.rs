@@ -4,7 +4,7 @@ use super::Row;
 use crate::entry::redact::{RecordSecrets, Secrecy, SecretCollector};
 
 impl Row {
-    /// The secrets of rows that are printed together, such as one row before and after a change.
+    /// Returns the secrets of rows that are printed together, such as one row before and after a change.
     #[doc(hidden)]
     pub fn secrets_of<'r>(rows: impl IntoIterator<Item = &'r Row>, secrecy: Secrecy) -> RecordSecrets {
         let mut secrets = SecretCollector::default();
@@ -35,15 +35,18 @@ impl Row {
         }
     }
 
-    /// Its secrecy as the field `key` of an object. Most fields are empty and so have nothing to hide, which saves
-    /// looking up their class.
+    /// Returns the secrecy of this value as the field `key` of an object whose secrecy is `parent`. Most fields are
+    /// empty and have nothing to hide, which saves looking up their key.
     #[inline]
-    pub(super) fn secrecy_in(&self, object: Secrecy, key: &str) -> Secrecy {
+    pub(super) fn secrecy_in(&self, parent: Secrecy, key: &str) -> Secrecy {
         match self {
             Row::Bool(_) => Secrecy::Open,
             _ if self.is_empty() || self.as_int() == Some(0) => Secrecy::Open,
-            Row::Number(_) => object.of_number(key.as_bytes()),
-            _ => object.value(key.as_bytes()).0,
+            Row::Number(_) => parent.of_number(key.as_bytes()),
+            _ => {
+                let (secrecy, _form) = parent.value(key.as_bytes());
+                secrecy
+            }
         }
     }
 }

@@ -1,9 +1,8 @@
-//! From a msgpack value and the name of its struct to the tree that Nomad would print for it (docs/nomad/state-rows.md
-//! 1, 10).
+//! Converts a msgpack value to the JSON that Nomad would print for its struct (docs/nomad/state-rows.md 1, 10).
 //!
-//! The structs are data, in `types/shapes.txt`: their fields in the order of output, with the kind of each. What the entry
-//! does not carry gets its zero value; a field that the table does not know is printed after the known ones, so that
-//! nothing of a newer Nomad is lost.
+//! `types/shapes.txt` describes the *shape* of each struct: its fields in the order of output, and the type of each
+//! field. A field that the value lacks gets its zero value, as in Go. A field that the shape lacks is printed after the
+//! known fields, so that nothing from a newer Nomad is lost.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -20,7 +19,7 @@ use crate::evidence::msgpack::{DecodeError, MAX_DEPTH, Reader, Result, Token};
 use crate::evidence::time::GoTime;
 use crate::types::shapes::{self, FieldKind, StructField, StructShape, kind_of};
 
-/// The zero value of each field, by [`StructField::number`].
+/// Caches the zero value of each field, at the position [`StructField::number`].
 static ZEROS: LazyLock<Vec<OnceLock<Row>>> =
     LazyLock::new(|| std::iter::repeat_with(OnceLock::new).take(shapes::field_count()).collect());
 
@@ -34,7 +33,7 @@ impl StructField {
     }
 }
 
-/// The struct `name` with every field at its zero value.
+/// Returns the struct `name` with every field at its zero value.
 pub fn zeros(name: &str) -> Row {
     match zero(&kind_of(name)) {
         Row::Null => Row::Object(Vec::new()),
@@ -42,49 +41,52 @@ pub fn zeros(name: &str) -> Row {
     }
 }
 
-/// The struct `name` that `r` stands at, as Nomad prints it; nil is a struct of zeros. A field of another type than its
-/// own is shown as it is.
-pub fn object(name: &str, r: &mut Reader<'_>) -> Result<Row> {
-    Ok(match read(&kind_of(name), r, 0)? {
+/// Reads the next value as the struct `name`, in the form that Nomad prints. For nil, every field has its zero value. A
+/// field with an unexpected type is kept as it was written.
+pub fn object(name: &str, reader: &mut Reader<'_>) -> Result<Row> {
+    Ok(match read(&kind_of(name), reader, 0)? {
         object @ Row::Object(_) => object,
         other => Row::object([("Value", other)]),
     })
 }
 
-/// Like [`object`], but the field `skipped` is not decoded and keeps its zero value.
-pub(super) fn object_without(name: &str, skipped: &str, r: &mut Reader<'_>) -> Result<Row> {
-    match (shapes::named(name), r.clone().token()?) {
-        (Some(shape), Token::Map(_)) => read_struct(shape, shape.position(skipped.as_bytes()), r, 0),
-        _ => object(name, r),
+/// Works like [`object`], but the field `skipped` is not decoded and keeps its zero value.
+pub(super) fn object_without(name: &str, skipped: &str, reader: &mut Reader<'_>) -> Result<Row> {
+    match (shapes::named(name), reader.clone().token()?) {
+        (Some(shape), Token::Map(_)) => read_struct(shape, shape.position(skipped.as_bytes()), reader, 0),
+        _ => object(name, reader),
     }
 }
 
-/// The list of structs `name` that `r` stands at; nil is null.
-pub fn list(name: &str, r: &mut Reader<'_>) -> Result<Row> {
-    read(&FieldKind::List(Box::new(kind_of(name))), r, 0)
+/// Reads the next value as a list of structs of the type `name`. Nil becomes null.
+pub fn list(name: &str, reader: &mut Reader<'_>) -> Result<Row> {
+    read(&FieldKind::List(Box::new(kind_of(name))), reader, 0)
 }
 
-/// Only one field of the struct `name` that `r` stands at, as [`object`] would give it.
-pub fn field(name: &str, field: &str, r: &mut Reader<'_>) -> Result<Row> {
-    let fields = shapes::named(name).map_or(&[][..], |s| &s.fields);
-    let kind = fields.iter().find(|f| f.name == field).map_or(&FieldKind::Any, |f| &f.kind);
-    let mut found = zero(kind);
-    r.fields(|key, r| {
+/// Reads the next value as the struct `name`, but decodes and returns only one of its fields.
+pub fn field(name: &str, field: &str, reader: &mut Reader<'_>) -> Result<Row> {
+    let fields = shapes::named(name).map_or(&[][..], |shape| &shape.fields);
+    let kind = match fields.iter().find(|candidate| candidate.name == field) {
+        Some(declared) => &declared.kind,
+        None => &FieldKind::Any,
+    };
+    let mut value = zero(kind);
+    reader.fields(|key, reader| {
         if key == field.as_bytes() {
-            found = read(kind, r, 0)?;
+            value = read(kind, reader, 0)?;
             return Ok(());
         }
-        r.skip()
+        reader.skip()
     })?;
-    Ok(found)
+    Ok(value)
 }
 
-/// Any msgpack value without knowing its struct, as `logs` prints it.
-pub fn any(r: &mut Reader<'_>) -> Result<Row> {
-    let from = r.position();
-    r.skip()?;
+/// Reads the next value without knowing its struct, in the form that `raftscope logs` prints.
+pub fn any(reader: &mut Reader<'_>) -> Result<Row> {
+    let from = reader.position();
+    reader.skip()?;
     let mut json = Vec::new();
-    let tokens = BodyTokens::read(r.between(from, r.position()))?;
+    let tokens = BodyTokens::read(reader.between(from, reader.position()))?;
     tokens.write(0, (Secrecy::Open, Form::Plain), &mut Redactor::showing(), &mut json)?;
     serde_json::from_slice::<Value>(&json).map(Row::from).map_err(|_| DecodeError::Depth { at: from })
 }
@@ -99,26 +101,29 @@ fn zero(kind: &FieldKind) -> Row {
         FieldKind::Bytes | FieldKind::Any | FieldKind::Nullable(_) | FieldKind::List(_) | FieldKind::Map(_) => {
             Row::Null
         }
-        FieldKind::Struct(i) => {
-            let fields = shapes::at(*i).into_iter().flat_map(|s| &s.fields).filter(|f| !f.omit_zero);
+        FieldKind::Struct(position) => {
+            let fields =
+                shapes::at(*position).into_iter().flat_map(|shape| &shape.fields).filter(|field| !field.omit_zero);
             Row::object(fields.map(|field| (field.name, field.zero().clone())))
         }
     }
 }
 
-fn read(kind: &FieldKind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
+/// Reads the next value as the type `kind`. A value that does not fit the type is read with [`any`].
+fn read(kind: &FieldKind, reader: &mut Reader<'_>, depth: usize) -> Result<Row> {
     if depth > MAX_DEPTH {
-        return Err(DecodeError::Depth { at: r.position() });
+        return Err(DecodeError::Depth { at: reader.position() });
     }
-    if r.take_nil() {
+    if reader.take_nil() {
         return Ok(zero(kind));
     }
     let kind = if let FieldKind::Nullable(inner) = kind { inner } else { kind };
-    let mut ahead = r.clone();
+    // Read from a copy, so that `reader` is still at the start of the value if the value does not fit.
+    let mut ahead = reader.clone();
     let value = match (kind, ahead.token()?) {
-        (FieldKind::Struct(i), Token::Map(_)) => match shapes::at(*i) {
-            Some(found) => return read_struct(found, None, r, depth),
-            None => return any(r),
+        (FieldKind::Struct(position), Token::Map(_)) => match shapes::at(*position) {
+            Some(shape) => return read_struct(shape, None, reader, depth),
+            None => return any(reader),
         },
         (FieldKind::List(inner), Token::Array(n)) => {
             let mut items = Vec::new();
@@ -129,8 +134,8 @@ fn read(kind: &FieldKind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
         }
         (FieldKind::Map(inner), Token::Map(_)) => {
             let mut pairs = BTreeMap::new();
-            r.fields(|key, r| {
-                pairs.insert(text(key), read(inner, r, depth + 1)?);
+            reader.fields(|key, reader| {
+                pairs.insert(text(key), read(inner, reader, depth + 1)?);
                 Ok(())
             })?;
             return Ok(Row::object(pairs));
@@ -138,16 +143,16 @@ fn read(kind: &FieldKind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
         (FieldKind::Text, Token::Raw([])) => zero(kind),
         (FieldKind::Text, Token::Raw(raw)) => Row::Text(text(raw).into()),
         (FieldKind::Bytes, Token::Raw(raw)) => STANDARD.encode(raw).into(),
-        // A list of a named type of bytes is written as numbers, but printed as bytes.
+        // A slice of a named byte type is written as an array of numbers, but Go prints it as base64 too.
         (FieldKind::Bytes, Token::Array(n)) => {
             let bytes = (0..n).map(|_| u8::try_from(ahead.uint().ok()?).ok()).collect::<Option<Vec<u8>>>();
-            let Some(bytes) = bytes else { return any(r) };
+            let Some(bytes) = bytes else { return any(reader) };
             STANDARD.encode(bytes).into()
         }
         (FieldKind::Time, Token::Raw(raw) | Token::Time(raw)) => {
             match GoTime::from_raw(raw).and_then(GoTime::printable) {
                 Some(time) => time.to_string().into(),
-                None => return any(r),
+                None => return any(reader),
             }
         }
         (FieldKind::Int, Token::Int(n)) => Row::Number(n.into()),
@@ -158,80 +163,80 @@ fn read(kind: &FieldKind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
         (FieldKind::Bool, token @ (Token::True | Token::False)) => Row::Bool(token == Token::True),
         (FieldKind::Bool, Token::Int(n @ 0..=1)) => (n == 1).into(),
         (FieldKind::Duration, Token::Int(n)) => duration(n).into(),
-        _ => return any(r),
+        _ => return any(reader),
     };
-    *r = ahead;
+    *reader = ahead;
     Ok(value)
 }
 
 /// Reads a struct, apart from the field at the position `skipped`.
-fn read_struct(shape: &StructShape, skipped: Option<usize>, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
+fn read_struct(shape: &StructShape, skipped: Option<usize>, reader: &mut Reader<'_>, depth: usize) -> Result<Row> {
     let mut object: Vec<_> = shape.fields.iter().map(|field| (Cow::Borrowed(field.name), Row::Null)).collect();
-    let mut others = BTreeMap::new();
-    // One bit for each field. A test checks that no struct has more fields than bits.
+    let mut unknown_fields = BTreeMap::new();
+    // This has one bit for each field. A test checks that no struct has more fields than bits.
     let mut is_read = 0_u128;
-    r.fields(|key, r| {
-        match shape.position(key).and_then(|i| Some((i, shape.fields.get(i)?, object.get_mut(i)?))) {
-            Some((i, ..)) if Some(i) == skipped => r.skip()?,
-            Some((i, field, (_, value))) => {
-                *value = read_field(&field.kind, r, depth + 1)?;
-                is_read |= 1 << i;
+    reader.fields(|key, reader| {
+        if let Some(i) = shape.position(key)
+            && let Some(field) = shape.fields.get(i)
+            && let Some((_, value)) = object.get_mut(i)
+        {
+            if Some(i) == skipped {
+                return reader.skip();
             }
-            None if shape.dropped.iter().any(|old| old.as_bytes() == key) => r.skip()?,
-            None => _ = others.insert(text(key).into(), any(r)?),
+            *value = read_field(&field.kind, reader, depth + 1)?;
+            is_read |= 1 << i;
+        } else if shape.dropped.iter().any(|dropped| dropped.as_bytes() == key) {
+            reader.skip()?;
+        } else {
+            unknown_fields.insert(text(key).into(), any(reader)?);
         }
         Ok(())
     })?;
     for (i, (field, (_, value))) in shape.fields.iter().zip(&mut object).enumerate() {
-        if is_read & 1 << i == 0 {
+        if is_read & (1 << i) == 0 {
             *value = field.zero().clone();
         }
     }
     if shape.omits_fields {
+        // `retain` visits the values in order, so the iterator stays at the field of each value.
         let mut fields = shape.fields.iter();
         object.retain(|(_, value)| !fields.next().is_some_and(|field| field.omits(value)));
     }
-    if !others.is_empty() {
-        object.extend(others);
+    if !unknown_fields.is_empty() {
+        object.extend(unknown_fields);
     }
     Ok(Row::Object(object))
 }
 
-/// Like [`read`], with a shortcut for short texts, which are the most common values.
+/// Works like [`read`], with a shortcut for short strings, which are the most common values.
 #[inline]
-fn read_field(kind: &FieldKind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
+fn read_field(kind: &FieldKind, reader: &mut Reader<'_>, depth: usize) -> Result<Row> {
     if matches!(kind, FieldKind::Text)
-        && let Some(raw) = r.short_raw()
+        && let Some(raw) = reader.short_raw()
     {
         return Ok(Row::Text(if raw.is_empty() { Cow::Borrowed("") } else { text(raw).into() }));
     }
-    read(kind, r, depth)
+    read(kind, reader, depth)
 }
 
-/// Bytes as text; invalid UTF-8 is replaced.
+/// Converts bytes to a string, and replaces invalid UTF-8.
 fn text(raw: &[u8]) -> String {
     std::str::from_utf8(raw).map_or_else(|_| String::from_utf8_lossy(raw).into_owned(), str::to_owned)
 }
 
-/// A duration in nanoseconds as Go's `String` prints it, `""` for none (docs/nomad/state-rows.md 1.3).
+/// Formats nanoseconds as Go's `Duration.String` does, except that 0 is empty (docs/nomad/state-rows.md 1.3).
 fn duration(nanos: i64) -> String {
     if nanos == 0 {
         return String::new();
     }
     let sign = if nanos < 0 { "-" } else { "" };
     let n = nanos.unsigned_abs();
-    let fraction = |n: u64, unit: u64| {
-        let rest = format!("{:0width$}", n % unit, width = unit.ilog10() as usize);
-        let rest = rest.trim_end_matches('0');
-        let dot = if rest.is_empty() { "" } else { "." };
-        format!("{}{dot}{rest}", n / unit)
-    };
     let text = match n {
         0..1_000 => format!("{n}ns"),
-        1_000..1_000_000 => format!("{}µs", fraction(n, 1_000)),
-        1_000_000..1_000_000_000 => format!("{}ms", fraction(n, 1_000_000)),
+        1_000..1_000_000 => format!("{}µs", decimal(n, 1_000)),
+        1_000_000..1_000_000_000 => format!("{}ms", decimal(n, 1_000_000)),
         _ => {
-            let seconds = fraction(n % 60_000_000_000, 1_000_000_000);
+            let seconds = decimal(n % 60_000_000_000, 1_000_000_000);
             let minutes = n / 60_000_000_000;
             match (minutes / 60, minutes % 60) {
                 (0, 0) => format!("{seconds}s"),
@@ -241,6 +246,14 @@ fn duration(nanos: i64) -> String {
         }
     };
     format!("{sign}{text}")
+}
+
+/// Formats `n / unit` as a decimal number without trailing zeros. `unit` must be a power of ten.
+fn decimal(n: u64, unit: u64) -> String {
+    let fraction = format!("{:0width$}", n % unit, width = unit.ilog10() as usize);
+    let fraction = fraction.trim_end_matches('0');
+    let dot = if fraction.is_empty() { "" } else { "." };
+    format!("{}{dot}{fraction}", n / unit)
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! Reads an entry only once if many rows of a table point into it.
 //!
-//! A plan can hold thousands of allocations, and rows are not printed in the order of their entries. So the first row that
-//! needs such an entry takes out the values of all the others too. They are kept until the last of those rows is done.
+//! A plan can hold thousands of allocations, and rows are not printed in the order of their entries. So the first row
+//! that needs such an entry also copies out the values of all the other rows. The values are kept until the last of
+//! those rows is done.
 
 use std::sync::{Arc, OnceLock};
 
@@ -31,6 +32,7 @@ struct SharedEntry {
     values: OnceLock<Option<Vec<Arc<[u8]>>>>,
 }
 
+/// Records that the row at the position `row` needs the value at `offset` of `entry`.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct ValueUse {
     entry: Index,
@@ -49,14 +51,17 @@ impl<'e> SharedEntries<'e> {
             }
         }
         uses.sort_unstable();
-        let shared = uses.chunk_by(|a, b| a.entry == b.entry).filter_map(|uses| {
-            let last = uses.iter().max_by_key(|one| one.row)?;
-            let mut offsets: Vec<_> = uses.iter().map(|one| one.offset).collect();
+        let mut entries = HashMap::default();
+        for uses_of_entry in uses.chunk_by(|a, b| a.entry == b.entry) {
+            let Some(last_use) = uses_of_entry.iter().max_by_key(|value_use| value_use.row) else { continue };
+            let mut offsets: Vec<_> = uses_of_entry.iter().map(|value_use| value_use.offset).collect();
             offsets.dedup();
-            let entry = SharedEntry { offsets, last_row: last.row, values: OnceLock::new() };
-            (entry.offsets.len() > FEW_VALUES).then_some((last.entry, entry))
-        });
-        SharedEntries { evidence, entries: shared.collect() }
+            if offsets.len() > FEW_VALUES {
+                entries
+                    .insert(last_use.entry, SharedEntry { offsets, last_row: last_use.row, values: OnceLock::new() });
+            }
+        }
+        SharedEntries { evidence, entries }
     }
 
     /// Frees the values that only the rows before this position need.
@@ -66,14 +71,15 @@ impl<'e> SharedEntries<'e> {
 
     /// Returns the bodies for one thread.
     pub fn bodies(&self) -> impl Bodies {
-        SharedBodies { shared: self, others: LogBodies::of(self.evidence) }
+        SharedBodies { shared: self, fallback: LogBodies::of(self.evidence) }
     }
 
     fn value(&self, origin: Origin) -> Option<Arc<[u8]>> {
         let Source::Entry(index) = origin.source else { return None };
         let entry = self.entries.get(&index)?;
         let position = entry.offsets.binary_search(&origin.offset).ok()?;
-        entry.values.get_or_init(|| self.read(index, &entry.offsets)).as_ref()?.get(position).cloned()
+        let values = entry.values.get_or_init(|| self.read(index, &entry.offsets)).as_ref()?;
+        values.get(position).cloned()
     }
 
     fn read(&self, index: Index, offsets: &[u64]) -> Option<Vec<Arc<[u8]>>> {
@@ -101,15 +107,15 @@ fn origins(row: &StateRow) -> Vec<Option<Origin>> {
 
 struct SharedBodies<'s> {
     shared: &'s SharedEntries<'s>,
-    /// The bodies for all other values, and for a shared entry that cannot be read, so that the caller gets its error.
-    others: LogBodies<'s>,
+    /// Reads all other values. It also reads a shared entry that has failed, so that the caller gets the error.
+    fallback: LogBodies<'s>,
 }
 
 impl Bodies for SharedBodies<'_> {
     fn body(&self, origin: Origin) -> Result<Body, RowError> {
         match self.shared.value(origin) {
             Some(bytes) => Ok(Body { bytes, offset: 0 }),
-            None => self.others.body(origin),
+            None => self.fallback.body(origin),
         }
     }
 }

@@ -1,4 +1,7 @@
 //! Reads the credentials among a job's variables from its submissions, and attaches them to the job's row.
+//!
+//! A *submission* is the job's source file together with the values of its HCL variables. Nomad stores it beside the
+//! job.
 
 use std::hash::BuildHasher;
 use std::ops::RangeInclusive;
@@ -17,7 +20,7 @@ use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::types::Index;
 
-/// Returns the places of the submissions that a state keeps.
+/// Returns the origins of the submissions that a state keeps.
 pub(crate) fn submissions_in(state: &State) -> impl Iterator<Item = Origin> {
     let submissions = state.rows(TableName::JobSubmissions).filter_map(|(_, row)| row.submissions()).flatten();
     submissions.map(|submission| submission.origin)
@@ -32,13 +35,13 @@ pub(crate) fn may_have_variables(data: &[u8]) -> bool {
     const STEM: &[u8] = b"Variable";
     split(data).is_some_and(|command| command.kind == JOB_REGISTER)
         && memchr::memmem::find_iter(data, STEM).any(|at| {
-            let rest = data.split_at(at + STEM.len()).1;
+            let (_, rest) = data.split_at(at + STEM.len());
             let value = rest.strip_prefix(b"Flags").or(rest.strip_prefix(b"s")).unwrap_or_default();
             !matches!(value.first(), None | Some(&(NIL | EMPTY_MAP | EMPTY_TEXT)))
         })
 }
 
-/// The methods that learn skip whatever cannot be read. The command that reads the evidence reports such damage.
+/// The `learn_` methods skip whatever cannot be read. The command that reads the evidence reports such damage.
 impl CredentialVariables {
     /// The field in which [`CredentialVariables::attach`] puts the values. Nomad's jobs have no such field.
     pub const FIELD: &str = "Submission";
@@ -51,8 +54,8 @@ impl CredentialVariables {
     /// Learns from the submissions that were not in the state of the previous call. All states must be from one log.
     pub fn follow_state(&mut self, state: &State, bodies: &dyn Bodies) {
         let hash = |origin: Origin| FixedState::default().hash_one(origin);
-        let known = std::mem::replace(&mut self.in_last_state, submissions_in(state).map(hash).collect());
-        self.learn_submissions(submissions_in(state).filter(|origin| !known.contains(&hash(*origin))), bodies);
+        let previous = std::mem::replace(&mut self.in_last_state, submissions_in(state).map(hash).collect());
+        self.learn_submissions(submissions_in(state).filter(|origin| !previous.contains(&hash(*origin))), bodies);
     }
 
     pub(crate) fn learn_submissions(&mut self, origins: impl Iterator<Item = Origin>, bodies: &dyn Bodies) {
@@ -80,7 +83,7 @@ impl CredentialVariables {
         }
     }
 
-    /// Builds no row, because that would copy the job's file.
+    /// Reads the variables directly from the msgpack, because building a row would copy the job's source file.
     fn learn_submission(&mut self, reader: &mut Reader<'_>) -> Decoded<bool> {
         reader.fields(|key, reader| match key {
             b"VariableFlags" => self.learn_flags(reader).map(drop),
@@ -93,8 +96,8 @@ impl CredentialVariables {
         reader.fields(|name, reader| reader.text().map(|value| self.learn_flag(&String::from_utf8_lossy(name), &value)))
     }
 
-    /// Adds the values that a job uses to its row, as secrets. Any search for the secrets of that row then finds them.
-    /// A job that uses none stays as it is.
+    /// Adds the credentials that a job uses to its row, in a secret field. Any search for the secrets of that row then
+    /// finds them. A job that uses no credentials is returned unchanged.
     pub fn attach(&self, mut job: Row) -> Row {
         let mut used = Vec::new();
         if !self.is_empty() {
@@ -106,13 +109,15 @@ impl CredentialVariables {
         job
     }
 
+    /// Adds each credential that occurs in a string of `value` to `used`. If a word inside such a credential contains a
+    /// credential too, that word is added as well.
     fn find_in(&self, value: &Row, used: &mut Vec<Row>) {
         match value {
             Row::Text(text) => {
                 for copy in self.find(text.as_bytes()).into_iter().filter_map(|range| text.get(range)) {
                     let words = copy.split(|c: char| !c.is_alphanumeric());
-                    let known_words = words.filter(|word| *word != copy && !self.find(word.as_bytes()).is_empty());
-                    used.extend(known_words.chain([copy]).map(Row::from));
+                    let secret_words = words.filter(|word| *word != copy && !self.find(word.as_bytes()).is_empty());
+                    used.extend(secret_words.chain([copy]).map(Row::from));
                 }
             }
             Row::List(items) => {

@@ -24,7 +24,7 @@ fn empty_to_null(object: &mut Row, keys: &[&str]) {
     }
 }
 
-/// Sets what is under `key` where it is null or no text.
+/// Sets the field `key` if it is null or an empty string.
 fn default(object: &mut Row, key: &'static str, value: impl Into<Row>) {
     default_with(object, key, || value);
 }
@@ -32,12 +32,17 @@ fn default(object: &mut Row, key: &'static str, value: impl Into<Row>) {
 /// Sets the field `key` if it is null or an empty string. `value` is called only then, so a default struct is built
 /// only when it is needed.
 fn default_with<V: Into<Row>>(object: &mut Row, key: &'static str, value: impl FnOnce() -> V) {
-    if matches!(&object[key], blank @ (Row::Null | Row::Text(_)) if blank.is_empty()) {
+    let is_unset = match &object[key] {
+        Row::Null => true,
+        Row::Text(text) => text.is_empty(),
+        _ => false,
+    };
+    if is_unset {
         object.set(key, value());
     }
 }
 
-/// A struct of the table with some of its fields set.
+/// Returns the struct `name` of `types/shapes.txt` with the given fields, and with zero values in the others.
 fn filled(name: &str, fields: Row) -> Row {
     let mut object = zeros(name);
     for (key, value) in fields.fields() {
@@ -50,15 +55,16 @@ const SECOND: i64 = 1_000_000_000;
 const HOUR: i64 = 3600 * SECOND;
 const DAY: i64 = 24 * HOUR;
 
-/// The job fields that its groups, tasks and services refer to. The cache in `print/groups.rs` has to know each.
-struct Job {
+/// The fields of a job on which the defaults of its groups, tasks and services depend. If you add a field, the cache in
+/// `print/groups.rs` must take it into account too.
+struct JobContext {
     name: String,
     namespace: String,
     kind: String,
     defaults: JobDefaults,
 }
 
-/// The job at `origin`, with the defaults that the state machine filled in.
+/// Reads the job at `origin`, and fills in the defaults if the state machine did so.
 pub fn job_of(origin: Origin, defaults: Option<JobDefaults>, bodies: &dyn Bodies) -> Result<Row, RowError> {
     let mut row = object(bodies, "Job", Some(origin))?;
     if let Some(defaults) = defaults {
@@ -67,7 +73,7 @@ pub fn job_of(origin: Origin, defaults: Option<JobDefaults>, bodies: &dyn Bodies
     Ok(row)
 }
 
-/// Canonicalizes the job of a register or of a snapshot.
+/// Fills in the defaults of a job that was registered or restored from a snapshot.
 pub fn job(job: &mut Row, defaults: JobDefaults) {
     empty_to_null(job, &["Meta", "Constraints", "Affinities", "Spreads", "Datacenters"]);
     default(job, "Namespace", "default");
@@ -79,14 +85,18 @@ pub fn job(job: &mut Row, defaults: JobDefaults) {
         default(multiregion, "Strategy", zeros("MultiregionStrategy"));
         default(multiregion, "Regions", json!([]));
     }
-    let text = |key| job.text(key).to_owned();
-    let facts = Job { name: text("Name"), namespace: text("Namespace"), kind: text("Type"), defaults };
-    for one in job.list_mut("TaskGroups") {
-        group(&facts, one);
+    let context = JobContext {
+        name: job.text("Name").to_owned(),
+        namespace: job.text("Namespace").to_owned(),
+        kind: job.text("Type").to_owned(),
+        defaults,
+    };
+    for task_group in job.list_mut("TaskGroups") {
+        group(&context, task_group);
     }
 }
 
-/// Whether [`job`] can write the job's ID or name into its task groups.
+/// Returns true if [`job`] may write the job's ID or name into its task groups.
 pub(super) fn groups_may_name_job(job: &Row) -> bool {
     let interpolates = |owner: &Row| owner.list("Services").iter().any(|service| service.text("Name").contains("${"));
     job.list("TaskGroups").iter().any(|group| {
@@ -94,12 +104,12 @@ pub(super) fn groups_may_name_job(job: &Row) -> bool {
     })
 }
 
-fn group(job: &Job, group: &mut Row) {
+fn group(job: &JobContext, group: &mut Row) {
     if job.kind == "system" && job.defaults.system_count && group.int("Count") == 0 {
         group.set("Count", 1);
     }
     empty_to_null(group, &["Meta", "Constraints", "Affinities", "Spreads"]);
-    policies(&job.kind, group);
+    default_policies(&job.kind, group);
     default_with(group, "EphemeralDisk", || filled("EphemeralDisk", json!({"SizeMB": 300})));
     if let Some(disconnect) = group.get_mut("Disconnect") {
         default(disconnect, "Replace", true);
@@ -109,24 +119,26 @@ fn group(job: &Job, group: &mut Row) {
     if let Some(scaling) = group.get_mut("Scaling").filter(|block| block.is_object()) {
         default(scaling, "Type", "horizontal");
     }
-    group.list_mut("Networks").iter_mut().for_each(task::network);
-    for one in group.list_mut("Services") {
-        task::service(one, job, &name, None);
+    for network in group.list_mut("Networks") {
+        task::network(network);
     }
-    let restart = group["RestartPolicy"].clone();
-    for one in group.list_mut("Tasks") {
-        task::task(one, job, &name, &restart);
+    for service in group.list_mut("Services") {
+        task::service(service, job, &name, None);
+    }
+    let restart_policy = group["RestartPolicy"].clone();
+    for task in group.list_mut("Tasks") {
+        task::task(task, job, &name, &restart_policy);
     }
 }
 
-/// What a group does when its tasks fail or move, which depends on the type of its job.
-fn policies(kind: &str, group: &mut Row) {
-    let restarts = match kind {
+/// Fills in a group's policies for restarting, rescheduling and migrating. Their defaults depend on the job's type.
+fn default_policies(kind: &str, group: &mut Row) {
+    let attempts_and_interval = match kind {
         "service" | "system" => Some((2, 1800 * SECOND)),
         "batch" => Some((3, DAY)),
         _ => None,
     };
-    if let Some((attempts, interval)) = restarts {
+    if let Some((attempts, interval)) = attempts_and_interval {
         default_with(group, "RestartPolicy", || {
             let policy = json!({"Attempts": attempts, "Interval": interval, "Delay": 15 * SECOND, "Mode": "fail"});
             filled("RestartPolicy", policy)

@@ -1,9 +1,9 @@
-//! Defaults of a node: above all what older clients say about their processors and networks (docs/nomad/state-rows.md
-//! 7.3).
+//! Fills in the defaults of a node (docs/nomad/state-rows.md 7.3). Most of them convert the processors and networks
+//! that older clients report to the newer form.
 
 use super::{Row, default, filled, json, zeros};
 
-/// Canonicalizes the node of a register or of a snapshot.
+/// Fills in the defaults of a node that was registered or restored from a snapshot.
 pub fn node(node: &mut Row) {
     default(node, "NodePool", "default");
     if !node["DrainStrategy"].is_null() {
@@ -11,16 +11,20 @@ pub fn node(node: &mut Row) {
     }
     default(node, "SchedulingEligibility", "eligible");
     if let Some(resources) = node.get_mut("NodeResources") {
-        processors(resources);
-        networks(resources);
+        convert_processors(resources);
+        convert_networks(resources);
     }
 }
 
-fn processors(resources: &mut Row) {
+/// Derives a missing topology from the older field `Cpu`, and then recomputes `Cpu` from the topology.
+fn convert_processors(resources: &mut Row) {
     let cpu = resources["Cpu"].clone();
-    let Some(processors) = resources.get_mut("Processors").filter(|_| cpu.is_object()) else { return };
+    if !cpu.is_object() {
+        return;
+    }
+    let Some(processors) = resources.get_mut("Processors") else { return };
     if processors["Topology"].is_null() {
-        processors.set("Topology", synthetic(&cpu));
+        processors.set("Topology", synthetic_topology(&cpu));
     }
     let topology = &processors["Topology"];
     let cores = topology.list("Cores");
@@ -28,13 +32,9 @@ fn processors(resources: &mut Row) {
         return;
     }
     let usable = || cores.iter().filter(|core| core["Disable"] != Row::Bool(true));
-    let speed = |core: &Row| {
-        let speeds = ["MaxSpeed", "BaseSpeed", "GuessSpeed"].map(|key| core.int(key));
-        speeds.into_iter().find(|n| *n > 0).unwrap_or(0)
-    };
     let shares = match topology.int("OverrideTotalCompute") {
         total @ 1.. => total,
-        _ => usable().map(speed).fold(0, i64::saturating_add),
+        _ => usable().map(core_speed).fold(0, i64::saturating_add),
     };
     let mut ids: Vec<i64> = usable().map(|core| core.int("ID")).collect();
     ids.sort();
@@ -45,11 +45,17 @@ fn processors(resources: &mut Row) {
     }
 }
 
-/// An upper limit against made-up numbers, far above any machine.
+/// Returns the first of a core's speeds that is known, or 0.
+fn core_speed(core: &Row) -> i64 {
+    let speeds = ["MaxSpeed", "BaseSpeed", "GuessSpeed"].map(|key| core.int(key));
+    speeds.into_iter().find(|speed| *speed > 0).unwrap_or(0)
+}
+
+/// Limits the cores that a bogus count can make us allocate. It is far above the cores of any real machine.
 const MAX_CORES: i64 = 1 << 16;
 
-/// A topology for a client that only knows its shares and the number of its cores.
-fn synthetic(cpu: &Row) -> Row {
+/// Makes a topology for a client that reports only its CPU shares and the number of its cores.
+fn synthetic_topology(cpu: &Row) -> Row {
     let shares = cpu.int("CpuShares");
     let cores = cpu.int("TotalCpuCores");
     if shares <= 0 || cores <= 0 {
@@ -64,29 +70,31 @@ fn synthetic(cpu: &Row) -> Row {
         "Distances": ["Cg=="],
         "Cores": ids.into_iter().map(core).collect::<Row>(),
         "OverrideTotalCompute": shares,
-        // Unsigned in Nomad, so it wraps when the division left a rest.
+        // This field is unsigned in Nomad, so it wraps around if the division above left a remainder.
         "OverrideWitholdCompute": speed.wrapping_mul(cores).wrapping_sub(shares) as u64,
     });
     filled("Topology", topology)
 }
 
 /// Converts the networks of older clients to the newer form.
-fn networks(resources: &mut Row) {
+fn convert_networks(resources: &mut Row) {
     let old = resources.list("Networks");
     if !resources["NodeNetworks"].is_null() || old.is_empty() {
         return;
     }
-    let converted = |network: &Row| {
-        let ip = network.text("IP");
-        let address = filled("NodeNetworkAddress", json!({"Alias": "default", "Address": ip}));
-        let fields = json!({
-            "Mode": network.text("Mode"),
-            "Speed": network.int("MBits"),
-            "Device": network.text("Device"),
-            "Addresses": Some([address]).filter(|_| !ip.is_empty()),
-        });
-        filled("NodeNetworkResource", fields)
-    };
-    let new: Row = old.iter().map(converted).collect();
+    let new: Row = old.iter().map(node_network).collect();
     resources.set("NodeNetworks", new);
+}
+
+fn node_network(old: &Row) -> Row {
+    let ip = old.text("IP");
+    let address = filled("NodeNetworkAddress", json!({"Alias": "default", "Address": ip}));
+    let addresses = if ip.is_empty() { None } else { Some([address]) };
+    let fields = json!({
+        "Mode": old.text("Mode"),
+        "Speed": old.int("MBits"),
+        "Device": old.text("Device"),
+        "Addresses": addresses,
+    });
+    filled("NodeNetworkResource", fields)
 }

@@ -1,10 +1,12 @@
+//! Tests the defaults of jobs and nodes.
+
 use super::*;
 use crate::evidence::msgpack::Reader;
 
 /// The defaults of the newest versions.
 pub(crate) const ALL: JobDefaults = JobDefaults { identity: true, system_count: false };
 
-fn service_job(kind: &str) -> Row {
+fn bare_job(kind: &str) -> Row {
     let service = filled("Service", json!({"Name": "${BASE}-x", "Checks": [zeros("ServiceCheck")]}));
     let task = filled("Task", json!({"Name": "web", "Services": [service]}));
     let group = filled("TaskGroup", json!({"Name": "g", "Tasks": [task]}));
@@ -13,7 +15,7 @@ fn service_job(kind: &str) -> Row {
 
 #[test]
 fn a_bare_service_job_gets_nomads_defaults() {
-    let mut row = service_job("service");
+    let mut row = bare_job("service");
     job(&mut row, ALL);
     assert_eq!(row["Namespace"], json!("default"));
     assert_eq!(row["Datacenters"], json!(["*"]));
@@ -40,7 +42,7 @@ fn policies_follow_the_type_of_the_job() {
     for (kind, restart, reschedule, migrate) in
         [("batch", true, true, false), ("system", true, false, false), ("sysbatch", false, false, false)]
     {
-        let mut row = service_job(kind);
+        let mut row = bare_job(kind);
         job(&mut row, ALL);
         let group = &row.list("TaskGroups")[0];
         assert_eq!(group["RestartPolicy"].is_object(), restart, "{kind}");
@@ -51,7 +53,7 @@ fn policies_follow_the_type_of_the_job() {
 
 #[test]
 fn canonicalizing_twice_changes_nothing_more() {
-    let mut row = service_job("batch");
+    let mut row = bare_job("batch");
     job(&mut row, ALL);
     let once = row.clone();
     job(&mut row, ALL);
@@ -59,7 +61,7 @@ fn canonicalizing_twice_changes_nothing_more() {
 }
 
 #[test]
-fn a_client_without_a_topology_gets_one_and_its_shares_back() {
+fn a_node_without_a_topology_gets_one_and_keeps_its_cpu_shares() {
     // {"NodeResources":{"Cpu":{"CpuShares":10,"TotalCpuCores":3}}}
     let bytes = b"\x81\xadNodeResources\x81\xa3Cpu\x82\xa9CpuShares\x0a\xadTotalCpuCores\x03";
     let mut row = crate::rows::shape::object("Node", &mut Reader::new(bytes)).unwrap();

@@ -1,13 +1,15 @@
-//! JSON that is complete except for the texts that the redactor has to see.
+//! Writes a row as a *draft*, which is JSON that is complete except for the values that may contain secrets.
+//!
+//! Those values are the draft's *gaps*. Any thread can write a draft, but only the thread with the [`Redactor`] can
+//! fill the gaps. A *graft* is a finished draft that is copied into another one, so that many rows can share it.
 
 use std::borrow::Cow;
 use std::ops::Range;
 
-use serde_json::Number;
-
 use crate::entry::json_text;
 use crate::entry::redact::{RecordSecrets, Redactor, Secrecy, SecretCollector, fingerprint, may_hide};
 use crate::rows::Row;
+use crate::rows::row::as_float;
 
 /// The initial capacity of a draft, in bytes. It fits a typical row without its task groups.
 const USUAL_SIZE: usize = 1536;
@@ -21,12 +23,13 @@ pub(super) struct Draft {
     grafted_secrets: RecordSecrets,
 }
 
-/// Bytes of a draft that are not JSON yet: text that may hold a secret, or the fingerprint of a secret.
+/// A range of a draft that is not JSON yet. It has a text that may contain a secret, or the fingerprint of a secret.
 struct DraftGap {
     text: Range<usize>,
     secrecy: Secrecy,
 }
 
+/// The bytes and the gaps of a draft that belong to one value.
 pub(super) struct DraftSpan {
     bytes: Range<usize>,
     gaps: Range<usize>,
@@ -49,7 +52,7 @@ impl Draft {
         printed
     }
 
-    /// Appends a span as JSON, its secrets hidden.
+    /// Appends a span to `out` as JSON, with its secrets hidden.
     pub fn fill(&self, span: &DraftSpan, redactor: &mut Redactor, out: &mut Vec<u8>) {
         let mut done = span.bytes.start;
         for gap in self.gaps_in(span) {
@@ -60,7 +63,8 @@ impl Draft {
         out.extend_from_slice(self.slice(done..span.bytes.end));
     }
 
-    /// Has the effect of [`Draft::fill`] on the redactor.
+    /// Shows a span's secrets to the redactor as [`Draft::fill`] does, so that they get their markers, but prints
+    /// nothing.
     pub fn note_secrets(&self, span: &DraftSpan, redactor: &mut Redactor) {
         for gap in self.gaps_in(span) {
             let text = self.slice(gap.text.clone());
@@ -70,7 +74,7 @@ impl Draft {
         }
     }
 
-    /// Its memory, in bytes.
+    /// Returns the memory that the draft uses, in bytes.
     pub fn size(&self) -> usize {
         self.bytes.capacity() + self.gaps.capacity() * size_of::<DraftGap>() + self.secrets.size()
     }
@@ -92,19 +96,20 @@ impl Draft {
         self.gaps.push(DraftGap { text: start..self.bytes.len(), secrecy });
     }
 
-    fn append(&mut self, other: &Draft) {
+    fn append_graft(&mut self, graft: &Draft) {
         let shift = self.bytes.len();
         let shifted = |gap: &DraftGap| DraftGap { text: gap.text.start + shift..gap.text.end + shift, ..*gap };
-        self.gaps.extend(other.gaps.iter().map(shifted));
-        self.bytes.extend_from_slice(&other.bytes);
-        self.grafted_secrets = other.secrets.clone();
+        self.gaps.extend(graft.gaps.iter().map(shifted));
+        self.bytes.extend_from_slice(&graft.bytes);
+        self.grafted_secrets = graft.secrets.clone();
     }
 }
 
-/// A finished draft to write in place of one particular null of a row.
+/// A finished draft to write in place of one value of a row.
 #[derive(Clone, Copy)]
 pub(super) struct Graft<'r> {
-    pub null: &'r Row,
+    /// The null in the row that the draft replaces. It is recognized by its address.
+    pub placeholder: &'r Row,
     pub draft: &'r Draft,
 }
 
@@ -126,6 +131,7 @@ impl<'r> DraftWriter<'r> {
         }
     }
 
+    /// Writes a whole value, for [`Draft::fill`].
     pub fn value(&mut self, value: &Row, secrecy: Secrecy) -> DraftSpan {
         self.span(|writer| writer.write(value, secrecy))
     }
@@ -140,10 +146,10 @@ impl<'r> DraftWriter<'r> {
     }
 
     fn span(&mut self, write: impl FnOnce(&mut Self)) -> DraftSpan {
-        let byte = self.draft.bytes.len();
-        let gap = self.draft.gaps.len();
+        let first_byte = self.draft.bytes.len();
+        let first_gap = self.draft.gaps.len();
         write(self);
-        DraftSpan { bytes: byte..self.draft.bytes.len(), gaps: gap..self.draft.gaps.len() }
+        DraftSpan { bytes: first_byte..self.draft.bytes.len(), gaps: first_gap..self.draft.gaps.len() }
     }
 
     fn write(&mut self, value: &Row, secrecy: Secrecy) {
@@ -155,7 +161,7 @@ impl<'r> DraftWriter<'r> {
             Row::Null => out.extend_from_slice(b"null"),
             Row::Bool(true) => out.extend_from_slice(b"true"),
             Row::Bool(false) => out.extend_from_slice(b"false"),
-            Row::Number(number) => match float(number) {
+            Row::Number(number) => match as_float(number) {
                 Some(float) => json_text::float(out, float),
                 None => json_text::integer(out, number),
             },
@@ -173,6 +179,7 @@ impl<'r> DraftWriter<'r> {
         }
     }
 
+    /// Writes the items between a pair of brackets, separated by commas.
     fn write_between<T>(&mut self, [open, close]: [u8; 2], items: &[T], write: impl Fn(&mut Self, &T)) {
         self.draft.bytes.push(open);
         for (i, item) in items.iter().enumerate() {
@@ -200,22 +207,27 @@ impl<'r> DraftWriter<'r> {
         }
     }
 
-    /// False, with nothing written, if the value is neither.
+    /// Writes a value that needs a gap or is the graft's placeholder. For any other value, it writes nothing and
+    /// returns false.
     #[inline]
     fn write_gap_or_graft(&mut self, value: &Row, secrecy: Secrecy) -> bool {
         match value {
             Row::Null => match self.graft {
-                Some(graft) if std::ptr::eq(graft.null, value) => self.draft.append(graft.draft),
+                Some(graft) if std::ptr::eq(graft.placeholder, value) => self.draft.append_graft(graft.draft),
                 _ => return false,
             },
             Row::Text(text) if self.is_hiding && may_hide(secrecy, text.as_bytes()) => {
                 self.push_gap(text.as_bytes(), secrecy);
             }
             Row::Number(number) if self.is_hiding && secrecy.hides_number().is_some() => {
-                match float(number).map_or_else(|| number.to_string(), |float| float.to_string()).as_str() {
-                    "0" => return false,
-                    digits => self.push_gap(digits.as_bytes(), secrecy),
+                let digits = match as_float(number) {
+                    Some(float) => float.to_string(),
+                    None => number.to_string(),
+                };
+                if digits == "0" {
+                    return false;
                 }
+                self.push_gap(digits.as_bytes(), secrecy);
             }
             _ => return false,
         }
@@ -226,8 +238,4 @@ impl<'r> DraftWriter<'r> {
         self.secrets.add(secrecy, text);
         self.draft.push_gap(text, secrecy);
     }
-}
-
-fn float(number: &Number) -> Option<f64> {
-    number.as_f64().filter(|_| number.is_f64())
 }

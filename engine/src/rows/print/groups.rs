@@ -1,4 +1,11 @@
-//! Drafts equal task groups once. They make up most of a job, and its children, versions and allocations repeat them.
+//! Caches the drafts of task groups, so that equal groups are converted to JSON only once.
+//!
+//! Task groups make up most of a job, and the job's children, versions and allocations repeat them. A row is therefore
+//! built with null in place of its groups, and the cached draft (see `draft.rs`) is inserted there.
+//!
+//! The cache's key contains the groups' msgpack. Go writes the keys of a map in random order, so equal groups can have
+//! different bytes. Each draft is therefore stored under the bytes with sorted maps. An *alias* stores it again under
+//! the bytes as they were written, so that the next lookup of those bytes need not sort them.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -16,19 +23,18 @@ use crate::rows::{Bodies, Row, RowError, StateRow, canonical, job};
 
 const TASK_GROUPS: &str = "TaskGroups";
 
-/// The cache starts over at this size, in bytes.
+/// The cache is emptied when it exceeds this size, in bytes.
 const CAPACITY: usize = 16 << 20;
 
-/// Larger task groups are not cached, in bytes of msgpack.
-const LARGEST: usize = CAPACITY / 16;
+/// Task groups are not cached if their msgpack has more bytes than this.
+const MAX_GROUPS_SIZE: usize = CAPACITY / 16;
 
-/// Further orders of maps are added only while the cache is smaller than this, because there can be very many.
-const ROOM_FOR_ORDERS: usize = CAPACITY / 4;
+/// Aliases are added only while the cache is smaller than this, because maps can be written in very many orders.
+const ROOM_FOR_ALIASES: usize = CAPACITY / 4;
 
 /// Everything that printed task groups depend on, except for [`GroupsDraft::only_for`].
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct GroupsKey {
-    /// The cache has each draft with sorted maps, and in some of the orders in which they were written.
     msgpack: Vec<u8>,
     namespace: String,
     job_type: String,
@@ -38,21 +44,27 @@ struct GroupsKey {
 
 struct GroupsDraft {
     draft: Draft,
-    /// The job's ID and name, if the defaults wrote them into the groups.
+    /// The job's ID and name, if the defaults may have written them into the groups. No other job can use such a draft.
     only_for: Option<[String; 2]>,
+}
+
+impl GroupsDraft {
+    fn fits(&self, id_and_name: [&str; 2]) -> bool {
+        self.only_for.as_ref().is_none_or(|only_for| *only_for == id_and_name)
+    }
 }
 
 /// The task groups that [`GroupCache::split`] took out of a row.
 pub(super) struct SharedGroups {
     groups: Arc<GroupsDraft>,
-    /// The keys that lead to them from the row.
+    /// The keys that lead from the row to its task groups.
     path: &'static [&'static str],
 }
 
 impl SharedGroups {
     pub fn graft_into<'r>(&'r self, row: &'r Row) -> Option<Graft<'r>> {
-        let null = self.path.iter().try_fold(row, |row, key| row.get(key))?;
-        Some(Graft { null, draft: &self.groups.draft })
+        let placeholder = self.path.iter().try_fold(row, |row, key| row.get(key))?;
+        Some(Graft { placeholder, draft: &self.groups.draft })
     }
 }
 
@@ -72,66 +84,75 @@ impl GroupCache {
         GroupCache { is_hiding, cached: RwLock::default() }
     }
 
-    /// Builds a row with null for its task groups, and finds their draft. `None` if the row has to be built whole, which
-    /// also reports any error.
+    /// Builds a row with null for its task groups, and finds their draft. Returns `None` if the cache does not apply or
+    /// the row cannot be read. The caller then builds the whole row, which reports any error.
     pub fn split(&self, row: &StateRow, bodies: &dyn Bodies) -> Option<(Row, SharedGroups)> {
         match row {
             StateRow::Job(job) | StateRow::JobVersion(_, job) if job::changes_only_counts(job) => {
-                let cut = WithoutField::new(bodies, job.origin, TASK_GROUPS)?;
-                let row = row.build(&cut).ok()?;
-                let groups = self.groups(&cut, &row, job.defaults, &job.groups)?;
+                let without_groups = WithoutField::new(bodies, job.origin, TASK_GROUPS)?;
+                let row = row.build(&without_groups).ok()?;
+                let groups = self.find_or_draft(&without_groups, &row, job.defaults, &job.groups)?;
                 Some((row, SharedGroups { groups, path: &[TASK_GROUPS] }))
             }
             StateRow::Alloc(alloc) => {
-                // In a snapshot the job is inside the allocation, so reading that first serves both.
+                // In a snapshot, the job is inside the allocation. If the allocation is read first, that read serves
+                // both.
                 bodies.body(alloc.origin).ok()?;
-                let cut = WithoutField::new(bodies, alloc.job.as_ref()?.origin, TASK_GROUPS)?;
-                let row = row.build(&cut).ok()?;
-                let groups = self.groups(&cut, &row["Job"], alloc.job_defaults, &[])?;
+                let without_groups = WithoutField::new(bodies, alloc.job.as_ref()?.origin, TASK_GROUPS)?;
+                let row = row.build(&without_groups).ok()?;
+                let groups = self.find_or_draft(&without_groups, &row["Job"], alloc.job_defaults, &[])?;
                 Some((row, SharedGroups { groups, path: &["Job", TASK_GROUPS] }))
             }
             _ => None,
         }
     }
 
-    /// `head` is the job without its groups, and `known` is what the state holds of them.
-    fn groups(
+    /// Returns the draft of a job's task groups, and adds it to the cache if it is new. `job_row` is the job without
+    /// its groups, and `stored_groups` is what the state holds of them.
+    fn find_or_draft(
         &self,
-        cut: &WithoutField<'_>,
-        head: &Row,
+        without_groups: &WithoutField<'_>,
+        job_row: &Row,
         defaults: Option<JobDefaults>,
-        known: &[TaskGroup],
+        stored_groups: &[TaskGroup],
     ) -> Option<Arc<GroupsDraft>> {
         let mut key = GroupsKey {
-            msgpack: cut.value().filter(|value| value.len() <= LARGEST)?.to_vec(),
-            namespace: head.text("Namespace").to_owned(),
-            job_type: head.text("Type").to_owned(),
+            msgpack: without_groups.removed_value().filter(|value| value.len() <= MAX_GROUPS_SIZE)?.to_vec(),
+            namespace: job_row.text("Namespace").to_owned(),
+            job_type: job_row.text("Type").to_owned(),
             defaults,
-            counts: known.iter().map(|group| group.count).collect(),
+            counts: stored_groups.iter().map(|group| group.count).collect(),
         };
-        let names = [head.text("ID"), head.text("Name")];
+        let id_and_name = [job_row.text("ID"), job_row.text("Name")];
         let mut cached = self.get(&key);
         if cached.is_none() {
             let as_written = key.clone();
             key.msgpack = with_sorted_maps(&key.msgpack)?;
             cached = self.get(&key);
-            if let Some(groups) = cached.as_ref().filter(|groups| groups.only_for.is_none()) {
-                self.insert_order(as_written, groups.clone());
+            if let Some(groups) = &cached
+                && groups.only_for.is_none()
+            {
+                self.insert_alias(as_written, groups.clone());
             }
         }
-        if let Some(groups) = cached.filter(|groups| groups.only_for.as_ref().is_none_or(|own| *own == names)) {
+        if let Some(groups) = cached
+            && groups.fits(id_and_name)
+        {
             return Some(groups);
         }
 
-        let mut whole = object(cut.bodies, "Job", Some(cut.origin)).ok()?;
+        let mut whole_job = object(without_groups.bodies, "Job", Some(without_groups.origin)).ok()?;
         let mut only_for = None;
         if let Some(defaults) = defaults {
-            only_for = canonical::groups_may_name_job(&whole).then(|| names.map(str::to_owned));
-            canonical::job(&mut whole, defaults);
+            if canonical::groups_may_name_job(&whole_job) {
+                only_for = Some(id_and_name.map(str::to_owned));
+            }
+            canonical::job(&mut whole_job, defaults);
         }
-        job::overlay_groups(&mut whole, known);
+        job::overlay_groups(&mut whole_job, stored_groups);
+        let (secrecy, _form) = Secrecy::ROW.value(TASK_GROUPS.as_bytes());
         let mut writer = DraftWriter::new(self.is_hiding, None);
-        writer.value(&whole[TASK_GROUPS], Secrecy::ROW.value(TASK_GROUPS.as_bytes()).0);
+        writer.value(&whole_job[TASK_GROUPS], secrecy);
         let groups = Arc::new(GroupsDraft { draft: writer.finish(), only_for });
         self.insert(key, groups.clone());
         Some(groups)
@@ -141,10 +162,10 @@ impl GroupCache {
         self.cached.read().unwrap_or_else(PoisonError::into_inner).drafts.get(key).cloned()
     }
 
-    /// Adds a key for a draft that the cache has with another order of its maps.
-    fn insert_order(&self, key: GroupsKey, groups: Arc<GroupsDraft>) {
+    /// Adds another key for a draft that is already in the cache.
+    fn insert_alias(&self, key: GroupsKey, groups: Arc<GroupsDraft>) {
         let mut cached = self.cached.write().unwrap_or_else(PoisonError::into_inner);
-        if cached.size < ROOM_FOR_ORDERS {
+        if cached.size < ROOM_FOR_ALIASES {
             cached.size += key.msgpack.len();
             cached.drafts.insert(key, groups);
         }
@@ -160,37 +181,41 @@ impl GroupCache {
     }
 }
 
-/// Bodies in which one field of the struct at `origin` is nil.
+/// Wraps a source of bodies, and replaces one field of the struct at `origin` with nil.
 struct WithoutField<'b> {
     bodies: &'b dyn Bodies,
     origin: Origin,
+    /// The buffer that contains the original struct.
     whole: Arc<[u8]>,
-    /// The field's value in `whole`.
+    /// The range of the field's value in `whole`.
     value: Range<usize>,
+    /// A copy of the struct with nil in the field.
     rest: Body,
 }
 
 impl<'b> WithoutField<'b> {
-    /// `None` if the struct lacks the field or cannot be read.
+    /// Returns `None` if the struct lacks the field or cannot be read.
     fn new(bodies: &'b dyn Bodies, origin: Origin, field: &str) -> Option<Self> {
         const NIL: &[u8] = &[0xc0];
         let Body { bytes: whole, offset } = bodies.body(origin).ok()?;
         let mut reader = Reader::at(&whole, offset);
         let mut value = None;
-        let read = reader.fields(|key, reader| {
-            let start = reader.position();
-            reader.skip()?;
-            if key == field.as_bytes() {
-                value = Some(start..reader.position());
-            }
-            Ok(())
-        });
-        let value = read.ok().and(value)?;
+        reader
+            .fields(|key, reader| {
+                let start = reader.position();
+                reader.skip()?;
+                if key == field.as_bytes() {
+                    value = Some(start..reader.position());
+                }
+                Ok(())
+            })
+            .ok()?;
+        let value = value?;
         let rest = [reader.between(offset, value.start), NIL, reader.between(value.end, reader.position())].concat();
         Some(WithoutField { bodies, origin, whole, value, rest: Body { bytes: rest.into(), offset: 0 } })
     }
 
-    fn value(&self) -> Option<&[u8]> {
+    fn removed_value(&self) -> Option<&[u8]> {
         self.whole.get(self.value.clone())
     }
 }

@@ -1,9 +1,10 @@
 //! This module prints whole tables on several threads. The JSON is the same as from [`StateRow::build`] and
 //! [`Row::write`].
 //!
-//! Markers are numbered in order of appearance, so only one thread can hide secrets. The other threads do the rest:
-//! they read a row, write it as a [`Draft`] with gaps for possible secrets, and free it. `groups` drafts equal task
-//! groups only once, and `sorted` sorts maps so that equal groups have equal bytes.
+//! A hidden secret is printed as a marker, such as `[Meta#2]`. Markers are numbered in order of appearance, so only one
+//! thread can hide secrets. The other threads do the rest: they read a row, write it as a [`Draft`] with gaps for
+//! possible secrets, and free it. `groups` drafts equal task groups only once, and `sorted` sorts maps so that equal
+//! groups have equal bytes.
 
 mod draft;
 mod groups;
@@ -21,8 +22,8 @@ use crate::fsm::table::TableName;
 use draft::{Draft, DraftSpan, DraftWriter};
 use groups::GroupCache;
 
-/// Prints the tables of one output. Secrets in fields that are left out count too, so a secret has the same marker in
-/// every format, and is recognized where a printed field repeats it.
+/// Prints the tables of one output. It also looks for secrets in the fields that it does not print. A secret therefore
+/// has the same marker in every format, and is recognized if a printed field repeats it.
 pub struct TablePrinter<'e> {
     evidence: &'e Evidence,
     redactor: Redactor,
@@ -31,6 +32,7 @@ pub struct TablePrinter<'e> {
 
 /// The part of a draft that holds one field.
 struct FieldSpan {
+    /// The field's position among the printed columns, or `None` if the field is not printed.
     column: Option<usize>,
     span: DraftSpan,
 }
@@ -79,7 +81,9 @@ impl<'e> TablePrinter<'e> {
         };
         let mut cells = vec![Vec::new(); columns.len()];
         self.each_draft(rows, write, |draft, fields, redactor| {
-            cells.iter_mut().for_each(Vec::clear);
+            for cell in &mut cells {
+                cell.clear();
+            }
             for FieldSpan { column, span } in fields {
                 match column.and_then(|column| cells.get_mut(column)) {
                     Some(cell) => draft.fill(&span, redactor, cell),
@@ -90,28 +94,34 @@ impl<'e> TablePrinter<'e> {
         })
     }
 
-    /// The names of all fields that any of the rows has, in order of appearance.
+    /// Returns the names of all fields that any of the rows has, in order of appearance.
     pub fn field_names(&mut self, table: TableName, rows: &[KeyedRow]) -> Result<Vec<String>, RowError> {
         let write = |row: &Row, writer: &mut DraftWriter<'_>| {
             let names: Vec<Cow<'static, str>> = row.fields().map(|(name, _)| name.clone()).collect();
             (names, writer.secrets(row, table.secrecy()))
         };
-        let mut all = Vec::new();
+        let mut all_names = Vec::new();
         let mut seen = HashSet::<_, RandomState>::default();
         self.each_draft(rows, write, |draft, (names, span), redactor| {
             draft.note_secrets(&span, redactor);
-            all.extend(names.into_iter().filter(|name| seen.insert(name.clone())).map(Cow::into_owned));
+            for name in names {
+                if seen.insert(name.clone()) {
+                    all_names.push(name.into_owned());
+                }
+            }
             Ok::<_, RowError>(())
         })?;
-        Ok(all)
+        Ok(all_names)
     }
 
-    /// Prints nothing, but later tables get the markers that they would have after these rows.
+    /// Prints nothing, but numbers the secrets of these rows, so that later tables get the same markers as in a full
+    /// print.
     pub fn skip(&mut self, table: TableName, rows: &[KeyedRow]) -> Result<(), RowError> {
         if self.redactor.is_hiding() { self.cells(table, rows, &[], |_| Ok(())) } else { Ok(()) }
     }
 
-    /// Runs `write` on any thread and `finish` on this one, in the order of the rows.
+    /// Drafts each row with `write` on any thread. It then passes the draft and the result of `write` to `finish` on
+    /// this thread, in the order of the rows.
     fn each_draft<T: Send, E: From<RowError>>(
         &mut self,
         rows: &[KeyedRow],

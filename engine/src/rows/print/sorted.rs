@@ -1,21 +1,23 @@
-//! Go writes the pairs of a map in random order. Sorting them gives equal values equal bytes.
+//! Sorts the maps in a msgpack value by key, so that equal values have equal bytes. Go writes maps in random order.
 
 use std::ops::Range;
 
 use crate::evidence::msgpack::{MAX_DEPTH, Reader, Token};
 
-/// A msgpack value with every map sorted by key. `None` if it is damaged, or if sorting could change what it means.
+/// Returns a copy of a msgpack value with every map sorted by key. Returns `None` if the value is damaged, or if
+/// sorting could change its meaning.
 pub(super) fn with_sorted_maps(value: &[u8]) -> Option<Vec<u8>> {
     let mut sorter = MapSorter { reader: Reader::new(value), copy: value.to_vec(), pairs: Vec::with_capacity(64) };
-    sorter.value(0)?;
+    sorter.sort_value(0)?;
     Some(sorter.copy)
 }
 
 struct MapSorter<'v> {
     reader: Reader<'v>,
-    /// Inner maps are sorted first. That leaves the pairs around them where the reader saw them.
+    /// The copy is sorted in place, inner maps first. Sorting a map does not change its length, so the reader's
+    /// positions stay valid for the pairs around it.
     copy: Vec<u8>,
-    /// A stack, with the pairs of the innermost map on top.
+    /// The pairs of the maps that are being read, as a stack with the innermost map on top.
     pairs: Vec<MapPair<'v>>,
 }
 
@@ -25,32 +27,36 @@ struct MapPair<'v> {
 }
 
 impl MapSorter<'_> {
+    /// Sorts the maps in the reader's next value.
     #[inline]
-    fn value(&mut self, depth: usize) -> Option<()> {
+    fn sort_value(&mut self, depth: usize) -> Option<()> {
         if self.reader.take_nil() || self.reader.short_raw().is_some() {
             return Some(());
         }
-        match self.reader.token().ok()? {
-            _ if depth == MAX_DEPTH => None,
-            Token::Array(items) => (0..items).try_for_each(|_| self.value(depth + 1)),
-            Token::Map(pairs) => self.map(pairs, depth + 1),
+        let token = self.reader.token().ok()?;
+        if depth == MAX_DEPTH {
+            return None;
+        }
+        match token {
+            Token::Array(items) => (0..items).try_for_each(|_| self.sort_value(depth + 1)),
+            Token::Map(pairs) => self.sort_map(pairs, depth + 1),
             _ => Some(()),
         }
     }
 
-    fn map(&mut self, count: u64, depth: usize) -> Option<()> {
+    fn sort_map(&mut self, count: u64, depth: usize) -> Option<()> {
         let first = self.pairs.len();
         let start = self.reader.position();
         for _ in 0..count {
             let from = self.reader.position();
             let key = self.reader.key().ok()??;
-            self.value(depth)?;
+            self.sort_value(depth)?;
             self.pairs.push(MapPair { key, bytes: from..self.reader.position() });
         }
         let pairs = self.pairs.get_mut(first..)?;
-        // Keys mostly differ in their first byte, where this is faster than comparing slices.
+        // Most keys differ in their first byte, so comparing byte by byte is faster than comparing slices.
         if !pairs.is_sorted_by(|a, b| a.key.iter().le(b.key)) {
-            // Of keys that print alike the last one counts, and different invalid ones can print alike.
+            // Different keys with invalid UTF-8 can be printed the same. The last of them wins, so their order matters.
             if pairs.iter().any(|pair| std::str::from_utf8(pair.key).is_err()) {
                 return None;
             }
