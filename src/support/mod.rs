@@ -1,4 +1,4 @@
-//! Tools that know nothing about jobs or nodes.
+//! General tools for text: encodings, jq expressions, shell quoting, and excerpts from the output of tasks.
 
 pub mod encoding;
 pub mod jq;

@@ -18,18 +18,21 @@ pub fn quote(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Returns the options that give a suggested command the backups of this evidence, each after a space.
+/// Returns the `--backup` options that make a suggested command read the same backups as `evidence`. Each option
+/// begins with a space.
 #[doc(hidden)]
 pub fn backup_options(evidence: &Evidence) -> String {
     let sources: BTreeSet<_> = evidence.snapshots.iter().filter_map(|snapshot| snapshot.backup_source()).collect();
     let option = |source: &Path| {
         let name = source.to_string_lossy();
+        // After a space, a name that begins with a dash would be taken for another option.
         let separator = if name.starts_with('-') { '=' } else { ' ' };
         format!(" --backup{separator}{}", quote(&name))
     };
     sources.into_iter().map(option).collect()
 }
 
+/// Escapes a character for use inside `$'…'`.
 fn escape(character: char) -> String {
     if is_tricky(character) || matches!(character, '\'' | '\\' | '!') {
         character.to_string().bytes().map(|byte| format!("\\{byte:03o}")).collect()

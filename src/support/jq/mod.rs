@@ -26,13 +26,13 @@ mod stack;
 mod value;
 
 pub use compile_error::CompileError;
-use compile_error::{load_error, undefined};
+use compile_error::{load_error, undefined_name_error};
 pub use patch::Expression;
 pub use reach::Reach;
 #[doc(hidden)]
 pub use stack::limit_stack;
 pub use value::Value;
-use value::{text_of, unsigned, write_value};
+use value::{text_of, without_plus_signs, write_value};
 
 /// jq's own definitions that jaq's library lacks.
 const PRELUDE: &str = r#"
@@ -50,13 +50,14 @@ def ascii: [.] | implode;
 def date: todate;
 "#;
 
-/// What jaq runs on: its JSON values, and [`Data`].
+/// Tells jaq the types of the values and of the shared [`Data`] that expressions run with.
 struct Jaq;
 
 struct Data {
+    /// The lookup table of the compiled terms.
     lut: Lut<Jaq>,
-    /// Prints a line of `debug` and `stderr`.
-    say: Box<dyn Fn(&str)>,
+    /// Prints one line of output from `debug` or `stderr`.
+    log: Box<dyn Fn(&str)>,
 }
 
 impl DataT for Jaq {
@@ -71,19 +72,19 @@ impl<'a> HasLut<'a, Jaq> for &'a Data {
     }
 }
 
-/// jaq's functions, without `env`, with `debug` and `stderr` going to [`Data::say`], and a `fromjson` that ends after an
-/// error, where jaq's repeats it for ever.
+/// Returns jaq's native functions, with three changes. `env` is removed. `debug` and `stderr` print through
+/// [`Data::log`]. `fromjson` stops after an error, whereas jaq's version repeats the error forever.
 fn functions() -> impl Iterator<Item = native::Fun<Jaq>> {
-    let kept = |fun: &native::Fun<Jaq>| !matches!(fun.0, "env" | "debug_empty" | "stderr_empty" | "fromjson");
-    let debug: jaq_core::RunPtr<Jaq> = |(cx, value)| {
+    let is_kept = |(name, ..): &native::Fun<Jaq>| !matches!(*name, "env" | "debug_empty" | "stderr_empty" | "fromjson");
+    let debug: jaq_core::RunPtr<Jaq> = |(context, value)| {
         let mut text = b"[\"DEBUG:\",".to_vec();
         write_value(&value, &mut text);
         text.push(b']');
-        (cx.data().say)(&String::from_utf8_lossy(&text));
+        (context.data().log)(&String::from_utf8_lossy(&text));
         Box::new(std::iter::empty())
     };
-    let stderr: jaq_core::RunPtr<Jaq> = |(cx, value)| {
-        (cx.data().say)(&text_of(&value));
+    let stderr: jaq_core::RunPtr<Jaq> = |(context, value)| {
+        (context.data().log)(&text_of(&value));
         Box::new(std::iter::empty())
     };
     let fromjson: jaq_core::RunPtr<Jaq> = |(_, value)| {
@@ -91,37 +92,45 @@ fn functions() -> impl Iterator<Item = native::Fun<Jaq>> {
             return Box::new(std::iter::once(Err(jaq_core::Error::typ(value, "string").into())));
         };
         let fail = |error| jaq_core::Error::str(format_args!("cannot parse {value} as JSON: {error}")).into();
-        let mut failed = false;
-        let parsed = jaq_json::read::parse_many(text).map(|parsed| parsed.map(unsigned).map_err(fail));
-        let parsed = parsed.take_while(|value| !std::mem::replace(&mut failed, value.is_err()));
-        Box::new(parsed.collect::<Vec<_>>().into_iter())
+        let mut results = Vec::new();
+        for parsed in jaq_json::read::parse_many(text) {
+            let is_error = parsed.is_err();
+            results.push(parsed.map(without_plus_signs).map_err(fail));
+            if is_error {
+                break;
+            }
+        }
+        Box::new(results.into_iter())
     };
-    let ours: [native::Filter<jaq_core::RunPtr<Jaq>>; 3] = [
+    let replacements: [native::Filter<jaq_core::RunPtr<Jaq>>; 3] = [
         ("debug_empty", native::v(0), debug),
         ("stderr_empty", native::v(0), stderr),
         ("fromjson", native::v(0), fromjson),
     ];
-    let theirs = jaq_core::funs().chain(jaq_std::funs()).chain(jaq_json::funs()).filter(kept);
-    theirs.chain(ours.into_iter().map(|fun| native::run::<Jaq>(fun)))
+    let builtins = jaq_core::funs().chain(jaq_std::funs()).chain(jaq_json::funs()).filter(is_kept);
+    builtins.chain(replacements.into_iter().map(|fun| native::run::<Jaq>(fun)))
 }
 
-/// jaq's definitions and ours. Parsing them takes most of the time of a compilation, so that is done once.
+/// Returns jaq's definitions and those of [`PRELUDE`]. They are parsed only once, because that takes most of the time
+/// of a compilation.
 fn definitions() -> impl Iterator<Item = load::parse::Def<&'static str>> {
     static PARSED: OnceLock<Vec<load::parse::Def<&'static str>>> = OnceLock::new();
     let parsed = PARSED.get_or_init(|| {
-        let ours = load::parse(PRELUDE, |p| p.defs()).unwrap_or_default();
-        jaq_core::defs().chain(jaq_std::defs()).chain(jaq_json::defs()).chain(ours).collect()
+        let prelude = load::parse(PRELUDE, |p| p.defs()).unwrap_or_default();
+        jaq_core::defs().chain(jaq_std::defs()).chain(jaq_json::defs()).chain(prelude).collect()
     });
     parsed.iter().cloned()
 }
 
+/// A compiled jq expression.
 pub struct Program {
     entry: compile::TermId,
     data: Data,
     code: String,
-    /// Whether the expression yields the same on `[row]` for each row as on the array of all rows: it begins with
-    /// `.[]`, alone or before the first `|`.
+    /// True if the rows can be passed one at a time, each as `[row]`, with the same result as for the array of all
+    /// rows. That holds if the expression is `.[]`, or begins with `.[]` before its first `|`.
     pub streams_rows: bool,
+    /// The parts of its input that the expression reads.
     pub reach: Reach,
 }
 
@@ -132,13 +141,13 @@ impl fmt::Debug for Program {
 }
 
 impl Program {
-    /// `say` prints a line of `debug`, `stderr` and `halt_error`.
-    pub fn compile(code: &str, say: impl Fn(&str) + 'static) -> Result<Self, CompileError> {
-        Self::compile_boxed(code, Box::new(say))
+    /// Compiles `code`. The program calls `log` with each line that `debug`, `stderr` or `halt_error` prints.
+    pub fn compile(code: &str, log: impl Fn(&str) + 'static) -> Result<Self, CompileError> {
+        Self::compile_boxed(code, Box::new(log))
     }
 
-    /// Not generic, so that jaq's compiler and library are built only once.
-    fn compile_boxed(code: &str, say: Box<dyn Fn(&str)>) -> Result<Self, CompileError> {
+    /// This function is not generic, so that jaq's compiler and library are built only once.
+    fn compile_boxed(code: &str, log: Box<dyn Fn(&str)>) -> Result<Self, CompileError> {
         let arena = Arena::default();
         let modules = Loader::new(definitions())
             .load(&arena, File { code, path: () })
@@ -147,46 +156,47 @@ impl Program {
         let filter = jaq_core::Compiler::default()
             .with_funs(functions())
             .compile(modules)
-            .map_err(|errors| undefined(code, errors))?;
+            .map_err(|errors| undefined_name_error(code, errors))?;
         let term = load::parse(code, |p| p.term());
         let streams_rows = term.as_ref().is_some_and(reach::streams_rows);
         let reach = term.as_ref().map_or(Reach::Everything, reach::of);
         Ok(Program {
             entry: filter.id,
-            data: Data { lut: filter.lut, say },
+            data: Data { lut: filter.lut, log },
             code: code.to_owned(),
             streams_rows,
             reach,
         })
     }
 
-    /// Whether the expression has this word in it, as a key or in a string.
+    /// Returns true if the source code contains this word, for example as a key or in a string.
     pub fn mentions(&self, word: &str) -> bool {
-        self.code.split(|c: char| !c.is_alphanumeric()).any(|other| other == word)
+        self.code.split(|c: char| !c.is_alphanumeric()).any(|code_word| code_word == word)
     }
 
-    /// Gives each output to `sink`. Fails with [`Error::Jq`] or [`Error::Halt`] only after the outputs before it.
+    /// Passes each output to `sink`. If the expression fails with [`Error::Jq`] or [`Error::Halt`], the outputs before
+    /// the failure have already been passed.
     pub fn run(&self, input: Value, mut sink: impl FnMut(&Value) -> Result<(), Error>) -> Result<(), Error> {
         stack::guarded(|| self.run_into(input, &mut sink))
     }
 
-    /// Not generic, so that jaq's interpreter is built only once.
+    /// This function is not generic, so that jaq's interpreter is built only once.
     fn run_into(&self, input: Value, sink: &mut dyn FnMut(&Value) -> Result<(), Error>) -> Result<(), Error> {
-        let cx = Ctx::<Jaq>::new(&self.data, Vars::new([]));
-        for output in self.entry.run((cx, input.0)) {
-            let value = output.map_err(failure)?;
+        let context = Ctx::<Jaq>::new(&self.data, Vars::new([]));
+        for output in self.entry.run((context, input.0)) {
+            let value = output.map_err(exception_to_error)?;
             sink(&Value(value))?;
         }
         Ok(())
     }
 }
 
-fn failure(exception: jaq_core::Exn<'_, Val>) -> Error {
-    const SHOWN: usize = 300;
+fn exception_to_error(exception: jaq_core::Exn<'_, Val>) -> Error {
+    const MAX_MESSAGE_LENGTH: usize = 300;
     match exception.get_err() {
         Ok(error) => {
             let text = text_of(&error.into_val());
-            Error::Jq(cut(&text, SHOWN).into_owned())
+            Error::Jq(cut(&text, MAX_MESSAGE_LENGTH).into_owned())
         }
         Err(other) => match other.get_halt() {
             Ok(code) => Error::Halt(code),

@@ -1,25 +1,26 @@
-//! jq expressions that alter a log.
+//! Applies a jq expression to the body of an entry, so that a replay can show what an altered log would have done.
 
 use super::{CompileError, Program, Value};
 use crate::error::Error;
 use crate::replay::whatif::Patch;
 
-/// A compiled jq expression. It reads bodies as they are stored, but its messages are about redacted ones.
+/// A compiled jq expression that alters the bodies of entries. It runs twice: on the stored body for its result, and on
+/// the redacted body for its messages.
 #[derive(Debug)]
 pub struct Expression {
     code: String,
     /// Runs on the stored body. Its messages are discarded, because they could reveal secrets.
-    mute: Program,
-    /// Runs on what may be shown.
-    heard: Program,
+    for_result: Program,
+    /// Runs on the redacted body. Only its messages are used.
+    for_messages: Program,
 }
 
 impl Expression {
-    /// Compiles `code`. What `debug` and `stderr` say of a body without its secrets goes to `say`.
-    pub fn compile(code: &str, say: impl Fn(&str) + 'static) -> Result<Self, CompileError> {
-        let mute = Program::compile(code, |_| {})?;
-        let heard = Program::compile(code, say)?;
-        Ok(Expression { code: code.to_owned(), mute, heard })
+    /// Compiles `code`. `log` gets the lines that `debug` and `stderr` print for a redacted body.
+    pub fn compile(code: &str, log: impl Fn(&str) + 'static) -> Result<Self, CompileError> {
+        let for_result = Program::compile(code, |_| {})?;
+        let for_messages = Program::compile(code, log)?;
+        Ok(Expression { code: code.to_owned(), for_result, for_messages })
     }
 }
 
@@ -28,27 +29,28 @@ impl Patch for Expression {
         &self.code
     }
 
-    fn apply(&self, body: &[u8], hidden: &[u8]) -> Result<Vec<u8>, String> {
-        let shown = one_output(&self.heard, hidden);
-        one_output(&self.mute, body).map_err(|_| match shown {
+    fn apply(&self, body: &[u8], redacted_body: &[u8]) -> Result<Vec<u8>, String> {
+        let redacted_result = single_output(&self.for_messages, redacted_body);
+        // The error for the stored body could quote a secret, so the error for the redacted body is reported instead.
+        single_output(&self.for_result, body).map_err(|_| match redacted_result {
             Err(error) => error,
             Ok(_) => "the expression fails on a value that is hidden".to_owned(),
         })
     }
 }
 
-/// The one value that the program yields for a JSON text, as JSON.
-fn one_output(program: &Program, json: &[u8]) -> Result<Vec<u8>, String> {
+/// Runs the program on a JSON text, and returns its output as JSON. Fails unless there is exactly one output.
+fn single_output(program: &Program, json: &[u8]) -> Result<Vec<u8>, String> {
     let mut outputs = 0_u64;
     let mut out = Vec::new();
     let input = Value::parse(json).map_err(|error| error.to_string())?;
-    let ran = program.run(input, |value| {
+    let result = program.run(input, |value| {
         outputs += 1;
         out.clear();
         value.write_json(&mut out);
         Ok(())
     });
-    match (ran, outputs) {
+    match (result, outputs) {
         (Err(Error::Jq(error)), _) => Err(format!("the expression fails: {error}")),
         (Err(error), _) => Err(error.to_string()),
         (Ok(()), 1) => Ok(out),

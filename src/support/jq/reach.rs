@@ -1,5 +1,7 @@
-//! How much of its input an expression looks at, by its syntax. `find` runs an expression after each entry, and skips
-//! those that changed nothing that matters.
+//! Works out from an expression's syntax which parts of its input it reads, which we call its *reach*.
+//!
+//! `raftscope find` runs an expression after each entry. With the reach, it can skip the entries that changed nothing
+//! that the expression reads.
 
 use std::collections::BTreeSet;
 
@@ -7,53 +9,59 @@ use jaq_core::load::lex::StrPart;
 use jaq_core::load::parse::{BinaryOp, Term};
 use jaq_core::path::{Opt, Part};
 
+/// The parts of its input that an expression reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// Each item of the list under this key by itself: `{key: [a, b]}` yields the same as `{key: [a]}` and then
-    /// `{key: [b]}`.
+    /// The expression reads each item of the list under this key separately. So `{key: [a, b]}` yields the same as
+    /// `{key: [a]}` followed by `{key: [b]}`.
     Rows(String),
+    /// The expression reads only these keys.
     Keys(BTreeSet<String>),
+    /// The expression may read anything.
     Everything,
 }
 
 pub(super) fn of(term: &Term<&str>) -> Reach {
-    if let Some([(key, _), (Part::Range(None, None), _), ..]) = start(term)
-        && let Some(key) = literal(key)
+    // This matches a path that begins with `.key[]`.
+    if let Some([(key, _), (Part::Range(None, None), _), ..]) = leading_path(term)
+        && let Some(key) = constant_key(key)
     {
         return Reach::Rows(key.to_owned());
     }
     let mut keys = BTreeSet::new();
-    if looks_at(term, &mut keys) { Reach::Keys(keys) } else { Reach::Everything }
+    if collect_keys(term, &mut keys) { Reach::Keys(keys) } else { Reach::Everything }
 }
 
-/// Whether the expression sees each item of an array by itself.
+/// Returns true if the expression begins with `.[]`, and so sees each item of an array separately.
 pub(super) fn streams_rows(term: &Term<&str>) -> bool {
-    matches!(start(term), Some([(Part::Range(None, None), _), ..]))
+    matches!(leading_path(term), Some([(Part::Range(None, None), _), ..]))
 }
 
 type PathStep<'t> = (Part<Term<&'t str>>, Opt);
 
-/// The path that the expression begins with, before a `|` or with an operator and a constant. A computed subscript, `def`,
-/// `as`, `,` and the rest see the whole input, so they have none.
-fn start<'a, 't>(term: &'a Term<&'t str>) -> Option<&'a [PathStep<'t>]> {
+/// Returns the constant path through which the expression reads all its input. The path may be followed by a `|`, or be
+/// combined with a constant by an operator. Other constructs, such as a computed subscript, `def`, `as` and `,`, can
+/// see the whole input, so the result for them is `None`.
+fn leading_path<'a, 't>(term: &'a Term<&'t str>) -> Option<&'a [PathStep<'t>]> {
     match term {
-        Term::BinOp(left, BinaryOp::Pipe(None), _) => start(left),
-        Term::BinOp(left, op, right) if is_plain(op) => match (is_constant(left), is_constant(right)) {
-            (false, true) => start(left),
+        Term::BinOp(left, BinaryOp::Pipe(None), _) => leading_path(left),
+        Term::BinOp(left, op, right) if is_value_operator(op) => match (is_constant(left), is_constant(right)) {
+            (false, true) => leading_path(left),
             // `true or …` yields one value without looking at the rows.
-            (true, false) if !matches!(op, BinaryOp::And | BinaryOp::Or) => start(right),
+            (true, false) if !matches!(op, BinaryOp::And | BinaryOp::Or) => leading_path(right),
             _ => None,
         },
-        Term::Neg(inner) => start(inner),
+        Term::Neg(inner) => leading_path(inner),
         Term::Path(head, path) if matches!(**head, Term::Id) => {
-            path.0.iter().all(|(part, _)| is_literal(part)).then_some(&*path.0)
+            let steps = &*path.0;
+            steps.iter().all(|(part, _)| is_constant_step(part)).then_some(steps)
         }
         _ => None,
     }
 }
 
-/// Operators that take one value of each side: not pipes, commas, alternatives or updates.
-fn is_plain(op: &BinaryOp<&str>) -> bool {
+/// Returns true for an operator that combines one value from each side. Pipes, commas, `//` and updates do not.
+fn is_value_operator(op: &BinaryOp<&str>) -> bool {
     matches!(op, BinaryOp::Math(_) | BinaryOp::Cmp(_) | BinaryOp::And | BinaryOp::Or)
 }
 
@@ -67,55 +75,57 @@ fn is_constant(term: &Term<&str>) -> bool {
     }
 }
 
-/// Adds the keys of the input that a term looks at; false if it looks at more than constant keys.
-fn looks_at(term: &Term<&str>, keys: &mut BTreeSet<String>) -> bool {
+/// Adds the keys of the input that a term reads to `keys`. Returns false if the term may read more than constant keys.
+fn collect_keys(term: &Term<&str>, keys: &mut BTreeSet<String>) -> bool {
     match term {
         Term::Num(_) => true,
         Term::Str(_, parts) => parts.iter().all(|part| match part {
-            StrPart::Term(term) => looks_at(term, keys),
+            StrPart::Term(term) => collect_keys(term, keys),
             _ => true,
         }),
-        Term::Arr(inner) => inner.iter().all(|term| looks_at(term, keys)),
+        Term::Arr(inner) => inner.iter().all(|term| collect_keys(term, keys)),
         Term::Obj(pairs) => pairs.iter().all(|(key, value)| {
-            // A key without a value is the key of the input.
-            value.as_ref().is_some_and(|value| looks_at(key, keys) && looks_at(value, keys))
+            // A key without a value, as in `{Jobs}`, takes its value from the input.
+            value.as_ref().is_some_and(|value| collect_keys(key, keys) && collect_keys(value, keys))
         }),
-        Term::Neg(inner) => looks_at(inner, keys),
+        Term::Neg(inner) => collect_keys(inner, keys),
         // The right side of a pipe sees only what the left side has looked at.
-        Term::BinOp(left, BinaryOp::Pipe(None), _) => looks_at(left, keys),
-        Term::BinOp(left, op, right) if is_plain(op) || matches!(op, BinaryOp::Comma | BinaryOp::Alt) => {
-            looks_at(left, keys) && looks_at(right, keys)
+        Term::BinOp(left, BinaryOp::Pipe(None), _) => collect_keys(left, keys),
+        Term::BinOp(left, op, right) if is_value_operator(op) || matches!(op, BinaryOp::Comma | BinaryOp::Alt) => {
+            collect_keys(left, keys) && collect_keys(right, keys)
         }
         Term::IfThenElse(cases, otherwise) => {
-            // Without an else the input itself comes out.
-            cases.iter().all(|(condition, then)| looks_at(condition, keys) && looks_at(then, keys))
-                && otherwise.as_ref().is_some_and(|term| looks_at(term, keys))
+            // Without an `else`, the term can yield its whole input.
+            cases.iter().all(|(condition, then)| collect_keys(condition, keys) && collect_keys(then, keys))
+                && otherwise.as_ref().is_some_and(|term| collect_keys(term, keys))
         }
         Term::Call(name, args) => match (*name, args.as_slice()) {
             ("null" | "true" | "false" | "empty", []) => true,
-            ("any" | "all", [source, _]) | ("first" | "last" | "isempty", [source]) => looks_at(source, keys),
-            ("limit", [count, source]) => looks_at(count, keys) && looks_at(source, keys),
+            ("any" | "all", [source, _]) | ("first" | "last" | "isempty", [source]) => collect_keys(source, keys),
+            ("limit", [count, source]) => collect_keys(count, keys) && collect_keys(source, keys),
             _ => false,
         },
         Term::Path(head, path) => {
-            let own = match **head {
-                Term::Id => {
-                    path.0.first().and_then(|(part, _)| literal(part)).map(|key| _ = keys.insert(key.to_owned()))
-                }
-                _ => looks_at(head, keys).then_some(()),
-            };
-            own.is_some() && path.0.iter().all(|(part, _)| is_literal(part))
+            let steps = &path.0;
+            if matches!(**head, Term::Id) {
+                let Some(key) = steps.first().and_then(|(part, _)| constant_key(part)) else { return false };
+                keys.insert(key.to_owned());
+            } else if !collect_keys(head, keys) {
+                return false;
+            }
+            steps.iter().all(|(part, _)| is_constant_step(part))
         }
         _ => false,
     }
 }
 
-fn is_literal(part: &Part<Term<&str>>) -> bool {
-    literal(part).is_some() || matches!(part, Part::Range(None, None) | Part::Index(Term::Num(_)))
+/// Returns true for a step of a path such as `.key`, `[]` or `[0]`.
+fn is_constant_step(part: &Part<Term<&str>>) -> bool {
+    constant_key(part).is_some() || matches!(part, Part::Range(None, None) | Part::Index(Term::Num(_)))
 }
 
-/// The key of a constant subscript.
-fn literal<'t>(part: &Part<Term<&'t str>>) -> Option<&'t str> {
+/// Returns the key of a step such as `.key` or `["key"]`.
+fn constant_key<'t>(part: &Part<Term<&'t str>>) -> Option<&'t str> {
     let Part::Index(Term::Str(None, parts)) = part else { return None };
     let [StrPart::Str(key)] = parts.as_slice() else { return None };
     Some(key)
@@ -131,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn an_expression_over_the_rows_of_one_table_is_told() {
+    fn an_expression_over_the_rows_of_one_table_is_recognized() {
         for code in [
             ".Jobs[] | .Status == \"dead\"",
             ".Jobs[] | select(.Status == \"dead\") | .ID",
@@ -158,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn what_could_look_anywhere_looks_at_everything() {
+    fn an_expression_that_could_read_anything_reaches_everything() {
         for code in
             [".", "keys", ".[] | length", "..", "{Jobs}", ".Jobs[.Evals | length]", "map_values(length)", "def f: .; f"]
         {

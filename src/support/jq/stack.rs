@@ -10,7 +10,9 @@ use crate::error::Error;
 
 #[derive(Clone, Copy)]
 struct StackLimit {
+    /// The address at which the stack was when the limit was set.
     start: usize,
+    /// The distance from `start` beyond which an expression is stopped.
     bytes: usize,
 }
 
@@ -22,22 +24,23 @@ struct StackExhausted;
 
 /// Declares how many bytes of stack this thread has left. Without this call, the depth of an expression has no limit.
 pub fn limit_stack(bytes: usize) {
-    // The other half is for dropping the nested arguments that the recursion has built, which is recursive too.
-    LIMIT.set(Some(StackLimit { start: position(), bytes: bytes / 2 }));
+    // Half of the stack is reserved for dropping the nested arguments that the recursion built, which recurses too.
+    LIMIT.set(Some(StackLimit { start: stack_address(), bytes: bytes / 2 }));
 }
 
-fn position() -> usize {
+fn stack_address() -> usize {
     let local = 0_u8;
     std::ptr::from_ref(std::hint::black_box(&local)).addr()
 }
 
 /// Unwinds to [`guarded`] if the stack has reached its limit.
 pub(super) fn check() {
-    if LIMIT.get().is_some_and(|limit| limit.start.abs_diff(position()) > limit.bytes) {
+    if LIMIT.get().is_some_and(|limit| limit.start.abs_diff(stack_address()) > limit.bytes) {
         resume_unwind(Box::new(StackExhausted));
     }
 }
 
+/// Calls `run`, and returns an error if [`check`] stops it.
 pub(super) fn guarded(run: impl FnOnce() -> Result<(), Error>) -> Result<(), Error> {
     match catch_unwind(AssertUnwindSafe(run)) {
         Ok(result) => result,

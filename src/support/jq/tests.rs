@@ -1,18 +1,20 @@
+//! Tests how jq expressions are compiled and run.
+
 use super::*;
 
 fn outputs(code: &str, input: &str) -> Result<Vec<String>, Error> {
     let program = Program::compile(code, |_| {}).unwrap_or_else(|e| panic!("{code}: {e}"));
-    let mut got = Vec::new();
+    let mut outputs = Vec::new();
     program.run(Value::parse(input.as_bytes()).unwrap(), |v| {
         let mut json = Vec::new();
         v.write_json(&mut json);
-        got.push(String::from_utf8(json).unwrap());
+        outputs.push(String::from_utf8(json).unwrap());
         Ok(())
     })?;
-    Ok(got)
+    Ok(outputs)
 }
 
-fn refused(code: &str) -> CompileError {
+fn compile_error(code: &str) -> CompileError {
     Program::compile(code, |_| {}).expect_err(code)
 }
 
@@ -31,19 +33,19 @@ fn computed_numbers_print_as_in_jq() {
 }
 
 #[test]
-fn numbers_that_are_no_json_print_as_json() {
+fn numbers_in_forms_that_json_forbids_print_as_valid_json() {
     let code = r#"00.0, -007.50, 00e2, (["+1.5", "-1.0", "+2"][] | tonumber), ("[+0.5,{\"a\":+0.5}]" | fromjson)"#;
     let wanted = ["0.0", "-7.50", "0e2", "1.5", "-1.0", "2", r#"[0.5,{"a":0.5}]"#];
     assert_eq!(outputs(code, "null").unwrap(), wanted);
     assert_eq!(outputs(r#"-("+1.5" | tonumber) | floor"#, "null").unwrap(), ["-2"]);
-    // An error ends the parse; what is caught is not told for ever.
+    // An error ends the parsing, so a caught error is not repeated forever.
     assert_eq!(outputs(r#""1 nan" | [fromjson?]"#, "null").unwrap(), ["[1]"]);
     assert!(outputs("5 | fromjson", "null").unwrap_err().to_string().contains("string"));
     assert!(outputs(r#""nan" | fromjson"#, "null").unwrap_err().to_string().contains("cannot parse \"nan\" as JSON"));
 }
 
 #[test]
-fn the_filter_of_the_investigation_runs_unchanged() {
+fn a_filter_for_the_children_of_a_job_runs_as_in_jq() {
     let filter = r#".[] | select(.CommandType == "JobRegisterRequestType") | select(.Body.Job.ParentID == "X") | [.Term, .Index, .Body.Job.Status]"#;
     let rows = r#"[{"LogType":"LogNoop","Term":2,"Index":1},
         {"Term":3,"Index":2,"CommandType":"JobRegisterRequestType","Body":{"Job":{"ParentID":"X","Status":"running"}}},
@@ -52,7 +54,7 @@ fn the_filter_of_the_investigation_runs_unchanged() {
 }
 
 #[test]
-fn only_what_sees_each_row_alone_is_streamed() {
+fn only_expressions_that_see_each_row_alone_are_streamed() {
     for code in [
         ".[]",
         ".[] | .a",
@@ -100,21 +102,21 @@ fn streaming_yields_what_the_whole_document_does() {
 
 #[test]
 fn errors_point_at_their_column() {
-    assert_eq!(refused(".[] | )").column, 7);
+    assert_eq!(compile_error(".[] | )").column, 7);
     assert_eq!(
-        refused(".a | lenght"),
+        compile_error(".a | lenght"),
         CompileError { line: None, column: 6, detail: "there is no filter `lenght`; did you mean `length`?".into() }
     );
-    assert_eq!(refused("äöü | nope_nothing_like_it").column, 1);
-    assert_eq!(refused(".a\n | map").line, Some(2));
-    assert_eq!(refused("map").detail, "`map` takes 1 argument(s), not 0");
-    assert_eq!(refused(".a | .b |").column, 10);
-    assert_eq!(refused("\"abc").column, 5);
-    assert_eq!(refused("[1, (2]").column, 7);
+    assert_eq!(compile_error("äöü | nope_nothing_like_it").column, 1);
+    assert_eq!(compile_error(".a\n | map").line, Some(2));
+    assert_eq!(compile_error("map").detail, "`map` takes 1 argument(s), not 0");
+    assert_eq!(compile_error(".a | .b |").column, 10);
+    assert_eq!(compile_error("\"abc").column, 5);
+    assert_eq!(compile_error("[1, (2]").column, 7);
 }
 
 #[test]
-fn there_is_no_way_out() {
+fn expressions_cannot_read_the_environment_or_files() {
     for code in [
         "env",
         "$ENV",
@@ -144,12 +146,12 @@ fn errors_and_halts_come_after_the_outputs_before_them() {
 }
 
 #[test]
-fn debug_and_halt_error_speak_through_the_caller() {
-    let said = std::rc::Rc::new(std::cell::RefCell::new(Vec::new()));
-    let sink = std::rc::Rc::clone(&said);
+fn debug_and_halt_error_print_through_the_callback() {
+    let messages = std::rc::Rc::new(std::cell::RefCell::new(Vec::new()));
+    let sink = std::rc::Rc::clone(&messages);
     let program = Program::compile("debug | halt_error", move |text| sink.borrow_mut().push(text.to_owned())).unwrap();
     let _ = program.run(Value::parse(br#""why""#).unwrap(), |_| Ok(()));
-    assert_eq!(*said.borrow(), [r#"["DEBUG:","why"]"#, "why"]);
+    assert_eq!(*messages.borrow(), [r#"["DEBUG:","why"]"#, "why"]);
 }
 
 #[test]

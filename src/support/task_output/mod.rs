@@ -1,5 +1,5 @@
-//! Makes a short quotation without secrets from what a task has printed. Everything here is pure, and no decision
-//! depends on the result. `docs/internals/doctor.md` has the design.
+//! Makes a short excerpt without secrets from what a task has printed. All functions here are pure, and no diagnosis
+//! depends on their results. `docs/internals/doctor.md` has the design.
 //!
 //! 1. `text.rs` decodes the end of a log.
 //! 2. `hiding/` replaces the secrets in all of that text, because a secret is harder to recognise in a part of it.
@@ -18,7 +18,7 @@ pub use excerpt::{
 pub use hiding::OutputHider;
 pub use text::{LONGEST_LINE, LONGEST_READ, decode_log, shape_of};
 
-/// One value for each of a task's two streams.
+/// Holds one value for a task's stderr, and one for its stdout.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct BothStreams<T> {
     pub stderr: T,

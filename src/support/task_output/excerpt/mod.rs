@@ -1,7 +1,8 @@
 //! Chooses the lines that explain why a task failed.
 //!
-//! `lines.rs` judges each line, with `record.rs`, `frames.rs` and `times.rs`. `failure.rs` finds the last failure of a
-//! stream. This file compares the two streams, and ranks the lines so that a caller can keep as few as it has room for.
+//! `lines.rs` judges each line, with the help of `record.rs`, `frames.rs` and `times.rs`. `failure.rs` finds the last
+//! failure in stdout or in stderr, and its *best line*, which explains most. This file compares the two streams, and
+//! ranks the lines so that a caller can keep as few as it has room for.
 
 mod failure;
 mod frames;
@@ -12,23 +13,24 @@ mod tests;
 mod times;
 
 use foldhash::HashSet;
-use raftscope_client::hiding::signs::{TextSigns, WordSign};
+use raftscope_client::hiding::signs::TextSigns;
 
 use super::BothStreams;
 use super::text::{LONGEST_READ, printable, shape_of};
-use failure::{LONGEST_PAUSE, StreamFailure};
+use failure::{MAX_PAUSE_SECONDS, StreamFailure};
 use lines::{JudgedLine, LineKind, LineWeight, judge_lines};
 pub use times::RunPeriod;
 
 /// An excerpt has at most this many lines from both streams together.
 pub const MOST_LINES: usize = 8;
-/// The short form has room for the best line, its cause and its frame.
+/// The length of the shortest excerpt, which has room for the best line, its cause and its frame.
 pub const SHORT_LINES: usize = 3;
+/// The number of lines that are kept of the end of each stream.
 const LAST_LINES: usize = 10;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RankedLine {
-    /// It is escaped and shortened.
+    /// The line, escaped and shortened.
     pub text: String,
     /// The best line of both streams has rank 0.
     pub rank: usize,
@@ -40,7 +42,7 @@ pub struct StreamExcerpt {
     pub lines: Vec<RankedLine>,
     /// True if this stream has the best line, and that line reports an error.
     pub has_reason: bool,
-    /// The end of the stream, whichever run has printed it.
+    /// The end of the stream, no matter which run of the task printed it.
     pub last_lines: Vec<String>,
     /// The end of the stream without repeated lines and long stack traces.
     pub condensed_lines: Vec<String>,
@@ -64,24 +66,29 @@ struct ChosenLine<'l> {
     line: &'l JudgedLine,
 }
 
-/// Chooses the excerpt from streams whose secrets are already hidden. `run` is the run in question, if it is known.
+/// Chooses the excerpt from streams whose secrets are already hidden. If `run` is given, the lines of the task's other
+/// runs are left out, provided that the times in the log can be compared with it.
 pub fn choose_excerpt(streams: BothStreams<&str>, run: Option<RunPeriod>) -> BothStreams<StreamExcerpt> {
-    let [stderr_text, stdout_text] = [streams.stderr, streams.stdout].map(end_of);
-    let [stderr_lines, stdout_lines] = [stderr_text, stdout_text].map(judge_lines);
+    let stderr_text = end_of(streams.stderr);
+    let stdout_text = end_of(streams.stdout);
+    let stderr_lines = judge_lines(stderr_text);
+    let stdout_lines = judge_lines(stdout_text);
     let mut times = stderr_lines.iter().chain(&stdout_lines).filter_map(|line| line.time);
-    let run = run.filter(|run| times.any(|time| run.is_confirmed_by(time)));
-    let stderr = JudgedStream::new(StreamName::Stderr, &stderr_lines, run);
-    let stdout = JudgedStream::new(StreamName::Stdout, &stdout_lines, run);
-    let (first, second) = if stdout.says_more_than(&stderr) { (stdout, stderr) } else { (stderr, stdout) };
-    let mut seen = HashSet::default();
-    let distinct = ranked_lines(&first, &second).into_iter().filter(|one| seen.insert(shape_of(&one.line.text)));
-    let mut chosen: Vec<_> = distinct.take(MOST_LINES).enumerate().collect();
-    chosen.sort_by_key(|(_, one)| one.position);
+    let confirmed_run = run.filter(|run| times.any(|time| run.is_confirmed_by(time)));
+    let stderr = JudgedStream::new(StreamName::Stderr, &stderr_lines, confirmed_run);
+    let stdout = JudgedStream::new(StreamName::Stdout, &stdout_lines, confirmed_run);
+    let (primary, secondary) = if stdout.says_more_than(&stderr) { (stdout, stderr) } else { (stderr, stdout) };
+
+    let best_first = distinct_lines(candidate_lines(&primary, &secondary));
+    let mut ranked: Vec<_> = best_first.into_iter().enumerate().collect();
+    ranked.sort_by_key(|(_, chosen)| chosen.position);
     let excerpt_of = |name: StreamName, text: &str| {
-        let own = chosen.iter().filter(|(_, one)| one.stream == name);
+        let in_stream = ranked.iter().filter(|(_, chosen)| chosen.stream == name);
         StreamExcerpt {
-            lines: own.map(|(rank, one)| RankedLine { text: printable(&one.line.text), rank: *rank }).collect(),
-            has_reason: first.name == name && first.failure.is_some(),
+            lines: in_stream
+                .map(|(rank, chosen)| RankedLine { text: printable(&chosen.line.text), rank: *rank })
+                .collect(),
+            has_reason: primary.name == name && primary.failure.is_some(),
             last_lines: last_lines(text),
             condensed_lines: condensed_lines(text),
         }
@@ -92,13 +99,29 @@ pub fn choose_excerpt(streams: BothStreams<&str>, run: Option<RunPeriod>) -> Bot
     }
 }
 
-/// Returns the first lines of a check's response whose secrets are hidden. Those that mention trouble rank best.
-pub fn first_lines(response: &str, most: usize) -> Vec<RankedLine> {
-    let lines = response.lines().filter(|line| !line.trim().is_empty()).take(most);
+/// Returns the first [`MOST_LINES`] lines that differ in more than their numbers and IDs.
+fn distinct_lines<'l>(lines: impl IntoIterator<Item = ChosenLine<'l>>) -> Vec<ChosenLine<'l>> {
+    let mut shapes = HashSet::default();
+    let mut distinct = Vec::new();
+    for chosen in lines {
+        if distinct.len() == MOST_LINES {
+            break;
+        }
+        if shapes.insert(shape_of(&chosen.line.text)) {
+            distinct.push(chosen);
+        }
+    }
+    distinct
+}
+
+/// Returns the first lines of a health check's response, whose secrets must already be hidden. Lines that mention a
+/// problem get the best ranks.
+pub fn first_lines(response: &str, max_lines: usize) -> Vec<RankedLine> {
+    let lines = response.lines().filter(|line| !line.trim().is_empty()).take(max_lines);
     let mut lines: Vec<_> = lines.map(|line| RankedLine { text: printable(line), rank: 0 }).collect();
-    let mut best = Vec::from_iter(&mut lines);
-    best.sort_by_key(|line| !TextSigns::of(&line.text).reports_trouble());
-    for (rank, line) in best.into_iter().enumerate() {
+    let mut best_first: Vec<_> = lines.iter_mut().collect();
+    best_first.sort_by_key(|line| !TextSigns::of(&line.text).reports_trouble());
+    for (rank, line) in best_first.into_iter().enumerate() {
         line.rank = rank;
     }
     lines
@@ -110,8 +133,10 @@ pub fn needs_longer_read(text: &str) -> bool {
     !lines.iter().any(JudgedLine::is_error) && lines.iter().any(|line| line.kind != LineKind::Message)
 }
 
+/// Returns at most the last `2 * LONGEST_READ` bytes of a text, starting at a character boundary.
 fn end_of(text: &str) -> &str {
-    (text.len().saturating_sub(2 * LONGEST_READ)..text.len()).find_map(|start| text.get(start..)).unwrap_or_default()
+    let earliest = text.len().saturating_sub(2 * LONGEST_READ);
+    (earliest..text.len()).find_map(|start| text.get(start..)).unwrap_or_default()
 }
 
 fn last_lines(text: &str) -> Vec<String> {
@@ -119,11 +144,16 @@ fn last_lines(text: &str) -> Vec<String> {
     last.into_iter().rev().map(printable).collect()
 }
 
-/// Lines that differ only in their digits count once. Indented lines are dropped if they would push out others.
+/// Returns the last lines of a text. Lines that differ only in their digits count once, and indented lines are dropped
+/// if they would push out others.
 fn condensed_lines(text: &str) -> Vec<String> {
     let mut seen = HashSet::default();
-    let lines = text.lines().rev().map(str::trim_end).filter(|line| !line.is_empty());
-    let mut last: Vec<_> = lines.filter(|line| seen.insert(line.replace(char::is_numeric, ""))).collect();
+    let mut last = Vec::new();
+    for line in text.lines().rev().map(str::trim_end) {
+        if !line.is_empty() && seen.insert(line.replace(char::is_numeric, "")) {
+            last.push(line);
+        }
+    }
     let is_indented = |line: &&str| line.starts_with(char::is_whitespace);
     if last.len() > LAST_LINES && !last.iter().all(is_indented) {
         last.retain(|line| !is_indented(line));
@@ -131,34 +161,69 @@ fn condensed_lines(text: &str) -> Vec<String> {
     last.into_iter().take(LAST_LINES).rev().map(printable).collect()
 }
 
-fn ranked_lines<'l>(first: &JudgedStream<'l>, second: &JudgedStream<'l>) -> Vec<ChosenLine<'l>> {
-    let mut ends: Vec<_> =
-        [first, second].into_iter().flat_map(|stream| stream.end().into_iter().enumerate()).collect();
-    ends.sort_by_key(|(distance, _)| *distance);
-    let ends = ends.into_iter().map(|(_, line)| line);
-    let Some(failure) = &first.failure else { return ends.collect() };
-    let mut chosen = first.choose(failure.essentials());
-    match &second.failure {
-        Some(other) if other.best.is_error() && !other.is_old() && !is_later(failure, other) => {
-            chosen.extend(second.choose(other.essentials()));
+/// Returns the lines that could be quoted, with the best first and possibly with repeats. `primary` is the stream that
+/// says more about the failure.
+fn candidate_lines<'l>(primary: &JudgedStream<'l>, secondary: &JudgedStream<'l>) -> Vec<ChosenLine<'l>> {
+    let Some(failure) = &primary.failure else { return alternating_ends(primary, secondary) };
+    let mut chosen = primary.choose(failure.essentials());
+    match &secondary.failure {
+        Some(second_failure) => {
+            if second_failure.best.is_error() && !second_failure.is_old() && !is_much_later(failure, second_failure) {
+                chosen.extend(secondary.choose(second_failure.essentials()));
+            }
         }
-        // A program can give its reason in plain words, after an error that did no harm.
-        None if (second.name == StreamName::Stderr || !failure.best.is_error()) && !second.has_only_routine_end() => {
-            chosen.extend(second.end().into_iter().take(1));
+        None => {
+            // A program can give its reason in plain words, after an error that did no harm.
+            let may_have_reason = secondary.name == StreamName::Stderr || !failure.best.is_error();
+            if may_have_reason && !secondary.has_only_routine_end() {
+                chosen.extend(secondary.end().into_iter().take(1));
+            }
         }
-        _ => {}
     }
     if !failure.is_old() {
-        chosen.extend(first.choose(failure.context()));
+        chosen.extend(primary.choose(failure.context()));
     }
     if failure.is_old() || !failure.best.is_error() {
-        chosen.extend(ends);
+        chosen.extend(alternating_ends(primary, secondary));
     }
     chosen
 }
 
-fn is_later(one: &StreamFailure<'_>, other: &StreamFailure<'_>) -> bool {
-    one.best.time.zip(other.best.time).is_some_and(|(one, other)| one.second - other.second > LONGEST_PAUSE)
+/// Returns the last lines of both streams, taking one line from each in turn.
+fn alternating_ends<'l>(primary: &JudgedStream<'l>, secondary: &JudgedStream<'l>) -> Vec<ChosenLine<'l>> {
+    let mut ends: Vec<_> =
+        [primary, secondary].into_iter().flat_map(|stream| stream.end().into_iter().enumerate()).collect();
+    ends.sort_by_key(|(turn, _)| *turn);
+    ends.into_iter().map(|(_, line)| line).collect()
+}
+
+/// Returns true if the times show that `failure` happened so long after `earlier` that the two are unrelated.
+fn is_much_later(failure: &StreamFailure<'_>, earlier: &StreamFailure<'_>) -> bool {
+    match (failure.best.time, earlier.best.time) {
+        (Some(time), Some(earlier_time)) => time.second - earlier_time.second > MAX_PAUSE_SECONDS,
+        _ => false,
+    }
+}
+
+/// Rates how well a failure explains why the task ended. The fields are compared in order, and greater is better.
+#[derive(PartialEq, PartialOrd)]
+struct FailureStrength {
+    is_recent: bool,
+    weight: LineWeight,
+    has_exception_or_level: bool,
+    is_specific: bool,
+}
+
+impl FailureStrength {
+    fn of(failure: &StreamFailure<'_>) -> Self {
+        let best = failure.best;
+        FailureStrength {
+            is_recent: !failure.is_old(),
+            weight: best.weight,
+            has_exception_or_level: best.has_exception || best.level.is_some(),
+            is_specific: best.is_specific(),
+        }
+    }
 }
 
 impl<'l> JudgedStream<'l> {
@@ -167,22 +232,25 @@ impl<'l> JudgedStream<'l> {
         JudgedStream { name, lines, failure: StreamFailure::find(lines) }
     }
 
+    /// Returns true if this stream is more likely than `other` to have the reason why the task ended.
     fn says_more_than(&self, other: &Self) -> bool {
-        let strength = |failure: &StreamFailure<'_>| {
-            let best = failure.best;
-            let is_exact = best.has_exception || best.signs.has(WordSign::Fault);
-            (!failure.is_old(), best.weight, best.has_exception || best.level.is_some(), is_exact)
-        };
         match (&self.failure, &other.failure) {
-            (Some(own), Some(others)) if own.best.is_error() && is_later(own, others) => true,
-            (Some(own), Some(others)) if others.best.is_error() && is_later(others, own) => false,
-            (Some(own), Some(others)) => strength(own) > strength(others),
+            (Some(failure), Some(rival)) => {
+                if failure.best.is_error() && is_much_later(failure, rival) {
+                    return true;
+                }
+                if rival.best.is_error() && is_much_later(rival, failure) {
+                    return false;
+                }
+                FailureStrength::of(failure) > FailureStrength::of(rival)
+            }
+            (Some(_), None) => true,
+            (None, Some(_)) => false,
             (None, None) => other.has_only_routine_end() && !self.has_only_routine_end(),
-            (own, _) => own.is_some(),
         }
     }
 
-    /// Returns true if the stream is empty, or ends with a warning or a note. A line in brackets only adds to that.
+    /// Returns true if the stream has no message, or ends with a warning or a note. Lines in parentheses are ignored.
     fn has_only_routine_end(&self) -> bool {
         let last = self.lines.iter().rfind(|line| line.kind == LineKind::Message && !line.text.starts_with('('));
         last.is_none_or(JudgedLine::is_routine)
@@ -193,15 +261,14 @@ impl<'l> JudgedStream<'l> {
         positions.into_iter().filter_map(line_at).collect()
     }
 
-    /// Returns the last distinct lines, with the last one first. A warning about trouble among them comes second.
+    /// Returns the last distinct lines, with the very last one first. Of the others, those that mention a problem come
+    /// before the rest.
     fn end(&self) -> Vec<ChosenLine<'l>> {
         let has_prose = self.lines.iter().any(JudgedLine::is_prose);
-        let mut seen = HashSet::default();
-        let mut last = self.choose((0..self.lines.len()).rev());
-        last.retain(|one| (one.line.is_prose() || !has_prose) && seen.insert(shape_of(&one.line.text)));
-        last.truncate(MOST_LINES);
-        if let Some((_, others)) = last.split_first_mut() {
-            others.sort_by_key(|one| one.line.weight == LineWeight::Plain);
+        let backwards = self.choose((0..self.lines.len()).rev());
+        let mut last = distinct_lines(backwards.into_iter().filter(|chosen| chosen.line.is_prose() || !has_prose));
+        if let Some((_, earlier)) = last.split_first_mut() {
+            earlier.sort_by_key(|chosen| chosen.line.weight == LineWeight::Plain);
         }
         last
     }
@@ -210,10 +277,14 @@ impl<'l> JudgedStream<'l> {
 /// Removes the lines whose times show that another run has printed them.
 fn lines_of_run(lines: &[JudgedLine], run: RunPeriod) -> &[JudgedLine] {
     let end = lines.iter().position(|line| line.time.is_some_and(|time| run.is_over_at(time)));
-    let lines = lines.split_at(end.unwrap_or(lines.len())).0;
-    let Some(earlier) = lines.iter().rposition(|line| line.time.is_some_and(|time| time.second < run.start)) else {
+    let (lines, _later_runs) = lines.split_at(end.unwrap_or(lines.len()));
+    let Some(last_earlier) = lines.iter().rposition(|line| line.time.is_some_and(|time| time.second < run.start))
+    else {
         return lines;
     };
-    let later = lines.split_at(earlier + 1).1;
-    later.split_at(later.iter().position(|line| line.time.is_some()).unwrap_or(0)).1
+    let (_earlier_runs, lines) = lines.split_at(last_earlier + 1);
+    // Lines without a time still belong to the earlier run, unless no line with a time follows them.
+    let start = lines.iter().position(|line| line.time.is_some()).unwrap_or(0);
+    let (_rest_of_earlier_run, lines) = lines.split_at(start);
+    lines
 }

@@ -1,15 +1,18 @@
-//! Reads a line in JSON or logfmt, and puts its level, its message and its error first.
+//! Parses a log line in JSON or logfmt, and puts its level, its message and its error first.
 //!
-//! The markers of secrets can make JSON invalid, so this does not use a strict parser.
+//! Secrets have already been replaced with markers such as `[Env#1]`. Those can make JSON invalid, so the parser here
+//! is lenient.
 
 use raftscope_client::hiding::signs::{LogLevel, is_among};
 use raftscope_client::hiding::syntax::{brackets, is_in_key, quotation, until};
 
-/// Other fields are added while the line has at most this many bytes.
-const ROOM: usize = 200;
-const DEEPEST: usize = 4;
-const LONGEST_KEY: usize = 100;
+/// Fields other than the level, the message and the error are printed only while the line stays within this many bytes.
+const MAX_LINE_BYTES: usize = 200;
+/// A JSON object that is nested more deeply than this is kept as one value.
+const MAX_DEPTH: usize = 4;
+const MAX_KEY_BYTES: usize = 100;
 
+/// What a field of a log line is for. Fields are printed in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum FieldRole {
     Level,
@@ -49,54 +52,70 @@ struct RecordField {
     role: FieldRole,
 }
 
-pub(super) struct StructuredLine(Vec<RecordField>);
+/// A log line in JSON or logfmt.
+pub(super) struct StructuredLine {
+    /// The fields, sorted by their role. A nested field has a dotted key, such as `error.message`.
+    fields: Vec<RecordField>,
+}
 
 impl StructuredLine {
+    /// Returns `None` unless the line consists of fields, and has a level, a message or an error among them.
     pub fn parse(line: &str) -> Option<Self> {
         let line = line.trim();
-        let mut record = StructuredLine(Vec::new());
-        record.read(line.strip_prefix('{').map_or(line, |inside| inside.strip_suffix('}').unwrap_or(inside)), "", 0)?;
-        record.0.sort_by_key(|field| field.role);
-        (record.0.first()?.role <= FieldRole::Error && !line.starts_with('"')).then_some(record)
+        // A line that was cut off lacks its closing brace.
+        let without_braces = match line.strip_prefix('{') {
+            Some(inside) => inside.strip_suffix('}').unwrap_or(inside),
+            None => line,
+        };
+        let mut record = StructuredLine { fields: Vec::new() };
+        record.read_fields(without_braces, "", 0)?;
+        record.fields.sort_by_key(|field| field.role);
+        let has_main_field = record.fields.first()?.role <= FieldRole::Error;
+        (has_main_field && !line.starts_with('"')).then_some(record)
     }
 
-    fn read(&mut self, mut rest: &str, parent: &str, depth: usize) -> Option<()> {
+    /// Adds all fields in `rest`, with `key_prefix` before their keys. Returns `None` if some of the text is not a
+    /// field.
+    fn read_fields(&mut self, mut rest: &str, key_prefix: &str, depth: usize) -> Option<()> {
         loop {
             rest = rest.trim_start_matches([' ', ',']);
             if rest.is_empty() {
                 return Some(());
             }
             let is_json = rest.starts_with('"');
-            let (key, text) = match quotation(rest) {
-                Some(key) => (key.inside, key.after.trim_start().strip_prefix(':')?.trim_start()),
-                None => rest.split_once('=').filter(|(key, _)| key.chars().all(is_in_key))?,
-            };
-            let key = Some(format!("{parent}{key}")).filter(|key| key.len() <= LONGEST_KEY)?;
+            let (key, text) = split_key(rest)?;
+            let key = format!("{key_prefix}{key}");
+            if key.len() > MAX_KEY_BYTES {
+                return None;
+            }
+            // After `{[`, a marker has replaced the start of the object, so it cannot be read as fields.
+            let is_object = is_json && text.starts_with('{') && !text.starts_with("{[");
             let value = if let Some(quoted) = quotation(text) {
                 rest = quoted.after;
                 serde_json::from_str(&format!("\"{}\"", quoted.inside)).unwrap_or_else(|_| quoted.inside.to_owned())
-            } else if is_json && text.starts_with('{') && !text.starts_with("{[") && depth < DEEPEST {
+            } else if is_object && depth < MAX_DEPTH {
                 let object = brackets(text)?;
-                self.read(object.inside, &format!("{key}."), depth + 1)?;
+                self.read_fields(object.inside, &format!("{key}."), depth + 1)?;
                 rest = object.after;
                 continue;
             } else {
-                let after = brackets(text).map_or(text, |list| list.after);
-                rest = after.split_at(until(after, |c| c == ' ' || (is_json && c == ',')).len()).1;
-                text.split_at(text.len() - rest.len()).0.to_owned()
+                let (value, after) = split_unquoted_value(text, is_json);
+                rest = after;
+                value.to_owned()
             };
             let role = FieldRole::of(&key);
             let is_absent = role != FieldRole::Other && is_among(&value, "null nil <nil> none false 0 []");
             if !value.is_empty() && !is_absent {
-                self.0.push(RecordField { key, value, role });
+                self.fields.push(RecordField { key, value, role });
             }
         }
     }
 
     fn values(&self, role: FieldRole) -> impl Iterator<Item = &str> {
-        self.0.iter().filter(move |field| field.role == role).map(|field| field.value.as_str())
+        self.fields.iter().filter(move |field| field.role == role).map(|field| field.value.as_str())
     }
 
+    /// Returns the level that the line states. A line that states none but has an error counts as an error.
     pub fn level(&self) -> Option<LogLevel> {
         let stated = self.values(FieldRole::Level).find_map(|level| match level {
             "10" | "20" | "30" | "I" | "D" => Some(LogLevel::Info),
@@ -105,7 +124,7 @@ impl StructuredLine {
             "60" | "F" => Some(LogLevel::Fatal),
             name => LogLevel::named(name),
         });
-        stated.or(self.has_error().then_some(LogLevel::Error))
+        if stated.is_none() && self.has_error() { Some(LogLevel::Error) } else { stated }
     }
 
     pub fn has_error(&self) -> bool {
@@ -116,7 +135,7 @@ impl StructuredLine {
         self.values(FieldRole::Time).next()
     }
 
-    /// Returns the message and the error.
+    /// Returns the first lines of the message and of the error, joined by a colon.
     pub fn statement(&self) -> String {
         self.values(FieldRole::Message)
             .chain(self.values(FieldRole::Error))
@@ -125,23 +144,40 @@ impl StructuredLine {
             .join(": ")
     }
 
-    /// Returns the stack trace, and the further lines of the message and the error.
+    /// Returns the remaining lines of the message and of the error, followed by the stack trace.
     pub fn further_lines(&self) -> impl Iterator<Item = &str> {
         let stated = self.values(FieldRole::Message).chain(self.values(FieldRole::Error));
         stated.flat_map(|text| text.trim().lines().skip(1)).chain(self.values(FieldRole::Stack).flat_map(str::lines))
     }
 
+    /// Formats the line as logfmt, without its stack trace.
     pub fn text(&self) -> String {
         let mut text = String::new();
-        for RecordField { key, value, role } in self.0.iter().filter(|field| field.role != FieldRole::Stack) {
+        for RecordField { key, value, role } in self.fields.iter().filter(|field| field.role != FieldRole::Stack) {
             let value = first_line(value);
             let pair = if value.contains(' ') { format!("{key}=\"{value}\" ") } else { format!("{key}={value} ") };
-            if *role <= FieldRole::Error || text.len() + pair.len() <= ROOM {
+            if *role <= FieldRole::Error || text.len() + pair.len() <= MAX_LINE_BYTES {
                 text += &pair;
             }
         }
         text
     }
+}
+
+/// Splits `"key": rest` or `key=rest` into the key and the rest.
+fn split_key(text: &str) -> Option<(&str, &str)> {
+    match quotation(text) {
+        Some(key) => Some((key.inside, key.after.trim_start().strip_prefix(':')?.trim_start())),
+        None => text.split_once('=').filter(|(key, _)| key.chars().all(is_in_key)),
+    }
+}
+
+/// Splits a text into the unquoted value that it begins with and the rest. The value ends at a space, or at a comma in
+/// JSON, but not inside the brackets that it begins with.
+fn split_unquoted_value(text: &str, is_json: bool) -> (&str, &str) {
+    let after_brackets = brackets(text).map_or(text, |list| list.after);
+    let tail = until(after_brackets, |c| c == ' ' || (is_json && c == ','));
+    text.split_at(text.len() - after_brackets.len() + tail.len())
 }
 
 fn first_line(text: &str) -> &str {

@@ -1,10 +1,12 @@
+//! Tests which lines of a task's output are chosen for its excerpt.
+
 use serde_json::{Value, json};
 
 use super::*;
 use crate::rows::Row;
 use crate::support::task_output::{LONGEST_LINE, OutputHider, decode_log};
 
-fn quoted(stderr: &[u8], stdout: &[u8], run: Option<RunPeriod>) -> BothStreams<StreamExcerpt> {
+fn excerpt_of(stderr: &[u8], stdout: &[u8], run: Option<RunPeriod>) -> BothStreams<StreamExcerpt> {
     let args = ["-h", "127.0.0.1", "-c", "/local/nginx.conf", "-f", "/local/haproxy.cfg"];
     let job = Row::from(json!({"TaskGroups": [{"Tasks": [{"Config": {"args": args}}]}]}));
     let logs = BothStreams { stderr: decode_log(stderr, false), stdout: decode_log(stdout, false) };
@@ -13,7 +15,7 @@ fn quoted(stderr: &[u8], stdout: &[u8], run: Option<RunPeriod>) -> BothStreams<S
 
 /// Returns the chosen lines of both streams, with the best first.
 fn best_first(stderr: &str, stdout: &str, run: Option<RunPeriod>) -> Vec<String> {
-    let excerpt = quoted(stderr.as_bytes(), stdout.as_bytes(), run);
+    let excerpt = excerpt_of(stderr.as_bytes(), stdout.as_bytes(), run);
     let mut lines = [excerpt.stderr.lines, excerpt.stdout.lines].concat();
     lines.sort_by_key(|line| line.rank);
     lines.into_iter().map(|line| line.text.trim().to_owned()).collect()
@@ -40,7 +42,7 @@ fn the_short_form_has_the_reason_of_each_real_failure() {
     assert!(further_words.iter().all(|(name, _)| cases.iter().any(|case| case["name"] == *name)));
     for case in cases {
         let text = |key: &str| case[key].as_str().unwrap();
-        let excerpt = quoted(text("stderr").as_bytes(), text("stdout").as_bytes(), None);
+        let excerpt = excerpt_of(text("stderr").as_bytes(), text("stdout").as_bytes(), None);
         let stream = if text("stream") == "stderr" { &excerpt.stderr } else { &excerpt.stdout };
         let further = further_words.iter().filter(|(name, _)| *name == text("name")).map(|(_, words)| *words);
         for words in further.chain([text("words")]) {
@@ -52,7 +54,7 @@ fn the_short_form_has_the_reason_of_each_real_failure() {
 
 #[test]
 fn a_warning_on_stderr_does_not_hide_an_error_on_stdout() {
-    let excerpt = quoted(b"WARNING: cache not found\n", b"ERROR tenant acme has two owners\nINFO bye\n", None);
+    let excerpt = excerpt_of(b"WARNING: cache not found\n", b"ERROR tenant acme has two owners\nINFO bye\n", None);
     assert!(excerpt.stdout.has_reason && !excerpt.stderr.has_reason && excerpt.stderr.lines.is_empty());
     assert_eq!(excerpt.stderr.last_lines, ["WARNING: cache not found"]);
 }
@@ -74,7 +76,7 @@ fn a_structured_line_begins_with_its_level_message_and_error() {
 fn the_last_lines_are_quoted_if_nothing_stands_out() {
     let log: String = (1..30).map(|second| format!("{second} polling\r\n\n{second} idle\n")).collect();
     assert_eq!(best_first("", &log, None), ["29 idle", "29 polling"]);
-    assert!(!quoted(b"", log.as_bytes(), None).stdout.has_reason);
+    assert!(!excerpt_of(b"", log.as_bytes(), None).stdout.has_reason);
 }
 
 #[test]

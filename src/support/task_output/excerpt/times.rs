@@ -17,12 +17,13 @@ pub struct RunPeriod {
 
 #[derive(Clone, Copy)]
 pub(super) struct LineTime {
-    /// A time without a zone is read as UTC.
+    /// The Unix time in seconds. A time without a zone is read as UTC.
     pub second: i64,
     has_zone: bool,
 }
 
 impl LineTime {
+    /// Parses a date and a time near the start of a line, such as `2026-01-05 10:00:00`.
     pub fn in_line(line: &str) -> Option<Self> {
         static TIME: LazyLock<Option<Regex>> = LazyLock::new(|| {
             Regex::new(r"^\D{0,10}(\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:\d\d:\d\d)[.,]?\d* ?(Z|UTC|GMT|[+-]\d\d:?\d\d)?").ok()
@@ -35,7 +36,8 @@ impl LineTime {
         Some(LineTime { second: time.as_second(), has_zone: zone.is_some() })
     }
 
-    /// A field can also have a Unix time, in seconds or in a smaller unit.
+    /// Parses the time field of a structured line. It can also be a Unix time, in seconds or in a smaller unit. In
+    /// either case, the first ten digits are the seconds.
     pub fn in_field(value: &str) -> Option<Self> {
         match value.get(..10)?.parse::<u32>() {
             Ok(second) => Some(LineTime { second: second.into(), has_zone: true }),
@@ -49,8 +51,9 @@ impl RunPeriod {
         self.end.is_some_and(|end| time.second > end)
     }
 
-    /// Returns true if a line with this time shows that the task's times can be compared with the run. In a long run,
-    /// a local time would fall inside it by chance.
+    /// Returns true if a line with this time shows that the times in the log can be compared with the run. The time
+    /// must be inside the run. A time without a zone counts only in a short run, because a local time could fall inside
+    /// a long run by chance.
     pub(super) fn is_confirmed_by(self, time: LineTime) -> bool {
         const SMALLEST_ZONE_OFFSET: i64 = 30 * 60;
         let is_short = self.end.unwrap_or(time.second).saturating_sub(self.start) < SMALLEST_ZONE_OFFSET;

@@ -1,4 +1,8 @@
 //! Collects the values of a job that the output of its tasks must not show.
+//!
+//! These are the values of the job's secret fields, such as its environment, its arguments and its payload, and the
+//! credentials in any other field. A task can print a part of a value alone, so the parts are collected too. Addresses,
+//! host names and plain paths help to explain a failure, so they stay readable unless their key suggests a credential.
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
@@ -12,43 +16,48 @@ use raftscope_client::hiding::{CREDENTIAL, KnownSecrets, SHORTEST_COPY, credenti
 use crate::entry::redact::{Form, Secrecy, secret_part_of_command};
 use crate::rows::Row;
 
-/// Nomad accepts payloads of 16 KiB.
-const LONGEST_PAYLOAD: usize = 1 << 20;
+/// A payload that claims to be larger is not decompressed. Nomad itself accepts payloads of only 16 KiB.
+const MAX_PAYLOAD_BYTES: usize = 1 << 20;
 
-/// Where a value stands in the job.
+/// Describes where a value is in the job.
 #[derive(Clone, Copy)]
-struct ValuePlace<'k> {
+struct ValueContext<'k> {
     secrecy: Secrecy,
     /// The key of the value, or the flag before it.
     key: &'k str,
     /// True if that key, or one above it, suggests a credential.
     is_credential: bool,
-    /// The name of a file in a payload or a meta value can be the data of a request, and not a part of the job.
-    is_request: bool,
+    /// True for a payload or a meta value. A file name in those can be the data of a request rather than a part of the
+    /// job, so it is not left readable.
+    is_request_data: bool,
 }
 
-impl ValuePlace<'_> {
-    fn under(self, key: &str) -> ValuePlace<'_> {
+impl ValueContext<'_> {
+    /// Returns the context of a value that has this key, or follows this flag.
+    fn under(self, key: &str) -> ValueContext<'_> {
         let is_credential = self.is_credential || KeyMeaning::of(key) != KeyMeaning::Other;
-        ValuePlace { key, is_credential, is_request: self.is_request || key == "Meta", ..self }
+        ValueContext { key, is_credential, is_request_data: self.is_request_data || key == "Meta", ..self }
     }
 
+    /// Returns the name for the marker that replaces the value.
     fn marker(self) -> &'static str {
         self.secrecy.hides_text().unwrap_or(CREDENTIAL)
     }
 
-    /// Returns the start of a value that must be hidden, which is empty if an exception applies to all of it.
+    /// Returns the part of a value that must be hidden. That is the whole value, or its host without the port, or an
+    /// empty string if the value may stay readable.
     fn secret_part(self, value: &str) -> &str {
         if self.is_credential {
             return value;
         }
-        let is_readable = |one: &str| is_address(one) || (suggests_host(self.key) && is_host_name(without_port(one)));
+        let is_readable =
+            |address: &str| is_address(address) || (suggests_host(self.key) && is_host_name(without_port(address)));
         if is_plain_path(value) || value.split(',').all(is_readable) {
             return "";
         }
         let host = without_port(value);
         let may_be_login = may_take_password(self.key) || ends_with_word(self.key, "u user login account");
-        if !may_be_login && !self.is_request && is_plain_task_file(value) {
+        if !may_be_login && !self.is_request_data && is_plain_task_file(value) {
             return "";
         }
         if !may_be_login && is_host_name(host) { host } else { value }
@@ -56,12 +65,15 @@ impl ValuePlace<'_> {
 }
 
 fn without_port(value: &str) -> &str {
-    value.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(value, |(host, _)| host)
+    match value.rsplit_once(':') {
+        Some((host, port)) if port.parse::<u16>().is_ok() => host,
+        _ => value,
+    }
 }
 
 pub(super) fn secrets_of(job: &Row) -> KnownSecrets {
     let mut secrets = JobSecrets::default();
-    secrets.add_row(job, ValuePlace { secrecy: Secrecy::ROW, key: "", is_credential: false, is_request: false });
+    secrets.add_row(job, ValueContext { secrecy: Secrecy::ROW, key: "", is_credential: false, is_request_data: false });
     secrets.known
 }
 
@@ -71,174 +83,192 @@ struct JobSecrets {
 }
 
 impl JobSecrets {
-    fn add_row(&mut self, row: &Row, place: ValuePlace<'_>) {
+    fn add_row(&mut self, row: &Row, context: ValueContext<'_>) {
         match row {
-            Row::Text(text) => self.add_text(text, place),
+            Row::Text(text) => self.add_text(text, context),
             Row::List(items) => {
-                let place = ValuePlace { secrecy: place.secrecy.item(), ..place };
+                let context = ValueContext { secrecy: context.secrecy.item(), ..context };
                 let mut previous = "";
                 for item in items {
-                    self.add_row(item, if is_flag(previous) { place.under(previous) } else { place });
+                    self.add_row(item, if is_flag(previous) { context.under(previous) } else { context });
                     previous = item.as_text().unwrap_or_default();
                 }
             }
             Row::Object(fields) => {
                 for (key, field) in fields {
-                    let (secrecy, form) = place.secrecy.value(key.as_bytes());
-                    let place = ValuePlace { secrecy, ..place.under(key) };
+                    let (secrecy, form) = context.secrecy.value(key.as_bytes());
+                    let context = ValueContext { secrecy, ..context.under(key) };
                     match field.as_text() {
                         Some(payload) if form == Form::Payload => {
-                            self.add_payload(payload, ValuePlace { is_request: true, ..place });
+                            self.add_payload(payload, ValueContext { is_request_data: true, ..context });
                         }
-                        Some(command) if key == "command" => self.add_text(secret_part_of_command(command), place),
-                        _ => self.add_row(field, place),
+                        Some(command) if key == "command" => self.add_text(secret_part_of_command(command), context),
+                        _ => self.add_row(field, context),
                     }
                 }
             }
-            Row::Number(number) if place.secrecy.hides_number().is_some() => {
-                self.add_value(&number.to_string(), place);
+            Row::Number(number) if context.secrecy.hides_number().is_some() => {
+                self.add_value(&number.to_string(), context);
             }
             Row::Null | Row::Bool(_) | Row::Number(_) => {}
         }
     }
 
-    fn add_text(&mut self, text: &str, place: ValuePlace<'_>) {
-        if place.secrecy.hides_text().is_some() {
+    fn add_text(&mut self, text: &str, context: ValueContext<'_>) {
+        if context.secrecy.hides_text().is_some() {
             for line in text.lines() {
-                self.add_value(line.trim(), place);
+                self.add_value(line.trim(), context);
             }
-            let has_shebang = text.starts_with("#!") && text.lines().take(1).any(|line| line.contains("sh"));
-            if has_shebang || matches!(place.key, "-c" | "-ec" | "-xc" | "-lc" | "-exc" | "-euc" | "-euxc") {
-                self.add_script(text, place);
+            let is_shell_script = text.starts_with("#!") && text.lines().next().is_some_and(|line| line.contains("sh"));
+            let is_shell_command = matches!(context.key, "-c" | "-ec" | "-xc" | "-lc" | "-exc" | "-euc" | "-euxc");
+            if is_shell_script || is_shell_command {
+                self.add_script(text, context);
             }
         }
         if text.len() >= SHORTEST_COPY {
-            self.add_parts(text, place);
+            self.add_parts(text, context);
         }
     }
 
-    fn add_value(&mut self, value: &str, place: ValuePlace<'_>) {
+    /// Adds one line or one word from a secret field.
+    fn add_value(&mut self, value: &str, context: ValueContext<'_>) {
+        // In `--flag=argument`, the flag can make the argument readable, or a part of it.
         if let Some((flag, argument)) = value.split_once('=')
             && is_flag(flag)
-            && place.under(flag).secret_part(argument) != argument
         {
-            self.known.add_start_of(place.marker(), argument, place.under(flag).secret_part(argument));
-            return;
+            let secret = context.under(flag).secret_part(argument);
+            if secret != argument {
+                self.known.add_start_of(context.marker(), argument, secret);
+                return;
+            }
         }
-        let secret = place.secret_part(value);
-        let is_password = KeyMeaning::of(place.key) > KeyMeaning::Ambiguous
-            || (may_take_password(place.key) && secret.parse::<u16>().is_err());
+        let secret = context.secret_part(value);
+        // A flag such as `-p` can take a password or a port.
+        let is_password = KeyMeaning::of(context.key) > KeyMeaning::Ambiguous
+            || (may_take_password(context.key) && secret.parse::<u16>().is_err());
         if is_password && !is_among(secret, "true false none null") {
-            self.known.add_even_if_short(place.marker(), secret);
-            self.known.add(place.marker(), &STANDARD_NO_PAD.encode(secret));
+            self.known.add_even_if_short(context.marker(), secret);
+            self.known.add(context.marker(), &STANDARD_NO_PAD.encode(secret));
         } else {
-            self.known.add_start_of(place.marker(), value, secret);
+            self.known.add_start_of(context.marker(), value, secret);
         }
-        if (is_password || is_among(place.key, "-u --user"))
+        // The value can be a login of the form `user:password`.
+        if (is_password || is_among(context.key, "-u --user"))
             && let Some((_, password)) = secret.split_once(':')
         {
-            self.known.add(place.marker(), password);
+            self.known.add(context.marker(), password);
         }
     }
 
     /// Adds the credentials and the assigned values in a text, because a task can print those alone.
-    fn add_parts(&mut self, text: &str, place: ValuePlace<'_>) {
-        let in_path = if text.starts_with('/') { random_words(text) } else { Vec::new() };
-        // A script that mentions a credential has the name of a variable there, which an error may need to show.
+    fn add_parts(&mut self, text: &str, context: ValueContext<'_>) {
+        let random_path_segments = if text.starts_with('/') { random_words(text) } else { Vec::new() };
+        // In a script, a credential is often a variable such as `${TOKEN}`. Its name is no secret, and an error may
+        // show it.
         let credentials = credentials_in(text).into_iter().filter(|value| !value.starts_with("${"));
-        for credential in credentials.chain(random_values(text)).chain(in_path) {
+        for credential in credentials.chain(random_values(text)).chain(random_path_segments) {
             self.known.add(CREDENTIAL, credential);
-            let last_part = credential.split_once(':').map(|(_, password)| password);
-            let first_word = credential.split([' ', ',', ';', '&']).next();
-            for part in last_part.into_iter().chain(first_word) {
-                self.known.add(CREDENTIAL, part);
+            if let Some((_, password)) = credential.split_once(':') {
+                self.known.add(CREDENTIAL, password);
+            }
+            if let Some(first_word) = credential.split([' ', ',', ';', '&']).next() {
+                self.known.add(CREDENTIAL, first_word);
             }
         }
-        for unit in text.split(|c: char| c.is_whitespace() || QUOTES.contains(&c)) {
-            let is_query = unit.contains('?');
-            for (key, value) in unit.split(|c| is_query && "?&#".contains(c)).filter_map(|part| part.split_once('=')) {
-                let secret = place.under(key).secret_part(value);
+        // Add the value of each `key=value`, also in the query of a URL.
+        for word in text.split(|c: char| c.is_whitespace() || QUOTES.contains(&c)) {
+            let is_query = word.contains('?');
+            for (key, value) in word.split(|c| is_query && "?&#".contains(c)).filter_map(|part| part.split_once('=')) {
+                let secret = context.under(key).secret_part(value);
                 self.known.add_start_of(CREDENTIAL, value, secret);
                 self.known.add(CREDENTIAL, secret.split_once(':').map_or("", |(_, password)| password));
             }
         }
     }
 
-    /// Adds the literal arguments of the commands in a shell script, apart from files and from what it only prints.
-    fn add_script(&mut self, script: &str, place: ValuePlace<'_>) {
-        // Interpreters of other languages take their code after `-c` too.
-        const WITHOUT_SECRETS: &str = "echo printf export unset cd cp mkdir import from raise except class return \
+    /// Adds the literal arguments of the commands in a shell script, except for file names and the messages that it
+    /// prints.
+    fn add_script(&mut self, script: &str, context: ValueContext<'_>) {
+        // The list also has keywords of Python and SQL, because their interpreters take code after `-c` too.
+        const COMMANDS_WITHOUT_SECRETS: &str = "echo printf export unset cd cp mkdir import from raise except class return \
                                        select insert update delete";
         let before_here_document = script.split("<<").next().unwrap_or_default();
         for command in before_here_document.replace("\\\n", " ").split(['\n', ';', '|', '&']) {
             let words = shlex::split(command).unwrap_or_default();
-            let is_prefix = |word: &&String| word.contains('=') || is_among(word, "do else exec if then until while {");
-            let mut words = words.iter().skip_while(is_prefix);
-            let Some(mut previous) = words.next().filter(|program| !is_among(program, WITHOUT_SECRETS)) else {
+            let precedes_program =
+                |word: &&String| word.contains('=') || is_among(word, "do else exec if then until while {");
+            let mut words = words.iter().skip_while(precedes_program);
+            let Some(mut previous) = words.next().filter(|program| !is_among(program, COMMANDS_WITHOUT_SECRETS)) else {
                 continue;
             };
             for word in words {
                 let is_file = word.rsplit_once('.').is_some_and(|(_, extension)| (1..=4).contains(&extension.len()));
                 if !is_file && !word.starts_with(['-', '$']) && !word.contains([' ', '/', '=', '(']) {
-                    self.add_value(word, place.under(if is_flag(previous) { previous } else { "" }));
+                    self.add_value(word, context.under(if is_flag(previous) { previous } else { "" }));
                 }
                 previous = word;
             }
         }
     }
 
-    /// Nomad's API gives the payload compressed in some answers, and as it was sent in others.
-    fn add_payload(&mut self, encoded: &str, place: ValuePlace<'_>) {
-        let unpack = |packed: &Vec<u8>| {
-            snap::raw::decompress_len(packed).ok().filter(|length| *length <= LONGEST_PAYLOAD)?;
-            snap::raw::Decoder::new().decompress_vec(packed).ok()
-        };
-        for bytes in std::iter::successors(STANDARD.decode(encoded).ok(), unpack).take(3) {
-            self.known.add(place.marker(), &STANDARD.encode(&bytes));
+    /// Adds the payload of a dispatched job. Nomad's API gives the payload compressed in some answers, and as it was
+    /// sent in others, so each form is added.
+    fn add_payload(&mut self, encoded: &str, context: ValueContext<'_>) {
+        let forms = std::iter::successors(STANDARD.decode(encoded).ok(), |packed| decompress(packed));
+        for bytes in forms.take(3) {
+            self.known.add(context.marker(), &STANDARD.encode(&bytes));
             let text = String::from_utf8_lossy(&bytes);
             for line in text.lines() {
-                self.known.add_even_if_short(place.marker(), line.trim());
+                self.known.add_even_if_short(context.marker(), line.trim());
             }
             match serde_json::from_str::<serde_json::Value>(&text) {
-                Ok(document) => self.add_payload_fields(&Row::from(document), place),
-                Err(_) => self.add_payload_words(&text, place),
+                Ok(document) => self.add_payload_fields(&Row::from(document), context),
+                Err(_) => self.add_payload_words(&text, context),
             }
-            self.add_parts(&text, place);
+            self.add_parts(&text, context);
         }
     }
 
-    /// A task that parses its payload can print single values of it, or all of them in another format.
-    fn add_payload_fields(&mut self, row: &Row, place: ValuePlace<'_>) {
+    /// Adds each value in a JSON payload, because a task can print single values, or all of them in another format.
+    fn add_payload_fields(&mut self, row: &Row, context: ValueContext<'_>) {
         match row {
             Row::Text(text) => {
-                for line in text.lines().map(str::trim).filter(|line| !place.secret_part(line).is_empty()) {
-                    self.known.add_even_if_short(place.marker(), line);
-                    self.known.add(place.marker(), place.secret_part(line));
+                for line in text.lines().map(str::trim).filter(|line| !context.secret_part(line).is_empty()) {
+                    self.known.add_even_if_short(context.marker(), line);
+                    self.known.add(context.marker(), context.secret_part(line));
                 }
             }
-            Row::Number(number) => self.known.add_even_if_short(place.marker(), &number.to_string()),
+            Row::Number(number) => self.known.add_even_if_short(context.marker(), &number.to_string()),
             Row::List(items) => {
                 for item in items {
-                    self.add_payload_fields(item, place);
+                    self.add_payload_fields(item, context);
                 }
             }
             Row::Object(fields) => {
-                for (key, own) in fields {
-                    self.add_payload_fields(own, place.under(key));
+                for (key, field) in fields {
+                    self.add_payload_fields(field, context.under(key));
                 }
             }
             Row::Null | Row::Bool(_) => {}
         }
     }
 
-    fn add_payload_words(&mut self, text: &str, place: ValuePlace<'_>) {
+    /// Adds each word and each quoted value in a payload that is not JSON.
+    fn add_payload_words(&mut self, text: &str, context: ValueContext<'_>) {
         for word in text.split(|c: char| c.is_whitespace() || ",;:=&|<>\"'".contains(c)) {
-            self.known.add_start_of(place.marker(), word, place.secret_part(word));
+            self.known.add_start_of(context.marker(), word, context.secret_part(word));
         }
         for keyed in keyed_texts(text).filter(|keyed| keyed.separator != KeySeparator::Space) {
-            self.known.add(place.marker(), quotation(keyed.rest).map_or("", |quoted| quoted.inside));
+            self.known.add(context.marker(), quotation(keyed.rest).map_or("", |quoted| quoted.inside));
         }
     }
+}
+
+fn decompress(packed: &[u8]) -> Option<Vec<u8>> {
+    if snap::raw::decompress_len(packed).ok()? > MAX_PAYLOAD_BYTES {
+        return None;
+    }
+    snap::raw::Decoder::new().decompress_vec(packed).ok()
 }
 
 fn is_flag(word: &str) -> bool {

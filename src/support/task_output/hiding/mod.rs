@@ -13,6 +13,7 @@ use super::BothStreams;
 use crate::entry::redact::Redactor;
 use crate::rows::Row;
 
+/// Replaces the secrets in the output of one job's tasks with markers, such as `[Env#1]`.
 pub struct OutputHider {
     search: SecretSearch,
     markers: Redactor,
@@ -25,17 +26,19 @@ impl OutputHider {
 
     /// Hides the secrets in a text from [`decode_log`](super::decode_log).
     pub fn hide(&mut self, text: &str) -> String {
-        let found = self.search.read(text);
-        self.replace(text, found)
+        let suspected = self.search.read(text);
+        self.replace(text, suspected)
     }
 
-    /// A credential that one stream labels is also hidden where the other has it without a label.
+    /// Hides the secrets in both streams. A credential that has a label in one stream, as in `password=…`, is also
+    /// hidden where the other stream has it without a label.
     pub fn hide_in_both(&mut self, streams: BothStreams<&str>) -> BothStreams<String> {
         let in_stdout = self.search.read(streams.stdout);
+        // The search remembers what it has read, so it reads both streams before anything is replaced.
         BothStreams { stderr: self.hide(streams.stderr), stdout: self.replace(streams.stdout, in_stdout) }
     }
 
-    fn replace(&mut self, text: &str, found: Vec<&str>) -> String {
-        self.markers.with_markers(text, self.search.spans(text, found))
+    fn replace(&mut self, text: &str, suspected: Vec<&str>) -> String {
+        self.markers.with_markers(text, self.search.spans(text, suspected))
     }
 }

@@ -1,3 +1,5 @@
+//! Tests that the secrets in a task's output are hidden, and that the rest stays readable.
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use raftscope_client::hiding::{CREDENTIAL_FORMS, READABLE_LINES};
