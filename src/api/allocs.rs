@@ -1,4 +1,4 @@
-//! Allocations.
+//! Answers the API's requests for allocations.
 
 use std::sync::Arc;
 
@@ -9,6 +9,7 @@ use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, AllocJob};
 use crate::rows::{Row, StateRow, canonical};
 
+/// The fields of an allocation's stub, which is the short form that lists show.
 const STUB: &str = "ID EvalID Name Namespace NodeID NodeName JobID TaskGroup DesiredStatus DesiredDescription \
                     ClientStatus ClientDescription DesiredTransition TaskStates DeploymentStatus FollowupEvalID \
                     NextAllocation RescheduleTracker PreemptedAllocations PreemptedByAllocation CreateIndex \
@@ -19,7 +20,7 @@ pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
     let allocs =
         call.state.allocs().filter(|alloc| request.matches_namespace(&alloc.job_key) && request.matches_id(&alloc.id));
     let whole = |alloc: &Arc<Alloc>| call.build(StateRow::Alloc(alloc.clone()));
-    call.reply_stubs(allocs, |alloc| call.position(&alloc.id, alloc.indexes), whole, |alloc| stub(call, alloc))
+    call.reply_stubs(allocs, |alloc| call.page_token(&alloc.id, alloc.indexes), whole, |alloc| stub(call, alloc))
 }
 
 pub(super) fn read(call: &ApiCall<'_>, id: &str) -> ApiResult {
@@ -33,22 +34,22 @@ pub(super) fn read(call: &ApiCall<'_>, id: &str) -> ApiResult {
 
 pub(super) fn of_job(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let key = call.request.job_key(id);
-    let created = jobs::wanted_creation(call, &key)?;
-    let is_wanted = |job: &AllocJob| created.is_none_or(|index| index == job.create_index.0);
-    stubs(call, call.state.allocs_of(&key).filter(|alloc| alloc.job.as_ref().is_none_or(is_wanted)))
+    let create_index = jobs::wanted_create_index(call, &key)?;
+    let is_wanted = |job: &AllocJob| create_index.is_none_or(|index| index == job.create_index.0);
+    reply_stubs_by_id(call, call.state.allocs_of(&key).filter(|alloc| alloc.job.as_ref().is_none_or(is_wanted)))
 }
 
 pub(super) fn of_eval(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let id = Id::new(id);
-    stubs(call, call.state.allocs().filter(|alloc| alloc.eval_id == id))
+    reply_stubs_by_id(call, call.state.allocs().filter(|alloc| alloc.eval_id == id))
 }
 
 pub(super) fn of_deployment(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let id = Id::new(id);
-    stubs(call, call.state.allocs().filter(|alloc| alloc.deployment_id == id))
+    reply_stubs_by_id(call, call.state.allocs().filter(|alloc| alloc.deployment_id == id))
 }
 
-/// Whole allocations, the live ones first.
+/// Lists the allocations of a node with all their fields, and puts those that are not terminal first.
 pub(super) fn of_node(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let id = Id::new(id);
     let mut allocs: Vec<_> = call.state.allocs().filter(|alloc| alloc.node_id == id).collect();
@@ -56,11 +57,11 @@ pub(super) fn of_node(call: &ApiCall<'_>, id: &str) -> ApiResult {
     call.reply_list(allocs.into_iter().map(|alloc| call.build(StateRow::Alloc(alloc.clone()))))
 }
 
-fn stubs<'s>(call: &ApiCall<'_>, allocs: impl Iterator<Item = &'s Arc<Alloc>>) -> ApiResult {
+fn reply_stubs_by_id<'s>(call: &ApiCall<'_>, allocs: impl Iterator<Item = &'s Arc<Alloc>>) -> ApiResult {
     call.reply_page(allocs, |alloc| PageToken::Id(alloc.id.clone()), |alloc| stub(call, alloc))
 }
 
-/// The stubs of those that still exist.
+/// Returns the stubs of the allocations with these IDs. It skips the IDs that the state no longer has.
 pub(super) fn stubs_by_id<'i>(call: &ApiCall<'_>, ids: impl IntoIterator<Item = &'i Id>) -> ApiResult<Row> {
     ids.into_iter().filter_map(|id| call.state.alloc(id)).map(|alloc| stub(call, alloc)).collect()
 }

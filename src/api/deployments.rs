@@ -1,4 +1,4 @@
-//! Deployments.
+//! Answers the API's requests for deployments.
 
 use std::sync::Arc;
 
@@ -14,20 +14,22 @@ pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
     let request = call.request;
     let rows =
         call.state.deployments().filter(|row| request.matches_namespace(&row.job) && request.matches_id(&row.id));
-    call.reply_page(rows, |row| call.position(&row.id, row.indexes), |row| build(call, row))
+    call.reply_page(rows, |row| call.page_token(&row.id, row.indexes), |row| build(call, row))
 }
 
 pub(super) fn read(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let deployment = call.state.deployment(&Id::new(id)).ok_or(ApiError::NotFound("deployment"))?;
     // `nomad deployment status -monitor` repeats this until the deployment ends.
-    if !deployment.is_terminal() && call.request.number("index")?.is_some_and(|index| index >= call.index.0) {
+    let waits_for_change =
+        !deployment.is_terminal() && call.request.number("index")?.is_some_and(|index| index >= call.index.0);
+    if waits_for_change {
         call.count_poll()?;
     }
     call.reply(&build(call, deployment)?)
 }
 
 pub(super) fn of_job(call: &ApiCall<'_>, id: &str) -> ApiResult {
-    let rows = belonging_to(call, &call.request.job_key(id))?;
+    let rows = deployments_of_job(call, &call.request.job_key(id))?;
     call.reply_page(rows.iter(), |row| PageToken::Id(row.id.clone()), |row| build(call, row))
 }
 
@@ -36,16 +38,17 @@ pub(super) fn latest(call: &ApiCall<'_>, id: &str) -> ApiResult {
 }
 
 pub(super) fn latest_row(call: &ApiCall<'_>, job: &JobKey) -> ApiResult<Option<Row>> {
-    let latest = belonging_to(call, job)?.into_iter().max_by_key(|row| row.indexes.create);
+    let latest = deployments_of_job(call, job)?.into_iter().max_by_key(|row| row.indexes.create);
     latest.map(|row| build(call, &row)).transpose()
 }
 
-fn belonging_to(call: &ApiCall<'_>, key: &JobKey) -> ApiResult<Vec<Arc<Deployment>>> {
-    let created = jobs::wanted_creation(call, key)?;
-    let rows = call.state.deployments_of(key).filter(|row| created.is_none_or(|index| index == row.job_create_index));
+fn deployments_of_job(call: &ApiCall<'_>, key: &JobKey) -> ApiResult<Vec<Arc<Deployment>>> {
+    let create_index = jobs::wanted_create_index(call, key)?;
+    let rows =
+        call.state.deployments_of(key).filter(|row| create_index.is_none_or(|index| index == row.job_create_index));
     Ok(rows.cloned().collect())
 }
 
 fn build(call: &ApiCall<'_>, deployment: &Arc<Deployment>) -> ApiResult<Row> {
-    call.build(StateRow::Deployment(Arc::new(progress_deadline::filled_in(call, deployment))))
+    call.build(StateRow::Deployment(Arc::new(progress_deadline::with_deadlines(call, deployment))))
 }

@@ -1,4 +1,4 @@
-//! Evaluations.
+//! Answers the API's requests for evaluations.
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use crate::fsm::id::Id;
 use crate::fsm::row::Eval;
 use crate::rows::{Row, StateRow};
 
+/// The fields of an evaluation's stub, which is the short form that `RelatedEvals` shows.
 const STUB: &str = "ID Namespace Priority Type TriggeredBy JobID NodeID DeploymentID Status StatusDescription \
                     WaitUntil NextEval PreviousEval BlockedEval CreateIndex ModifyIndex CreateTime ModifyTime";
 
@@ -20,7 +21,7 @@ pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
             && request.text("job").is_none_or(|job| *eval.job.id == *job)
             && request.text("status").is_none_or(|status| eval.status == status)
     });
-    call.reply_page(evals, |eval| call.position(&eval.id, eval.indexes), |eval| build(call, eval))
+    call.reply_page(evals, |eval| call.page_token(&eval.id, eval.indexes), |eval| build(call, eval))
 }
 
 pub(super) fn of_job(call: &ApiCall<'_>, id: &str) -> ApiResult {
@@ -46,16 +47,17 @@ fn build(call: &ApiCall<'_>, eval: &Arc<Eval>) -> ApiResult<Row> {
     call.build(StateRow::Eval(eval.clone()))
 }
 
-/// Every evaluation that links lead to, the nearest first.
+/// Returns the stubs of all evaluations that are linked to `eval`, directly or through others, with the nearest first.
 fn related(call: &ApiCall<'_>, eval: &Row) -> ApiResult<Row> {
     let links = |eval: &Row| ["NextEval", "PreviousEval", "BlockedEval"].map(|key| Id::new(eval.text(key)));
     let mut seen = HashSet::from([Id::new(eval.text("ID"))]);
-    let mut waiting = VecDeque::from(links(eval));
+    let mut queue = VecDeque::from(links(eval));
     let mut stubs = Vec::new();
-    while let Some(id) = waiting.pop_front() {
-        if let Some(linked) = call.state.eval(&id).filter(|_| seen.insert(id)) {
+    while let Some(id) = queue.pop_front() {
+        let Some(linked) = call.state.eval(&id) else { continue };
+        if seen.insert(id) {
             let row = build(call, linked)?;
-            waiting.extend(links(&row));
+            queue.extend(links(&row));
             stubs.push(stub_of(&row, STUB));
         }
     }

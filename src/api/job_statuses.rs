@@ -1,4 +1,5 @@
-//! The list on the front page of the web UI: jobs with their allocations, children and latest deployments.
+//! Answers `/v1/jobs/statuses`, the list on the front page of the web UI. It has each job with its allocations, its
+//! children and its latest deployment.
 
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -14,62 +15,72 @@ use crate::fsm::row::{Alloc, Job};
 use crate::rows::{Row, StateRow};
 use crate::types::JobKey;
 
+/// The fields that a job's status copies from the job.
 const STUB: &str = "ID Namespace Name Type NodePool Datacenters Priority Version ParentID Status Stop SubmitTime \
                     ModifyIndex";
 
-/// The body of a request that names its jobs.
+/// The body of a request that asks for particular jobs.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Choice {
+struct JobSelection {
     #[serde(alias = "Jobs")]
-    jobs: Option<Vec<ChosenJob>>,
+    jobs: Option<Vec<SelectedJob>>,
     #[serde(alias = "IncludeChildren")]
     include_children: bool,
 }
 
 #[derive(Deserialize)]
-struct ChosenJob {
+struct SelectedJob {
     #[serde(alias = "ID")]
     id: String,
     #[serde(alias = "Namespace")]
     namespace: Option<String>,
 }
 
+impl SelectedJob {
+    fn key(&self) -> JobKey {
+        match self.namespace.as_deref() {
+            None | Some("") => JobKey::new("default", &*self.id),
+            Some(namespace) => JobKey::new(namespace, &*self.id),
+        }
+    }
+}
+
 pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
     let request = call.request;
-    let choice: Choice = match &*request.body {
-        [] => Choice::default(),
+    let selection: JobSelection = match &*request.body {
+        [] => JobSelection::default(),
         body => serde_json::from_slice(body).map_err(|e| ApiError::BadRequest(format!("invalid list of jobs: {e}")))?,
     };
-    let key = |job: &ChosenJob| match job.namespace.as_deref() {
-        None | Some("") => JobKey::new("default", &*job.id),
-        Some(namespace) => JobKey::new(namespace, &*job.id),
-    };
-    let chosen: HashSet<JobKey> = choice.jobs.iter().flatten().map(key).collect();
-    let with_children = choice.include_children || request.flag("include_children")?;
+    let selected: HashSet<JobKey> = selection.jobs.iter().flatten().map(SelectedJob::key).collect();
+    let with_children = selection.include_children || request.flag("include_children")?;
     let is_wanted = |job: &&Arc<Job>| {
-        (with_children || job.parent_id.is_empty())
-            && if chosen.is_empty() { request.matches_namespace(&job.key) } else { chosen.contains(&job.key) }
+        let is_selected =
+            if selected.is_empty() { request.matches_namespace(&job.key) } else { selected.contains(&job.key) };
+        is_selected && (with_children || job.parent_id.is_empty())
     };
-    // This order decides among the jobs that one entry changed.
+    // The reply is sorted by ModifyIndex. This earlier sort breaks the ties between jobs that one entry changed.
     let mut jobs: Vec<_> = call.state.jobs().filter(is_wanted).collect();
     jobs.sort_by(|a, b| a.key.cmp(&b.key));
     if !request.flag("reverse")? {
         jobs.reverse();
     }
     let whole = |job: &Arc<Job>| call.build(StateRow::Job(job.clone()));
-    let position = |job: &Arc<Job>| PageToken::Modified(Reverse(job.indexes.modify.0));
-    call.reply_stubs(jobs.into_iter(), position, whole, |job| status(call, job, &whole(job)?))
+    let page_token = |job: &Arc<Job>| PageToken::Modified(Reverse(job.indexes.modify.0));
+    call.reply_stubs(jobs.into_iter(), page_token, whole, |job| status(call, job, &whole(job)?))
 }
 
 fn status(call: &ApiCall<'_>, job: &Job, row: &Row) -> ApiResult<Row> {
     let mut status = stub_of(row, STUB);
     status.set("GroupCountSum", job.groups.iter().fold(0, |sum: i64, group| sum.saturating_add(group.count)));
     status.set("IsPack", row["Meta"].get("pack.name").is_some());
-    let mut children: Vec<_> = call.state.children(&job.key).collect();
-    children.sort_by_key(|child| &child.key);
-    let children = job.is_parent().then(|| children.iter().map(|child| child.status.as_str()).collect::<Vec<_>>());
-    status.set("ChildStatuses", children);
+    let mut child_statuses = None;
+    if job.is_parent() {
+        let mut children: Vec<_> = call.state.children(&job.key).collect();
+        children.sort_by_key(|child| &child.key);
+        child_statuses = Some(children.iter().map(|child| child.status.as_str()).collect::<Vec<_>>());
+    }
+    status.set("ChildStatuses", child_statuses);
     let mut allocs: Vec<_> = call.state.allocs_of(&job.key).collect();
     allocs.sort_by_key(|alloc| &alloc.id);
     let allocs: Row = allocs.into_iter().map(|alloc| alloc_status(alloc)).collect();
@@ -80,7 +91,8 @@ fn status(call: &ApiCall<'_>, job: &Job, row: &Row) -> ApiResult<Row> {
 }
 
 fn alloc_status(alloc: &Alloc) -> Row {
-    let (canary, healthy) = alloc.health.map_or((false, None), |health| (health.canary, health.healthy));
+    let canary = alloc.health.is_some_and(|health| health.canary);
+    let healthy = alloc.health.and_then(|health| health.healthy);
     Row::from(json!({
         "ID": alloc.id.to_string(),
         "Group": alloc.task_group,

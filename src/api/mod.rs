@@ -60,7 +60,7 @@ use servers::RaftConfigurations;
 /// Answers requests from the state that a replay has reached.
 pub struct ReadApi {
     replay: Replay,
-    /// Shared by all requests, so that markers can be compared between answers.
+    /// All requests share the redactor, so that a secret has the same marker, such as `[Env#1]`, in every answer.
     redactor: RefCell<Redactor>,
     callers: Callers,
     configurations: RaftConfigurations,
@@ -71,8 +71,13 @@ pub struct ReadApi {
 impl ReadApi {
     pub fn new(replay: Replay, mut redactor: Redactor) -> Self {
         redactor.learn_variables(|variables| variables.learn_replay(&replay));
-        let (callers, configurations) = Default::default();
-        ReadApi { replay, redactor: redactor.into(), callers, configurations, path: "PATH".into() }
+        ReadApi {
+            replay,
+            redactor: redactor.into(),
+            callers: Callers::default(),
+            configurations: RaftConfigurations::default(),
+            path: "PATH".into(),
+        }
     }
 
     /// Sets the path of the evidence in the commands that pages suggest.
@@ -81,12 +86,12 @@ impl ReadApi {
         ReadApi { path: path.to_owned(), ..self }
     }
 
-    /// Whether a client kept waiting for a change until it got an error.
+    /// Returns true if a client kept polling for a change until it got an error.
     pub fn has_refused_poll(&self) -> bool {
         self.callers.has_refused_poll()
     }
 
-    /// `state` is the one after entry `index`.
+    /// Answers a request from `state`, which is the state after the entry `index`.
     fn answer(&self, request: &ApiRequest, state: &State, index: Index) -> ApiResult {
         let bodies = LogBodies::of(&self.replay.evidence);
         let reply = routes::answer(&ApiCall { api: self, state, index, bodies, request });
@@ -99,13 +104,14 @@ impl ReadApi {
 struct ApiCall<'a> {
     api: &'a ReadApi,
     state: &'a State,
-    /// The last entry of the state.
+    /// The last entry that was applied to the state.
     index: Index,
     bodies: LogBodies<'a>,
     request: &'a ApiRequest,
 }
 
 impl ApiCall<'_> {
+    /// Builds a row as the API of the replayed Nomad version would return it.
     fn build(&self, row: StateRow) -> ApiResult<Row> {
         let mut row = row.build(&self.bodies)?;
         if !self.is_old_server() {
@@ -114,24 +120,25 @@ impl ApiCall<'_> {
         Ok(row)
     }
 
-    /// Where Nomad 1.7.7 and 1.11.3 answer differently, follow the former.
+    /// Returns true if the API imitates Nomad 1.7.7 rather than 1.11.3, in the cases where the two answer differently.
     fn is_old_server(&self) -> bool {
         self.api.replay.chosen.rules.version < Version::new(1, 9, 0)
     }
 
-    /// A row of one of the small tables. `noun` names it if it is missing.
+    /// Builds a row of one of the small tables. If the row is missing, the error says "`noun` not found".
     fn stored(&self, table: TableName, key: &RowKey, noun: &'static str) -> ApiResult<Row> {
         let row = self.state.row(table, key).ok_or(ApiError::NotFound(noun))?;
         self.build(StateRow::Other(table, key.clone(), row.clone()))
     }
 
-    /// The keys of a small table that begin with the requested prefix, in order.
+    /// Returns the keys of a small table that begin with the requested prefix, in order.
     fn keys(&self, table: TableName) -> impl Iterator<Item = &RowKey> {
         self.state.rows(table).map(|(key, _)| key).filter(|key| self.request.matches_name(&key.id))
     }
 }
 
-/// Newer servers leave out a bandwidth or a mapped port of 0. `nomad` then prints null, and the web UI nothing.
+/// Replaces a bandwidth or a mapped port of 0 with null, at any depth. Newer servers leave those fields out, so `nomad`
+/// prints null for them, and the web UI prints nothing.
 fn unset_zeros(row: &mut Row) {
     for (list, key) in [("Networks", "MBits"), ("Ports", "To")] {
         for item in row.list_mut(list).iter_mut().filter(|item| item[key].as_int() == Some(0)) {
@@ -144,12 +151,16 @@ fn unset_zeros(row: &mut Row) {
                 unset_zeros(value);
             }
         }
-        Row::List(items) => items.iter_mut().for_each(unset_zeros),
+        Row::List(items) => {
+            for item in items {
+                unset_zeros(item);
+            }
+        }
         _ => {}
     }
 }
 
-/// The part of a row that lists show. `keys` are separated by spaces.
+/// Returns the *stub* of a row, which is the short form that lists show. `keys` has its fields, separated by spaces.
 fn stub_of(row: &Row, keys: &'static str) -> Row {
     Row::object(keys.split_whitespace().map(|key| (key, row[key].clone())))
 }

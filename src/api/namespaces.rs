@@ -1,4 +1,4 @@
-//! Namespaces.
+//! Answers the API's requests for namespaces.
 
 use super::ApiCall;
 use super::reply::ApiResult;

@@ -1,4 +1,4 @@
-//! Node pools, and their nodes and jobs.
+//! Answers the API's requests for node pools, and for their nodes and jobs.
 
 use super::paging::PageToken;
 use super::reply::ApiResult;
@@ -18,13 +18,19 @@ pub(super) fn read(call: &ApiCall<'_>, name: &str) -> ApiResult {
 }
 
 pub(super) fn nodes(call: &ApiCall<'_>, name: &str) -> ApiResult {
-    build(call, &global(name))?;
-    nodes::list_some(call, |node| name == ALL || *node.node_pool == *name)
+    require_pool(call, name)?;
+    nodes::list_matching(call, |node| name == ALL || *node.node_pool == *name)
 }
 
 pub(super) fn jobs(call: &ApiCall<'_>, name: &str) -> ApiResult {
+    require_pool(call, name)?;
+    jobs::list_matching(call, |job| *job.node_pool == *name)
+}
+
+/// Fails if the pool does not exist, or cannot be read.
+fn require_pool(call: &ApiCall<'_>, name: &str) -> ApiResult<()> {
     build(call, &global(name))?;
-    jobs::list_some(call, |job| *job.node_pool == *name)
+    Ok(())
 }
 
 fn build(call: &ApiCall<'_>, key: &RowKey) -> ApiResult<Row> {

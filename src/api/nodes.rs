@@ -1,4 +1,4 @@
-//! Nodes.
+//! Answers the API's requests for nodes.
 
 use std::sync::Arc;
 
@@ -11,21 +11,23 @@ use crate::fsm::id::Id;
 use crate::fsm::row::Node;
 use crate::rows::{Row, StateRow};
 
+/// The fields of a node's stub, which is the short form that lists show.
 const STUB: &str = "ID Datacenter Name NodeClass NodePool Drain SchedulingEligibility Status StatusDescription \
                     Drivers HostVolumes LastDrain CreateIndex ModifyIndex";
 
 pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
-    list_some(call, |_| true)
+    list_matching(call, |_| true)
 }
 
-pub(super) fn list_some(call: &ApiCall<'_>, is_wanted: impl Fn(&Node) -> bool) -> ApiResult {
+pub(super) fn list_matching(call: &ApiCall<'_>, is_wanted: impl Fn(&Node) -> bool) -> ApiResult {
     let nodes = call.state.nodes().filter(|node| is_wanted(node) && call.request.matches_id(&node.id));
     call.reply_stubs(nodes, |node| PageToken::Id(node.id.clone()), |node| build(call, node), |node| stub(call, node))
 }
 
 pub(super) fn read(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let mut row = build(call, call.state.node(&Id::new(id)).ok_or(ApiError::NotFound("node"))?)?;
-    // `nomad alloc logs`, `fs` and `exec` would dial this address. Without one, they ask the server.
+    // `nomad alloc logs`, `fs` and `exec` would connect to the real node at this address. Without it, they ask the
+    // server.
     if !call.only_shows_node_address() {
         row.set("HTTPAddr", "");
     }

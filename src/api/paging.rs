@@ -1,4 +1,7 @@
-//! The order of lists, their filters and their pages. Tokens are Nomad's own, because its commands print them.
+//! Sorts and filters the lists of the API, and splits them into pages.
+//!
+//! A page token names the first row of the next page. Tokens have the same form as Nomad's, because its commands print
+//! them.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -17,15 +20,16 @@ use crate::rows::Row;
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum PageToken {
     Id(Id),
+    /// The row's CreateIndex and its ID.
     Created(u64, Id),
     Name(RowKey),
-    /// The latest change first. Several rows can share one.
+    /// The row's ModifyIndex, with the latest first. Several rows can have the same index.
     Modified(Reverse<u64>),
 }
 
 impl PageToken {
     /// Parses a token of the same variant as this one.
-    fn parse_alike(&self, text: &str) -> Option<Self> {
+    fn parse_same_variant(&self, text: &str) -> Option<Self> {
         match (self, text.split_once('.')) {
             (PageToken::Id(_), _) => Some(PageToken::Id(Id::new(text))),
             (PageToken::Created(..), Some((index, id))) => Some(PageToken::Created(index.parse().ok()?, Id::new(id))),
@@ -49,9 +53,17 @@ impl fmt::Display for PageToken {
     }
 }
 
+/// A row of a list that has not been built yet.
+struct ListedRow {
+    token: PageToken,
+    /// The row's position in the unsorted list.
+    number: usize,
+}
+
 impl ApiCall<'_> {
-    /// Allocations, evaluations and deployments are listed by age, or by ID if there is a prefix.
-    pub(super) fn position(&self, id: &Id, indexes: Indexes) -> PageToken {
+    /// Returns the token of an allocation, evaluation or deployment. They are listed by age, or by ID if there is a
+    /// prefix.
+    pub(super) fn page_token(&self, id: &Id, indexes: Indexes) -> PageToken {
         match self.request.text("prefix") {
             Some(_) => PageToken::Id(id.clone()),
             None => PageToken::Created(indexes.create.0, id.clone()),
@@ -62,10 +74,10 @@ impl ApiCall<'_> {
     pub(super) fn reply_page<T: Copy>(
         &self,
         rows: impl Iterator<Item = T>,
-        position: impl Fn(T) -> PageToken,
+        page_token: impl Fn(T) -> PageToken,
         build: impl Fn(T) -> ApiResult<Row>,
     ) -> ApiResult {
-        self.reply_stubs(rows, position, &build, &build)
+        self.reply_stubs(rows, page_token, &build, &build)
     }
 
     /// Sorts the rows, and builds a `stub` for each row of the requested page. As on a server, a filter sees the
@@ -73,49 +85,74 @@ impl ApiCall<'_> {
     pub(super) fn reply_stubs<T: Copy>(
         &self,
         rows: impl Iterator<Item = T>,
-        position: impl Fn(T) -> PageToken,
+        page_token: impl Fn(T) -> PageToken,
         whole: impl Fn(T) -> ApiResult<Row>,
         stub: impl Fn(T) -> ApiResult<Row>,
     ) -> ApiResult {
-        let (positions, rows): (Vec<_>, Vec<_>) = rows.map(|row| (position(row), row)).unzip();
-        self.reply_numbered(positions, &|n| whole(rows[n]), &|n| stub(rows[n]))
+        let (tokens, rows): (Vec<_>, Vec<_>) = rows.map(|row| (page_token(row), row)).unzip();
+        self.reply_numbered(tokens, &|number| whole(rows[number]), &|number| stub(rows[number]))
     }
 
-    /// Takes rows by their number, so that it is compiled once for all lists.
+    /// Does the work of `reply_stubs`. It refers to rows by their number, so that it is compiled only once for all
+    /// lists.
     fn reply_numbered(
         &self,
-        positions: Vec<PageToken>,
+        tokens: Vec<PageToken>,
         whole: &dyn Fn(usize) -> ApiResult<Row>,
         stub: &dyn Fn(usize) -> ApiResult<Row>,
     ) -> ApiResult {
+        let mut rows = self.sorted_from_next_token(tokens)?;
+        let page_size = match self.request.number("per_page")? {
+            None | Some(0) => usize::MAX,
+            Some(size) => size.try_into().unwrap_or(usize::MAX),
+        };
+        if let Some(filter) = self.request.text("filter") {
+            rows = self.apply_filter(filter, rows, page_size, whole)?;
+        }
+        let page = self.reply_list(rows.iter().take(page_size).map(|row| stub(row.number)))?;
+        Ok(ApiReply { next_token: rows.get(page_size).map(|row| row.token.to_string()), ..page })
+    }
+
+    /// Sorts the rows in the requested direction, and drops those that belong to earlier pages.
+    fn sorted_from_next_token(&self, tokens: Vec<PageToken>) -> ApiResult<Vec<ListedRow>> {
         let reverse = self.request.flag("reverse")?;
         let order = |a: &PageToken, b: &PageToken| if reverse { b.cmp(a) } else { a.cmp(b) };
-        let mut rows: Vec<_> = positions.into_iter().zip(0..).collect();
-        if let (Some(text), Some((any, _))) = (self.request.text("next_token"), rows.first()) {
-            let first =
-                any.parse_alike(text).ok_or_else(|| invalid("next_token", text, "the previous page's token"))?;
-            rows.retain(|(token, _)| order(token, &first).is_ge());
+        let mut rows: Vec<_> =
+            tokens.into_iter().enumerate().map(|(number, token)| ListedRow { token, number }).collect();
+        if let Some(text) = self.request.text("next_token")
+            && let Some(sample) = rows.first()
+        {
+            let first = sample
+                .token
+                .parse_same_variant(text)
+                .ok_or_else(|| invalid("next_token", text, "the previous page's token"))?;
+            rows.retain(|row| order(&row.token, &first).is_ge());
         }
-        rows.sort_by(|a, b| order(&a.0, &b.0));
-        let size = self.request.number("per_page")?.filter(|size| *size > 0);
-        let size = size.and_then(|size| size.try_into().ok()).unwrap_or(usize::MAX);
-        if let Some(text) = self.request.text("filter") {
-            let invalid = |reason| ApiError::BadRequest(format!("invalid filter {text:?}: {reason}"));
-            let filter = FilterExpression::parse(text).map_err(invalid)?;
-            let mut matching = Vec::new();
-            for (token, row) in rows {
-                // With its secrets hidden, or a filter could guess them.
-                let shown = self.shown_fields(&whole(row)?, &|field| filter.reads(field))?;
-                if filter.matches(&shown).map_err(invalid)? {
-                    matching.push((token, row));
-                }
-                if matching.len() > size {
-                    break;
-                }
+        rows.sort_by(|a, b| order(&a.token, &b.token));
+        Ok(rows)
+    }
+
+    /// Returns the rows that match a filter. It stops at the first row of the next page, which provides the next token.
+    fn apply_filter(
+        &self,
+        text: &str,
+        rows: Vec<ListedRow>,
+        page_size: usize,
+        whole: &dyn Fn(usize) -> ApiResult<Row>,
+    ) -> ApiResult<Vec<ListedRow>> {
+        let invalid = |reason| ApiError::BadRequest(format!("invalid filter {text:?}: {reason}"));
+        let filter = FilterExpression::parse(text).map_err(invalid)?;
+        let mut matching = Vec::new();
+        for row in rows {
+            // The filter sees the row with its secrets hidden, because it could otherwise be used to guess them.
+            let shown = self.shown_fields(&whole(row.number)?, &|field| filter.reads(field))?;
+            if filter.matches(&shown).map_err(invalid)? {
+                matching.push(row);
             }
-            rows = matching;
+            if matching.len() > page_size {
+                break;
+            }
         }
-        let page = self.reply_list(rows.iter().take(size).map(|(_, row)| stub(*row)))?;
-        Ok(ApiReply { next_token: rows.get(size).map(|(token, _)| token.to_string()), ..page })
+        Ok(matching)
     }
 }

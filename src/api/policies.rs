@@ -1,9 +1,10 @@
-//! ACL policies.
+//! Answers the API's requests for ACL policies.
 
 use super::reply::ApiResult;
 use super::{ApiCall, stub_of};
 use crate::fsm::table::{TableName, global};
 
+/// The fields of a policy's stub, which is the short form that lists show.
 const STUB: &str = "Name Description JobACL Hash CreateIndex ModifyIndex";
 
 pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {

@@ -1,4 +1,4 @@
-//! The API on a loopback port, behind a token.
+//! Serves the API on a loopback port, to clients that have its token.
 
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
@@ -25,19 +25,19 @@ pub struct ApiPort {
 }
 
 impl ApiPort {
-    /// For 0, the system chooses a free port.
+    /// Listens on the port `number`. If that is 0, the system chooses a free port.
     pub fn bind(number: u16) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, number))?;
         listener.set_nonblocking(true)?;
         Ok(ApiPort { number: listener.local_addr()?.port(), listener, token: AccessToken::random()? })
     }
 
-    /// The value for `NOMAD_ADDR`.
+    /// Returns the value for `NOMAD_ADDR`.
     pub fn address(&self) -> String {
         format!("http://127.0.0.1:{}", self.number)
     }
 
-    /// The value for `NOMAD_TOKEN`.
+    /// Returns the value for `NOMAD_TOKEN`.
     pub fn token(&self) -> &str {
         self.token.as_str()
     }
@@ -70,7 +70,8 @@ impl ApiPort {
         })
     }
 
-    /// Passes on the requests that no other site has sent. `respond` checks their token.
+    /// Returns a future that accepts connections forever. It refuses requests from the pages of other sites, and passes
+    /// the rest to `respond`, which must check their token.
     pub(super) fn accept<R, F>(self, respond: R) -> io::Result<impl Future<Output = ()>>
     where
         R: Fn(Request<Incoming>, Caller) -> F + Clone + 'static,

@@ -1,7 +1,8 @@
-//! The progress deadline of a promoted deployment.
+//! Estimates the progress deadline of a promoted deployment.
 //!
-//! Each server takes it from its own clock as it applies the promotion, so the state leaves it unknown. `nomad` would
-//! print that as "no deadline". The time at which the leader logged the promotion is normally milliseconds earlier.
+//! Each server computes the deadline from its own clock when it applies the promotion, so our state leaves it unknown.
+//! `nomad` would print that as "no deadline". Instead, we use the time at which the leader logged the promotion, which
+//! is normally only milliseconds earlier.
 
 use std::ops::ControlFlow;
 
@@ -13,27 +14,33 @@ use crate::evidence::time::GoTime;
 use crate::fsm::id::Id;
 use crate::fsm::row::Deployment;
 
-/// The deployment with the deadlines that the log's times give.
-pub(super) fn filled_in(call: &ApiCall<'_>, deployment: &Deployment) -> Deployment {
-    let mut filled = deployment.clone();
-    for (name, group) in filled.groups.iter_mut().filter(|(_, group)| group.require_progress_by.is_none()) {
-        let allocs = call.state.allocs_of(&deployment.job);
-        let own = allocs.filter(|alloc| alloc.deployment_id == deployment.id && alloc.task_group == *name);
-        let healthy = own.filter_map(|alloc| alloc.health).filter(|health| health.healthy == Some(true));
-        // Each allocation that becomes healthy moves the deadline on.
-        let progress = promoted_at(call, deployment, name).map(|at| healthy.map(|h| h.timestamp).fold(at, GoTime::max));
-        group.require_progress_by = progress.map(|time| time.plus(group.progress_deadline));
+/// Returns a copy of the deployment in which the unknown deadlines are estimated from the log.
+pub(super) fn with_deadlines(call: &ApiCall<'_>, deployment: &Deployment) -> Deployment {
+    let mut estimated = deployment.clone();
+    for (name, group) in estimated.groups.iter_mut().filter(|(_, group)| group.require_progress_by.is_none()) {
+        let Some(mut last_progress) = promoted_at(call, deployment, name) else { continue };
+        // Each allocation that becomes healthy extends the deadline.
+        for alloc in call.state.allocs_of(&deployment.job) {
+            if alloc.deployment_id == deployment.id
+                && alloc.task_group == *name
+                && let Some(health) = alloc.health
+                && health.healthy == Some(true)
+            {
+                last_progress = last_progress.max(health.timestamp);
+            }
+        }
+        group.require_progress_by = Some(last_progress.plus(group.progress_deadline));
     }
-    filled
+    estimated
 }
 
-/// `None` if the entry cannot be read, or has no time.
+/// Returns the time of the last entry that promoted a group, or `None` if that entry cannot be read or has no time.
 fn promoted_at(call: &ApiCall<'_>, deployment: &Deployment, group: &str) -> Option<GoTime> {
     let replay = &call.api.replay;
     let mut time = None;
     let first = deployment.indexes.create.max(replay.base.index().next());
-    let scanned = replay.evidence.log.scan(first..=deployment.indexes.modify, &mut |scanned| {
-        if let Scanned::Entry(record) = scanned
+    let scan_result = replay.evidence.log.scan(first..=deployment.indexes.modify, &mut |item| {
+        if let Scanned::Entry(record) = item
             && let Some(Message::DeploymentPromote(promote)) = decode(&record)
             && Id::new(&promote.deployment_id) == deployment.id
             && (promote.all || promote.groups.iter().any(|name| name == group))
@@ -42,5 +49,6 @@ fn promoted_at(call: &ApiCall<'_>, deployment: &Deployment, group: &str) -> Opti
         }
         ControlFlow::Continue(())
     });
-    Some(GoTime::from_unix_nanos(scanned.ok().and(time)?.as_nanosecond().try_into().ok()?))
+    scan_result.ok()?;
+    Some(GoTime::from_unix_nanos(time?.as_nanosecond().try_into().ok()?))
 }

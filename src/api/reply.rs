@@ -1,4 +1,4 @@
-//! Answers as JSON with their secrets hidden, and the reasons for giving none.
+//! Writes the API's answers as JSON with their secrets hidden, and defines its errors.
 
 use std::time::Duration;
 
@@ -13,7 +13,8 @@ use crate::entry::redact::{Redactor, Secrecy, SecretCollector};
 use crate::rows::{Row, RowError};
 use crate::types::Index;
 
-/// Clients send names and IDs back, so these stay whole even if they look like credentials.
+/// Clients send names and IDs back in later requests, so these fields are never hidden, even if they look like
+/// credentials.
 const VERBATIM: &[&str] =
     &["ID", "JobID", "ParentID", "NodeID", "Name", "Namespace", "Path", "TaskGroup", "ServiceName"];
 
@@ -23,17 +24,17 @@ pub(super) type ApiResult<T = ApiReply> = Result<T, ApiError>;
 pub(super) struct ApiReply {
     pub json: Vec<u8>,
     pub next_token: Option<String>,
-    /// For `X-Nomad-Index`; by default, the index of the whole state.
+    /// The value for `X-Nomad-Index`. If it is `None`, the index of the whole state is sent.
     pub index: Option<Index>,
     /// How long a blocking query stays open before it gets this answer.
     pub delay: Duration,
-    /// What the answer lacks because no log holds it. The time bar shows it.
+    /// Says what the answer lacks because no log holds it. The web UI shows this text in raftscope's time bar.
     pub caveat: Option<&'static str>,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ApiError {
-    /// In Nomad's words, which clients look for.
+    /// This message has Nomad's wording, because clients look for it.
     #[error("{0} not found")]
     NotFound(&'static str),
     #[error("{0}")]
@@ -57,7 +58,7 @@ pub(super) enum ApiError {
 }
 
 impl ApiError {
-    /// The body of the response. Clients print it, so it says which refusals are not Nomad's.
+    /// Returns the body of the response. Clients print it, so a refusal that Nomad would not give begins with our name.
     pub fn body(&self) -> String {
         match self {
             ApiError::NotFound(_) => self.to_string(),
@@ -88,18 +89,20 @@ impl ApiCall<'_> {
         Ok(reply)
     }
 
-    /// Keeps one built row at a time.
+    /// Writes a list of rows, with only one built row in memory at a time.
     pub(super) fn reply_list(&self, rows: impl Iterator<Item = ApiResult<Row>>) -> ApiResult {
         let mut json = vec![b'['];
         for (i, row) in rows.enumerate() {
-            json.extend((i > 0).then_some(b','));
+            if i > 0 {
+                json.push(b',');
+            }
             write(&row?, Secrecy::ROW, &mut self.api.redactor.borrow_mut(), &mut json);
         }
         json.push(b']');
         Ok(ApiReply { json, ..ApiReply::default() })
     }
 
-    /// Some fields of a row as an answer would show them.
+    /// Returns the wanted fields of a row as an answer would show them, with their secrets hidden.
     pub(super) fn shown_fields(&self, row: &Row, is_wanted: &dyn Fn(&str) -> bool) -> ApiResult<Value> {
         let mut json = Vec::new();
         write_fields(row, is_wanted, Secrecy::ROW, &mut self.api.redactor.borrow_mut(), &mut json);
@@ -113,7 +116,9 @@ fn write(row: &Row, secrecy: Secrecy, redactor: &mut Redactor, out: &mut Vec<u8>
         Row::List(items) => {
             out.push(b'[');
             for (i, item) in items.iter().enumerate() {
-                out.extend((i > 0).then_some(b','));
+                if i > 0 {
+                    out.push(b',');
+                }
                 write(item, secrecy, redactor, out);
             }
             out.push(b']');
@@ -122,6 +127,7 @@ fn write(row: &Row, secrecy: Secrecy, redactor: &mut Redactor, out: &mut Vec<u8>
     }
 }
 
+/// Writes the wanted fields of an object. A secret in any of its fields is also hidden where another field repeats it.
 fn write_fields(
     row: &Row,
     is_wanted: &dyn Fn(&str) -> bool,
@@ -130,22 +136,30 @@ fn write_fields(
     out: &mut Vec<u8>,
 ) {
     let mut secrets = SecretCollector::default();
+    // Each version of a job is written as an object with its own secrets, and a diff has already hidden its secrets.
     for (key, value) in row.fields().filter(|(key, _)| !matches!(&**key, "Versions" | "Diffs")) {
-        value.collect_secrets(secrecy.value(key.as_bytes()).0, &mut secrets);
+        let (field_secrecy, _form) = secrecy.value(key.as_bytes());
+        value.collect_secrets(field_secrecy, &mut secrets);
     }
     redactor.enter_record(secrets.finish());
     out.push(b'{');
     for (i, (key, value)) in row.fields().filter(|(key, _)| is_wanted(key)).enumerate() {
-        out.extend((i > 0).then_some(b','));
+        if i > 0 {
+            out.push(b',');
+        }
         json_text::string_or_base64(out, key.as_bytes());
         out.push(b':');
         match &**key {
+            // These fields contain rows of their own.
             "Allocations" | "Job" | "JobSummary" | "Versions" => write(value, secrecy, redactor, out),
             "Payload" => write_payload(value, redactor, out),
-            // Their secrets were hidden while they were made.
+            // The secrets in a diff were hidden when it was made.
             "Diffs" => value.write(Secrecy::Open, redactor, out),
             key if VERBATIM.contains(&key) => value.write(Secrecy::Open, redactor, out),
-            key => value.write(secrecy.value(key.as_bytes()).0, redactor, out),
+            key => {
+                let (field_secrecy, _form) = secrecy.value(key.as_bytes());
+                value.write(field_secrecy, redactor, out);
+            }
         }
     }
     out.push(b'}');

@@ -1,4 +1,4 @@
-//! The path and the query parameters of a request.
+//! Parses the path and the query parameters of a request.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,16 +13,16 @@ use super::reply::{ApiError, ApiResult};
 use crate::fsm::id::Id;
 use crate::types::JobKey;
 
-/// Clients send these to any endpoint.
+/// Clients send these parameters to any endpoint.
 const COMMON_PARAMETERS: &str = "namespace region stale index wait pretty";
 
 /// How long a blocking query stays open, as on a server.
 const DEFAULT_WAIT: Duration = Duration::from_secs(300);
-const LONGEST_WAIT: Duration = Duration::from_secs(600);
+const MAX_WAIT: Duration = Duration::from_secs(600);
 
 pub(super) struct ApiRequest {
     pub method: Method,
-    /// Decoded. Job IDs contain slashes, whether or not the client escaped them.
+    /// The path with its percent escapes decoded. Job IDs can contain slashes, whether or not the client escaped them.
     pub path: String,
     pub body: Bytes,
     pub caller: Caller,
@@ -35,11 +35,13 @@ impl ApiRequest {
         ApiRequest { method, path: percent_decode_str(uri.path()).decode_utf8_lossy().into(), body, caller, parameters }
     }
 
-    /// Refuses all other parameters: ignoring one would answer a different question.
-    pub fn accept(&self, names: &str) -> ApiResult<()> {
-        let known = || names.split_whitespace().chain(COMMON_PARAMETERS.split(' '));
+    /// Fails if the request has a parameter other than the common ones and those in `names`, which are separated by
+    /// spaces. Ignoring such a parameter would answer a different question.
+    pub fn allow_only(&self, names: &str) -> ApiResult<()> {
+        let is_allowed =
+            |name: &str| names.split_whitespace().chain(COMMON_PARAMETERS.split(' ')).any(|allowed| allowed == name);
         let mut given = self.parameters.keys().filter(|name| self.text(name).is_some());
-        let Some(name) = given.find(|name| known().all(|known| known != *name)) else { return Ok(()) };
+        let Some(name) = given.find(|name| !is_allowed(name)) else { return Ok(()) };
         let hint = if name == "filter" { "; use -json and jq instead" } else { "" };
         Err(ApiError::BadRequest(format!("the query parameter {name:?} is not supported for {}{hint}", self.path)))
     }
@@ -48,7 +50,7 @@ impl ApiRequest {
         self.parameters.get("pretty").is_some_and(|value| !["0", "false"].contains(&value.as_str()))
     }
 
-    /// An empty parameter counts as absent.
+    /// Returns the value of a parameter. An empty parameter counts as absent.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.parameters.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
@@ -68,13 +70,14 @@ impl ApiRequest {
     pub fn wait(&self) -> ApiResult<Duration> {
         let Some(text) = self.text("wait") else { return Ok(DEFAULT_WAIT) };
         let wait = text.parse::<SignedDuration>().map_err(|_| invalid("wait", text, "a duration such as 30s"))?;
-        Ok(if wait.is_positive() { wait.unsigned_abs().min(LONGEST_WAIT) } else { DEFAULT_WAIT })
+        Ok(if wait.is_positive() { wait.unsigned_abs().min(MAX_WAIT) } else { DEFAULT_WAIT })
     }
 
     fn namespace(&self) -> &str {
         self.text("namespace").unwrap_or("default")
     }
 
+    /// Returns the key of the job, or of any other namespaced row, that has this ID in the requested namespace.
     pub fn job_key(&self, id: &str) -> JobKey {
         JobKey::new(self.namespace(), id)
     }
@@ -83,6 +86,7 @@ impl ApiRequest {
         ["*", &key.namespace].contains(&self.namespace())
     }
 
+    /// Returns true if a name begins with the parameter `prefix`, or if there is no such parameter.
     pub fn matches_name(&self, name: &str) -> bool {
         self.text("prefix").is_none_or(|prefix| name.starts_with(prefix))
     }

@@ -19,6 +19,7 @@ use Handler::{List, Named, NotServed};
 struct Route {
     /// The path after `/v1/`.
     pattern: &'static str,
+    /// The query parameters that the route supports, separated by spaces.
     parameters: &'static str,
     handler: Handler,
 }
@@ -99,20 +100,22 @@ pub(super) fn answer(call: &ApiCall<'_>) -> ApiResult {
         return reply;
     }
     let not_served = || refusal(path).unwrap_or_else(|| ApiError::NotServed(request.path.clone()));
-    let found = ROUTES.iter().find_map(|route| Some((route, capture(route.pattern, path)?)));
-    let (route, name) = found.ok_or_else(not_served)?;
+    let matched = ROUTES.iter().find_map(|route| Some((route, capture(route.pattern, path)?)));
+    let (route, name) = matched.ok_or_else(not_served)?;
     let mut reply = match route.handler {
         List(list) => check(call, route).and_then(|()| list(call)),
         Named(read) => check(call, route).and_then(|()| read(call, name)),
         NotServed => Err(not_served()),
     }?;
     // The state never changes, so a blocking query gets the same answer when its time is up.
-    if request.number("index")?.is_some_and(|index| index >= reply.index.unwrap_or(call.index).0.max(1)) {
+    let reply_index = reply.index.unwrap_or(call.index);
+    if request.number("index")?.is_some_and(|index| index >= reply_index.0.max(1)) {
         reply.delay = request.wait()?;
     }
     Ok(reply)
 }
 
+/// Matches a path against a pattern, and returns the text that `*` matched. That text is empty if there is no `*`.
 fn capture<'p>(pattern: &str, path: &'p str) -> Option<&'p str> {
     match pattern.split_once('*') {
         Some((before, after)) => path.strip_prefix(before)?.strip_suffix(after),
@@ -120,6 +123,7 @@ fn capture<'p>(pattern: &str, path: &'p str) -> Option<&'p str> {
     }
 }
 
+/// Returns the specific reason why a path is not served, if there is one.
 fn refusal(path: &str) -> Option<ApiError> {
     Some(match path.split('/').collect::<Vec<_>>()[..] {
         ["client", "fs", ..] => ApiError::NotRecorded("task logs or files"),
@@ -131,8 +135,9 @@ fn refusal(path: &str) -> Option<ApiError> {
     })
 }
 
+/// Fails if the request has an unsupported parameter, or asks for another region.
 fn check(call: &ApiCall<'_>, route: &Route) -> ApiResult<()> {
-    call.request.accept(route.parameters)?;
+    call.request.allow_only(route.parameters)?;
     if let Some(asked) = call.request.text("region")
         && let Some(region) = jobs::region(call)?.filter(|region| region != asked)
     {

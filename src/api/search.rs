@@ -1,4 +1,4 @@
-//! The search by prefix behind `nomad status ID` and shell completion.
+//! Searches for objects by a prefix of their ID, for `nomad status ID` and for shell completion.
 
 use std::collections::BTreeMap;
 
@@ -11,6 +11,7 @@ use super::request::invalid;
 use crate::entry::redact::Secrecy;
 use crate::fsm::table::TableName;
 
+/// The kinds of object that a request can search. Nomad calls each a context.
 const CONTEXTS: &[&str] = &[
     "jobs",
     "allocs",
@@ -37,8 +38,9 @@ pub(super) fn by_prefix(call: &ApiCall<'_>) -> ApiResult {
         .map_err(|error| ApiError::BadRequest(format!("invalid search: {error}")))?;
     let mut matches = BTreeMap::new();
     let mut truncations = BTreeMap::new();
-    for context in if context == "all" { CONTEXTS.to_vec() } else { vec![&*context] } {
-        let mut ids = ids(call, context)?;
+    let contexts = if context == "all" { CONTEXTS.to_vec() } else { vec![&*context] };
+    for context in contexts {
+        let mut ids = ids_in_context(call, context)?;
         ids.retain(|id| id.starts_with(&prefix));
         ids.sort();
         truncations.insert(context, ids.len() > MATCH_LIMIT);
@@ -48,19 +50,23 @@ pub(super) fn by_prefix(call: &ApiCall<'_>) -> ApiResult {
     call.reply_as(&json!({"Matches": matches, "Truncations": truncations}).into(), Secrecy::Open)
 }
 
-fn ids(call: &ApiCall<'_>, context: &str) -> ApiResult<Vec<String>> {
+/// Returns the IDs of all objects of one kind that are in the requested namespace or have no namespace.
+fn ids_in_context(call: &ApiCall<'_>, context: &str) -> ApiResult<Vec<String>> {
     let state = call.state;
-    let visible = |key, id: &dyn ToString| call.request.matches_namespace(key).then(|| id.to_string());
+    let in_namespace = |key| call.request.matches_namespace(key);
     let keys = |table| {
-        let rows = state.rows(table).map(|(key, _)| key);
-        let visible = rows.filter(|key| key.namespace.is_empty() || call.request.matches_namespace(key));
-        visible.map(|key| key.id.to_string()).collect()
+        let keys = state.rows(table).map(|(key, _)| key);
+        keys.filter(|key| key.namespace.is_empty() || in_namespace(key)).map(|key| key.id.to_string()).collect()
     };
     Ok(match context {
-        "jobs" => state.jobs().filter_map(|job| visible(&job.key, &job.key.id)).collect(),
-        "allocs" => state.allocs().filter_map(|alloc| visible(&alloc.job_key, &alloc.id)).collect(),
-        "evals" => state.evals().filter_map(|eval| visible(&eval.job, &eval.id)).collect(),
-        "deployment" => state.deployments().filter_map(|row| visible(&row.job, &row.id)).collect(),
+        "jobs" => state.jobs().filter(|job| in_namespace(&job.key)).map(|job| job.key.id.to_string()).collect(),
+        "allocs" => {
+            state.allocs().filter(|alloc| in_namespace(&alloc.job_key)).map(|alloc| alloc.id.to_string()).collect()
+        }
+        "evals" => state.evals().filter(|eval| in_namespace(&eval.job)).map(|eval| eval.id.to_string()).collect(),
+        "deployment" => {
+            state.deployments().filter(|row| in_namespace(&row.job)).map(|row| row.id.to_string()).collect()
+        }
         "nodes" => state.nodes().map(|node| node.id.to_string()).collect(),
         "node_pools" => keys(TableName::NodePools),
         "plugins" => keys(TableName::CsiPlugins),

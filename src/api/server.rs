@@ -21,7 +21,7 @@ use super::request::ApiRequest;
 use crate::entry::json_text;
 use crate::types::Index;
 
-/// Only searches and lists of jobs have a body that matters.
+/// The largest request body that is read, in bytes. Only searches and the list of job statuses use a body.
 const BODY_LIMIT: usize = 1 << 20;
 
 pub(super) type HttpResponse = Response<Full<Bytes>>;
@@ -34,17 +34,21 @@ pub(super) fn run<T>(server: impl Future<Output = io::Result<T>>) -> io::Result<
 
 pub(super) type Work = Box<dyn FnOnce() + Send>;
 
-/// Passes `work` to a server that is not generic, so that hyper and tokio are not compiled again for each caller.
+/// Runs `serve` with `work` in a box, and returns the result of `work`. The server therefore need not be generic, so
+/// hyper and tokio are not compiled again for each caller.
 pub(super) fn with_result<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
     serve: impl FnOnce(Work) -> io::Result<()>,
 ) -> io::Result<T> {
     let (sender, receiver) = mpsc::channel();
-    serve(Box::new(move || drop(sender.send(work()))))?;
+    serve(Box::new(move || {
+        let _ = sender.send(work());
+    }))?;
     receiver.recv().map_err(io::Error::other)
 }
 
-/// An accept fails if there are no file descriptors left: let open connections finish.
+/// Waits after a failed `accept`. That call fails if no file descriptors are left, so open connections get time to
+/// finish.
 pub(super) async fn pause_accepting() {
     sleep(Duration::from_millis(50)).await;
 }
@@ -66,8 +70,9 @@ pub(super) async fn read(request: Request<Incoming>, caller: Caller) -> ApiReque
     ApiRequest::new(head.method, &head.uri, body, caller)
 }
 
-/// `index` is that of the state.
-pub(super) async fn response(request: &ApiRequest, answer: ApiResult, mut index: Index) -> HttpResponse {
+/// Converts an answer to an HTTP response. For a blocking query, it first waits until the query's time is up.
+pub(super) async fn response(request: &ApiRequest, answer: ApiResult, state_index: Index) -> HttpResponse {
+    let mut index = state_index;
     let mut response = match answer {
         Ok(reply) => {
             if !reply.delay.is_zero() {
@@ -101,7 +106,7 @@ pub(super) fn content(media_type: &'static str, body: impl Into<Bytes>) -> HttpR
 
 pub(super) fn refusal(error: &ApiError) -> HttpResponse {
     let mut response = content("text/plain; charset=utf-8", error.body());
-    // The time bar shows the reason without the program's name.
+    // The time bar in the web UI shows the reason from this header, which lacks the prefix `raftscope:`.
     if let Ok(reason) = HeaderValue::try_from(utf8_percent_encode(&error.to_string(), NON_ALPHANUMERIC).to_string()) {
         response.headers_mut().insert("x-raftscope-reason", reason);
     }

@@ -1,4 +1,6 @@
-//! The servers of the cluster. Raft records their IDs and addresses; everything else about them is gossip.
+//! Answers the API's requests about the servers of the cluster.
+//!
+//! Raft records only their IDs and addresses. Servers exchange everything else by gossip, so no log has it.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -19,26 +21,37 @@ const ONLY_ADDRESSES: &str =
     "a raft log holds the IDs and RPC addresses of servers, but not their names, health, versions or gossip ports";
 const NO_LEADER: &str = "a raft log does not hold which server was the leader";
 
-/// The servers after each change. The first request for them reads the whole log.
+/// The cluster's servers at each snapshot and after each change of the raft configuration. They are read on first use,
+/// because that takes a pass over the whole log.
 #[derive(Default)]
-pub(super) struct RaftConfigurations(OnceCell<BTreeMap<Index, Vec<Server>>>);
+pub(super) struct RaftConfigurations {
+    by_index: OnceCell<BTreeMap<Index, Vec<Server>>>,
+}
 
 impl RaftConfigurations {
     fn at(&self, index: Index, evidence: &Evidence) -> ApiResult<&[Server]> {
-        if self.0.get().is_none() {
-            let snapshots = evidence.snapshots.iter().map(|snapshot| snapshot.info());
-            let mut all: BTreeMap<_, _> = snapshots.map(|info| (info.index, info.servers.clone())).collect();
-            let scanned = evidence.log.entries(Index(1)..=Index(u64::MAX), &mut |record| {
-                if record.kind == LogType::Configuration {
-                    all.extend(configuration::servers(record.data).map(|servers| (record.index, servers)));
-                }
-            });
-            scanned.map_err(RowError::from)?;
-            self.0.get_or_init(|| all);
-        }
-        let latest = self.0.get().and_then(|all| all.range(..=index).next_back());
-        Ok(latest.map_or(&[], |(_, servers)| servers))
+        let by_index = match self.by_index.get() {
+            Some(cached) => cached,
+            None => {
+                let configurations = read_configurations(evidence)?;
+                self.by_index.get_or_init(|| configurations)
+            }
+        };
+        Ok(by_index.range(..=index).next_back().map_or(&[], |(_, servers)| servers))
     }
+}
+
+fn read_configurations(evidence: &Evidence) -> Result<BTreeMap<Index, Vec<Server>>, RowError> {
+    let snapshots = evidence.snapshots.iter().map(|snapshot| snapshot.info());
+    let mut by_index: BTreeMap<_, _> = snapshots.map(|info| (info.index, info.servers.clone())).collect();
+    evidence.log.entries(Index(1)..=Index(u64::MAX), &mut |record| {
+        if record.kind == LogType::Configuration
+            && let Ok(servers) = configuration::servers(record.data)
+        {
+            by_index.insert(record.index, servers);
+        }
+    })?;
+    Ok(by_index)
 }
 
 fn servers<'a>(call: &ApiCall<'a>) -> ApiResult<&'a [Server]> {
@@ -52,7 +65,8 @@ fn is_voter(server: &Server) -> bool {
 /// The log does not name the leader, so it is known only if no other server could vote.
 fn only_voter(servers: &[Server]) -> Option<&Server> {
     let mut voters = servers.iter().filter(|server| is_voter(server));
-    voters.next().filter(|_| voters.next().is_none())
+    let first = voters.next()?;
+    if voters.next().is_none() { Some(first) } else { None }
 }
 
 fn reply(call: &ApiCall<'_>, value: Value) -> ApiResult {
@@ -63,7 +77,7 @@ pub(super) fn regions(call: &ApiCall<'_>) -> ApiResult {
     reply(call, json!(jobs::region(call)?.into_iter().collect::<Vec<_>>()))
 }
 
-/// A server is named after its ID.
+/// Lists the servers as members of the gossip pool. Their names are not recorded, so each gets its ID as its name.
 pub(super) fn members(call: &ApiCall<'_>) -> ApiResult {
     let servers = servers(call)?;
     let region = jobs::region(call)?.unwrap_or_else(|| UNKNOWN.into());

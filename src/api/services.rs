@@ -1,4 +1,4 @@
-//! Services that are registered with Nomad itself.
+//! Answers the API's requests for the services that are registered with Nomad itself, rather than with Consul.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use crate::rows::Row;
 
 type TagsByService<'r> = BTreeMap<&'r str, BTreeSet<&'r str>>;
 
-/// Nomad accepts a prefix here, but lists all services.
+/// Lists the services and their tags by namespace. Like Nomad, it accepts the parameter `prefix` but ignores it.
 pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
     let rows = registrations(call)?;
     let mut namespaces: BTreeMap<&str, TagsByService<'_>> = BTreeMap::new();
@@ -36,7 +36,7 @@ pub(super) fn read(call: &ApiCall<'_>, name: &str) -> ApiResult {
 }
 
 pub(super) fn of_job(call: &ApiCall<'_>, id: &str) -> ApiResult {
-    let job = jobs::named(call, id)?;
+    let job = jobs::find(call, id)?;
     let mut rows = registrations(call)?;
     rows.retain(|row| *row.text("JobID") == *job.key.id);
     call.reply_list(rows.into_iter().map(Ok))

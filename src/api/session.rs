@@ -1,4 +1,5 @@
-//! What the web UI asks about its own agent and token before it shows a page. The answers describe raftscope.
+//! Answers the questions that the web UI asks about its agent and its token before it shows a page. The answers
+//! describe raftscope, not the recorded cluster.
 
 use serde_json::json;
 
@@ -7,7 +8,8 @@ use super::callers::Caller;
 use super::reply::ApiResult;
 use crate::entry::redact::Secrecy;
 
-/// `None` for all other requests. `nomad` gets no agent, or it would print links to a UI.
+/// Returns `None` for any other path, and for any caller but a page of the web UI. If the `nomad` program got an answer
+/// about the agent, it would print links to a UI.
 pub(super) fn answer(call: &ApiCall<'_>, path: &str) -> Option<ApiResult> {
     if call.request.caller != Caller::Page {
         return None;

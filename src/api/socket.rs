@@ -1,4 +1,4 @@
-//! The API on a Unix socket that only its owner can reach.
+//! Serves the API on a Unix socket that only its owner can reach.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
@@ -25,11 +25,17 @@ pub struct ApiSocket {
 }
 
 impl ApiSocket {
-    /// Falls back to `/tmp`, because the path of a socket is limited to about 100 bytes and must fit into a URL.
+    /// Creates the socket in the user's temporary folder. It falls back to `/tmp`, because the path of a socket is
+    /// limited to about 100 bytes and must be usable in a URL.
     pub fn bind() -> io::Result<Self> {
-        let is_plain = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || "/._-+".contains(c));
-        let preferred = std::path::absolute(env::temp_dir()).ok().filter(|dir| dir.to_str().is_some_and(is_plain));
-        preferred.and_then(|dir| Self::bind_in(&dir).ok()).map_or_else(|| Self::bind_in(Path::new("/tmp")), Ok)
+        let is_url_safe = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || "/._-+".contains(c));
+        if let Ok(folder) = std::path::absolute(env::temp_dir())
+            && folder.to_str().is_some_and(is_url_safe)
+            && let Ok(socket) = Self::bind_in(&folder)
+        {
+            return Ok(socket);
+        }
+        Self::bind_in(Path::new("/tmp"))
     }
 
     fn bind_in(parent: &Path) -> io::Result<Self> {
@@ -40,7 +46,7 @@ impl ApiSocket {
         Ok(ApiSocket { listener, folder })
     }
 
-    /// The value for `NOMAD_ADDR`.
+    /// Returns the value for `NOMAD_ADDR`.
     pub fn address(&self) -> String {
         format!("unix://{}", self.folder.path().join(SOCKET_NAME).display())
     }
@@ -68,10 +74,12 @@ async fn accept(listener: tokio::net::UnixListener, api: Rc<ReadApi>) {
             server::pause_accepting().await;
             continue;
         };
-        // A process in another PID namespace shows as 0.
-        let pid = stream.peer_cred().ok().and_then(|peer| peer.pid()).filter(|pid| *pid > 0);
+        // A process in another PID namespace has the ID 0.
+        let caller = match stream.peer_cred().ok().and_then(|peer| peer.pid()) {
+            Some(pid) if pid > 0 => Caller::Process(pid),
+            _ => Caller::Unknown,
+        };
         let api = api.clone();
-        let caller = pid.map_or(Caller::Unknown, Caller::Process);
         let service = service_fn(move |request| server::infallible(server::respond(api.clone(), request, caller)));
         task::spawn_local(http1::Builder::new().half_close(true).serve_connection(TokioIo::new(stream), service));
     }

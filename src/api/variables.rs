@@ -1,4 +1,4 @@
-//! The paths, times and locks of variables.
+//! Answers the API's requests for variables. Their items are encrypted, so only paths, times and locks can be shown.
 
 use serde_json::json;
 
@@ -9,6 +9,7 @@ use super::{ApiCall, stub_of};
 use crate::fsm::table::{RowKey, TableName};
 use crate::rows::Row;
 
+/// The fields of a variable's stub, which is the short form that lists show.
 const STUB: &str = "Namespace Path CreateIndex CreateTime ModifyIndex ModifyTime";
 
 pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
@@ -18,7 +19,8 @@ pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
     Ok(ApiReply { index: call.state.table_indexes().get("variables").copied(), ..page })
 }
 
-/// A page gets the variable without its items. A program would take that for an empty variable, so it gets an error.
+/// Gives the web UI the variable without its items. Any other client gets an error, because it would take that answer
+/// for an empty variable.
 pub(super) fn read(call: &ApiCall<'_>, path: &str) -> ApiResult {
     if call.request.caller != Caller::Page {
         return Err(ApiError::Encrypted);
@@ -39,7 +41,7 @@ fn stub(call: &ApiCall<'_>, key: &RowKey) -> ApiResult<Row> {
     Ok(stub)
 }
 
-/// `1h0m0s`, `1m30s` or `15s`.
+/// Formats a duration in the style of Go, such as `1h0m0s`, `1m30s` or `15s`.
 fn go_duration(nanoseconds: i64) -> String {
     const MINUTE: i64 = 60_000_000_000;
     let minutes = nanoseconds / MINUTE;

@@ -1,4 +1,4 @@
-//! CSI volumes, dynamic host volumes, and the claims on those.
+//! Answers the API's requests for CSI volumes, dynamic host volumes, and the claims on host volumes.
 
 use std::collections::BTreeSet;
 
@@ -13,6 +13,7 @@ use crate::fsm::row::Alloc;
 use crate::fsm::table::{HostVolume, RowKey, TableName, TableRow};
 use crate::rows::Row;
 
+// These are the fields of the stubs, which are the short forms that lists show.
 const CSI_STUB: &str = "ID Namespace Name ExternalID Topologies AccessMode AttachmentMode Schedulable PluginID \
                         Provider ControllerRequired ControllersHealthy ControllersExpected NodesHealthy NodesExpected \
                         ResourceExhausted CreateIndex ModifyIndex CreateTime ModifyTime";
@@ -27,15 +28,15 @@ pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
     }
 }
 
-/// The keys of the requested namespace and prefix whose rows are wanted.
-fn keys<'s>(call: &ApiCall<'s>, table: TableName, is_wanted: impl Fn(&TableRow) -> Option<bool>) -> Vec<&'s RowKey> {
+/// Returns the keys of the rows that have the requested namespace and prefix, and that pass `is_wanted`.
+fn matching_keys<'s>(call: &ApiCall<'s>, table: TableName, is_wanted: impl Fn(&TableRow) -> bool) -> Vec<&'s RowKey> {
     let request = call.request;
     let rows =
         call.state.rows(table).filter(|(key, _)| request.matches_namespace(key) && request.matches_name(&key.id));
-    rows.filter(|(_, row)| is_wanted(row) == Some(true)).map(|(key, _)| key).collect()
+    rows.filter(|(_, row)| is_wanted(row)).map(|(key, _)| key).collect()
 }
 
-fn position(key: &RowKey) -> PageToken {
+fn page_token(key: &RowKey) -> PageToken {
     PageToken::Name(key.clone())
 }
 
@@ -44,12 +45,10 @@ fn list_csi(call: &ApiCall<'_>) -> ApiResult {
         let mut allocs = claiming_allocs(volume).into_iter().filter_map(|id| call.state.alloc(id));
         allocs.any(|alloc| alloc.node_id == Id::new(node) && !alloc.is_client_terminal())
     };
-    let keys = keys(call, TableName::CsiVolumes, |row| {
-        let volume = row.volume()?;
-        Some(
-            call.request.text("plugin_id").is_none_or(|plugin| *volume.plugin_id == *plugin)
-                && call.request.text("node_id").is_none_or(|node| is_used_on(volume, node)),
-        )
+    let keys = matching_keys(call, TableName::CsiVolumes, |row| {
+        let Some(volume) = row.volume() else { return false };
+        call.request.text("plugin_id").is_none_or(|plugin| *volume.plugin_id == *plugin)
+            && call.request.text("node_id").is_none_or(|node| is_used_on(volume, node))
     });
     let stub = |key| {
         let row = build_csi(call, key)?;
@@ -58,7 +57,7 @@ fn list_csi(call: &ApiCall<'_>) -> ApiResult {
         stub.set("CurrentWriters", row["WriteAllocs"].fields().len());
         Ok(stub)
     };
-    call.reply_stubs(keys.into_iter(), position, |key| build_csi(call, key), stub)
+    call.reply_stubs(keys.into_iter(), page_token, |key| build_csi(call, key), stub)
 }
 
 pub(super) fn read_csi(call: &ApiCall<'_>, id: &str) -> ApiResult {
@@ -74,19 +73,25 @@ fn claiming_allocs(volume: &Volume) -> BTreeSet<&Id> {
     volume.read_allocs.iter().chain(&volume.write_allocs).collect()
 }
 
-/// The stored row has the health that its plugin had at the last claim. A server answers with the current one.
+/// Builds a CSI volume with the current health of its plugin, as a server does. The stored row has the health that the
+/// plugin had at the volume's last claim.
 fn build_csi(call: &ApiCall<'_>, key: &RowKey) -> ApiResult<Row> {
     let mut row = call.stored(TableName::CsiVolumes, key, "volume")?;
-    // A server never returns them.
+    // A server never returns the secrets of a volume.
     row.set("Secrets", Row::Null);
-    let maps = ["ReadAllocs", "WriteAllocs", "Parameters", "Context"].map(|key| (key, json!({})));
-    let others = [("Topologies", json!([])), ("MountOptions", json!({"FSType": "", "MountFlags": null}))];
-    for (key, empty) in maps.into_iter().chain(others) {
+    for (key, empty) in [
+        ("ReadAllocs", json!({})),
+        ("WriteAllocs", json!({})),
+        ("Parameters", json!({})),
+        ("Context", json!({})),
+        ("Topologies", json!([])),
+        ("MountOptions", json!({"FSType": "", "MountFlags": null})),
+    ] {
         if row[key].is_null() {
             row.set(key, empty);
         }
     }
-    let Some(plugin) = plugins::named(call, row.text("PluginID")) else {
+    let Some(plugin) = plugins::find(call, row.text("PluginID")) else {
         row.set("ControllersHealthy", 0);
         row.set("NodesHealthy", 0);
         row.set("Schedulable", false);
@@ -107,15 +112,13 @@ fn build_csi(call: &ApiCall<'_>, key: &RowKey) -> ApiResult<Row> {
 
 fn list_host(call: &ApiCall<'_>) -> ApiResult {
     let table = TableName::HostVolumes;
-    let keys = keys(call, table, |row| {
-        let volume = row.host_volume()?;
-        Some(
-            call.request.text("node_id").is_none_or(|node| volume.node_id == Id::new(node))
-                && call.request.text("node_pool").is_none_or(|pool| *volume.node_pool == *pool),
-        )
+    let keys = matching_keys(call, table, |row| {
+        let Some(volume) = row.host_volume() else { return false };
+        call.request.text("node_id").is_none_or(|node| volume.node_id == Id::new(node))
+            && call.request.text("node_pool").is_none_or(|pool| *volume.node_pool == *pool)
     });
     let whole = |key| call.stored(table, key, "volume");
-    call.reply_stubs(keys.into_iter(), position, whole, |key| Ok(stub_of(&whole(key)?, HOST_STUB)))
+    call.reply_stubs(keys.into_iter(), page_token, whole, |key| Ok(stub_of(&whole(key)?, HOST_STUB)))
 }
 
 pub(super) fn read_host(call: &ApiCall<'_>, id: &str) -> ApiResult {
@@ -131,6 +134,7 @@ pub(super) fn read_host(call: &ApiCall<'_>, id: &str) -> ApiResult {
     call.reply(&row)
 }
 
+/// Returns true if an allocation is live on the volume's node, and its group asks for the volume.
 fn mounts(alloc: &Alloc, volume: &HostVolume) -> bool {
     let groups = alloc.job.iter().flat_map(|job| &job.groups).filter(|group| group.name == alloc.task_group);
     alloc.node_id == volume.node_id
@@ -138,13 +142,15 @@ fn mounts(alloc: &Alloc, volume: &HostVolume) -> bool {
         && groups.flat_map(|group| &group.host_volumes).any(|request| request.source == volume.name)
 }
 
-/// The claims of task groups on sticky host volumes.
+/// Lists the claims of task groups on sticky host volumes.
 pub(super) fn claims(call: &ApiCall<'_>) -> ApiResult {
     let table = TableName::TaskGroupHostVolumeClaims;
-    let keys = keys(call, table, |row| {
-        let claim = row.volume_claim()?;
-        let asked = [("job_id", &claim.job_id), ("task_group", &claim.task_group), ("volume_name", &claim.volume_name)];
-        Some(asked.iter().all(|(name, value)| call.request.text(name).is_none_or(|text| *text == ***value)))
+    let matches = |parameter: &str, value: &str| call.request.text(parameter).is_none_or(|wanted| wanted == value);
+    let keys = matching_keys(call, table, |row| {
+        let Some(claim) = row.volume_claim() else { return false };
+        matches("job_id", &claim.job_id)
+            && matches("task_group", &claim.task_group)
+            && matches("volume_name", &claim.volume_name)
     });
-    call.reply_page(keys.into_iter(), position, |key| call.stored(table, key, "claim"))
+    call.reply_page(keys.into_iter(), page_token, |key| call.stored(table, key, "claim"))
 }

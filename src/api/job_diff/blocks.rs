@@ -1,31 +1,37 @@
-//! The blocks that a server compares, with their names and in their order, as observed on Nomad 1.7.7 and 1.11.3.
+//! Lists the blocks of a job that a server compares in a diff. Their names and their order are those observed on Nomad
+//! 1.7.7 and 1.11.3.
 //!
-//! Servers leave some out, such as `spread` and `lifecycle`.
+//! Servers leave some blocks out, such as `spread` and `lifecycle`.
 
 use BlockForm::{Flat, Members, Paired, Single, Unpaired};
 
+/// How a block is stored in a job, and how its old and new versions are matched.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum BlockForm {
+    /// A block that occurs at most once.
     Single,
-    /// A list or map of blocks. Two are versions of each other if they agree on one of these sets of fields; the first
-    /// set is tried first.
+    /// A list or map of blocks. An old block is matched with a new one if they agree on all fields of one of these
+    /// sets, which are tried in order. Spaces separate the fields of a set.
     Paired(&'static [&'static str]),
-    /// A list in which a changed block is deleted and added.
+    /// A list in which a changed block is shown as one deletion and one addition.
     Unpaired,
     /// A set of strings.
     Members,
-    /// Free-form settings, named like `args[0]`.
+    /// Free-form settings, which are flattened to fields with names such as `args[0]`.
     Flat,
 }
 
 #[derive(Clone, Copy)]
 pub(super) struct JobBlock {
+    /// The field of the parent that holds the block.
     pub key: &'static str,
+    /// The block's name in the diff.
     pub name: &'static str,
     pub form: BlockForm,
-    /// Fields that are never shown.
+    /// The fields that the diff never shows, separated by spaces.
     pub omitted: &'static str,
-    /// Unchanged fields are shown beside changed ones. For a set: it is shown even if it is unchanged.
+    /// True if unchanged fields are shown beside the changed ones. A set of strings is then shown even if it is
+    /// unchanged.
     pub has_context: bool,
     pub children: &'static [JobBlock],
 }

@@ -1,4 +1,4 @@
-//! The fields of a block as text, and how they changed.
+//! Flattens the fields of a block to names and texts, and compares them between two versions of a job.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,9 +25,12 @@ pub(super) struct FieldDiff {
     pub new: String,
 }
 
-/// Values are compared as they are and hidden afterwards, so a changed secret shows as two markers.
+/// The scalar values of a block, by name. They are compared before their secrets are hidden, so a changed secret shows
+/// as two different markers.
 #[derive(Default)]
-pub(super) struct FlatFields(BTreeMap<String, FlatValue>);
+pub(super) struct FlatFields {
+    by_name: BTreeMap<String, FlatValue>,
+}
 
 struct FlatValue {
     value: Row,
@@ -35,6 +38,7 @@ struct FlatValue {
 }
 
 impl FlatValue {
+    /// Returns the value as the diff shows it, without quotes and with its secrets hidden.
     fn shown(&self, redactor: &mut Redactor) -> String {
         let mut json = Vec::new();
         self.value.write(self.secrecy, redactor, &mut json);
@@ -43,7 +47,7 @@ impl FlatValue {
 }
 
 impl FlatFields {
-    /// Adds a value, or everything inside it under names like `name[0][key]`.
+    /// Adds a scalar value. For a list or an object, it adds each scalar inside under a name such as `name[0][key]`.
     pub fn add(&mut self, name: String, value: &Row, secrecy: Secrecy) {
         match value {
             Row::Null => {}
@@ -54,18 +58,23 @@ impl FlatFields {
             }
             Row::Object(fields) => {
                 for (key, value) in fields {
-                    self.add(format!("{name}[{key}]"), value, secrecy.value(key.as_bytes()).0);
+                    let (field_secrecy, _form) = secrecy.value(key.as_bytes());
+                    self.add(format!("{name}[{key}]"), value, field_secrecy);
                 }
             }
-            _ => drop(self.0.insert(name, FlatValue { value: value.clone(), secrecy })),
+            _ => {
+                self.by_name.insert(name, FlatValue { value: value.clone(), secrecy });
+            }
         }
     }
 
-    /// Every field of either side, by name. An empty one counts as absent.
+    /// Compares these old fields with the new ones. The result has every field of either side, sorted by name. An empty
+    /// field counts as absent.
     pub fn diff(&self, new: &FlatFields, redactor: &mut Redactor) -> Vec<FieldDiff> {
-        let names: BTreeSet<&String> = self.0.keys().chain(new.0.keys()).collect();
-        let diff = |name: &String| {
-            let sides = [self, new].map(|side| side.0.get(name).filter(|field| !field.value.is_empty()));
+        let names: BTreeSet<&String> = self.by_name.keys().chain(new.by_name.keys()).collect();
+        let mut diffs = Vec::new();
+        for name in names {
+            let sides = [self.non_empty(name), new.non_empty(name)];
             let kind = match sides {
                 [None, Some(_)] => DiffType::Added,
                 [Some(_), None] => DiffType::Deleted,
@@ -73,8 +82,12 @@ impl FlatFields {
                 _ => DiffType::None,
             };
             let [old, new] = sides.map(|field| field.map(|field| field.shown(redactor)).unwrap_or_default());
-            FieldDiff { kind, name: name.clone(), old, new }
-        };
-        names.into_iter().map(diff).collect()
+            diffs.push(FieldDiff { kind, name: name.clone(), old, new });
+        }
+        diffs
+    }
+
+    fn non_empty(&self, name: &str) -> Option<&FlatValue> {
+        self.by_name.get(name).filter(|field| !field.value.is_empty())
     }
 }

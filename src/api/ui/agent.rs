@@ -1,8 +1,9 @@
-//! An empty Nomad agent that serves the files of the web UI. `nomad` also fetches them, so raftscope connects nowhere.
+//! Runs an empty Nomad agent, which serves the files of the web UI. The `nomad` program also fetches those files for
+//! us, so raftscope itself opens no connection.
 //!
 //! The agent is a server without a client, and never becomes a leader. It listens on three ports of 127.0.0.1. HTTP and
-//! RPC require a client certificate, and gossip requires a key. Both are new for each run, and stay in a folder with mode
-//! 0700. Of our environment, `nomad` gets only `PATH` and `HOME`.
+//! RPC require a client certificate, and gossip requires a key. Both are new for each run, and stay in a folder with
+//! mode 0700. `nomad` inherits only `PATH` and `HOME` from our environment.
 
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, TcpListener};
@@ -22,7 +23,7 @@ use crate::api::access::random_bytes;
 const LOG: &str = "agent.log";
 const START_LIMIT: Duration = Duration::from_secs(120);
 
-/// Another program can take a port before the agent listens on it.
+/// The agent is started up to this many times, because another program can take a port before the agent listens on it.
 const ATTEMPTS: usize = 3;
 
 #[derive(Debug, thiserror::Error)]
@@ -42,17 +43,19 @@ pub enum UiError {
 
 impl crate::error::RoomError for UiError {}
 
-/// The user's `nomad`.
+/// The path of the user's `nomad` program.
 #[derive(Clone)]
 pub struct NomadProgram(pub(super) PathBuf);
 
 impl NomadProgram {
+    /// Looks for `nomad` in the folders of `PATH`.
     pub fn find() -> Result<Self, UiError> {
-        let can_run =
-            |file: &PathBuf| file.metadata().is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0);
+        let is_executable = |file: &PathBuf| {
+            file.metadata().is_ok_and(|metadata| metadata.is_file() && metadata.permissions().mode() & 0o111 != 0)
+        };
         let folders = env::var_os("PATH").unwrap_or_default();
-        let found = env::split_paths(&folders).map(|folder| folder.join("nomad")).find(can_run);
-        Ok(NomadProgram(path::absolute(found.ok_or(UiError::NoProgram)?)?))
+        let program = env::split_paths(&folders).map(|folder| folder.join("nomad")).find(is_executable);
+        Ok(NomadProgram(path::absolute(program.ok_or(UiError::NoProgram)?)?))
     }
 }
 
@@ -63,23 +66,23 @@ pub(super) struct UiAgent {
 }
 
 impl UiAgent {
-    /// Returns when the agent answers.
+    /// Starts the agent, and waits until it answers.
     pub fn start(program: NomadProgram) -> Result<Self, UiError> {
         let mut agent = UiAgent { program, group: ProcessGroup::new()?, http_port: 0 };
-        agent.output(&["tls", "ca", "create"])?;
-        agent.output(&["tls", "cert", "create", "-server"])?;
+        agent.run_nomad(&["tls", "ca", "create"])?;
+        agent.run_nomad(&["tls", "cert", "create", "-server"])?;
         for _ in 0..ATTEMPTS {
             let process = agent.spawn()?;
-            if agent.comes_up(process)? {
+            if agent.wait_until_ready(process)? {
                 return Ok(agent);
             }
         }
         Err(UiError::NotStarted(last_line(&fs::read(agent.group.folder().join(LOG))?)))
     }
 
-    /// The body of the agent's answer.
+    /// Requests a path from the agent, and returns the body of its answer.
     pub fn get(&self, path: &str) -> Result<Vec<u8>, UiError> {
-        self.output(&["operator", "api", "-X", "GET", path])
+        self.run_nomad(&["operator", "api", "-X", "GET", path])
     }
 
     fn spawn(&mut self) -> io::Result<Child> {
@@ -96,8 +99,8 @@ impl UiAgent {
         command.spawn()
     }
 
-    /// False if the process ends first.
-    fn comes_up(&self, mut process: Child) -> Result<bool, UiError> {
+    /// Waits until the agent answers. Returns false if its process ends first.
+    fn wait_until_ready(&self, mut process: Child) -> Result<bool, UiError> {
         let start = Instant::now();
         while process.try_wait()?.is_none() {
             thread::sleep(Duration::from_millis(100));
@@ -110,17 +113,19 @@ impl UiAgent {
         Ok(false)
     }
 
-    /// None of the user's settings reach it: they name real clusters, tokens and proxies.
-    fn nomad(&self, words: &[&str]) -> Command {
+    /// Builds a `nomad` command without the user's environment, which can name real clusters, tokens and proxies.
+    fn nomad(&self, args: &[&str]) -> Command {
         let mut command = self.group.command(&self.program.0);
         // A version manager needs these to find the real program.
         let kept = env::vars_os().filter(|(name, _)| name == "PATH" || name == "HOME");
-        command.args(words).env_clear().envs(kept);
+        command.args(args).env_clear().envs(kept);
         command
     }
 
-    fn output(&self, words: &[&str]) -> Result<Vec<u8>, UiError> {
-        let output = (self.nomad(words))
+    /// Runs a `nomad` command against the agent, and returns its stdout.
+    fn run_nomad(&self, args: &[&str]) -> Result<Vec<u8>, UiError> {
+        let output = self
+            .nomad(args)
             .env("NOMAD_ADDR", format!("https://127.0.0.1:{}", self.http_port))
             .env("NOMAD_CACERT", "nomad-agent-ca.pem")
             .env("NOMAD_CLIENT_CERT", "global-server-nomad.pem")
@@ -129,14 +134,15 @@ impl UiAgent {
         if output.status.success() {
             return Ok(output.stdout);
         }
-        Err(UiError::Command { command: words.join(" "), reason: last_line(&output.stderr) })
+        Err(UiError::Command { command: args.join(" "), reason: last_line(&output.stderr) })
     }
 }
 
 fn free_ports() -> io::Result<[u16; 3]> {
+    // The listeners stay open until all three are bound, so that their ports differ.
     let bind = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
-    let [first, second, third] = [bind()?, bind()?, bind()?].each_ref().map(TcpListener::local_addr);
-    Ok([first?.port(), second?.port(), third?.port()])
+    let [first, second, third] = [bind()?, bind()?, bind()?];
+    Ok([first.local_addr()?.port(), second.local_addr()?.port(), third.local_addr()?.port()])
 }
 
 fn last_line(output: &[u8]) -> String {

@@ -1,7 +1,8 @@
-//! Asks `doctor` about the moment of a page.
+//! Runs `doctor` for the moment that a page of the web UI shows.
 //!
-//! An incident's counts, causes and members depend on the moment, so each question replays the log from its base, as
-//! `doctor --until` does. One thread does that, so that pages need not wait, and only one replay takes up memory.
+//! An incident's counts, causes and members depend on the moment, so each question replays the log from its first
+//! state, as `doctor --until` does. A single thread does that, so that pages need not wait, and only one replay takes
+//! up memory.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -43,15 +44,19 @@ struct QueuedQuestion {
 pub struct DiagnosisQueue(mpsc::Sender<QueuedQuestion>);
 
 impl DiagnosisQueue {
-    /// `at_base` must not have run yet. Suggested commands get `path`.
+    /// Starts the thread. `at_base` is a replay that has not run yet, and each question runs a copy of it. `path` is
+    /// the path of the evidence in suggested commands.
     pub fn start(at_base: Replay, types: MessageTypes, path: PathBuf) -> Self {
         let (sender, receiver) = mpsc::channel::<QueuedQuestion>();
         let mut worker = DiagnosisWorker { at_base, types, path, recent: VecDeque::new() };
         thread::spawn(move || {
-            // A page that has moved on no longer waits for its answer.
-            for QueuedQuestion { question, answer } in receiver.iter().filter(|queued| !queued.answer.is_closed()) {
+            for QueuedQuestion { question, answer } in receiver {
+                // The user has left the page that asked.
+                if answer.is_closed() {
+                    continue;
+                }
                 let json = catch_unwind(AssertUnwindSafe(|| worker.answer(question)));
-                drop(answer.send(json.unwrap_or_else(|_| Err(Error::Internal("see the terminal".into())))));
+                let _ = answer.send(json.unwrap_or_else(|_| Err(Error::Internal("see the terminal".into()))));
             }
         });
         DiagnosisQueue(sender)
@@ -62,10 +67,11 @@ impl DiagnosisQueue {
         let failed = |why: &dyn std::fmt::Display| ApiError::Internal(format!("the diagnosis failed: {why}"));
         let (answer, receiver) = oneshot::channel();
         self.0.send(QueuedQuestion { question, answer }).map_err(|error| failed(&error))?;
-        receiver.await.map_err(|error| failed(&error))?.map_err(|error| match error {
-            Error::OutOfEvidence(why) => ApiError::BadRequest(format!("there is no diagnosis: {why}")),
-            error => failed(&error),
-        })
+        match receiver.await.map_err(|error| failed(&error))? {
+            Ok(json) => Ok(json),
+            Err(Error::OutOfEvidence(why)) => Err(ApiError::BadRequest(format!("there is no diagnosis: {why}"))),
+            Err(error) => Err(failed(&error)),
+        }
     }
 }
 
@@ -73,6 +79,7 @@ struct DiagnosisWorker {
     at_base: Replay,
     types: MessageTypes,
     path: PathBuf,
+    /// The latest questions with their answers, the newest first.
     recent: VecDeque<(PageQuestion, Bytes)>,
 }
 

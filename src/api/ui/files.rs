@@ -1,4 +1,6 @@
-//! The page and the other files of Nomad's web UI, each fetched once and kept in memory.
+//! Fetches the page and the other files of Nomad's web UI from an agent, and keeps them in memory.
+//!
+//! The page gets raftscope's *time bar*, with which the user chooses the moment to show.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -35,9 +37,9 @@ const TIME_BAR: &str = concat!(
 
 pub struct UiFiles {
     agent: UiAgent,
-    /// An agent answers with this for every path that is not a file.
+    /// The page as the agent serves it. The agent answers with it for every path that is not a file.
     original_page: Bytes,
-    /// With the time bar.
+    /// The page with the time bar added.
     pub(super) page: Bytes,
     fetched: Mutex<HashMap<String, Bytes>>,
 }
@@ -56,14 +58,17 @@ impl UiFiles {
         Ok(files)
     }
 
-    /// `None` if the UI has no such file.
+    /// Returns a file of the UI, or `None` if there is no such file. Each file is fetched only once.
     pub(super) fn get(&self, path: &str) -> Result<Option<Bytes>, UiError> {
         if let Some(file) = self.fetched().get(path) {
             return Ok(Some(file.clone()));
         }
-        let file = Some(Bytes::from(self.agent.get(path)?)).filter(|file| *file != self.original_page);
-        self.fetched().extend(file.clone().map(|file| (path.to_owned(), file)));
-        Ok(file)
+        let file = Bytes::from(self.agent.get(path)?);
+        if file == self.original_page {
+            return Ok(None);
+        }
+        self.fetched().insert(path.to_owned(), file.clone());
+        Ok(Some(file))
     }
 
     fn fetched(&self) -> MutexGuard<'_, HashMap<String, Bytes>> {
@@ -71,20 +76,27 @@ impl UiFiles {
     }
 }
 
-/// `None` unless the path can only name a file of the UI: the agent gets no other request.
+/// Returns the media type of a path that can only name a file of the UI, and `None` for any other path. That keeps all
+/// other requests away from the agent.
 pub(super) fn media_type(path: &str) -> Option<&'static str> {
     let name = path.strip_prefix("/ui/")?;
     let is_plain = !name.contains("..") && name.chars().all(|c| c.is_ascii_alphanumeric() || "/._-@~".contains(c));
-    MEDIA_TYPES.iter().find(|(ending, _)| is_plain && name.ends_with(ending)).map(|(_, media_type)| *media_type)
+    if !is_plain {
+        return None;
+    }
+    MEDIA_TYPES.iter().find(|(ending, _)| name.ends_with(ending)).map(|(_, media_type)| *media_type)
 }
 
 fn linked_files(page: &str) -> impl Iterator<Item = &str> {
     page.split('"').filter(|text| text.starts_with("/ui/assets/") && media_type(text).is_some())
 }
 
-/// Our script must run before Nomad's. `None` for the placeholder page of a build without the UI.
+/// Inserts the time bar at the start of the page's body, because our script must run before Nomad's. Returns `None` for
+/// the placeholder page of a build without the UI, which has no script.
 fn with_time_bar(page: &str) -> Option<String> {
-    linked_files(page).find(|path| path.ends_with(".js"))?;
+    if !linked_files(page).any(|path| path.ends_with(".js")) {
+        return None;
+    }
     let body = page.find("<body")?;
     let (head, rest) = page.split_at(body);
     let (body_tag, content) = rest.split_at(rest.find('>')? + 1);

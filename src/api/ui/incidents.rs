@@ -1,4 +1,5 @@
-//! Lays out the views of incidents for a page, and links them to the pages of their jobs and nodes.
+//! Converts a diagnosis to the JSON that the web UI's panel of incidents shows, with links to the pages of jobs and
+//! nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,8 +18,9 @@ use crate::rows::{LogBodies, StateRow};
 use crate::run::diagnosis::ClusterDiagnosis;
 use crate::types::Index;
 
-/// A page gets at most this many incidents, and this many problems, links and repairs of each.
+/// A page gets at most this many incidents.
 const MAX_INCIDENTS: usize = 200;
+/// A page gets at most this many problems, links, repairs and hints for each incident.
 const MAX_PER_INCIDENT: usize = 100;
 
 /// The characters to escape in one segment of a URL's path.
@@ -32,9 +34,9 @@ pub(super) struct PageDiagnosis {
     complete: bool,
     /// True if `doctor` calls the job or node healthy.
     healthy: bool,
-    /// What is true of the job or node apart from its problems.
+    /// A sentence about the state of the job or node, apart from its problems.
     summary: Option<String>,
-    /// The sentences that end the answer, among them the moment and any doubt about the evidence.
+    /// The closing sentences of the answer, which include the moment and any doubt about the evidence.
     totals: String,
     open_incidents: usize,
     incidents: Vec<PageIncident>,
@@ -52,13 +54,13 @@ struct WorstProblem {
 #[serde(rename_all = "camelCase")]
 struct PageIncident {
     #[serde(flatten)]
-    account: PageAccount,
+    description: PageDescription,
     /// The start of the incident, if its headline is about a problem that began later.
     earlier_start: Option<PageMoment>,
     /// When the cause happened, if the headline names it.
     cause_at: Option<PageMoment>,
     part_of: Option<String>,
-    members: Shortened<PageAccount>,
+    members: Shortened<PageDescription>,
     /// The jobs and nodes that have the problems, and then the nodes on which the problems show.
     objects: Shortened<PageLink>,
     next: Option<String>,
@@ -68,9 +70,9 @@ struct PageIncident {
     hints: Shortened<String>,
 }
 
-/// What is said of an incident, or of one of its problems.
+/// The description of an incident, or of one of its problems.
 #[derive(Serialize)]
-struct PageAccount {
+struct PageDescription {
     severity: ProblemSeverity,
     headline: String,
     reason: Option<String>,
@@ -83,7 +85,7 @@ struct PageAccount {
 
 #[derive(Serialize)]
 struct PageAttribution {
-    /// It has no full stop.
+    /// The sentence about the cause, without a full stop.
     sentence: String,
     at: Option<PageMoment>,
 }
@@ -100,6 +102,7 @@ struct PageLink {
     page: String,
 }
 
+/// The first [`MAX_PER_INCIDENT`] items of a list, and the number of items that were left out.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Shortened<T> {
@@ -108,14 +111,14 @@ struct Shortened<T> {
 }
 
 impl<T> Shortened<T> {
-    fn of<S>(all: impl ExactSizeIterator<Item = S>, shown: impl FnMut(S) -> T) -> Self {
+    fn of<S>(all: impl ExactSizeIterator<Item = S>, convert: impl FnMut(S) -> T) -> Self {
         let left_out = all.len().saturating_sub(MAX_PER_INCIDENT);
-        Shortened { items: all.take(MAX_PER_INCIDENT).map(shown).collect(), left_out }
+        Shortened { items: all.take(MAX_PER_INCIDENT).map(convert).collect(), left_out }
     }
 }
 
 impl PageDiagnosis {
-    /// `replay` is at the moment of the diagnosis.
+    /// Converts a diagnosis. `replay` must be at the moment of that diagnosis.
     pub(super) fn new(diagnosis: &ClusterDiagnosis, replay: &Replay) -> Self {
         let report = &diagnosis.report;
         let layout =
@@ -124,7 +127,7 @@ impl PageDiagnosis {
         PageDiagnosis {
             complete: report.complete,
             healthy: report.answer.healthy_since.is_some()
-                && report.answer.condition.is_none_or(|it| it == JobCondition::Healthy),
+                && report.answer.condition.is_none_or(|condition| condition == JobCondition::Healthy),
             summary: report.answer.summary.as_ref().map(|summary| format!("{}.", visible(summary))),
             totals: totals(diagnosis),
             open_incidents: incidents.len(),
@@ -136,13 +139,14 @@ impl PageDiagnosis {
 
 fn worst_problems(problems: &[Problem]) -> BTreeMap<String, WorstProblem> {
     let mut open: Vec<_> = problems.iter().filter(|problem| problem.open).collect();
+    // Errors sort before warnings, and the first problem of each page is kept.
     open.sort_by_key(|problem| !problem.is_open_error());
     let mut worst = BTreeMap::new();
     for problem in open {
         if let Some(page) = page_of(problem) {
             worst
                 .entry(page)
-                .or_insert_with(|| WorstProblem { severity: problem.severity, text: shown(&problem.text) });
+                .or_insert_with(|| WorstProblem { severity: problem.severity, text: printable(&problem.text) });
         }
     }
     worst
@@ -171,34 +175,34 @@ impl PageLayout<'_> {
         view.shorten(report);
         let since = view.period.since;
         let attributions = if view.cause_in_headline.is_some() { &[][..] } else { &view.attributions };
-        let account = PageAccount {
+        let description = PageDescription {
             severity: view.severity,
-            headline: shown(&view.headline.to_string()),
-            reason: view.reason.as_deref().map(shown),
+            headline: printable(&view.headline.to_string()),
+            reason: view.reason.as_deref().map(printable),
             length: view.period.length(),
             since: self.moment(since),
             attributions: self.attributions(attributions),
-            page: view.lead.into_iter().chain(incident.problems.iter().copied()).find_map(page_of),
+            page: view.lead.and_then(page_of).or_else(|| incident.problems.iter().copied().find_map(page_of)),
         };
         PageIncident {
-            account,
+            description,
             earlier_start: view.earlier_start.map(|start| self.moment(start)),
             cause_at: view.cause_in_headline.filter(|at| at.index != since.index).map(|at| self.moment(at)),
-            part_of: view.part_of.as_deref().map(shown),
+            part_of: view.part_of.as_deref().map(printable),
             members: Shortened::of(view.members(), |member| self.member(&member)),
             objects: self.objects(&incident.problems),
-            next: view.next.map(shown),
-            repairs: Shortened::of(view.repairs.iter(), |repair| shown(&repair.command)),
-            repair_notes: Shortened::of(view.repairs.iter(), |repair| repair.note.as_deref().map(shown)),
-            hints: Shortened::of(view.hints.iter(), |hint| shown(&hint.to_string())),
+            next: view.next.map(printable),
+            repairs: Shortened::of(view.repairs.iter(), |repair| printable(&repair.command)),
+            repair_notes: Shortened::of(view.repairs.iter(), |repair| repair.note.as_deref().map(printable)),
+            hints: Shortened::of(view.hints.iter(), |hint| printable(&hint.to_string())),
         }
     }
 
-    fn member(&self, view: &ProblemView<'_>) -> PageAccount {
-        PageAccount {
+    fn member(&self, view: &ProblemView<'_>) -> PageDescription {
+        PageDescription {
             severity: view.problem.severity,
-            headline: shown(&view.headline.to_string()),
-            reason: view.reason.as_deref().map(shown),
+            headline: printable(&view.headline.to_string()),
+            reason: view.reason.as_deref().map(printable),
             length: view.period.length(),
             since: self.moment(view.period.since),
             attributions: self.attributions(&view.attributions),
@@ -207,39 +211,53 @@ impl PageLayout<'_> {
     }
 
     fn attributions(&self, attributions: &[CauseAttribution<'_>]) -> Vec<PageAttribution> {
-        let words = attributions.iter().map(|attribution| attribution.words(self.clock.today));
-        words.map(|it| PageAttribution { sentence: shown(&it.sentence), at: it.at.map(|at| self.moment(at)) }).collect()
+        let convert = |attribution: &CauseAttribution<'_>| {
+            let words = attribution.words(self.clock.today);
+            PageAttribution { sentence: printable(&words.sentence), at: words.at.map(|at| self.moment(at)) }
+        };
+        attributions.iter().map(convert).collect()
     }
 
     fn moment(&self, mark: Mark) -> PageMoment {
         PageMoment { index: mark.index, text: mark.words(self.clock.today) }
     }
 
+    /// Returns links to the jobs and nodes that have the problems, and then to the nodes on which the problems show.
     fn objects(&self, problems: &[&Problem]) -> Shortened<PageLink> {
-        let owners = problems.iter().filter_map(|problem| {
-            let kind = if problem.object_kind == ProblemObject::Node { "node " } else { "" };
-            Some(PageLink { name: format!("{kind}{}", problem.object_name()), page: page_of(problem)? })
-        });
+        let mut links = Vec::new();
+        let mut linked_pages = BTreeSet::new();
+        for problem in problems {
+            if let Some(page) = page_of(problem)
+                && linked_pages.insert(page.clone())
+            {
+                let kind = if problem.object_kind == ProblemObject::Node { "node " } else { "" };
+                links.push(PageLink { name: format!("{kind}{}", problem.object_name()), page });
+            }
+        }
         let nodes: BTreeSet<_> = problems.iter().flat_map(|problem| &problem.evidence.nodes).collect();
-        let nodes = nodes.into_iter().filter_map(|id| {
-            let name = node_name(&Id::new(id), self.state, &self.bodies)?;
-            Some(PageLink { name: format!("node {name}"), page: node_page(id) })
-        });
-        let mut pages = BTreeSet::new();
-        let links: Vec<_> = owners.chain(nodes).filter(|link| pages.insert(link.page.clone())).collect();
-        Shortened::of(links.into_iter(), |link| PageLink { name: shown(&link.name), ..link })
+        for id in nodes {
+            let page = node_page(id);
+            if let Some(name) = node_name(&Id::new(id), self.state, &self.bodies)
+                && linked_pages.insert(page.clone())
+            {
+                links.push(PageLink { name: format!("node {name}"), page });
+            }
+        }
+        Shortened::of(links.into_iter(), |link| PageLink { name: printable(&link.name), ..link })
     }
 }
 
-/// `None` if the state lacks the node, or its row cannot be read.
+/// Returns the name of a node, or `None` if the state lacks the node or its row cannot be read.
 pub(super) fn node_name(id: &Id, state: &State, bodies: &LogBodies<'_>) -> Option<String> {
     Some(StateRow::Node(state.node(id)?.clone()).build(bodies).ok()?.text("Name").to_owned())
 }
 
-fn shown(text: &str) -> String {
+/// Escapes the control characters and invisible characters in a text.
+fn printable(text: &str) -> String {
     visible(text).into()
 }
 
+/// Returns the path of the web UI's page for the job or node that has a problem.
 fn page_of(problem: &Problem) -> Option<String> {
     match problem.object_kind {
         ProblemObject::Job => {

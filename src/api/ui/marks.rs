@@ -1,4 +1,4 @@
-//! What the time bar marks: incidents, and what people did.
+//! Finds the marks on the web UI's time bar. They show incidents, and the acts of people and their tools.
 
 use std::collections::HashSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -26,11 +26,12 @@ use crate::run::auditor::{AuditRequest, audit_all_jobs};
 use crate::types::Index;
 use crate::types::text::cut;
 
-/// The number of marks of each kind that a page gets on either side of its moment. Beyond those, it gets one mark in
-/// each slot of the time bar.
-const NEARBY: usize = 100;
+/// A page gets this many marks of each kind on either side of its moment. Beyond those, it gets one mark in each slot
+/// of the time bar.
+const NEARBY_MARKS: usize = 100;
+/// The number of equal slots into which the time bar is divided.
 const SLOTS: u64 = 300;
-const LONGEST_TEXT: usize = 400;
+const MAX_TEXT_LENGTH: usize = 400;
 
 #[derive(Clone, Copy, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -43,7 +44,8 @@ enum MarkKind {
 #[derive(Serialize)]
 pub(super) struct TimeMark {
     kind: MarkKind,
-    /// The entry to go to. For an incident that began in a gap or before the evidence, the first one after that.
+    /// The entry that a click on the mark goes to. If an incident began in a gap or before the evidence, this is the
+    /// next entry that has a state.
     index: Index,
     /// The entry at which an incident ended.
     until: Option<Index>,
@@ -56,7 +58,14 @@ pub(super) struct TimeMark {
 impl TimeMark {
     fn new(kind: MarkKind, index: Index, start: Mark, text: &str) -> Self {
         let time = start.time.map(|time| TimeStyle::DateAndClock.of(time));
-        TimeMark { kind, index, until: None, time, when: start.words(None), text: cut(text, LONGEST_TEXT).into_owned() }
+        TimeMark {
+            kind,
+            index,
+            until: None,
+            time,
+            when: start.words(None),
+            text: cut(text, MAX_TEXT_LENGTH).into_owned(),
+        }
     }
 
     fn is_open_at(&self, index: Index) -> bool {
@@ -64,18 +73,18 @@ impl TimeMark {
     }
 }
 
-/// The marks, once another thread has found them. That takes several times as long as the first page.
+/// The marks that another thread is still finding. That takes several times as long as loading the first page.
 #[derive(Default)]
 pub struct PendingMarks(Arc<OnceLock<Result<TimeMarks, Error>>>);
 
 impl PendingMarks {
-    /// `replay` must be at its base.
+    /// Starts the thread. `replay` must not have run yet.
     pub fn find(replay: Replay, types: MessageTypes, range: MomentRange) -> Self {
         let pending = PendingMarks::default();
-        let found = pending.0.clone();
+        let shared = pending.0.clone();
         thread::spawn(move || {
             let marks = catch_unwind(AssertUnwindSafe(|| TimeMarks::find(replay, &types, &range)));
-            found.get_or_init(|| marks.unwrap_or_else(|_| Err(Error::Internal("see the terminal".into()))));
+            shared.get_or_init(|| marks.unwrap_or_else(|_| Err(Error::Internal("see the terminal".into()))));
         });
         pending
     }
@@ -90,14 +99,14 @@ impl PendingMarks {
     }
 }
 
-/// Each list is in order of index.
+/// All marks of a log. Each list is in order of index.
 pub(super) struct TimeMarks {
     acts: Vec<TimeMark>,
     incidents: Vec<TimeMark>,
     pub writers: VariableWriters,
 }
 
-/// The marks as one page gets them.
+/// The marks that one page gets for its moment.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct MarksAround<'m> {
@@ -109,7 +118,7 @@ pub(super) struct MarksAround<'m> {
 }
 
 impl TimeMarks {
-    /// Runs the replay, which must be at its base.
+    /// Runs the replay, which must not have run yet, and collects its marks.
     fn find(mut replay: Replay, types: &MessageTypes, range: &MomentRange) -> Result<Self, Error> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
@@ -119,12 +128,13 @@ impl TimeMarks {
         let request = AuditRequest::new(&everything, types);
         let audit = audit_all_jobs(&mut replay, &request, &mut [&mut doctor, &mut history], ())?.draft;
         let report = doctor.report(&replay, &audit, DoctorQuestion::CLUSTER, Path::new(&evidence.window.path));
-        // `finish` folds the variables that `nomad-restart` wrote into its restarts.
+        // The writers are collected before `finish`, which merges the variable writes of `nomad-restart` into its
+        // restarts.
         let writers = VariableWriters::among(&history.acts, history.namesakes());
         Ok(TimeMarks::new(&report, &history.finish(), writers, range))
     }
 
-    /// Acts without a state are left out: no page could show their moment.
+    /// Acts at entries without a state are left out, because no page could show their moment.
     fn new(report: &DoctorReport, history: &[Act], writers: VariableWriters, range: &MomentRange) -> Self {
         let namesakes = Namesakes::among(&history.iter().map(Event::from).collect::<Vec<_>>());
         let is_marked = |act: &&Act| {
@@ -133,26 +143,15 @@ impl TimeMarks {
                 && act.standing <= ActStanding::Unproven
                 && range.contains(act.index())
         };
-        let act_mark = |act: &Act| {
-            let event = Event::from(act);
-            let by = namesakes.distinct(&event.by, &event.accessor);
-            let text = if by.is_empty() { event.sentence() } else { format!("{by}: {}", event.sentence()) };
-            let at = Mark { index: event.index, time: event.time.map(|at| at.time), or_earlier: false };
-            TimeMark::new(MarkKind::Act, event.index, at, &text)
-        };
-        let clock = ViewClock { today: None, ..report.clock() };
-        // An open incident is also listed with those of its problems that ended.
-        let mut listed = HashSet::new();
-        let incidents = [true, false].into_iter().flat_map(|open| report.incidents(open));
-        let incidents = incidents.filter(|incident| listed.insert((incident.id, incident.text)));
-        let mut incidents: Vec<_> = incidents.filter_map(|incident| incident_mark(&incident, clock, range)).collect();
-        incidents.sort_by_key(|mark| mark.index);
-        TimeMarks { acts: history.iter().filter(is_marked).map(act_mark).collect(), incidents, writers }
+        let acts = history.iter().filter(is_marked).map(|act| act_mark(act, &namesakes)).collect();
+        TimeMarks { acts, incidents: incident_marks(report, range), writers }
     }
 
+    /// Returns the marks for the page that shows the entry `index`.
     pub(super) fn around(&self, index: Index, range: &MomentRange) -> MarksAround<'_> {
-        let slot = (range.last().0.saturating_sub(range.first().0) / SLOTS).max(1);
-        let mut marks: Vec<_> = thinned(&self.incidents, index, slot).chain(thinned(&self.acts, index, slot)).collect();
+        let slot_width = (range.last().0.saturating_sub(range.first().0) / SLOTS).max(1);
+        let mut marks = thin_out(&self.incidents, index, slot_width);
+        marks.extend(thin_out(&self.acts, index, slot_width));
         marks.sort_by_key(|mark| mark.index);
         MarksAround {
             previous_act: self.acts.iter().rfind(|act| act.index < index),
@@ -164,20 +163,56 @@ impl TimeMarks {
     }
 }
 
+fn act_mark(act: &Act, namesakes: &Namesakes) -> TimeMark {
+    let event = Event::from(act);
+    let sender = namesakes.distinct(&event.by, &event.accessor);
+    let text = if sender.is_empty() { event.sentence() } else { format!("{sender}: {}", event.sentence()) };
+    let at = Mark { index: event.index, time: event.time.map(|at| at.time), or_earlier: false };
+    TimeMark::new(MarkKind::Act, event.index, at, &text)
+}
+
+/// Returns a mark for each open or ended incident, in order of index.
+fn incident_marks(report: &DoctorReport, range: &MomentRange) -> Vec<TimeMark> {
+    let clock = ViewClock { today: None, ..report.clock() };
+    let mut seen = HashSet::new();
+    let mut marks = Vec::new();
+    for is_open in [true, false] {
+        for incident in report.incidents(is_open) {
+            // An open incident is also listed among the ended ones if some of its problems have ended.
+            if seen.insert((incident.id, incident.text))
+                && let Some(mark) = incident_mark(&incident, clock, range)
+            {
+                marks.push(mark);
+            }
+        }
+    }
+    marks.sort_by_key(|mark| mark.index);
+    marks
+}
+
+/// Returns `None` if no entry during the incident has a state.
 fn incident_mark(incident: &Incident<'_>, clock: ViewClock, range: &MomentRange) -> Option<TimeMark> {
     let kind = if incident.severity == ProblemSeverity::Error { MarkKind::Error } else { MarkKind::Warning };
     let ends = incident.problems.iter().filter_map(|problem| problem.until).map(|until| until.index);
-    let until = ends.max().filter(|_| !incident.open);
-    let index = range.after(incident.since.index.prev()).filter(|index| until.is_none_or(|until| *index <= until))?;
+    let until = if incident.open { None } else { ends.max() };
+    // This is the first entry with a state at or after the start of the incident.
+    let index = range.after(incident.since.index.prev())?;
+    if until.is_some_and(|until| until < index) {
+        return None;
+    }
     Some(TimeMark { until, ..TimeMark::new(kind, index, incident.since, &incident.view(clock).headline.to_string()) })
 }
 
-/// Keeps every incident that is open at `index`.
-fn thinned(marks: &[TimeMark], index: Index, slot: u64) -> impl Iterator<Item = &TimeMark> {
-    let here = marks.partition_point(|mark| mark.index < index);
-    let mut slots = HashSet::new();
-    let is_kept = move |(i, mark): &(usize, &TimeMark)| {
-        slots.insert(mark.index.0 / slot) || i.abs_diff(here) <= NEARBY || mark.is_open_at(index)
-    };
-    marks.iter().enumerate().filter(is_kept).map(|(_, mark)| mark)
+/// Keeps the first mark in each slot, the marks near `index`, and every incident that is open at `index`.
+fn thin_out(marks: &[TimeMark], index: Index, slot_width: u64) -> Vec<&TimeMark> {
+    let current = marks.partition_point(|mark| mark.index < index);
+    let mut used_slots = HashSet::new();
+    let mut kept = Vec::new();
+    for (position, mark) in marks.iter().enumerate() {
+        let is_first_in_slot = used_slots.insert(mark.index.0 / slot_width);
+        if is_first_in_slot || position.abs_diff(current) <= NEARBY_MARKS || mark.is_open_at(index) {
+            kept.push(mark);
+        }
+    }
+    kept
 }

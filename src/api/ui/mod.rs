@@ -2,7 +2,7 @@
 //!
 //! `agent.rs` starts an empty agent with the user's `nomad` program, and `files.rs` fetches the UI's files from it.
 //! `site.rs` serves them to the browser together with the API. It adds the scripts in `page/` to each page; they draw
-//! the time bar and send the page's moment with every request.
+//! the *time bar*, with which the user chooses a moment, and send the page's moment with every request.
 //!
 //! `moments.rs` knows which moments have a state, and `states.rs` provides the state at such a moment.
 //! `marks.rs` collects the incidents and acts that the time bar shows, and `writers.rs` the senders of variables.

@@ -1,6 +1,7 @@
-//! Child processes and a private folder that cannot outlive raftscope.
+//! Runs child processes in a private folder, so that neither can outlive raftscope.
 //!
-//! No handler runs on SIGKILL, but the system closes every pipe. So a shell leads the group and waits for that.
+//! No handler of ours runs on SIGKILL, but the system closes our pipes. So a shell leads the process group and waits
+//! until its stdin closes. It then ends the group and removes the folder.
 
 use std::fs::Permissions;
 use std::io;
@@ -11,7 +12,8 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-/// SIGTERM comes first, so that nothing writes to the folder while it is removed. SIGKILL ends the shell too.
+/// The script of the group's leader. It sends SIGTERM first, so that nothing writes to the folder while it is removed.
+/// The final SIGKILL ends the shell too.
 const CLEAN_UP: &str = r#"trap '' HUP INT TERM; read -r _; kill -s TERM 0; command -p rm -rf -- "$1"; kill -s KILL 0"#;
 
 pub(super) struct ProcessGroup {
@@ -34,7 +36,7 @@ impl ProcessGroup {
         self.folder.path()
     }
 
-    /// A command that runs in the group and in its folder, without input.
+    /// Returns a command that runs in the group and in its folder, without input.
     pub fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
         command.process_group(self.leader.id().cast_signed()).current_dir(self.folder()).stdin(Stdio::null());
@@ -44,7 +46,7 @@ impl ProcessGroup {
 
 impl Drop for ProcessGroup {
     fn drop(&mut self) {
-        // Waiting closes the pipe.
+        // `wait` closes the leader's stdin, which starts the clean-up.
         let _ = self.leader.wait();
     }
 }

@@ -1,7 +1,8 @@
-//! The site that the browser sees: Nomad's page and files, the time bar, and the API at each page's moment.
+//! Serves everything that the browser requests: Nomad's page and files, the data of the time bar, and the API at the
+//! moment that each page shows.
 //!
-//! A browser sends the cookies of 127.0.0.1 to every port, also to another user's. So the cookie opens only the UI's
-//! files. Whatever comes from the log needs the token, which a page keeps in the storage of its own origin.
+//! A browser sends the cookies of 127.0.0.1 to every port, including those of other users. So the cookie gives access
+//! only to the UI's files. Any data from the log needs the token, which a page keeps in the storage of its own origin.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -35,7 +36,7 @@ use crate::fsm::id::Id;
 use crate::rows::LogBodies;
 use crate::types::Index;
 
-/// A page names its moment in this header, as its URL does. Without a value it is the first moment.
+/// A page names its moment in this header, in the same form as in its URL. An empty value means [`UiSubject::start`].
 const MOMENT_HEADER: &str = "x-raftscope-at";
 
 const BAR_PATH: &str = "/raftscope/bar";
@@ -43,7 +44,7 @@ const MARKS_PATH: &str = "/raftscope/marks";
 const DIAGNOSIS_PATH: &str = "/raftscope/diagnosis";
 const WRITER_PATH: &str = "/raftscope/writer";
 
-/// The files share one scope, and each uses names of those before it.
+/// The script that is added to each page. Its files share one scope, and each uses names from the files before it.
 const SCRIPT: &str = concat!(
     "'use strict';\n{\n",
     include_str!("page/notices.js"),
@@ -57,7 +58,8 @@ const SCRIPT: &str = concat!(
     "}\n"
 );
 
-const HEADERS: [(&str, &str); 5] = [
+/// The security headers of every response.
+const SECURITY_HEADERS: [(&str, &str); 5] = [
     (
         "content-security-policy",
         "default-src 'none'; connect-src 'self'; script-src 'self'; style-src 'self' 'unsafe-inline'; \
@@ -69,23 +71,23 @@ const HEADERS: [(&str, &str); 5] = [
     ("x-dns-prefetch-control", "off"),
 ];
 
-/// What the pages are about.
+/// The log that the pages show, and the means to get its state at any moment.
 pub struct UiSubject {
-    /// With a replay that has run to its end.
+    /// The API, whose replay must have run to its end.
     pub api: ReadApi,
     pub states: SavedStates,
     pub range: MomentRange,
     pub diagnoses: DiagnosisQueue,
-    /// The moment of a URL that names none.
+    /// The moment that is shown if a URL names none.
     pub start: Index,
 }
 
 pub struct UiSite {
     subject: RefCell<UiSubject>,
-    /// What makes every answer unsure, a sentence each.
+    /// The reasons to doubt every answer, with one sentence for each.
     warnings: Vec<String>,
-    /// Finding the entry of a time reads the whole log.
-    typed_moments: RefCell<HashMap<String, Index>>,
+    /// Caches the entry for each moment that pages have named, because finding the entry of a time reads the whole log.
+    resolved_moments: RefCell<HashMap<String, Index>>,
     marks: PendingMarks,
     files: Arc<UiFiles>,
     token: AccessToken,
@@ -93,7 +95,7 @@ pub struct UiSite {
     cookie_name: String,
 }
 
-/// What the time bar shows.
+/// The data that the time bar shows.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct BarContent<'s> {
@@ -115,7 +117,7 @@ struct TimedEntry {
 }
 
 impl UiSite {
-    /// Fails if the evidence has no state for the first moment.
+    /// Fails if the evidence has no state for the moment at which the UI starts.
     pub fn new(mut subject: UiSubject, marks: PendingMarks, files: UiFiles, port: &ApiPort) -> Result<Self, Error> {
         let UiSubject { api: ReadApi { replay, .. }, states, start, .. } = &mut subject;
         let altered = replay.altered.iter().map(|change| format!("this is not what happened: {change}"));
@@ -125,7 +127,7 @@ impl UiSite {
         Ok(UiSite {
             subject: subject.into(),
             warnings,
-            typed_moments: RefCell::default(),
+            resolved_moments: RefCell::default(),
             marks,
             files: Arc::new(files),
             token: port.token.clone(),
@@ -134,7 +136,7 @@ impl UiSite {
         })
     }
 
-    /// The front page at the first moment, with the token.
+    /// Returns the URL of the front page at the starting moment, with the token.
     pub fn url(&self, port: &ApiPort) -> String {
         format!("{}/ui/jobs?at={}&token={}", port.address(), self.subject.borrow().start, port.token())
     }
@@ -151,7 +153,7 @@ impl UiSite {
     async fn respond(self: Rc<Self>, request: Request<Incoming>, caller: Caller) -> HttpResponse {
         let mut response = self.route(request, caller).await.unwrap_or_else(|error| server::refusal(&error));
         let headers = response.headers_mut();
-        for (name, value) in HEADERS {
+        for (name, value) in SECURITY_HEADERS {
             headers.insert(name, HeaderValue::from_static(value));
         }
         headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
@@ -164,8 +166,10 @@ impl UiSite {
         let has_token = self.token.is_in(headers);
         let is_data = path.starts_with("/v1/") || [BAR_PATH, MARKS_PATH, DIAGNOSIS_PATH, WRITER_PATH].contains(&path);
         let mut query = form_urlencoded::parse(request.uri().query().unwrap_or_default().as_bytes());
-        let signs_in = query.any(|(name, value)| name == "token" && self.token.is(&value));
-        if !has_token && (is_data || !(signs_in || self.has_cookie(&request))) {
+        let has_token_in_url = query.any(|(name, value)| name == "token" && self.token.matches(&value));
+        // The files of the UI also accept the token in the URL, or the cookie.
+        let is_allowed = has_token || (!is_data && (has_token_in_url || self.has_cookie(&request)));
+        if !is_allowed {
             return Err(ApiError::Forbidden("the token is missing or wrong; open the URL that `raftscope ui` printed"));
         }
         if is_data {
@@ -175,47 +179,51 @@ impl UiSite {
             return Err(ApiError::ReadOnly);
         }
         let mut response = self.page_or_file(&request).await?;
-        let cookie = format!("{}={}; Path=/; HttpOnly; SameSite=Strict", self.cookie_name, self.cookie.as_str());
-        response
-            .headers_mut()
-            .extend(HeaderValue::try_from(cookie).ok().filter(|_| signs_in).map(|it| (SET_COOKIE, it)));
+        if has_token_in_url {
+            let cookie = format!("{}={}; Path=/; HttpOnly; SameSite=Strict", self.cookie_name, self.cookie.as_str());
+            if let Ok(cookie) = HeaderValue::try_from(cookie) {
+                response.headers_mut().insert(SET_COOKIE, cookie);
+            }
+        }
         Ok(response)
     }
 
     fn has_cookie(&self, request: &Request<Incoming>) -> bool {
         let cookies = header_texts(request.headers(), COOKIE.as_str()).flat_map(|text| text.split(';'));
         let mut pairs = cookies.filter_map(|cookie| cookie.trim().split_once('='));
-        pairs.any(|(name, value)| name == self.cookie_name && self.cookie.is(value))
+        pairs.any(|(name, value)| name == self.cookie_name && self.cookie.matches(value))
     }
 
     async fn page_or_file(&self, request: &Request<Incoming>) -> ApiResult<HttpResponse> {
         let path = request.uri().path();
-        // The name of a job can end like that of a file.
-        let wants_page = header_texts(request.headers(), ACCEPT.as_str()).any(|types| types.contains("text/html"));
-        match (path, files::media_type(path).filter(|_| !wants_page)) {
-            ("/raftscope/page.js", _) => Ok(server::content("text/javascript; charset=utf-8", SCRIPT)),
-            ("/" | "/ui", _) => {
-                let mut response = HttpResponse::default();
-                *response.status_mut() = StatusCode::TEMPORARY_REDIRECT;
-                let target = HeaderValue::try_from(format!("/ui/?{}", request.uri().query().unwrap_or_default()));
-                response.headers_mut().extend(target.ok().map(|target| (LOCATION, target)));
-                Ok(response)
-            }
-            (_, Some(media_type)) => {
-                let files = self.files.clone();
-                let path = path.to_owned();
-                let fetched = task::spawn_blocking(move || files.get(&path)).await.map_err(internal)?;
-                let mut response =
-                    server::content(media_type, fetched.map_err(internal)?.ok_or(ApiError::NotFound("file"))?);
-                // Each step in time loads the page again.
-                response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("private, max-age=86400"));
-                Ok(response)
-            }
-            _ if path.starts_with("/ui/") => Ok(server::content("text/html; charset=utf-8", self.files.page.clone())),
-            _ => Err(ApiError::NotFound("page")),
+        if path == "/raftscope/page.js" {
+            return Ok(server::content("text/javascript; charset=utf-8", SCRIPT));
         }
+        if path == "/" || path == "/ui" {
+            return Ok(redirect(format!("/ui/?{}", request.uri().query().unwrap_or_default())));
+        }
+        // The name of a job can end like that of a file, so the path alone does not show which is wanted.
+        let wants_page = header_texts(request.headers(), ACCEPT.as_str()).any(|types| types.contains("text/html"));
+        if !wants_page && let Some(media_type) = files::media_type(path) {
+            return self.file(path.to_owned(), media_type).await;
+        }
+        if path.starts_with("/ui/") {
+            return Ok(server::content("text/html; charset=utf-8", self.files.page.clone()));
+        }
+        Err(ApiError::NotFound("page"))
     }
 
+    async fn file(&self, path: String, media_type: &'static str) -> ApiResult<HttpResponse> {
+        let files = self.files.clone();
+        let fetched = task::spawn_blocking(move || files.get(&path)).await.map_err(internal)?;
+        let file = fetched.map_err(internal)?.ok_or(ApiError::NotFound("file"))?;
+        let mut response = server::content(media_type, file);
+        // Each step in time loads the page again, so the browser should cache its files.
+        response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("private, max-age=86400"));
+        Ok(response)
+    }
+
+    /// Answers a request for data from the log, at the moment that the request names.
     async fn data(&self, request: Request<Incoming>, caller: Caller) -> ApiResult<HttpResponse> {
         let moment = header_texts(request.headers(), MOMENT_HEADER).next();
         let moment = moment.map(|text| percent_decode_str(text).decode_utf8_lossy().into_owned());
@@ -230,7 +238,7 @@ impl UiSite {
             return json(&marks.around(index, &self.subject.borrow().range)).map_err(internal);
         }
         if request.path == WRITER_PATH {
-            request.accept("entry")?;
+            request.allow_only("entry")?;
             let entry = request.number("entry")?.map_or(index, Index);
             let marks = self.marks.wait().await.as_ref().map_err(internal)?;
             return json(&marks.writers.at(entry)).map_err(internal);
@@ -247,9 +255,9 @@ impl UiSite {
         Ok(server::response(&request, answer, index).await)
     }
 
-    /// The job or node that a request for a diagnosis names.
+    /// Returns the job or node that a request for a diagnosis names.
     fn asked_object(&self, request: &ApiRequest, past: &PastState) -> ApiResult<Option<Subject>> {
-        request.accept("job node")?;
+        request.allow_only("job node")?;
         let Some(id) = request.text("node").map(Id::new) else {
             return Ok(request.text("job").map(|id| Subject::Job(request.job_key(id))));
         };
@@ -257,15 +265,16 @@ impl UiSite {
         Ok(Some(Subject::Node(id, name.unwrap_or_default())))
     }
 
+    /// Returns the state at a moment, which is given as the text from a page's URL.
     fn state(&self, moment: &str) -> Result<Rc<PastState>, Error> {
         let UiSubject { api, states, range, start, .. } = &mut *self.subject.borrow_mut();
-        let mut typed = self.typed_moments.borrow_mut();
-        let index = match typed.get(moment) {
+        let mut resolved = self.resolved_moments.borrow_mut();
+        let index = match resolved.get(moment) {
             Some(index) => *index,
             None if moment.is_empty() => *start,
-            None => range.typed(moment, &api.replay)?,
+            None => range.resolve_text(moment, &api.replay)?,
         };
-        typed.insert(moment.to_owned(), index);
+        resolved.insert(moment.to_owned(), index);
         states.at(index, &mut api.replay)
     }
 
@@ -284,6 +293,15 @@ impl UiSite {
             next_entry: range.after(index),
         })
     }
+}
+
+fn redirect(target: String) -> HttpResponse {
+    let mut response = HttpResponse::default();
+    *response.status_mut() = StatusCode::TEMPORARY_REDIRECT;
+    if let Ok(target) = HeaderValue::try_from(target) {
+        response.headers_mut().insert(LOCATION, target);
+    }
+    response
 }
 
 fn json(value: &impl Serialize) -> Result<HttpResponse, Error> {

@@ -1,4 +1,7 @@
-//! The state at any entry, replayed from the nearest one that is saved. Saved states share their unchanged rows.
+//! Provides the state at any entry, by replaying from the nearest earlier state that is saved.
+//!
+//! States are saved during the first replay of the whole log. They share their unchanged rows, so they take little
+//! memory.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -10,12 +13,13 @@ use crate::replay::{Replay, Replayed, Subscriber, start};
 use crate::types::{Index, Term};
 
 /// The maximum number of states that are saved along the log. Equal amounts of replay work separate them.
-const SPREAD: usize = 8;
-/// The states that pages asked for last.
-const RECENT: usize = 3;
+const MAX_SPREAD_STATES: usize = 8;
+/// The number of states that are kept because pages asked for them last.
+const MAX_RECENT_STATES: usize = 3;
 
-/// Work is counted in bytes of entries. Each entry counts this much more, and the first distance is a fixed amount.
+/// Replay work is measured in bytes of entries. Each entry counts this many bytes more, for its fixed cost.
 const ENTRY_WORK: usize = 512;
+/// The work between two saved states at the start of the replay.
 const FIRST_DISTANCE: usize = 4 << 20;
 
 pub(super) struct PastState {
@@ -26,39 +30,51 @@ pub(super) struct PastState {
 
 /// Saves states while the whole log is replayed.
 pub struct SavedStates {
+    /// The indexes of the snapshots in the evidence.
     snapshots: Vec<Index>,
-    /// At the base and right after each snapshot, so that no snapshot is decoded twice.
+    /// The first state of the replay and the state right after each snapshot, so that no snapshot is decoded twice.
     starts: Vec<Rc<PastState>>,
+    /// The states that are spread evenly along the log.
     spread: Vec<Rc<PastState>>,
+    /// The states that pages asked for last, the newest first.
     recent: VecDeque<Rc<PastState>>,
+    /// The work between two states in `spread`.
     distance: usize,
+    /// The work since the last state was added to `spread`.
     work: usize,
 }
 
 impl SavedStates {
-    /// For a replay that has not run yet.
+    /// Creates the subscriber for a replay that has not run yet.
     pub fn new(replay: &Replay) -> Self {
-        let (starts, spread, recent) = Default::default();
-        let snapshots = replay.holdings.snapshots.clone();
-        SavedStates { snapshots, starts, spread, recent, distance: FIRST_DISTANCE, work: 0 }
+        SavedStates {
+            snapshots: replay.holdings.snapshots.clone(),
+            starts: Vec::new(),
+            spread: Vec::new(),
+            recent: VecDeque::new(),
+            distance: FIRST_DISTANCE,
+            work: 0,
+        }
     }
 
     /// Keeps the state that the replay has reached.
     pub(super) fn remember(&mut self, replay: &Replay) -> Rc<PastState> {
         let past = saved(replay.state(), replay.reached.index, replay.reached.term);
-        self.recent.truncate(RECENT - 1);
+        self.recent.truncate(MAX_RECENT_STATES - 1);
         self.recent.push_front(past.clone());
         past
     }
 
-    /// Moves the replay unless the state is at hand.
+    /// Returns the state after the entry `index`. Unless that state is saved, this moves the replay to the entry.
     pub(super) fn at(&mut self, index: Index, replay: &mut Replay) -> Result<Rc<PastState>, Error> {
         let base = match replay.base {
             Base::Nothing(_) => replay.base,
             _ => replay.holdings.base_for(index)?,
         };
-        let all = self.starts.iter().chain(&self.spread).chain(&self.recent);
-        match all.filter(|past| (base.index()..=index).contains(&past.index)).max_by_key(|past| past.index) {
+        let saved_states = self.starts.iter().chain(&self.spread).chain(&self.recent);
+        let nearest =
+            saved_states.filter(|past| (base.index()..=index).contains(&past.index)).max_by_key(|past| past.index);
+        match nearest {
             Some(past) if past.index == index => return Ok(past.clone()),
             Some(past) => replay.go_to(past.state.clone(), (past.index, past.term)),
             None => {
@@ -94,13 +110,17 @@ impl Subscriber for SavedStates {
         let term = entry.record.term;
         self.work += ENTRY_WORK + entry.record.data.len();
         if self.snapshots.contains(&index) {
-            // The snapshot may still correct this state.
-        } else if self.snapshots.contains(&index.prev()) && self.starts.iter().all(|past| past.index != index.prev()) {
+            // The snapshot at this index may still correct this state, so it is not saved.
+            return;
+        }
+        let follows_snapshot = self.snapshots.contains(&index.prev());
+        if follows_snapshot && self.starts.iter().all(|past| past.index != index.prev()) {
             self.starts.push(saved(entry.state, index, term));
         } else if self.work >= self.distance {
             self.work = 0;
             self.spread.push(saved(entry.state, index, term));
-            if self.spread.len() > SPREAD {
+            if self.spread.len() > MAX_SPREAD_STATES {
+                // Keep every second state, and save half as often from now on.
                 self.spread = self.spread.drain(..).step_by(2).collect();
                 self.distance *= 2;
             }

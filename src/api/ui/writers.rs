@@ -1,4 +1,4 @@
-//! Says who wrote a variable. Nomad's state has only the index and the time of the last write.
+//! Finds who wrote each variable, for the web UI. Nomad's state has only the index and the time of the last write.
 
 use std::collections::HashMap;
 
@@ -11,16 +11,17 @@ use crate::cluster::words::Event;
 use crate::render::text::visible;
 use crate::types::Index;
 
+/// One write of a variable, as a page gets it.
 #[derive(Serialize)]
 pub(super) struct PageWrite {
-    /// This is empty if the entry names no sender.
+    /// The sender of the entry. This is empty if the entry names none.
     by: String,
     when: String,
-    /// A restored backup can give another variable the same index.
+    /// The variable's path. A page needs it because a restored backup can give another variable the same index.
     path: String,
 }
 
-/// The writes of variables, by their entries.
+/// The writes of variables, by the index of their entry.
 pub(super) struct VariableWriters(HashMap<Index, PageWrite>);
 
 impl VariableWriters {
