@@ -1,6 +1,6 @@
 //! Reads the raft log of a HashiCorp Nomad server, and says what is wrong, since when, and who did what.
 //!
-//! This finds the entry that first took a job's count of children below zero, and the child behind it:
+//! This example finds the entry that first took a job's count of children below zero, and the child that caused it:
 //!
 //! ```
 //! let answer = raftscope::auditor::audit_path("fixtures/horizontal_hey")?;
@@ -19,7 +19,7 @@
 //! # Ok::<(), raftscope::error::Error>(())
 //! ```
 //!
-//! This lists the open problems of a cluster, with a subscriber to a replay:
+//! This example lists the open problems of a cluster. The doctor finds them as a subscriber to a replay:
 //!
 //! ```no_run
 //! use std::path::Path;

@@ -1,4 +1,4 @@
-//! The first release's `entry::json::BodyWriter`.
+//! Keeps the first release's `entry::json::BodyWriter` working. Its methods have since become free functions.
 
 use crate::entry::json::{check_body, write_body};
 use crate::entry::redact::Redactor;

@@ -1,4 +1,4 @@
-//! The engine's modules, with the old paths inside them.
+//! Re-exports the engine's modules, and adds the deprecated paths that earlier releases had inside them.
 
 /// Decodes Nomad's messages.
 pub mod entry {

@@ -11,7 +11,8 @@ use crate::replay::{Replay, Subscriber};
 use crate::rows::LogBodies;
 use crate::run::auditor::{AuditRequest, Auditor};
 
-/// Audits a replay that has not run yet. `run` runs it, with the given subscribers and any of its own.
+/// Audits a replay that has not run yet. The callback `run` must run the replay with the subscribers that it is given,
+/// and may add others.
 pub fn audit(
     plan: &AuditPlan<'_>,
     replay: &mut Replay,

@@ -1,4 +1,4 @@
-//! Modules that the first release had at the root of the crate.
+//! Keeps the modules that the first release had at the root of the crate, as deprecated aliases.
 
 #[deprecated(note = "use `replay::rules`")]
 pub mod auto {
@@ -103,7 +103,6 @@ pub mod why {
 
 #[deprecated(note = "use `ledger`")]
 pub mod export {
-
     #[deprecated(note = "use `ledger::owner`")]
     pub mod fleet {
         pub use crate::ledger::owner::cluster_id;
