@@ -1,6 +1,7 @@
-//! `--format csv`: a header line and one record a row; nested values are compact JSON.
+//! Implements `--format csv`, which writes a header line and one record for each row. Nested values are compact JSON.
 //!
-//! Names come from whoever may submit a job, so no cell may run as a formula or steer a terminal.
+//! Anybody who may submit a job can choose its names, so no cell may run as a spreadsheet formula or control a
+//! terminal.
 
 use std::borrow::Cow;
 use std::io::Write;
@@ -15,55 +16,62 @@ use crate::types::text::is_tricky;
 pub struct CsvRows<'w> {
     out: csv::Writer<Box<dyn Write + 'w>>,
     keys: Vec<String>,
-    has_header: bool,
+    needs_header: bool,
 }
 
 impl<'w> CsvRows<'w> {
     pub fn new(keys: Vec<String>, out: Box<dyn Write + 'w>) -> Self {
-        CsvRows { out: csv::Writer::from_writer(out), has_header: keys.is_empty(), keys }
+        CsvRows { out: csv::Writer::from_writer(out), needs_header: !keys.is_empty(), keys }
     }
 
-    fn begin(&mut self) -> Result<(), Error> {
-        let is_due = !std::mem::replace(&mut self.has_header, true);
-        if is_due { written(self.out.write_record(self.keys.iter().map(|key| text_cell(key)))) } else { Ok(()) }
+    fn write_header_once(&mut self) -> Result<(), Error> {
+        if !self.needs_header {
+            return Ok(());
+        }
+        self.needs_header = false;
+        self.out.write_record(self.keys.iter().map(|key| text_cell(key))).map_err(write_error)
     }
 
+    /// Writes a row from a compact JSON object.
     pub fn row(&mut self, json: &[u8]) -> Result<(), Error> {
-        self.begin()?;
+        self.write_header_once()?;
         let members = members(json);
-        written(self.out.write_record(self.keys.iter().map(|key| cell(member_of(&members, key)))))
+        self.out.write_record(self.keys.iter().map(|key| cell(member_of(&members, key)))).map_err(write_error)
     }
 
     /// Writes a row from the JSON value of each column.
     pub fn values(&mut self, values: &[Vec<u8>]) -> Result<(), Error> {
-        self.begin()?;
-        written(self.out.write_record(values.iter().map(|value| cell(value))))
+        self.write_header_once()?;
+        self.out.write_record(values.iter().map(|value| cell(value))).map_err(write_error)
     }
 
     pub fn finish(&mut self) -> Result<(), Error> {
-        self.begin()?;
+        self.write_header_once()?;
         io(self.out.flush())
     }
 }
 
-fn written(result: csv::Result<()>) -> Result<(), Error> {
-    result.map_err(|error| match error.into_kind() {
+fn write_error(error: csv::Error) -> Error {
+    match error.into_kind() {
         csv::ErrorKind::Io(error) => Error::Output(error),
         other => Error::Internal(format!("{other:?}")),
-    })
+    }
 }
 
+/// Converts a JSON value to the content of a cell.
 fn cell(value: &[u8]) -> Cow<'_, [u8]> {
-    let plain = plain(value);
-    let escape = match value.first() {
-        Some(b'"') => text_cell,
-        _ if is_printable_ascii(&plain) => return plain,
-        _ => json_cell,
-    };
-    escape(&String::from_utf8_lossy(&plain)).into_bytes().into()
+    let content = plain(value);
+    let is_string = value.starts_with(b"\"");
+    if !is_string && is_printable_ascii(&content) {
+        return content;
+    }
+    let text = String::from_utf8_lossy(&content);
+    let escaped = if is_string { text_cell(&text) } else { json_cell(&text) };
+    escaped.into_bytes().into()
 }
 
-/// Keeps line feeds and tabs inside the text, since templates and job files have them.
+/// Escapes a string, and puts a quote before a formula. Line feeds and tabs stay, because templates and job files have
+/// them.
 fn text_cell(text: &str) -> String {
     let mut cell = String::with_capacity(text.len());
     if is_formula(text) {
@@ -79,10 +87,10 @@ fn is_formula(text: &str) -> bool {
     let is_number = || text.parse::<serde_json::Number>().is_ok();
     // Spreadsheets in East Asian locales also accept the full-width signs.
     let has_sign = text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
-    text.starts_with('\t') || has_sign && !is_number()
+    text.starts_with('\t') || (has_sign && !is_number())
 }
 
-/// Uses JSON's own escapes, so the cell still parses to the same value.
+/// Escapes a nested value with JSON's own escapes, so that the cell still parses to the same value.
 fn json_cell(json: &str) -> String {
     let mut cell = String::with_capacity(json.len());
     for c in json.chars() {
@@ -95,7 +103,7 @@ fn json_cell(json: &str) -> String {
     cell
 }
 
-/// A JSON value as text: strings without quotes, null as nothing.
+/// Converts a JSON value to text. A string loses its quotes, and null becomes empty.
 pub fn plain(value: &[u8]) -> Cow<'_, [u8]> {
     match value.first() {
         Some(b'n') => Cow::Borrowed(b""),

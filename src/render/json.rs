@@ -1,4 +1,4 @@
-//! `--format json` and `ndjson`, and what `--jq` makes of them.
+//! Implements `--format json` and `--format ndjson`, with or without `--jq`.
 
 use std::io::Write;
 
@@ -7,53 +7,58 @@ use crate::entry::json_text;
 use crate::error::Error;
 use crate::support::jq::Value;
 
-/// Writes rows as one JSON array, or as a document each.
+/// Writes rows as one JSON array, or for NDJSON as one document for each row.
 pub struct JsonRows<'w> {
-    out: JsonWriter<'w>,
-    lines: bool,
-    begun: bool,
-    /// For a `--jq` expression that needs the whole array.
-    held: Vec<Value>,
+    writer: JsonWriter<'w>,
+    is_ndjson: bool,
+    /// True once the opening bracket of the array has been written.
+    is_array_open: bool,
+    /// The rows so far, if the `--jq` expression needs the whole array.
+    buffered: Vec<Value>,
 }
 
 impl<'w> JsonRows<'w> {
     pub fn new(style: &'w Style, out: Box<dyn Write + 'w>) -> Self {
-        let out = JsonWriter { out, style };
-        JsonRows { out, lines: style.format == Format::Ndjson, begun: false, held: Vec::new() }
+        let writer = JsonWriter { out, style };
+        JsonRows { writer, is_ndjson: style.format == Format::Ndjson, is_array_open: false, buffered: Vec::new() }
     }
 
     pub fn row(&mut self, json: &[u8]) -> Result<(), Error> {
-        match &self.out.style.jq {
-            _ if self.lines => self.out.document(json),
+        if self.is_ndjson {
+            return self.writer.document(json);
+        }
+        match &self.writer.style.jq {
             None => {
-                let before: &[u8] = if std::mem::replace(&mut self.begun, true) { b",\n" } else { b"[\n" };
-                self.out.write(before, json, 1, b"")
+                let before: &[u8] = if self.is_array_open { b",\n" } else { b"[\n" };
+                self.is_array_open = true;
+                self.writer.write(before, json, 1, b"")
             }
-            // An array of one row yields the same as its part of the whole array.
-            Some(program) if program.streams_rows => self.out.run(Value::array(vec![Value::parse(json)?])),
+            // For such an expression, an array of one row yields the same as that row does in the whole array.
+            Some(program) if program.streams_rows => self.writer.run_jq(Value::array(vec![Value::parse(json)?])),
             Some(_) => {
-                self.held.push(Value::parse(json)?);
+                self.buffered.push(Value::parse(json)?);
                 Ok(())
             }
         }
     }
 
     pub fn finish(&mut self) -> Result<(), Error> {
-        match &self.out.style.jq {
-            _ if self.lines => {}
-            None => io(self.out.out.write_all(if self.begun { b"\n]\n" } else { b"[]\n" }))?,
-            Some(program) if program.streams_rows => {}
-            Some(_) => self.out.run(Value::array(std::mem::take(&mut self.held)))?,
+        if !self.is_ndjson {
+            match &self.writer.style.jq {
+                None => io(self.writer.out.write_all(if self.is_array_open { b"\n]\n" } else { b"[]\n" }))?,
+                Some(program) if program.streams_rows => {}
+                Some(_) => self.writer.run_jq(Value::array(std::mem::take(&mut self.buffered)))?,
+            }
         }
-        self.out.flush()
+        self.writer.flush()
     }
 }
 
-/// Writes one compact JSON document, indented or through `--jq` if the user asked for that.
+/// Writes one document, which is given as compact JSON. It is indented or passed through `--jq` if `style` says so.
 pub fn document<'w>(style: &'w Style, json: &[u8], out: Box<dyn Write + 'w>) -> Result<(), Error> {
-    let mut out = JsonWriter { out, style };
-    out.document(json)?;
-    out.flush()
+    let mut writer = JsonWriter { out, style };
+    writer.document(json)?;
+    writer.flush()
 }
 
 /// Writes any number of documents as [`document`] does.
@@ -73,12 +78,13 @@ impl<'w> JsonWriter<'w> {
 
     pub fn document(&mut self, json: &[u8]) -> Result<(), Error> {
         match &self.style.jq {
-            Some(_) => self.run(Value::parse(json)?),
+            Some(_) => self.run_jq(Value::parse(json)?),
             None => self.write(b"", json, 0, b"\n"),
         }
     }
 
-    /// Writes compact JSON, indented from `level` on if that was asked for.
+    /// Writes compact JSON between `before` and `after`. In the pretty style, it is indented, starting at the depth
+    /// `level`.
     fn write(&mut self, before: &[u8], json: &[u8], level: usize, after: &[u8]) -> Result<(), Error> {
         let mut indented = Vec::new();
         if self.style.pretty {
@@ -86,21 +92,27 @@ impl<'w> JsonWriter<'w> {
             json_text::indent(json, &mut indented, level);
         }
         let json = if self.style.pretty { &indented[..] } else { json };
-        io([before, json, after].into_iter().try_for_each(|part| self.out.write_all(part)))
+        for part in [before, json, after] {
+            io(self.out.write_all(part))?;
+        }
+        Ok(())
     }
 
-    /// Writes what the `--jq` expression yields, a line each.
-    fn run(&mut self, input: Value) -> Result<(), Error> {
+    /// Runs the `--jq` expression, and writes each of its outputs followed by a line feed.
+    fn run_jq(&mut self, input: Value) -> Result<(), Error> {
         let style = self.style;
         let Some(program) = &style.jq else { return Ok(()) };
         let mut json = Vec::new();
-        program.run(input, |value| match value.as_text().filter(|_| style.raw) {
-            Some(text) => io(self.out.write_all(text).and_then(|()| self.out.write_all(b"\n"))),
-            None => {
-                json.clear();
-                value.write_json(&mut json);
-                self.write(b"", &json, 0, b"\n")
+        program.run(input, |value| {
+            if style.raw
+                && let Some(text) = value.as_text()
+            {
+                io(self.out.write_all(text))?;
+                return io(self.out.write_all(b"\n"));
             }
+            json.clear();
+            value.write_json(&mut json);
+            self.write(b"", &json, 0, b"\n")
         })
     }
 }

@@ -45,55 +45,57 @@ pub enum Format {
     Junit,
 }
 
-/// How to write; decided before the first row.
+/// The output options, which are decided before the first row is written.
 #[derive(Debug)]
 pub struct Style {
-    /// With `jq` only JSON and NDJSON.
+    /// If `jq` is set, this must be JSON or NDJSON.
     pub format: Format,
     pub pretty: bool,
     /// Writes the strings that `--jq` yields without quotes.
     pub raw: bool,
     pub color: bool,
-    /// In columns; `None` if the output is no terminal.
+    /// The width of the terminal in columns, or `None` if the output is not a terminal.
     pub width: Option<usize>,
     pub jq: Option<Program>,
 }
 
-/// A field of the rows of type `R`: a column of the table and of CSV.
+/// A field of the rows of type `R`. It becomes a column in a table and in CSV.
 #[derive(Debug)]
 pub struct Field<R: ?Sized> {
-    /// Empty if the table leaves the field out.
+    /// The heading in a table. Its text is empty if tables leave the field out.
     heading: Heading,
-    /// In the row's JSON object, and in CSV; empty if CSV leaves the field out.
+    /// The field's key in the row's JSON object, and its heading in CSV. It is empty if CSV leaves the field out.
     key: &'static str,
+    /// Makes the table's cell. If this is `None`, the table shows the JSON value under `key`.
     cell: Option<fn(&R) -> Cell>,
     clip: Option<Clip>,
 }
 
 impl<R: ?Sized> Field<R> {
-    pub const fn text(text: &'static str, key: &'static str) -> Self {
-        Field { heading: Heading { text, is_number: false, is_spare: false }, key, cell: None, clip: None }
+    /// Creates a field that is left-aligned in a table.
+    pub const fn text(heading: &'static str, key: &'static str) -> Self {
+        Field { heading: Heading { text: heading, is_number: false, is_spare: false }, key, cell: None, clip: None }
     }
 
-    /// Right-aligned in the table.
+    /// Creates a field that is right-aligned in a table.
     pub const fn number(heading: &'static str, key: &'static str) -> Self {
         let mut field = Field::text(heading, key);
         field.heading.is_number = true;
         field
     }
 
-    /// Not in the table.
+    /// Creates a field that CSV has, but tables leave out.
     pub const fn hidden(key: &'static str) -> Self {
         Field::text("", key)
     }
 
-    /// The table shows `cell` instead of the JSON value under the field's key.
+    /// Makes the table show the result of `cell` instead of the JSON value under the field's key.
     pub const fn shown(mut self, cell: fn(&R) -> Cell) -> Self {
         self.cell = Some(cell);
         self
     }
 
-    /// Left out on a terminal that is too narrow for all columns.
+    /// Lets the table leave this field out on a terminal that is too narrow for all columns.
     pub const fn spare(mut self) -> Self {
         self.heading.is_spare = true;
         self
@@ -105,9 +107,13 @@ impl<R: ?Sized> Field<R> {
         self.clip = Some(clip);
         self
     }
+
+    fn is_in_table(&self) -> bool {
+        !self.heading.text.is_empty()
+    }
 }
 
-/// A row that [`RowWriter`] can write. Whatever implements `Serialize` is one.
+/// A row that [`RowWriter`] can write. Every type that implements `Serialize` has this trait.
 pub trait JsonRow {
     /// Appends the row as one compact JSON object.
     fn write_json(&self, out: &mut Vec<u8>);
@@ -120,7 +126,7 @@ impl<R: Serialize> JsonRow for R {
     }
 }
 
-/// The emphasis of a cell. Its text says the same without colour.
+/// The emphasis of a cell. The cell's text must convey the same without colour.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Tone {
     #[default]
@@ -133,12 +139,13 @@ pub enum Tone {
     Dim,
 }
 
-/// A cell of a table. The text may come from others; the table makes it harmless.
+/// A cell of a table. Its text may be untrusted, because the table escapes it.
 #[derive(Clone, Debug, Default)]
 pub struct Cell {
     pub text: String,
     pub tone: Tone,
-    /// On a terminal this is shown as a time of day, and each day has a line of its own.
+    /// A terminal shows this as a time of day instead of `text`, and prints the date on its own line whenever it
+    /// changes.
     time: Option<Timestamp>,
 }
 
@@ -151,7 +158,8 @@ impl Cell {
         Cell { text: time.map(|time| times::rfc3339(time, Some(3))).unwrap_or_default(), tone: Tone::Plain, time }
     }
 
-    /// Leaves an unknown term empty, as that of an entry in JSON can be.
+    /// Creates the cell for a term. It is empty for the term 0, which an entry in a JSON log has if its term is
+    /// unknown.
     #[doc(hidden)]
     pub fn term(term: Term) -> Self {
         if term > Term(0) { term.into() } else { Cell::default() }
@@ -185,7 +193,7 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
                 Target::Csv(Box::new(csv::CsvRows::new(keys, out)))
             }
             Format::Table => {
-                let headings = fields.iter().map(|field| field.heading).filter(|heading| !heading.text.is_empty());
+                let headings = fields.iter().filter(|field| field.is_in_table()).map(|field| field.heading);
                 Target::Table(table::Table::new(style, headings.collect(), out))
             }
             _ => Target::Json(json::JsonRows::new(style, out)),
@@ -197,7 +205,7 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
     #[doc(hidden)]
     pub fn on_one_line(mut self, width: Option<usize>) -> Self {
         if let Target::Table(table) = &mut self.target {
-            let shown = self.fields.iter().filter(|field| !field.heading.text.is_empty());
+            let shown = self.fields.iter().filter(|field| field.is_in_table());
             table.keep_on_one_line(width, shown.map(|field| field.clip));
         }
         self
@@ -207,14 +215,19 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
     where
         R: 'r,
     {
-        rows.into_iter().try_for_each(|row| self.row(row))?;
+        for row in rows {
+            self.row(row)?;
+        }
         self.finish()
     }
 
     pub fn row(&mut self, row: &R) -> Result<(), Error> {
         self.json.clear();
-        let is_table = matches!(self.target, Target::Table(_));
-        if !is_table || self.fields.iter().any(|field| !field.heading.text.is_empty() && field.cell.is_none()) {
+        let needs_json = match self.target {
+            Target::Json(_) | Target::Csv(_) => true,
+            Target::Table(_) => self.fields.iter().any(|field| field.is_in_table() && field.cell.is_none()),
+        };
+        if needs_json {
             row.write_json(&mut self.json);
         }
         match &mut self.target {
@@ -226,12 +239,12 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
                     Some(cell) => cell(row),
                     None => String::from_utf8_lossy(&csv::plain(member_of(&members, field.key))).into(),
                 };
-                table.row(self.fields.iter().filter(|field| !field.heading.text.is_empty()).map(cell).collect())
+                table.row(self.fields.iter().filter(|field| field.is_in_table()).map(cell).collect())
             }
         }
     }
 
-    /// Writes what is still held back. Call it once, after the last row.
+    /// Writes the rows that are still buffered. Call it once, after the last row.
     pub fn finish(&mut self) -> Result<(), Error> {
         match &mut self.target {
             Target::Json(json) => json.finish(),
@@ -241,7 +254,7 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
     }
 }
 
-/// The value under a key of a compact JSON object; empty if there is none.
+/// Returns the JSON value under a key of a compact JSON object. The result is empty if the key is missing.
 pub fn member<'j>(json: &'j [u8], key: &str) -> &'j [u8] {
     member_of(&members(json), key)
 }

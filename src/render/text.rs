@@ -1,4 +1,5 @@
-//! Other people's text made safe to look at: job names come from whoever may submit a job.
+//! Escapes, abbreviates and wraps text for display. Much of it is untrusted, because anybody who may submit a job can
+//! choose its names.
 
 use std::borrow::Cow;
 
@@ -9,18 +10,19 @@ use unicode_width::UnicodeWidthStr;
 use crate::cluster::words::times::TimeStyle;
 use crate::types::text::is_tricky;
 
-/// Without an early exit, so that the compiler checks many bytes at once.
+/// Returns true if all bytes are printable ASCII. It has no early exit, so that the compiler can check many bytes at
+/// once.
 pub(super) fn is_printable_ascii(text: &[u8]) -> bool {
     text.iter().fold(true, |all, byte| all & matches!(byte, b' '..=b'~'))
 }
 
-/// The columns that a text takes on a terminal.
+/// Returns the number of columns that a text takes on a terminal.
 pub(super) fn columns_of(text: &str) -> usize {
     if is_printable_ascii(text.as_bytes()) { text.len() } else { text.width() }
 }
 
-/// `text` with control, invisible and bidirectional characters written as escapes, so that it can
-/// neither steer a terminal nor look like another text. Backslashes of the text stay as they are.
+/// Writes the control, invisible and bidirectional characters of `text` as escapes, so that it can neither control a
+/// terminal nor look like another text. Backslashes in the text stay as they are.
 pub fn visible(text: &str) -> Cow<'_, str> {
     if is_printable_ascii(text.as_bytes()) || !text.contains(is_tricky) {
         return Cow::Borrowed(text);
@@ -36,40 +38,54 @@ pub fn visible(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// `text` as people read it: UUIDs with their first eight characters, as Nomad shows them, and times in seconds.
+/// Abbreviates a text for people. UUIDs keep their first eight characters, as in Nomad, and times lose their fractions
+/// of a second.
 pub fn brief(text: &str) -> String {
-    // A 0 stands for any digit, an f for a hexadecimal one.
-    let begins = |text: &str, pattern: &str| {
-        text.len() >= pattern.len()
-            && text.bytes().zip(pattern.bytes()).all(|(c, like)| match like {
-                b'0' => c.is_ascii_digit(),
-                b'f' => c.is_ascii_hexdigit(),
-                _ => c == like,
-            })
-    };
+    const UUID: &str = "ffffffff-ffff-ffff-ffff-ffffffffffff";
     let mut out = String::new();
     let mut rest = text;
     while let Some(c) = rest.chars().next() {
-        let is_start = !out.ends_with(|before: char| before.is_ascii_alphanumeric());
-        let mut skipped = c.len_utf8();
-        if is_start && begins(rest, "ffffffff-ffff-ffff-ffff-ffffffffffff") {
+        let is_word_start = !out.ends_with(|before: char| before.is_ascii_alphanumeric());
+        let consumed = if is_word_start && starts_with_pattern(rest, UUID) {
             out += rest.get(..8).unwrap_or_default();
-            skipped = 36;
-        } else if is_start && begins(rest, "0000-00-00T00:00:00") {
-            let end = rest.find(|c: char| !matches!(c, '0'..='9' | '-' | 'T' | ':' | '.')).unwrap_or(rest.len());
-            let in_utc = rest.get(..=end).filter(|time| time.ends_with('Z')).and_then(|time| time.parse().ok());
-            let as_it_is = || rest.get(..19).unwrap_or_default().replace('T', " ");
-            out += &in_utc.map_or_else(as_it_is, |time| TimeStyle::Full.of(time));
-            skipped = end + usize::from(rest.get(end..).is_some_and(|after| after.starts_with('Z')));
+            UUID.len()
+        } else if is_word_start && starts_with_pattern(rest, TIME_PATTERN) {
+            push_brief_time(rest, &mut out)
         } else {
             out.push(c);
-        }
-        rest = rest.get(skipped..).unwrap_or_default();
+            c.len_utf8()
+        };
+        rest = rest.get(consumed..).unwrap_or_default();
     }
     out
 }
 
-/// A word measured as a whole. textwrap's own words add up their characters, which is wrong for emoji and ligatures.
+/// The start of a time in RFC 3339, as a pattern for [`starts_with_pattern`].
+const TIME_PATTERN: &str = "0000-00-00T00:00:00";
+
+/// In `pattern`, `0` matches any digit, `f` matches any hexadecimal digit, and other characters match themselves.
+fn starts_with_pattern(text: &str, pattern: &str) -> bool {
+    text.len() >= pattern.len()
+        && text.bytes().zip(pattern.bytes()).all(|(byte, expected)| match expected {
+            b'0' => byte.is_ascii_digit(),
+            b'f' => byte.is_ascii_hexdigit(),
+            _ => byte == expected,
+        })
+}
+
+/// Appends the time at the start of `text` to `out`, in whole seconds. Returns the number of bytes that it has read.
+fn push_brief_time(text: &str, out: &mut String) -> usize {
+    let end = text.find(|c: char| !matches!(c, '0'..='9' | '-' | 'T' | ':' | '.')).unwrap_or(text.len());
+    let in_utc = text.get(..=end).filter(|time| time.ends_with('Z'));
+    match in_utc.and_then(|time| time.parse().ok()) {
+        Some(time) => *out += &TimeStyle::Full.of(time),
+        None => *out += &text.get(..TIME_PATTERN.len()).unwrap_or_default().replace('T', " "),
+    }
+    in_utc.map_or(end, str::len)
+}
+
+/// A word whose width is measured as a whole. textwrap's own words add up the widths of their characters, which is
+/// wrong for emoji and ligatures.
 #[derive(Debug)]
 struct ProseWord<'t>(&'t str);
 
@@ -87,12 +103,12 @@ impl Fragment for ProseWord<'_> {
     }
 }
 
-/// `text` in lines of at most `width` columns, broken between words; one line where no width is given.
+/// Wraps `text` between words into lines of at most `width` columns. Without a width, the result is a single line.
 pub fn wrapped(text: &str, width: Option<usize>) -> Vec<String> {
     let Some(width) = width else { return vec![text.to_owned()] };
     let words: Vec<ProseWord> = text.trim_start_matches(' ').split(' ').map(ProseWord).collect();
     let joined = |line: &[ProseWord]| {
-        line.iter().map(|word| word.0).skip_while(|word| word.is_empty()).collect::<Vec<_>>().join(" ")
+        line.iter().map(|ProseWord(word)| *word).skip_while(|word| word.is_empty()).collect::<Vec<_>>().join(" ")
     };
     wrap_first_fit(&words, &[width as f64]).into_iter().map(joined).collect()
 }

@@ -1,4 +1,7 @@
-//! The metrics of the cluster: incidents, problems, jobs and elections.
+//! Derives the metrics of the cluster: its incidents, problems, jobs and elections.
+//!
+//! In this file, an *error* is a problem of the highest severity, and a *page* is the group of alerts that one outage
+//! sends. The *alert rules* are the rules for Prometheus that raftscope ships.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -11,24 +14,25 @@ use crate::render::text::visible;
 use crate::types::JobKey;
 
 /// The maximum number of objects that an incident's description lists.
-const NAMES: usize = 10;
+const MAX_OBJECT_NAMES: usize = 10;
 
-/// Each list has its most urgent items first, so the limit cuts the others.
+/// Adds the metrics of the cluster. At most `limit` incidents, problems and jobs get series. Each list has its most
+/// urgent items first, so the limit drops the least urgent ones.
 pub(super) fn add(families: &mut Families, observation: &Observation, limit: usize) {
     let report = &observation.report;
     let mut incidents = report.incidents(true);
     let mut problems: Vec<_> = report.problems.iter().filter(|problem| problem.open).collect();
     let mut jobs: Vec<_> = observation.replayed.iter().flat_map(|replayed| &replayed.jobs).collect();
     jobs.sort_by_key(|(key, job)| (std::cmp::Reverse(job.state), key));
-    let is_of = |severity| move |incident: &&Incident<'_>| worst(incident) == severity;
     let totals = [ProblemSeverity::Error, ProblemSeverity::Warning].map(|severity| {
-        Series::new(incidents.iter().filter(is_of(severity)).count() as f64).label("severity", severity.name())
+        let count = incidents.iter().filter(|incident| worst_severity(incident) == severity).count();
+        Series::new(count as f64).label("severity", severity.name())
     });
     families.gauges("open_incidents", "Open incidents, whatever the limit on series.", totals);
     let needed = needed_for_alerts(&incidents[..incidents.len().min(limit)]);
-    let dropped =
+    let counts =
         [("incident", incidents.len()), ("problem", problems.len()), ("job", jobs.len()), ("namespace", needed.len())];
-    let dropped = dropped.map(|(kind, all)| Series::new(all.saturating_sub(limit) as f64).label("kind", kind));
+    let dropped = counts.map(|(kind, count)| Series::new(count.saturating_sub(limit) as f64).label("kind", kind));
     families.gauges(
         "dropped_objects",
         "Incidents, problems, jobs and namespaces of incidents that --metrics-limit leaves without series.",
@@ -38,6 +42,7 @@ pub(super) fn add(families: &mut Families, observation: &Observation, limit: usi
     families.gauge("wrong_counts", "Jobs whose summary is wrong now.", wrong_counts as f64);
     incidents.truncate(limit);
     if problems.len() > limit {
+        // Move the problems that alerts need to the front, so that the limit keeps them.
         let kept: HashSet<_> = needed.iter().take(limit).map(|problem| &problem.id).collect();
         problems.sort_by_key(|problem| !kept.contains(&problem.id));
         problems.truncate(limit);
@@ -53,74 +58,89 @@ pub(super) fn add(families: &mut Families, observation: &Observation, limit: usi
     }
 }
 
-/// One error for each incident and namespace, so that a large outage in one namespace cannot use up the limit and hide
-/// the alert of another. Every incident has its first error in the list before any has its second.
+/// Returns one error for each incident and namespace, so that a large outage in one namespace cannot use up the limit
+/// and hide the alert of another. Every incident has its first error in the list before any incident has its second.
 fn needed_for_alerts<'r>(incidents: &[Incident<'r>]) -> Vec<&'r Problem> {
-    let mut first = Vec::new();
-    let mut further = Vec::new();
+    let mut first_errors = Vec::new();
+    let mut further_errors = Vec::new();
     for incident in incidents {
         let mut namespaces = HashSet::new();
-        let mut errors = incident
-            .problems
-            .iter()
-            .copied()
-            .filter(|problem| problem.is_open_error() && namespaces.insert(problem.namespace.clone()));
-        first.extend(errors.next());
-        further.extend(errors);
+        for error in incident.problems.iter().copied().filter(|problem| problem.is_open_error()) {
+            let is_first = namespaces.is_empty();
+            let is_new_namespace = namespaces.insert(&error.namespace);
+            if is_first {
+                first_errors.push(error);
+            } else if is_new_namespace {
+                further_errors.push(error);
+            }
+        }
     }
-    first.extend(further);
-    first
+    first_errors.extend(further_errors);
+    first_errors
 }
 
-/// A filter can hide the problem that makes the whole incident an error.
-fn worst(incident: &Incident<'_>) -> ProblemSeverity {
+/// Returns the worst severity among an incident's listed problems. That can differ from the incident's own severity,
+/// because a filter can hide the problem that makes the whole incident an error.
+fn worst_severity(incident: &Incident<'_>) -> ProblemSeverity {
     incident.problems.iter().map(|problem| problem.severity).min().unwrap_or(incident.severity)
 }
 
 fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &DoctorReport) {
-    let of = |incident: &Incident<'_>, value| Series::new(value).label("incident", incident.id);
-    let open = incidents.iter().map(|incident| of(incident, 1.0).label("severity", worst(incident).name()));
+    let open = incidents
+        .iter()
+        .map(|incident| incident_series(incident, 1.0).label("severity", worst_severity(incident).name()));
     families.gauges("incident_open", "An open incident. Its ID stays while its problems come and go.", open);
-    let described = incidents.iter().map(|incident| {
-        let first = incident.problems.first();
-        let text = first.filter(|_| !incident.is_whole && incident.problems.len() == 1).map(|problem| &*problem.text);
-        let mut names: Vec<_> = incident.problems.iter().map(|problem| problem.object_name()).collect();
-        let mut seen = HashSet::new();
-        names.retain(|name| seen.insert(name.clone()));
-        // The rules of 0.3.0 print `cause` as the cause, so a suspect and its sender stay out of the released labels.
-        let proven = incident.cause.filter(|cause| cause.is_proven());
-        let suspect = incident.cause.filter(|cause| !cause.is_proven());
-        let mut view = incident.view(ViewClock { today: None, ..report.clock() });
-        // A label that grows with time would begin a new series at every scrape.
-        view.headline.lasted = None;
-        view.headline.time_of_count = None;
-        // Without an explanation, the rules would take the series for one of 0.3.0.
-        let attributions = if view.attributions.is_empty() { incident.attributions() } else { view.attributions };
-        let explanation = attributions.iter().map(|one| one.words(None).sentence).collect::<Vec<_>>().join(". ");
-        let repair = if let [only] = view.repairs[..] { Some(only) } else { None };
-        let hints = view.hints.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
-        of(incident, 1.0)
-            .text("text", text.unwrap_or(incident.text))
-            .text("headline", &view.headline.to_string())
-            .text("reason", view.reason.as_deref().unwrap_or_default())
-            .text("cause", proven.map_or("", |cause| &cause.text))
-            .text("sender", proven.and_then(|cause| cause.by.as_deref()).unwrap_or_default())
-            .text("suspect", suspect.map_or("", |cause| &cause.text))
-            .text("explanation", &explanation)
-            .command("repair", repair.map_or("", |repair| &repair.command))
-            .text("repair_note", repair.and_then(|repair| repair.note.as_deref()).unwrap_or_default())
-            .text("hint", if names.len() == 1 { &hints } else { "" })
-            .text("objects", &first_of(&names, NAMES))
-            .text("next", incident.next_command().unwrap_or_default())
-    });
-    families.gauges("incident_info", "What an open incident is, and what led to it. The labels change.", described);
-    let starts = incidents.iter().filter_map(|incident| Some(of(incident, unix_seconds(incident.since.time?))));
+    let infos = incidents.iter().map(|incident| incident_info(incident, report));
+    families.gauges("incident_info", "What an open incident is, and what led to it. The labels change.", infos);
+    let starts =
+        incidents.iter().filter_map(|incident| Some(incident_series(incident, unix_seconds(incident.since.time?))));
     families.gauges("incident_start_timestamp_seconds", "When an open incident began, at the latest.", starts);
     let durations = incidents.iter().filter_map(|incident| {
         let nanos = report.at.since(incident.since)?;
-        Some(of(incident, (nanos.max(0) / 1_000_000_000) as f64))
+        Some(incident_series(incident, (nanos.max(0) / 1_000_000_000) as f64))
     });
     families.gauges("incident_duration_seconds", "How long an open incident has lasted, at least.", durations);
+}
+
+fn incident_series(incident: &Incident<'_>, value: f64) -> Series {
+    Series::new(value).label("incident", incident.id)
+}
+
+/// Returns the series whose labels describe an incident in words, for the text of an alert.
+fn incident_info(incident: &Incident<'_>, report: &DoctorReport) -> Series {
+    // If a filter has left only one of the incident's problems, the text is that of the problem.
+    let text = match incident.problems[..] {
+        [only] if !incident.is_whole => &only.text,
+        _ => incident.text,
+    };
+    let mut names: Vec<_> = incident.problems.iter().map(|problem| problem.object_name()).collect();
+    let mut seen = HashSet::new();
+    names.retain(|name| seen.insert(name.clone()));
+    // The alert rules of 0.3.0 present `cause` and `sender` as facts, so a mere suspect stays out of those labels.
+    let proven = incident.cause.filter(|cause| cause.is_proven());
+    let suspect = incident.cause.filter(|cause| !cause.is_proven());
+    let mut view = incident.view(ViewClock { today: None, ..report.clock() });
+    // A label that changes with time would begin a new series at every scrape.
+    view.headline.lasted = None;
+    view.headline.time_of_count = None;
+    // Without an explanation, the alert rules would assume that the series comes from raftscope 0.3.0.
+    let attributions = if view.attributions.is_empty() { incident.attributions() } else { view.attributions };
+    let sentences: Vec<_> = attributions.iter().map(|attribution| attribution.words(None).sentence).collect();
+    let repair = if let [only] = view.repairs[..] { Some(only) } else { None };
+    let hints = view.hints.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
+    incident_series(incident, 1.0)
+        .text("text", text)
+        .text("headline", &view.headline.to_string())
+        .text("reason", view.reason.as_deref().unwrap_or_default())
+        .text("cause", proven.map_or("", |cause| &cause.text))
+        .text("sender", proven.and_then(|cause| cause.by.as_deref()).unwrap_or_default())
+        .text("suspect", suspect.map_or("", |cause| &cause.text))
+        .text("explanation", &sentences.join(". "))
+        .command("repair", repair.map_or("", |repair| &repair.command))
+        .text("repair_note", repair.and_then(|repair| repair.note.as_deref()).unwrap_or_default())
+        .text("hint", if names.len() == 1 { &hints } else { "" })
+        .text("objects", &first_of(&names, MAX_OBJECT_NAMES))
+        .text("next", incident.next_command().unwrap_or_default())
 }
 
 fn add_problems(families: &mut Families, problems: &[&Problem]) {
@@ -138,8 +158,9 @@ fn add_problems(families: &mut Families, problems: &[&Problem]) {
     families.gauges("problem_start_timestamp_seconds", help, series);
 }
 
-/// The rules put errors that share an incident on one page. An error that is part of two incidents is therefore given
-/// only to the one in which it began first, so that the other incident gets a page of its own.
+/// Adds a series for each open error. The alert rules put errors that share an incident on one page. An error that is
+/// part of two incidents is therefore given only to the one in which it began first, so that the other incident gets a
+/// page of its own.
 fn add_errors(families: &mut Families, problems: &[&Problem], incidents: &[Incident<'_>]) {
     let pages: HashMap<_, _> = incidents.iter().map(|incident| (incident.id, incident.page)).collect();
     let mut errors: Vec<_> = problems.iter().filter(|problem| problem.is_open_error()).collect();
@@ -163,9 +184,9 @@ fn add_errors(families: &mut Families, problems: &[&Problem], incidents: &[Incid
 fn add_jobs(families: &mut Families, jobs: &[&(JobKey, JobAvailability)]) {
     // An ID with a control character can look like another once it is escaped, and no series may appear twice.
     let mut seen = HashSet::new();
-    let jobs: Vec<_> =
-        jobs.iter().filter(|(key, _)| seen.insert((visible(&key.namespace), visible(&key.id)))).collect();
-    // Prometheus gives each target a `job` label of its own.
+    let mut jobs = jobs.to_vec();
+    jobs.retain(|&(key, _)| seen.insert((visible(&key.namespace), visible(&key.id))));
+    // The label is `job_id`, because Prometheus gives each target a `job` label of its own.
     let series = |number: fn(&JobAvailability) -> i64| {
         jobs.iter().map(move |(key, job)| {
             Series::new(number(job) as f64).label("namespace", &key.namespace).label("job_id", &key.id)

@@ -1,4 +1,4 @@
-//! Collects series, and writes them in Prometheus's text format.
+//! Collects series into *families*, which are the series of one metric, and writes them in Prometheus's text format.
 
 use prometheus::TextEncoder;
 use prometheus::proto::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
@@ -8,11 +8,12 @@ use crate::error::Error;
 use crate::render::text::visible;
 use crate::types::text::cut;
 
-/// In characters. A task can fail with pages of text.
-const LONGEST_TEXT: usize = 600;
+/// The maximum number of characters in a label for people. The limit is needed because a task can fail with pages of
+/// text.
+const MAX_TEXT_LENGTH: usize = 600;
 
 pub(super) struct Families {
-    /// Every series has it, so that one Prometheus can watch several clusters.
+    /// Every series gets this label, so that one Prometheus can watch several clusters.
     cluster_id: String,
     families: Vec<MetricFamily>,
 }
@@ -27,7 +28,7 @@ impl Series {
         Series { labels: Vec::new(), value }
     }
 
-    /// A label that tells this series from the others. Prometheus treats an empty one as missing.
+    /// Adds a label that identifies the series. An empty label is left out, because Prometheus treats it as missing.
     pub fn label(mut self, name: &str, value: &str) -> Self {
         if !value.is_empty() {
             let mut label = LabelPair::default();
@@ -38,28 +39,32 @@ impl Series {
         self
     }
 
-    /// A label with a command. A part of a command could do something else, so a long one is left out and not cut.
+    /// Adds a label with a shell command. A command that is too long is left out rather than cut, because a part of it
+    /// could do something else.
     pub fn command(self, name: &str, line: &str) -> Self {
-        self.text(name, if cut(line, LONGEST_TEXT) == line { line } else { "" })
+        self.text(name, if cut(line, MAX_TEXT_LENGTH) == line { line } else { "" })
     }
 
-    /// A label for people to read.
+    /// Adds a label for people to read, and cuts it if it is too long.
     pub fn text(self, name: &str, text: &str) -> Self {
-        self.label(name, &cut(text, LONGEST_TEXT))
+        self.label(name, &cut(text, MAX_TEXT_LENGTH))
     }
 }
 
 impl Families {
     pub fn new(observation: Option<&Observation>) -> Self {
-        Families { cluster_id: observation.map(|one| one.cluster_id.clone()).unwrap_or_default(), families: Vec::new() }
+        Families {
+            cluster_id: observation.map(|observation| observation.cluster_id.clone()).unwrap_or_default(),
+            families: Vec::new(),
+        }
     }
 
-    /// Adds nothing without a series.
+    /// Adds a gauge with several series. If there are no series, the metric is left out.
     pub fn gauges(&mut self, name: &str, help: &str, series: impl IntoIterator<Item = Series>) {
         self.add(name, help, MetricType::GAUGE, series.into_iter().collect());
     }
 
-    /// Adds nothing if the value is unknown.
+    /// Adds a gauge with one series. If the value is `None`, the metric is left out.
     pub fn gauge(&mut self, name: &str, help: &str, value: impl Into<Option<f64>>) {
         self.gauges(name, help, value.into().map(Series::new));
     }
@@ -100,7 +105,7 @@ impl Families {
     }
 }
 
-/// With milliseconds, as Prometheus has them.
+/// Converts a time to Unix seconds, with the precision of milliseconds that Prometheus uses.
 pub(super) fn unix_seconds(time: jiff::Timestamp) -> f64 {
     time.as_millisecond() as f64 / 1000.0
 }

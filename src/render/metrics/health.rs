@@ -1,4 +1,5 @@
-//! The metrics that say how far the others can be trusted.
+//! Derives the metrics about the evidence and about raftscope itself, which say how far the other metrics can be
+//! trusted.
 
 use std::time::Instant;
 
@@ -7,12 +8,13 @@ use jiff::Timestamp;
 use super::Observation;
 use super::families::{Families, unix_seconds};
 
+/// The progress of a follower, which reads the log of a running server as it grows.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FollowerHealth {
-    /// When it last read the log and brought its diagnosis up to date.
-    pub(super) diagnosed: Option<Timestamp>,
-    /// When it last saw the log grow.
-    pub(super) grew: Option<Instant>,
+    /// The time at which the follower last read the log and brought its diagnosis up to date.
+    pub(super) last_diagnosis: Option<Timestamp>,
+    /// The time at which the follower last saw the log grow.
+    pub(super) last_growth: Option<Instant>,
     pub(super) failed_reads: u64,
 }
 
@@ -36,7 +38,7 @@ pub(super) fn add_evidence(families: &mut Families, observation: &Observation) {
 }
 
 pub(super) fn add_single_run(families: &mut Families, observation: &Observation, now: Timestamp) {
-    add_clock(families, false, Some(now), age_by_clock(observation, now));
+    add_freshness(families, false, Some(now), age_by_clock(observation, now));
 }
 
 pub(super) fn add_follower(
@@ -45,20 +47,24 @@ pub(super) fn add_follower(
     follower: &FollowerHealth,
     now: Timestamp,
 ) {
-    // Once it has seen an entry come, it needs neither the entry's time nor the leader's clock.
-    let age = follower.grew.map(|grew| grew.elapsed().as_secs_f64()).or_else(|| age_by_clock(observation?, now));
-    add_clock(families, true, follower.diagnosed, age);
+    // Once the follower has seen an entry arrive, it needs neither the entry's time nor the leader's clock.
+    let age = match follower.last_growth {
+        Some(arrival) => Some(arrival.elapsed().as_secs_f64()),
+        None => observation.and_then(|observation| age_by_clock(observation, now)),
+    };
+    add_freshness(families, true, follower.last_diagnosis, age);
     families.counter("read_errors_total", "Reads of the log that failed.", follower.failed_reads);
 }
 
+/// Returns the age of the last entry in seconds, from the time in that entry.
 fn age_by_clock(observation: &Observation, now: Timestamp) -> Option<f64> {
     observation.last_entry_time.map(|time| now.duration_since(time).as_secs_f64().max(0.0))
 }
 
-fn add_clock(families: &mut Families, is_following: bool, diagnosed: Option<Timestamp>, age: Option<f64>) {
+fn add_freshness(families: &mut Families, is_following: bool, last_diagnosis: Option<Timestamp>, age: Option<f64>) {
     families.gauge("following", "1 for a follower, 0 for a single run.", f64::from(u8::from(is_following)));
     let help = "When the metrics were last brought up to date; 0 until the first replay has ended.";
-    families.gauge("diagnosis_timestamp_seconds", help, diagnosed.map_or(0.0, unix_seconds));
+    families.gauge("diagnosis_timestamp_seconds", help, last_diagnosis.map_or(0.0, unix_seconds));
     let help = "The age of the last entry. A leader writes one at least every minute.";
     families.gauge("last_entry_age_seconds", help, age.map(|age| (age * 1000.0).round() / 1000.0));
 }

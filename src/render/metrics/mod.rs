@@ -4,8 +4,8 @@
 //! An [`Observation`] is plain data about the cluster at one moment. `cluster.rs` and `health.rs` derive the series,
 //! and `families.rs` writes them in Prometheus's text format.
 //!
-//! A follower hands each observation to the [`MetricsServer`], which writes the text on its own thread. A scrape
-//! therefore never waits for the replay, and the replay never waits for a scrape.
+//! A follower, which reads the log of a running server, hands each observation to the [`MetricsServer`]. That server
+//! writes the text on its own thread, so a scrape never waits for the replay, and the replay never waits for a scrape.
 
 mod cluster;
 mod families;
@@ -21,10 +21,10 @@ pub use health::FollowerHealth;
 pub use observation::Observation;
 pub use server::MetricsServer;
 
-/// How many incidents, how many problems and how many jobs get series.
+/// By default, at most this many incidents, this many problems and this many jobs get series.
 pub const DEFAULT_LIMIT: usize = 2000;
 
-/// The metrics of a single run, in Prometheus's text format.
+/// Returns the metrics of a single run, in Prometheus's text format.
 pub fn text(observation: &Observation, limit: usize) -> Result<String, Error> {
     let mut families = Families::new(Some(observation));
     cluster::add(&mut families, observation, limit);
@@ -33,7 +33,7 @@ pub fn text(observation: &Observation, limit: usize) -> Result<String, Error> {
     families.text()
 }
 
-/// Before its first observation, a follower has only its own health to report.
+/// Returns the metrics of a follower. Before its first observation, it has only its own health to report.
 fn text_of_follower(
     observation: Option<&Observation>,
     follower: &FollowerHealth,

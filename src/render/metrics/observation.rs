@@ -1,4 +1,4 @@
-//! Everything that the metrics say of a cluster at one moment.
+//! Defines an [`Observation`], which has all the data that the metrics report about a cluster at one moment.
 
 use std::borrow::Cow;
 
@@ -13,15 +13,16 @@ use crate::replay::{Reached, Replay};
 use crate::types::{Index, JobKey, Term};
 
 pub struct Observation {
-    /// Empty if the evidence lacks it.
+    /// The cluster's ID, or an empty string if the evidence lacks it.
     pub(super) cluster_id: String,
     pub(super) report: DoctorReport,
-    /// The report can be of a later moment.
+    /// The time of the last entry. The report can be of a later moment.
     pub(super) last_entry_time: Option<Timestamp>,
     /// Problems that began after this entry are known from their start.
     pub(super) first_index: Index,
     pub(super) gaps: usize,
     pub(super) unreadable: Option<UnreadableEntries>,
+    /// This is `None` if the observation does not come from a replay.
     pub(super) replayed: Option<ReplayObservation>,
     pub(super) ledger_bytes: Option<u64>,
 }
@@ -31,21 +32,23 @@ pub(super) struct UnreadableEntries {
     pub of_enterprise: usize,
 }
 
-/// What a ledger does not have.
+/// The facts that only a replay knows, because a ledger does not store them.
 pub(super) struct ReplayObservation {
     pub term: Term,
+    /// The number of leader elections in the last hour.
     pub elections: usize,
     pub jobs: Vec<(JobKey, JobAvailability)>,
 }
 
 impl Observation {
-    /// `report` has passed the `filter` already, which here chooses the jobs.
+    /// Observes a replay that has run. `filter` selects the jobs, and must already have been applied to `report`.
     pub fn of_replay(report: DoctorReport, doctor: &Doctor<'_>, replay: &Replay, filter: &Filter) -> Self {
         let state = replay.state();
         let reached = &replay.reached;
         let is_wanted = |key: &JobKey| {
             let mut facts = Facts::of(reached.index, reached.term, EntryType::Snapshot);
-            let [namespace, job] = [&key.namespace, &key.id].map(|text| Some(Cow::Borrowed(&**text)));
+            let namespace = Some(Cow::Borrowed(&*key.namespace));
+            let job = Some(Cow::Borrowed(&*key.id));
             let status = state.job(key).map(|job| job.status.as_str().into());
             facts.add_job(JobFact { namespace, job, parent: Some("".into()), status });
             filter.matches(&facts, reached.index)
@@ -74,7 +77,7 @@ impl Observation {
         Ok(Observation::of_nothing(report).with_ledger(&ledger.summary()?))
     }
 
-    /// For a log without entries.
+    /// Returns the observation of a log without entries.
     pub fn of_nothing(report: DoctorReport) -> Self {
         let cluster_id = String::new();
         let last_entry_time = report.at.time;
@@ -95,7 +98,8 @@ impl Observation {
         Observation { unreadable: Some(UnreadableEntries { all, of_enterprise: reached.enterprise.len() }), ..self }
     }
 
-    /// A ledger reaches further back than the replay that is being recorded.
+    /// Takes the first index and the gaps from a ledger, which reaches further back than the replay that is being
+    /// recorded.
     pub fn with_ledger(mut self, ledger: &LedgerSummary) -> Self {
         if self.cluster_id.is_empty() {
             self.cluster_id = ledger.cluster_id.clone().unwrap_or_default();
@@ -103,7 +107,7 @@ impl Observation {
         Observation { first_index: ledger.unbroken_since, gaps: ledger.gaps, ledger_bytes: Some(ledger.bytes), ..self }
     }
 
-    /// Adds what an earlier replay of the same follower has seen, unless there is a gap between the two.
+    /// Extends `first_index` back to that of the follower's earlier observation, unless there is a gap between the two.
     pub(super) fn reaching_back_to(mut self, earlier: &Observation) -> Self {
         let is_continued = self.cluster_id == earlier.cluster_id && self.first_index <= earlier.report.at.index;
         if self.ledger_bytes.is_none() && is_continued {

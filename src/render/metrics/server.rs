@@ -1,4 +1,4 @@
-//! Serves a follower's metrics over HTTP, on a thread of its own.
+//! Serves the metrics of a follower, which reads a running server's log, over HTTP on a thread of its own.
 
 use std::convert::Infallible;
 use std::net::{SocketAddr, TcpListener};
@@ -20,20 +20,22 @@ use tokio::time;
 
 use super::{FollowerHealth, Observation};
 
-/// Idle clients must not use up the file descriptors that the follower needs.
-const MOST_CONNECTIONS: usize = 64;
-const LONGEST_CONNECTION: Duration = Duration::from_secs(10);
+// These two limits keep idle clients from using up the file descriptors that the follower needs.
+const MAX_CONNECTIONS: usize = 64;
+const MAX_CONNECTION_TIME: Duration = Duration::from_secs(10);
 
-/// An observation takes time in proportion to its problems, so a large one is kept for a while.
+/// Making an observation takes time in proportion to its problems, so the next one is due only after this pause for
+/// each.
 const PAUSE_PER_PROBLEM: Duration = Duration::from_millis(5);
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const MAX_PAUSE: Duration = Duration::from_secs(5);
 
-/// It serves until the program ends.
+/// An HTTP server for `/metrics`. It keeps serving until the program ends, even if this value is dropped.
 pub struct MetricsServer {
     address: SocketAddr,
     published: Shared,
 }
 
+/// The data that the follower has last handed to the server's thread.
 #[derive(Clone, Default)]
 struct Published {
     observation: Option<Arc<Observation>>,
@@ -51,7 +53,8 @@ impl Shared {
 }
 
 impl MetricsServer {
-    /// `address` is `HOST:PORT`. As in Prometheus's exporters, `:PORT` means every interface.
+    /// Starts the server at `address`, which is `HOST:PORT`. As in Prometheus's exporters, `:PORT` means every
+    /// interface.
     pub fn start(address: &str, limit: usize) -> io::Result<Self> {
         let host = if address.starts_with(':') { "0.0.0.0" } else { "" };
         let listener = TcpListener::bind(format!("{host}{address}"))?;
@@ -72,37 +75,39 @@ impl MetricsServer {
         self.address
     }
 
-    /// Whether the published observation is old enough to be worth renewing.
+    /// Returns true if the published observation is old enough to be worth renewing.
     #[doc(hidden)]
     pub fn wants_observation(&self) -> bool {
         self.published.lock().renewal_due.is_none_or(|due| due <= Instant::now())
     }
 
-    /// After each read of the log. Without an observation, the last one still holds.
+    /// Reports that the follower has read the log. If there is no new observation, the previous one stays published.
     pub fn publish(&self, observation: Option<Observation>, failed_reads: u64) {
         let mut published = self.published.lock();
-        published.health.diagnosed = Some(Timestamp::now());
+        published.health.last_diagnosis = Some(Timestamp::now());
         published.health.failed_reads = failed_reads;
         let Some(mut observation) = observation else { return };
         if let Some(earlier) = published.observation.take() {
-            let has_no_time = published.health.grew.is_none() && observation.last_entry_time.is_none();
+            // If the log has no times, the age of its last entry is counted from here.
+            let has_no_time = published.health.last_growth.is_none() && observation.last_entry_time.is_none();
             if earlier.report.at.index != observation.report.at.index || has_no_time {
-                published.health.grew = Some(Instant::now());
+                published.health.last_growth = Some(Instant::now());
             }
             observation = observation.reaching_back_to(&earlier);
         }
         let problems = u32::try_from(observation.report.problems.len()).unwrap_or(u32::MAX);
-        published.renewal_due = Some(Instant::now() + PAUSE_PER_PROBLEM.saturating_mul(problems).min(LONGEST_PAUSE));
+        published.renewal_due = Some(Instant::now() + PAUSE_PER_PROBLEM.saturating_mul(problems).min(MAX_PAUSE));
         published.observation = Some(Arc::new(observation));
     }
 }
 
 async fn accept(listener: tokio::net::TcpListener, shared: Shared, limit: usize) {
     const PAUSE: Duration = Duration::from_millis(50);
-    // Each connection holds one reference.
+    // Each connection holds one reference, so the reference count limits the connections.
     let shared = Rc::new(shared);
     loop {
-        let accepted = if Rc::strong_count(&shared) > MOST_CONNECTIONS { None } else { listener.accept().await.ok() };
+        let is_full = Rc::strong_count(&shared) > MAX_CONNECTIONS;
+        let accepted = if is_full { None } else { listener.accept().await.ok() };
         let Some((stream, _)) = accepted else {
             time::sleep(PAUSE).await;
             continue;
@@ -111,7 +116,7 @@ async fn accept(listener: tokio::net::TcpListener, shared: Shared, limit: usize)
         let service = service_fn(move |request| std::future::ready(respond(&request, &shared, limit)));
         let connection =
             http1::Builder::new().half_close(true).keep_alive(false).serve_connection(TokioIo::new(stream), service);
-        task::spawn_local(time::timeout(LONGEST_CONNECTION, connection));
+        task::spawn_local(time::timeout(MAX_CONNECTION_TIME, connection));
     }
 }
 

@@ -23,17 +23,17 @@ pub use one_line::Clip;
 use one_line::OneLineLayout;
 use terminal::TerminalLayout;
 
-/// Between two columns.
+/// The space between two columns.
 const GAP: &str = "  ";
 
 /// The number of rows that the table buffers to measure its columns. It writes later rows as they arrive.
-const HELD_BACK: usize = 1000;
+const MAX_BUFFERED_ROWS: usize = 1000;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Heading {
     pub text: &'static str,
     pub is_number: bool,
-    /// Left out on a terminal that is too narrow for all columns.
+    /// True if the column may be left out on a terminal that is too narrow for all columns.
     pub is_spare: bool,
 }
 
@@ -42,7 +42,7 @@ struct Column {
     heading: Heading,
     clip: Option<Clip>,
     widest_cell: usize,
-    /// The width of the column in a pipe.
+    /// The width of the column in a pipe. It ignores cells that are wider than [`piped::WIDEST_ALIGNED`].
     widest_aligned_cell: usize,
     widest_word: usize,
 }
@@ -53,11 +53,12 @@ impl Column {
         Column { heading, clip: None, widest_cell: width, widest_aligned_cell: width, widest_word: width }
     }
 
-    /// True if the cell reports an error in a column that a narrow terminal would leave out.
+    /// Returns true if the cell reports an error in a column that a narrow terminal would leave out.
     fn could_hide_error(&self, cell: &Cell) -> bool {
         self.heading.is_spare && cell.tone == Tone::Bad
     }
 
+    /// Widens the column for a cell. A column with an error is no longer left out.
     fn measure(&mut self, cell: &Cell) {
         if self.could_hide_error(cell) {
             self.heading.is_spare = false;
@@ -85,10 +86,10 @@ pub struct Table<'w> {
     width: Option<usize>,
     prefers_one_line: bool,
     columns: Vec<Column>,
-    held: Vec<Vec<Cell>>,
-    /// `None` while rows are held back.
+    buffered: Vec<Vec<Cell>>,
+    /// This is `None` while the first rows are still being buffered.
     layout: Option<TableLayout>,
-    /// The day and zone of the last row: times have none of their own.
+    /// The date and zone that were printed last. On a terminal, cells show only the time of day.
     day: Option<String>,
 }
 
@@ -101,7 +102,7 @@ impl<'w> Table<'w> {
             width: style.width,
             prefers_one_line: false,
             columns,
-            held: Vec::new(),
+            buffered: Vec::new(),
             layout: None,
             day: None,
         }
@@ -136,16 +137,16 @@ impl<'w> Table<'w> {
             for (column, cell) in self.columns.iter_mut().zip(&cells) {
                 column.measure(cell);
             }
-            self.held.push(cells);
-            return if self.held.len() > HELD_BACK { self.release() } else { Ok(()) };
+            self.buffered.push(cells);
+            return if self.buffered.len() > MAX_BUFFERED_ROWS { self.write_buffered_rows() } else { Ok(()) };
         }
         if self.width.is_some() {
-            self.make_room(&cells)?;
+            self.widen_for_late_row(&cells)?;
         }
         self.write_row(&cells)
     }
 
-    /// Like [`Table::row`], but copies the cells only if it has to change or hold them.
+    /// Works like [`Table::row`], but copies the cells only if it has to change or buffer them.
     pub fn borrowed_row(&mut self, cells: &[Cell]) -> Result<(), Error> {
         let is_ready = self.layout == Some(TableLayout::Piped)
             && cells.iter().all(|cell| is_printable_ascii(cell.text.as_bytes()));
@@ -153,19 +154,23 @@ impl<'w> Table<'w> {
     }
 
     pub fn finish(&mut self) -> Result<(), Error> {
-        self.release()?;
+        self.write_buffered_rows()?;
         io(self.out.flush())
     }
 
-    /// Writes the heading and what was held back.
-    fn release(&mut self) -> Result<(), Error> {
+    /// Chooses the layout, and writes the heading and the buffered rows.
+    fn write_buffered_rows(&mut self) -> Result<(), Error> {
         self.lay_out()?;
-        std::mem::take(&mut self.held).iter().try_for_each(|row| self.write_row(row))
+        for row in std::mem::take(&mut self.buffered) {
+            self.write_row(&row)?;
+        }
+        Ok(())
     }
 
-    /// Changes the layout for a late row that has an error, or a longer number. A wrapped number would read as two.
-    /// A row that stays on one line needs room for any longer cell.
-    fn make_room(&mut self, cells: &[Cell]) -> Result<(), Error> {
+    /// Changes the layout if a row after the buffered ones does not fit it. That is the case for an error in a column
+    /// that may be left out, and for a longer number, which would read as two numbers if it were wrapped. If rows stay
+    /// on one line, it is the case for any longer cell.
+    fn widen_for_late_row(&mut self, cells: &[Cell]) -> Result<(), Error> {
         let mut grew = false;
         for (column, cell) in self.columns.iter_mut().zip(cells) {
             let must_fit = column.heading.is_number || self.prefers_one_line;
@@ -200,6 +205,7 @@ impl<'w> Table<'w> {
     }
 
     fn write_row(&mut self, cells: &[Cell]) -> Result<(), Error> {
+        // The date is not printed if the layout leaves out the column of times.
         let has_dropped_times = match (&self.layout, cells.iter().position(|cell| cell.time.is_some())) {
             (Some(TableLayout::OneLine(layout)), Some(position)) => !layout.shows(position),
             _ => false,
@@ -214,10 +220,11 @@ impl<'w> Table<'w> {
         })
     }
 
+    /// Writes a line with the date of a row, unless that is the date of the previous row too.
     fn write_new_day(&mut self, cells: &[Cell]) -> Result<(), Error> {
-        let day = cells.iter().find_map(|cell| cell.time);
-        let day = day.map(|time| format!("{} {}", TimeStyle::Date.of(time), TimeStyle::Zone.of(time)));
-        if let Some(day) = day.filter(|day| self.day.as_ref() != Some(day)) {
+        let Some(time) = cells.iter().find_map(|cell| cell.time) else { return Ok(()) };
+        let day = format!("{} {}", TimeStyle::Date.of(time), TimeStyle::Zone.of(time));
+        if self.day.as_ref() != Some(&day) {
             io(writeln!(self.out, "{}", painted(&day, Tone::Dim, self.style.color)))?;
             self.day = Some(day);
         }
@@ -225,7 +232,7 @@ impl<'w> Table<'w> {
     }
 }
 
-/// `text` between the escape codes of its tone.
+/// Returns `text` between the terminal's escape codes for `tone`. If `color` is false, the text is unchanged.
 pub fn painted(text: &str, tone: Tone, color: bool) -> String {
     let code = match tone {
         Tone::Heading => "1",

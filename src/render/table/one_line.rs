@@ -1,4 +1,4 @@
-//! A table for a terminal in which each row takes one line, so that a reader can follow a number down its column.
+//! Lays out a table for a terminal with one line for each row, so that a reader can follow a number down its column.
 
 use std::io::{self, Write};
 
@@ -8,7 +8,7 @@ use super::{Column, GAP, painted};
 use crate::render::Cell;
 
 /// A shortened cell keeps at least this width, which holds a short ID and the count after it.
-const NARROWEST: usize = 12;
+const MIN_CLIPPED_WIDTH: usize = 12;
 
 /// The part of a long cell that an ellipsis replaces.
 #[doc(hidden)]
@@ -20,6 +20,7 @@ pub enum Clip {
 }
 
 impl Clip {
+    /// Shortens a text to `width` columns, including the ellipsis.
     fn apply(self, text: &str, width: usize) -> String {
         if text.width() <= width {
             return text.to_owned();
@@ -30,9 +31,10 @@ impl Clip {
             Clip::Middle => room / 2,
             Clip::End => room,
         };
-        let cuts = text.char_indices().filter_map(|(at, _)| text.split_at_checked(at));
-        let head = cuts.clone().map(|(head, _)| head).take_while(|head| head.width() <= head_room).last();
-        let tail = cuts.rev().map(|(_, tail)| tail).take_while(|tail| tail.width() <= room - head_room).last();
+        // Keep the longest head and the longest tail that fit into their room.
+        let splits = text.char_indices().filter_map(|(at, _)| text.split_at_checked(at));
+        let head = splits.clone().map(|(head, _)| head).take_while(|head| head.width() <= head_room).last();
+        let tail = splits.rev().map(|(_, tail)| tail).take_while(|tail| tail.width() <= room - head_room).last();
         format!("{}…{}", head.unwrap_or_default(), tail.unwrap_or_default())
     }
 }
@@ -53,8 +55,12 @@ pub(super) struct OneLineLayout {
 }
 
 impl OneLineLayout {
-    /// Takes these steps until a row fits: it drops spare columns from the right, narrows the gaps, shortens cells, and
-    /// drops the first and then the last column that may be shortened. Returns `None` if that is not enough.
+    /// Takes these steps until a row fits, and returns `None` if they are not enough:
+    ///
+    /// 1. Drop the columns that may be left out, from the right.
+    /// 2. Narrow the gaps between the columns.
+    /// 3. Shorten the cells of the columns that allow it.
+    /// 4. Drop the first of those columns, and then the last.
     pub(super) fn new(columns: &[Column], terminal_width: usize) -> Option<Self> {
         let columns = columns.iter().enumerate().map(|(position, column)| FittedColumn {
             position,
@@ -75,11 +81,13 @@ impl OneLineLayout {
         if let Some(clipped) = layout.clone().clipped_to(terminal_width) {
             return Some(clipped);
         }
-        layout.columns.remove(layout.columns.iter().position(|column| column.clip.is_some())?);
+        let first_clipped = layout.columns.iter().position(|column| column.clip.is_some())?;
+        layout.columns.remove(first_clipped);
         if let Some(clipped) = layout.clone().clipped_to(terminal_width) {
             return Some(clipped);
         }
-        layout.columns.remove(layout.columns.iter().rposition(|column| column.clip.is_some())?);
+        let last_clipped = layout.columns.iter().rposition(|column| column.clip.is_some())?;
+        layout.columns.remove(last_clipped);
         layout.clipped_to(terminal_width)
     }
 
@@ -92,9 +100,12 @@ impl OneLineLayout {
         with_gaps.saturating_sub(self.gap.len())
     }
 
+    /// Narrows the widest column that may be shortened until a row fits. Returns `None` if no column can be narrowed
+    /// further.
     fn clipped_to(mut self, terminal_width: usize) -> Option<Self> {
         while self.width() > terminal_width {
-            let wide = self.columns.iter_mut().filter(|column| column.clip.is_some() && column.width > NARROWEST);
+            let wide =
+                self.columns.iter_mut().filter(|column| column.clip.is_some() && column.width > MIN_CLIPPED_WIDTH);
             wide.max_by_key(|column| column.width)?.width -= 1;
         }
         Some(self)

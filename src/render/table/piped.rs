@@ -1,4 +1,4 @@
-//! A table for pipes and files: one line a row, with every column and nothing shortened.
+//! Lays out a table for pipes and files. Each row takes one line, has every column, and is not shortened.
 
 use std::io::{self, Write};
 use std::iter::repeat_n;
@@ -7,10 +7,10 @@ use super::{Column, GAP, painted};
 use crate::render::Cell;
 use crate::render::text::columns_of;
 
-/// A longer cell does not widen its column, because it would widen every row.
+/// A cell that is wider than this does not widen its column, because that would widen every row.
 pub(super) const WIDEST_ALIGNED: usize = 72;
 
-/// A cell that is wider than its column pushes the rest of the row to the right.
+/// Writes one row. A cell that is wider than its column pushes the rest of the row to the right.
 pub(super) fn write_row(out: &mut dyn Write, columns: &[Column], cells: &[Cell], color: bool) -> io::Result<()> {
     let mut line = String::with_capacity(columns.iter().map(|column| column.widest_aligned_cell + GAP.len()).sum());
     for (cell, column) in cells.iter().zip(columns).filter(|(_, column)| column.widest_cell > 0) {
