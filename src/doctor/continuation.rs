@@ -13,7 +13,7 @@ use std::mem::{replace, take};
 use serde::{Deserialize, Serialize};
 
 use super::Doctor;
-use super::cluster::view::{ClusterView, Occasion};
+use super::cluster::view::{ChangeSource, ClusterView};
 use super::episodes::RecordedProblems;
 use super::episodes::schedule::Agenda;
 use crate::fsm::state::State;
@@ -25,15 +25,16 @@ struct SavedMemory<T, E, S, L> {
     tracker: T,
     episodes: E,
     schedule: S,
-    standings: L,
+    #[serde(rename = "standings")]
+    statuses: L,
 }
 
 impl Doctor<'_> {
     /// Returns the doctor's memory, without the problems that have ended. `state` is that of the replay.
     pub(crate) fn checkpoint(&mut self, state: &State) -> impl Serialize {
         self.tracker.health.redact_messages(state, &self.stored);
-        let Doctor { tracker, episodes, schedule, standings, .. } = &*self;
-        SavedMemory { tracker, episodes, schedule, standings }
+        let Doctor { tracker, episodes, schedule, statuses, .. } = &*self;
+        SavedMemory { tracker, episodes, schedule, statuses }
     }
 
     /// Takes the memory in a checkpoint of the entry `at`, if that was the last entry. After an error, nothing has changed.
@@ -50,7 +51,7 @@ impl Doctor<'_> {
         }
         self.episodes = saved.episodes;
         self.schedule = saved.schedule;
-        self.standings = saved.standings;
+        self.statuses = saved.statuses;
         self.has_resumed = true;
         Ok(())
     }
@@ -63,13 +64,13 @@ impl Doctor<'_> {
         }
         self.episodes.remove_ended(&mut recorded);
         for problem in &recorded.problems {
-            self.tracker.recall(problem, recorded.known_through, state);
+            self.tracker.reload(problem, recorded.known_through, state);
         }
         let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, ChangeSource::Entry);
         let due = self.episodes.adopt(recorded, &cluster);
         if !due.is_empty() {
-            self.examine(Agenda { due, postponed: Vec::new() }, state, Occasion::Entry);
+            self.examine(Agenda { due, postponed: Vec::new() }, state, ChangeSource::Entry);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! What is wrong with jobs, nodes and the cluster, since when, and what led to it.
 //!
-//! [`Doctor`] subscribes to a replay, and examines what each entry touched. The work has these stages, and a stage
+//! [`Doctor`] subscribes to a replay, and examines what each entry touched. The work has these layers, and a layer
 //! imports only from those above it.
 //!
 //! | folder | its question |
@@ -16,7 +16,7 @@
 //! | `endings/` | Which act ended a problem, if any did? |
 //! | `episodes/` | When does a problem begin, change and end? |
 //! | `incidents/` | Which problems belong together? |
-//! | `standing/` | How is a job or a node doing, apart from its problems? |
+//! | `status/` | How is a job or a node doing, apart from its problems? |
 //! | `view/` | How is it said? |
 //! | `gate/` | Does a deploy work? |
 //!
@@ -37,7 +37,7 @@ mod limits;
 mod problems;
 mod settings;
 mod severity;
-mod standing;
+mod status;
 mod types;
 mod view;
 mod watch;
@@ -70,7 +70,7 @@ pub use causes::cause::{CauseBasis, ProblemCause};
 pub use cluster::errors::ExternalSystem;
 use cluster::targets::{self, CheckTarget};
 use cluster::tracker::Tracker;
-use cluster::view::{ClusterView, Occasion};
+use cluster::view::{ChangeSource, ClusterView};
 pub(crate) use episodes::DescriptionSource;
 pub(crate) use episodes::RecordedProblems;
 pub(crate) use episodes::revisions::ProblemRevision;
@@ -106,10 +106,10 @@ pub use problems::repair::ProblemRepair;
 pub use problems::repair::RepairKind;
 pub(crate) use problems::running_counts::RunningCounts;
 pub(crate) use problems::wrong_count;
-use standing::StandingLog;
-pub(crate) use standing::gaps::{EndEvidence, StateGap};
-pub(crate) use standing::stops::{JobStop, StopLog};
-pub(crate) use standing::{HealthStanding, IdleAct, IdleReason, StandingChange};
+use status::StatusLog;
+pub(crate) use status::gaps::{EndEvidence, StateGap};
+pub(crate) use status::stops::{JobStop, StopLog};
+pub(crate) use status::{HealthStatus, IdleAct, IdleReason, StatusChange};
 pub use types::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 pub(crate) use view::attribution::check_words;
 #[doc(hidden)]
@@ -129,8 +129,8 @@ pub use view::report::DoctorReport;
 #[doc(hidden)]
 pub use view::screen::{IncidentClaim, IncidentDetail, share_lines};
 #[doc(hidden)]
-pub use view::verdict::JobCondition;
-pub(crate) use view::verdict::Verdict;
+pub use view::summary::JobCondition;
+pub(crate) use view::summary::StatusSummary;
 #[doc(hidden)]
 pub use watch::IncidentWatch;
 
@@ -144,8 +144,8 @@ pub struct Doctor<'b> {
     tracker: Tracker,
     episodes: Episodes,
     now: Mark,
-    /// `None` unless somebody wants verdicts.
-    standings: Option<StandingLog>,
+    /// `None` unless somebody wants status summaries.
+    statuses: Option<StatusLog>,
     /// `None` unless somebody wants the times in which jobs were stopped.
     pub(crate) stops: Option<StopLog>,
     snapshots: Vec<SnapshotInfo>,
@@ -171,7 +171,7 @@ impl<'b> Doctor<'b> {
             tracker,
             episodes: Episodes::default(),
             now: Mark::default(),
-            standings: None,
+            statuses: None,
             stops: None,
             snapshots: snapshots_of(&replay.evidence),
             schedule: Schedule::default(),
@@ -204,7 +204,8 @@ impl<'b> Doctor<'b> {
     /// It changes nothing, so what the doctor says of an entry never depends on when that was read.
     pub(crate) fn problems_after(&self, quiet: Duration, state: &State, source: DescriptionSource) -> Vec<Problem> {
         let now = self.now.after(quiet);
-        let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, Occasion::Entry);
+        let cluster =
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, ChangeSource::Entry);
         self.episodes.problems(&cluster, &self.schedule.outstanding(now), source)
     }
 
@@ -228,14 +229,14 @@ impl<'b> Doctor<'b> {
         self.tracker.recent_elections.iter().filter(|at| now.is_within(RECENT_ELECTIONS, **at)).count()
     }
 
-    /// From now on, notes each change in the facts of a problem, and in the standing of a job or a node.
+    /// From now on, notes each change in the facts of a problem, and in the status of a job or a node.
     pub(crate) fn keep_revisions(&mut self) {
         self.episodes.revisions = Some(Revisions::default());
-        self.standings = Some(StandingLog::default());
+        self.statuses = Some(StatusLog::default());
     }
 
-    pub(crate) fn take_standings(&mut self) -> Vec<StandingChange> {
-        self.standings.as_mut().map(|log| std::mem::take(&mut log.changes)).unwrap_or_default()
+    pub(crate) fn take_statuses(&mut self) -> Vec<StatusChange> {
+        self.statuses.as_mut().map(|log| std::mem::take(&mut log.changes)).unwrap_or_default()
     }
 
     /// From now on, passes each shortfall of a service to a history, which then needs no record of its own.
@@ -248,30 +249,30 @@ impl<'b> Doctor<'b> {
         self.tracker.health.live_checks = checks;
     }
 
-    /// From now on, follows the standing of the subject, so that [`Doctor::verdict`] can answer.
+    /// From now on, follows the status of the subject, so that [`Doctor::summary`] can answer.
     pub(crate) fn watch(&mut self, subject: &Subject) {
-        self.standings = match subject {
-            Subject::Job(key) => Some(StandingLog::of(CheckTarget::Job(key.clone()))),
-            Subject::Node(id, _) => Some(StandingLog::of(CheckTarget::Node(id.clone()))),
+        self.statuses = match subject {
+            Subject::Job(key) => Some(StatusLog::of(CheckTarget::Job(key.clone()))),
+            Subject::Node(id, _) => Some(StatusLog::of(CheckTarget::Node(id.clone()))),
             _ => None,
         };
     }
 
     /// What is true of the watched subject apart from its problems. `state` is that of the replay.
-    pub(crate) fn verdict(&mut self, subject: Subject, state: &State) -> Option<Verdict> {
-        let standing = self.take_standings().pop().map(|change| change.standing);
+    pub(crate) fn summary(&mut self, subject: Subject, state: &State) -> Option<StatusSummary> {
+        let status = self.take_statuses().pop().map(|change| change.status);
         let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, ChangeSource::Entry);
         if self.gap_of(&subject, state) == CheckGap::OwnSymptoms {
             return None;
         }
-        cluster.state.known(|| Verdict::in_cluster(subject, standing, &cluster))?
+        cluster.state.known(|| StatusSummary::in_cluster(subject, status, &cluster))?
     }
 
     fn is_taken_down(&self, job: &JobKey, state: &State) -> bool {
         let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
-        cluster.state.known(|| standing::derive::of_job(job, &cluster).is_taken_down()) == Some(true)
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, ChangeSource::Entry);
+        cluster.state.known(|| status::derive::of_job(job, &cluster).is_taken_down()) == Some(true)
     }
 
     /// Returns what the gate needs to know of a job, or `None` if the evidence lacks the job or one of its tables.
@@ -283,7 +284,7 @@ impl<'b> Doctor<'b> {
         }
         let row = state.job(key)?;
         let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, ChangeSource::Entry);
         let job = cluster::job::CheckedJob::new(&cluster, row);
         Some(DeployMoment::of(&job, &self.problems(state), self.now.time?))
     }
@@ -305,13 +306,14 @@ impl<'b> Doctor<'b> {
         self.now = Mark { index, time: time.map(|at| at.time).or(self.now.time), or_earlier: false };
     }
 
-    fn examine(&mut self, Agenda { due, postponed }: Agenda, state: &State, occasion: Occasion) {
+    fn examine(&mut self, Agenda { due, postponed }: Agenda, state: &State, change_source: ChangeSource) {
         for target in &due {
             if let CheckTarget::Job(key) = target {
                 self.tracker.health.settle(key, state);
             }
         }
-        let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, occasion);
+        let cluster =
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, change_source);
         let mut examine = |episodes: &mut Episodes, target: &CheckTarget| {
             episodes.examine(target, &cluster);
             if let Some(time) = cluster.recheck.take() {
@@ -337,14 +339,14 @@ impl<'b> Doctor<'b> {
                 stops.examine(target, &cluster);
             }
         }
-        if let Some(standings) = &mut self.standings {
+        if let Some(statuses) = &mut self.statuses {
             for target in due.iter().chain(&postponed) {
-                if cluster.state.known(|| standings.note(target, &cluster)).is_none() {
+                if cluster.state.known(|| statuses.note(target, &cluster)).is_none() {
                     self.episodes.gaps.insert(target.clone(), CheckGap::OwnSymptoms);
                 }
             }
         }
-        self.episodes.revise(&ClusterView { occasion: Occasion::Entry, ..cluster }, &due);
+        self.episodes.revise(&ClusterView { change_source: ChangeSource::Entry, ..cluster }, &due);
     }
 
     fn load(&mut self, state: &State, index: Index) {
@@ -356,8 +358,8 @@ impl<'b> Doctor<'b> {
         let time = heard.time.filter(|_| heard.index == index).or(taken).or(self.now.time);
         let time = time.or_else(|| Mark::at(index, state.allocs().map(|alloc| alloc.modify_time).max()?).time);
         self.now = Mark { index, time, or_earlier: false };
-        if let Some(standings) = &mut self.standings {
-            standings.is_after_gap = heard.index != index;
+        if let Some(statuses) = &mut self.statuses {
+            statuses.is_after_gap = heard.index != index;
         }
         self.tracker.load(state, &self.stored, self.now);
         if let Some(snapshot) = snapshot {
@@ -365,14 +367,14 @@ impl<'b> Doctor<'b> {
         }
     }
 
-    fn examine_all(&mut self, state: &State, occasion: Occasion) {
+    fn examine_all(&mut self, state: &State, change_source: ChangeSource) {
         let mut due = targets::all(state, &self.tracker);
         due.extend(self.episodes.targets());
-        if let Some(standings) = &self.standings {
-            due.extend(standings.removed_targets(state, &self.tracker.health));
+        if let Some(statuses) = &self.statuses {
+            due.extend(statuses.removed_targets(state, &self.tracker.health));
         }
         self.schedule.all_examined();
-        self.examine(Agenda { due, postponed: Vec::new() }, state, occasion);
+        self.examine(Agenda { due, postponed: Vec::new() }, state, change_source);
     }
 }
 
@@ -421,14 +423,14 @@ impl Subscriber for Doctor<'_> {
         self.reader.base(state, index, term);
         if !std::mem::replace(&mut self.has_base, true) {
             self.load(state, index);
-            self.examine_all(state, Occasion::Snapshot);
+            self.examine_all(state, ChangeSource::Snapshot);
         }
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         self.reader.rebase(rebased);
         self.load(rebased.state, rebased.index);
-        self.examine_all(rebased.state, Occasion::Snapshot);
+        self.examine_all(rebased.state, ChangeSource::Snapshot);
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
@@ -438,11 +440,11 @@ impl Subscriber for Doctor<'_> {
         self.tracker.restored = Some(self.now);
         if restored.before.jobs().next().is_none() {
             // A cluster without jobs is being rebuilt. Whatever is wrong in its backup was wrong before.
-            self.examine_all(restored.state, Occasion::Snapshot);
+            self.examine_all(restored.state, ChangeSource::Snapshot);
         } else {
             restore.at = self.now;
             self.tracker.health.restore = Some(restore);
-            self.examine_all(restored.state, Occasion::Restore);
+            self.examine_all(restored.state, ChangeSource::Restore);
         }
         let brought_back = restored.state.nodes().filter(|node| restored.before.node(&node.id).is_none());
         self.tracker.restored_nodes = brought_back.map(|node| node.id.clone()).collect();
@@ -471,15 +473,15 @@ impl Subscriber for Doctor<'_> {
         let mut touched = targets::touched(&entry, &mut self.tracker);
         touched.extend(self.episodes.outdated_runs(&entry));
         let mut agenda = self.schedule.agenda(touched, &self.tracker.health, self.now);
-        if self.standings.is_some() {
+        if self.statuses.is_some() {
             agenda.also_count(targets::parents_of_changed_runs(&entry));
         }
-        let occasion = match entry.message {
-            Some(Ok(Message::EvalDelete(delete))) if !delete.user_initiated => Occasion::Collection,
-            Some(Ok(Message::DeploymentDelete(_) | Message::NodeBatchDeregister(_))) => Occasion::Collection,
-            Some(Ok(Message::JobBatchDeregister(_))) => Occasion::Collection,
-            _ => Occasion::Entry,
+        let change_source = match entry.message {
+            Some(Ok(Message::EvalDelete(delete))) if !delete.user_initiated => ChangeSource::Collection,
+            Some(Ok(Message::DeploymentDelete(_) | Message::NodeBatchDeregister(_))) => ChangeSource::Collection,
+            Some(Ok(Message::JobBatchDeregister(_))) => ChangeSource::Collection,
+            _ => ChangeSource::Entry,
         };
-        self.examine(agenda, entry.state, occasion);
+        self.examine(agenda, entry.state, change_source);
     }
 }

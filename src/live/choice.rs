@@ -1,6 +1,6 @@
 //! Chooses the other jobs whose details can change the answer about a named job.
 //!
-//! Those are the jobs with the same kind of trouble, those that may have taken its room, and its providers. Each
+//! Those are the jobs with the same kind of issue, those that may have taken its room, and its providers. Each
 //! specification can name further services, so the jobs are chosen in turns.
 
 use std::cmp::Reverse;
@@ -10,12 +10,12 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::ReadPlan;
 use super::dependencies::{ProviderSearch, ReadDependencies};
-use super::extent::is_in_family;
 use super::failure::LiveError;
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, ListedAlloc, ListedJob, OfJob};
+use super::scope::is_in_family;
 use crate::cluster::health::thresholds::RECENT_CHANGE;
-use crate::cluster::model::dependencies::{Facility, FacilityNeed};
+use crate::cluster::model::dependencies::{DependencyNeed, JobDependency};
 use crate::cluster::model::resources::Resource;
 use crate::cluster::model::statuses::DesiredStatus;
 use crate::types::JobKey;
@@ -42,7 +42,7 @@ impl JobChoice<'_> {
         if self.chosen.is_empty() {
             return Ok(self.take(family));
         }
-        let needs = self.plan.extent.sought_needs(known);
+        let needs = self.plan.scope.sought_needs(known);
         let mut wanted = self.likely_providers(&needs);
         if self.chosen.is_subset(&family) {
             wanted.extend(self.peers(specs, known));
@@ -84,7 +84,7 @@ impl JobChoice<'_> {
         highest(self.lists.jobs.iter().filter(|job| is_wanted(job)).map(|job| (job.key(), job.job_modify_index)))
     }
 
-    /// Returns the jobs that can share the trouble of the named one, or compete with it.
+    /// Returns the jobs that can share the issues of the named one, or compete with it.
     fn peers(&self, specs: &JobSpecs, known: &ReadDependencies) -> Jobs {
         let unplaced = self.lists.jobs_without_room();
         let lacks_room = unplaced.iter().any(|job| self.is_own(job));
@@ -92,7 +92,7 @@ impl JobChoice<'_> {
         if !specs.csi.is_empty() || (lacks_room && known.mounts_volumes && self.plan.has_host_volumes()) {
             return self.jobs_where(|_| true);
         }
-        let mut peers = self.jobs_with(ListedAlloc::shows_trouble);
+        let mut peers = self.jobs_with(ListedAlloc::shows_issue);
         if !peers.iter().any(|job| self.is_own(job)) {
             peers.clear();
         }
@@ -140,17 +140,19 @@ impl JobChoice<'_> {
 
     /// Returns the jobs that the lists show to work.
     fn working(&self) -> Jobs {
-        let troubled = self.jobs_with(|alloc| {
-            alloc.shows_trouble() || (alloc.desired_status == DesiredStatus::Run && !alloc.is_running())
+        let with_issues = self.jobs_with(|alloc| {
+            alloc.shows_issue() || (alloc.desired_status == DesiredStatus::Run && !alloc.is_running())
         });
-        &(&self.jobs_with(ListedAlloc::is_running) - &troubled) - &self.lists.jobs_without_room()
+        &(&self.jobs_with(ListedAlloc::is_running) - &with_issues) - &self.lists.jobs_without_room()
     }
 
-    fn likely_providers(&self, needs: &[&FacilityNeed]) -> Jobs {
+    fn likely_providers(&self, needs: &[&DependencyNeed]) -> Jobs {
         let working = self.working();
         let is_possible = |job: &ListedJob| needs.iter().any(|need| can_provide(job, need));
         let is_namesake = |job: &ListedJob| {
-            needs.iter().any(|need| matches!(&need.facility, Facility::ConsulService { name, .. } if *name == job.id))
+            needs
+                .iter()
+                .any(|need| matches!(&need.dependency, JobDependency::ConsulService { name, .. } if *name == job.id))
         };
         let failing = self.jobs_where(|job| is_possible(job) && (!working.contains(&job.key()) || is_namesake(job)));
         let updated = self.last_updated(|job| {
@@ -162,11 +164,11 @@ impl JobChoice<'_> {
 
     /// Returns true if no further provider could change whether the service is down. The registrations of a Nomad
     /// service name every provider that works, whereas one in Consul is known to be down only if all jobs were read.
-    fn is_settled(&self, need: &FacilityNeed, known: &ReadDependencies) -> bool {
+    fn is_settled(&self, need: &DependencyNeed, known: &ReadDependencies) -> bool {
         let providers = known.providers_of(need);
-        match need.facility {
-            Facility::NomadService { .. } => !providers.is_empty(),
-            _ if self.plan.extent.search == ProviderSearch::Exhaustive => false,
+        match need.dependency {
+            JobDependency::NomadService { .. } => !providers.is_empty(),
+            _ if self.plan.scope.search == ProviderSearch::Exhaustive => false,
             _ => {
                 let working = self.working();
                 providers.iter().filter(|one| working.contains(&one.job)).any(|one| {
@@ -178,9 +180,9 @@ impl JobChoice<'_> {
     }
 }
 
-fn can_provide(job: &ListedJob, need: &FacilityNeed) -> bool {
+fn can_provide(job: &ListedJob, need: &DependencyNeed) -> bool {
     let is_elsewhere =
-        matches!(&need.facility, Facility::NomadService { namespace, .. } if *namespace != job.namespace);
+        matches!(&need.dependency, JobDependency::NomadService { namespace, .. } if *namespace != job.namespace);
     job.kind.is_long_running() && !is_elsewhere
 }
 

@@ -7,7 +7,7 @@
 //! that are one decision.
 //!
 //! An act must be readable from its entry alone, because a server keeps thousands of entries that are older than its
-//! snapshots. Subscribers receive those entries through `unreplayed`, without a state. For them, `read/recall.rs`
+//! snapshots. Subscribers receive those entries through `unreplayed`, without a state. For them, `read/inferred.rs`
 //! supplies what earlier requests and the next snapshot show.
 
 mod act;
@@ -15,6 +15,7 @@ pub(crate) mod cache;
 pub mod carried;
 mod facts;
 pub(crate) mod hidden_values;
+pub(crate) mod issue;
 pub(crate) mod job_changes;
 pub(crate) mod job_secrets;
 pub(crate) mod job_settings;
@@ -41,11 +42,10 @@ mod subject;
 mod summary;
 mod target;
 pub(crate) mod tasks;
-pub(crate) mod trouble;
 pub(crate) mod versions;
 
 pub(crate) use act::*;
-pub use act::{Act, ActStanding, Scope};
+pub use act::{Act, ActValidity, Scope};
 pub use facts::{EntryType, Facts, JobFact};
 pub(crate) use mark::Mark;
 pub(crate) use message::message;

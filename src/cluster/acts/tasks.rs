@@ -102,7 +102,7 @@ impl ClientMessage {
     }
 
     /// `None` unless the event says why a task does not start.
-    pub(crate) fn of_trouble(event: &TaskEvent<'_>) -> Option<Self> {
+    pub(crate) fn of_issue(event: &TaskEvent<'_>) -> Option<Self> {
         matches!(TaskReader::default().step(event)?, TaskStep::Failed(_) | TaskStep::Waiting(_))
             .then(|| Self::of(event))
     }
@@ -121,7 +121,7 @@ impl ClientMessage {
 
     /// One line. A short file name of a task's program stays, since most driver errors are about it.
     pub fn without_secrets(&self, secrets: &JobSecrets) -> String {
-        // The telling part of an error is its end, so only an error that is far longer than usual is cut.
+        // The informative part of an error is its end, so only an error that is far longer than usual is cut.
         const LONGEST: usize = 1000;
         let line = secrets.redactor().without_credentials(&self.text).split_whitespace().collect::<Vec<_>>().join(" ");
         cut(&line, LONGEST).into_owned()
@@ -388,7 +388,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::cluster::acts::trouble::Trouble;
+    use crate::cluster::acts::issue::TaskIssue;
     use crate::rows::Row;
 
     /// Each event is `Type`, `Type:exit code` or `Type:restart reason`.
@@ -411,7 +411,7 @@ mod tests {
         let news = reader.read(&task);
         assert_eq!(reader.read(&task), []);
         let words = |news: TaskNews| match news.step {
-            TaskStep::Failed(failure) => Some(Trouble::of_failure(&failure, || None).words()),
+            TaskStep::Failed(failure) => Some(TaskIssue::of_failure(&failure, || None).words()),
             _ => None,
         };
         news.into_iter().filter_map(words).collect()

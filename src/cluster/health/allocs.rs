@@ -7,16 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::counts::AllocPhase;
-use super::live_checks::{AllocChecks, CheckVerdict};
+use super::live_checks::{AllocChecks, CheckHealth};
 use super::nodes::NodeTurnKind;
 use super::recount::is_finished_run;
 use super::stored::{StoredValues, read_at};
 use super::tasks::{EventContext, TrackedTask};
 use super::thresholds::UNRELATED_FAILURES;
 use super::{HealthRecord, TrackedRequest};
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::tasks::{ClientMessage, TaskWait};
-use crate::cluster::acts::trouble::Trouble;
-use crate::cluster::model::TaskStage;
+use crate::cluster::model::LifecyclePhase;
 use crate::cluster::model::needs::{GroupNeeds, JobNeeds};
 use crate::cluster::model::replacements::{is_withdrawn, kept_original};
 use crate::cluster::model::settings::DEFAULT_HEALTHY_DEADLINE;
@@ -48,7 +48,7 @@ pub struct TrackedAlloc {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     unhealthy_version: Option<u64>,
     #[serde(skip)]
-    pub check_verdict: CheckVerdict,
+    pub check_health: CheckHealth,
     pub ports: Box<[HeldPort]>,
     /// The IDs of the devices that its tasks were given.
     #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
@@ -64,7 +64,8 @@ pub struct TrackedAlloc {
     /// A drain has marked it for migration.
     pub is_drained: bool,
     /// Its client has called it unhealthy in its current deployment.
-    has_verdict: bool,
+    #[serde(rename = "has_verdict")]
+    has_health_report: bool,
     status: Word,
     version: u64,
     /// For reports without a state.
@@ -95,7 +96,7 @@ impl TrackedAlloc {
     }
 
     /// Returns true if it has never been healthy, and still has time to pass its checks. An update in place erases
-    /// Nomad's verdict, but gives time only to the checks that Consul has registered again and has yet to run.
+    /// Nomad's own judgement, but gives time only to the checks that Consul has registered again and has yet to run.
     fn is_in_grace(&self, row: &Alloc, checks: &AllocChecks, now: Mark, state: &State, needs: &JobNeeds) -> bool {
         let deadline = needs.group(&row.task_group).map_or(DEFAULT_HEALTHY_DEADLINE, |group| group.healthy_deadline);
         let is_recent = |start: Mark| now.elapsed(start).is_some_and(|age| age < deadline);
@@ -145,7 +146,7 @@ impl TrackedAlloc {
     pub(super) fn down_since(&self, now: Mark) -> Option<Mark> {
         // A poststop task waits for its turn while the allocation works.
         let is_down = |task: &&TrackedTask| {
-            (task.running_since.is_none() || task.has_trouble(now))
+            (task.running_since.is_none() || task.has_issue(now))
                 && !(self.has_run && task.pending == Some(TaskWait::Turn))
         };
         let marks = self.tasks.iter().filter(is_down).filter_map(|task| task.down_since);
@@ -243,7 +244,7 @@ impl TrackedAlloc {
     fn word_failures(&mut self, stored: &StoredValues<'_>) {
         for task in &mut self.tasks {
             if let Some(run) = task.run.as_mut().filter(|run| run.message().is_none()) {
-                run.trouble = Trouble::of_failure(&run.failure, || stored.secrets(self.job?));
+                run.issue = TaskIssue::of_failure(&run.failure, || stored.secrets(self.job?));
                 if run.memory.is_none() {
                     run.note_memory(|| stored.task_memory(self.job?, &self.name, &task.name));
                 }
@@ -252,26 +253,28 @@ impl TrackedAlloc {
         }
     }
 
-    /// Takes its client's verdict for a deployment. The client gives the same reason whether the tasks started too late
-    /// or their checks did not pass, so only tasks that had run for long enough show that it was the checks.
-    fn note_verdict(&mut self, row: &Alloc, at: Mark, stored: &StoredValues<'_>) {
+    /// Takes its client's health report for a deployment. The client gives the same reason whether the tasks started
+    /// too late or their checks did not pass, so only tasks that had run for long enough show that it was the checks.
+    fn note_health_report(&mut self, row: &Alloc, at: Mark, stored: &StoredValues<'_>) {
         match row.health.and_then(|health| health.healthy) {
             Some(true) => self.failed_checks = None,
-            Some(false) if self.failed_checks.is_none() && !self.has_verdict && self.unhealthy_message().is_some() => {
+            Some(false)
+                if self.failed_checks.is_none() && !self.has_health_report && self.unhealthy_message().is_some() =>
+            {
                 let needs = stored.needs(self.job);
                 let has_run_long_enough = |group: &GroupNeeds, task: &TrackedTask| {
                     let ran = task.last_start().and_then(|start| at.since(start));
-                    group.stage(&task.name) != Some(TaskStage::Main)
+                    group.lifecycle_phase(&task.name) != Some(LifecyclePhase::Main)
                         || (!task.has_failed_here && ran > Some(group.min_healthy_time))
                 };
                 let is_due_to_checks = needs.group(&row.task_group).is_some_and(|group| {
                     group.is_judged_by_checks && self.tasks.iter().all(|task| has_run_long_enough(group, task))
                 });
                 self.failed_checks = is_due_to_checks.then(|| Box::new(at));
-                self.has_verdict = true;
+                self.has_health_report = true;
             }
             Some(false) => {}
-            None => self.has_verdict = false,
+            None => self.has_health_report = false,
         }
     }
 
@@ -396,7 +399,7 @@ impl HealthRecord {
             if let Some(job) = body.job.as_ref().or(plan.job.as_ref()) {
                 if !is_new && tracked.version != job.version {
                     tracked.updated = Some(now);
-                    tracked.has_verdict = false;
+                    tracked.has_health_report = false;
                 }
                 tracked.version = job.version;
                 tracked.job = Some(Origin { source: Source::Entry(now.index), offset: job.at });
@@ -419,11 +422,11 @@ impl HealthRecord {
         tracked.healthy = is_healthy.then(|| tracked.healthy.unwrap_or(at));
         tracked.read(read_at(request.data, body.at), at, false, request.stored);
         if let Some(row) = row {
-            tracked.note_verdict(row, at, request.stored);
+            tracked.note_health_report(row, at, request.stored);
         }
     }
 
-    /// Gives each allocation the verdict of its checks, if their results are known.
+    /// Gives each allocation the health that its checks show, if their results are known.
     pub(super) fn judge_live_checks(&mut self, state: &State, stored: &StoredValues<'_>) {
         let Some(results) = &self.live_checks else { return };
         let checked: Vec<_> = results.all().filter_map(|(id, checks)| Some((state.alloc(id)?, checks))).collect();
@@ -432,18 +435,18 @@ impl HealthRecord {
             let Some(tracked) = self.allocs.get_mut(&row.id) else { continue };
             let is_in_grace = checks.unsound().next().is_some()
                 && tracked.is_in_grace(row, checks, self.now, state, &stored.needs(tracked.job));
-            tracked.check_verdict = checks.verdict(is_in_grace);
-            match tracked.check_verdict {
-                CheckVerdict::Passing => tracked.failed_checks = None,
-                CheckVerdict::Failing => _ = failing_groups.insert((&row.job_key, &row.task_group)),
+            tracked.check_health = checks.health(is_in_grace);
+            match tracked.check_health {
+                CheckHealth::Passing => tracked.failed_checks = None,
+                CheckHealth::Failing => _ = failing_groups.insert((&row.job_key, &row.task_group)),
                 _ => {}
             }
         }
         for (row, _) in checked.iter().filter(|(row, _)| failing_groups.contains(&(&row.job_key, &row.task_group))) {
             if let Some(tracked) = self.allocs.get_mut(&row.id)
-                && matches!(tracked.check_verdict, CheckVerdict::Unseen | CheckVerdict::Starting)
+                && matches!(tracked.check_health, CheckHealth::Unseen | CheckHealth::Starting)
             {
-                tracked.check_verdict = CheckVerdict::Doubtful;
+                tracked.check_health = CheckHealth::Doubtful;
             }
         }
     }
@@ -491,8 +494,8 @@ impl HealthRecord {
             tracked.healthy = tracked.healthy.or(healthy);
             let was_never_healthy = !alloc.deployment_id.is_empty() && tracked.healthy.is_none();
             tracked.read(value.read(), changed, was_never_healthy, stored);
-            let verdict = alloc.health.map(|health| Mark::of_go_time(health.modify_index, health.timestamp));
-            tracked.note_verdict(alloc, verdict.unwrap_or(changed), stored);
+            let reported_at = alloc.health.map(|health| Mark::of_go_time(health.modify_index, health.timestamp));
+            tracked.note_health_report(alloc, reported_at.unwrap_or(changed), stored);
             if tracked.failed_checks.is_some() && tracked.updated.is_none() {
                 // The checks may have passed until an update in place gave the allocation this version.
                 let submitted = tracked.job.map_or(0, |job| stored.needs(job).submit_time);

@@ -81,7 +81,7 @@ impl HealthRecord {
     /// Returns the jobs with a task or a run that began to fail within [`REPORT_DELAY`].
     pub fn newly_failing(&self) -> impl Iterator<Item = &JobKey> {
         self.jobs.iter().filter_map(|(key, job)| {
-            let tasks = job.allocs.troubled.iter().flat_map(|id| &self.alloc(id).tasks);
+            let tasks = job.allocs.with_issues.iter().flat_map(|id| &self.alloc(id).tasks);
             let of_runs = job.runs().failing.as_ref().map(|runs| runs.since);
             let mut starts = tasks.filter_map(|task| Some(task.run.as_ref()?.first)).chain(of_runs);
             starts.any(|start| self.now.is_within(REPORT_DELAY, start)).then_some(key)
@@ -214,7 +214,7 @@ impl HealthRecord {
         let mut jobs: Vec<_> = state.jobs().filter(|job| self.covers(&job.key)).collect();
         jobs.sort_by_key(|job| job.indexes.create);
         let removed_runs = self.take_removed_runs(state);
-        if let Some(known_after) = self.stateless.began_after {
+        if let Some(known_after) = self.unreplayed.began_after {
             self.note_unknown_runs(&jobs, &removed_runs, known_after, state);
         }
         let mut removed_runs = removed_runs.into_iter().peekable();

@@ -8,7 +8,7 @@ use super::allocs::TrackedAlloc;
 use super::counts::{AllocPhase, JobAllocs};
 use super::series::EventSeries;
 use super::thresholds::REPEATED_LOSSES;
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
@@ -72,7 +72,8 @@ enum RecurringFault {
     Task {
         name: Box<str>,
         version: u64,
-        trouble: Trouble,
+        #[serde(rename = "trouble")]
+        issue: TaskIssue,
     },
 }
 
@@ -100,11 +101,8 @@ impl Recurrence {
                 let mut failed = alloc.tasks.iter().filter_map(|task| Some((task, task.run.as_deref()?)));
                 let (task, run) = failed.find(|(task, run)| task.running_since.is_none() && run.count == 1)?;
                 let wanted = job.groups.iter().find(|group| group.name == row.task_group)?.count;
-                let fault = RecurringFault::Task {
-                    name: task.name.clone(),
-                    version: job.version,
-                    trouble: run.trouble.clone(),
-                };
+                let fault =
+                    RecurringFault::Task { name: task.name.clone(), version: job.version, issue: run.issue.clone() };
                 (fault, (usize::try_from(wanted).ok()? / 2 + 1).max(2))
             }
             _ => return None,

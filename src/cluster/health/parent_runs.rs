@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::run_tally::RunTally;
 use super::runs::{RunEnd, RunOutcome};
-use super::stateless::RemovedRun;
+use super::unreplayed::RemovedRun;
 use super::{HealthRecord, Mark};
 use crate::cluster::acts::{Act, Action, JobAction, JobTarget};
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, JobStatus};
@@ -271,7 +271,7 @@ impl HealthRecord {
     }
 
     /// Adds the failed runs that an earlier replay had counted by the entry `known_through`, unless one has succeeded since.
-    pub fn recall_failed_runs(&mut self, parent: &JobKey, recorded: FailedRuns, known_through: Index, state: &State) {
+    pub fn reload_failed_runs(&mut self, parent: &JobKey, recorded: FailedRuns, known_through: Index, state: &State) {
         if state.job(parent).is_none_or(|job| job.indexes.create > known_through) {
             return;
         }

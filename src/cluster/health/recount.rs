@@ -8,14 +8,14 @@ use std::rc::Rc;
 use super::allocs::TrackedAlloc;
 use super::counts::{AllocPhase, AllocStart, JobAllocs};
 use super::hindsight::AllocUpdate;
-use super::live_checks::CheckVerdict;
+use super::live_checks::CheckHealth;
 use super::losses::{Loss, Recurrence};
 use super::rollouts::Rollout;
 use super::stored::StoredValues;
-use super::timeline::AllocStanding;
+use super::timeline::AllocAvailability;
 use super::{HealthRecord, Mark};
 use crate::cluster::coverage::topics::lacks_only_nodes;
-use crate::cluster::model::TaskStage;
+use crate::cluster::model::LifecyclePhase;
 use crate::cluster::model::needs::JobNeeds;
 use crate::cluster::model::replacements::kept_original;
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus, JobType};
@@ -41,15 +41,15 @@ fn phase(row: &Alloc, tracked: &TrackedAlloc, needs: impl FnOnce() -> Rc<JobNeed
         tracked.tasks.iter().filter(|task| task.pending.is_some() || task.is_stopped_by_check()).peekable();
     let is_waiting = || {
         let needs = pending.peek().map(|_| needs());
-        let stage = |task: &str| needs.as_ref()?.group(&row.task_group)?.stage(task);
-        pending.any(|task| stage(&task.name).is_some_and(TaskStage::is_essential))
+        let lifecycle_phase = |task: &str| needs.as_ref()?.group(&row.task_group)?.lifecycle_phase(task);
+        pending.any(|task| lifecycle_phase(&task.name).is_some_and(LifecyclePhase::is_essential))
     };
     match AllocPhase::of_row(row) {
-        AllocPhase::Working => match tracked.check_verdict {
+        AllocPhase::Working => match tracked.check_health {
             _ if is_waiting() => AllocPhase::Waiting,
-            CheckVerdict::Failing => AllocPhase::Failing,
+            CheckHealth::Failing => AllocPhase::Failing,
             _ if tracked.failed_checks.is_some() => AllocPhase::Unhealthy,
-            CheckVerdict::Doubtful => AllocPhase::Doubtful,
+            CheckHealth::Doubtful => AllocPhase::Doubtful,
             _ => AllocPhase::Working,
         },
         phase => phase,
@@ -163,7 +163,7 @@ impl HealthRecord {
             _ => {}
         }
         if let Some(needs) = &of_job.needs {
-            let was = before.map_or(AllocStanding::NotWorking, AllocPhase::standing);
+            let was = before.map_or(AllocAvailability::NotWorking, AllocPhase::availability);
             let has_checks = needs.group(&row.task_group).is_some_and(|group| group.checks.exist());
             reconsider(&mut of_job.allocs, &AllocUpdate { row, tracked, was, has_checks, now });
         }
@@ -193,13 +193,13 @@ impl HealthRecord {
         self.check_place(row, job, exists);
     }
 
-    /// Keeps the indexes by which the standing of a job is found without a look at all of its allocations.
+    /// Keeps the indexes by which the status of a job is found without a look at all of its allocations.
     fn update_indexes(&mut self, row: &Alloc, job: &Job, state: &State) {
         let (Some(of_job), Some(tracked)) = (self.jobs.get_mut(&job.key), self.allocs.get(&row.id)) else { return };
         let indexes = &mut of_job.allocs;
-        let is_troubled = matches!(row.client_status(), ClientStatus::Failed | ClientStatus::Disconnected)
+        let has_issue = matches!(row.client_status(), ClientStatus::Failed | ClientStatus::Disconnected)
             || tracked.tasks.iter().any(|task| task.run.is_some());
-        set_member(&mut indexes.troubled, &row.id, is_troubled && indexes.unsettled.contains(&row.id));
+        set_member(&mut indexes.with_issues, &row.id, has_issue && indexes.unsettled.contains(&row.id));
         let start_of = |id: &Id| {
             let is_running = state.alloc(id)?.client_status() == ClientStatus::Running;
             is_running.then_some(self.allocs.get(id)?.changed.index)
@@ -207,8 +207,12 @@ impl HealthRecord {
         let start = start_of(&row.id);
         if of_job.needs.is_some() {
             let is_current = row.job.as_ref().map_or(0, |own| own.version) == job.version;
-            let has_verdict = row.health.is_some_and(|health| health.healthy.is_some());
-            set_member(&mut indexes.without_verdict, &row.id, start.is_some() && is_current && !has_verdict);
+            let has_health_report = row.health.is_some_and(|health| health.healthy.is_some());
+            set_member(
+                &mut indexes.without_health_report,
+                &row.id,
+                start.is_some() && is_current && !has_health_report,
+            );
             return;
         }
         indexes.starts.extend(start.map(|entry| AllocStart { entry, alloc: row.id.clone() }));
@@ -257,7 +261,7 @@ impl HealthRecord {
         });
         // Each pass over the set takes as long as the set ever was.
         unsettled.shrink_to(4 * unsettled.len());
-        job.allocs.troubled.retain(|id| unsettled.contains(id));
+        job.allocs.with_issues.retain(|id| unsettled.contains(id));
         job.allocs.unsettled = unsettled;
     }
 }

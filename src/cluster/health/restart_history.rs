@@ -6,8 +6,8 @@ use super::Mark;
 use super::series::EventSeries;
 use super::tasks::FailureRun;
 use super::thresholds::{RESTARTS, ROUTINE_TEMPLATE_RESTARTS, TIME_TO_START};
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::tasks::RestartReason;
-use crate::cluster::acts::trouble::Trouble;
 use crate::cluster::model::memory::TaskMemory;
 
 /// A task restarts often once it has had this many separate reasons to.
@@ -19,8 +19,8 @@ pub struct RestartTrigger {
     pub reason: RestartReason,
     pub at: Mark,
     /// The failure, if the task crashed or a check made the client end it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    trouble: Option<Trouble>,
+    #[serde(rename = "trouble", default, skip_serializing_if = "Option::is_none")]
+    issue: Option<TaskIssue>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     memory: Option<TaskMemory>,
     /// The failure continues a crash loop.
@@ -44,7 +44,8 @@ pub struct UnrequestedRestarts {
     pub has_one_reason: bool,
     /// The length of the series without routine restarts by a template. A crash loop, which is a problem of its own,
     /// counts once, together with the restarts by a template that interrupt it.
-    occasions: usize,
+    #[serde(rename = "occasions")]
+    counted_restarts: usize,
 }
 
 /// The sum of several series of restarts that overlap, in the tasks and allocations of one job.
@@ -80,12 +81,12 @@ impl RestartTally {
 
 impl RestartTrigger {
     pub(super) fn new(reason: RestartReason, at: Mark) -> Self {
-        RestartTrigger { reason, at, trouble: None, memory: None, is_repeated_failure: false }
+        RestartTrigger { reason, at, issue: None, memory: None, is_repeated_failure: false }
     }
 
     pub(super) fn of_failure(reason: RestartReason, run: &FailureRun, at: Mark) -> Self {
-        let trouble = Some(run.trouble.clone());
-        RestartTrigger { reason, at, trouble, memory: run.memory, is_repeated_failure: run.count > 1 }
+        let issue = Some(run.issue.clone());
+        RestartTrigger { reason, at, issue, memory: run.memory, is_repeated_failure: run.count > 1 }
     }
 
     fn counts_after(&self, previous: &RestartTrigger) -> bool {
@@ -99,8 +100,8 @@ impl RestartTrigger {
 
     /// The clause that follows "because".
     pub fn words(&self) -> String {
-        match &self.trouble {
-            Some(trouble) => format!("the task {}{}", trouble.words(), TaskMemory::suffix(self.memory)),
+        match &self.issue {
+            Some(issue) => format!("the task {}{}", issue.words(), TaskMemory::suffix(self.memory)),
             None => self.reason.words().to_owned(),
         }
     }
@@ -117,8 +118,8 @@ impl RestartHistory {
                 has_one_reason: earlier
                     .as_ref()
                     .is_none_or(|old| old.has_one_reason && old.last.reason == trigger.reason),
-                occasions: earlier
-                    .map_or(1, |earlier| earlier.occasions + usize::from(trigger.counts_after(&earlier.last))),
+                counted_restarts: earlier
+                    .map_or(1, |earlier| earlier.counted_restarts + usize::from(trigger.counts_after(&earlier.last))),
                 last: trigger.clone(),
             });
         }
@@ -130,8 +131,8 @@ impl RestartHistory {
         self.unrequested.as_ref().filter(|unrequested| {
             let EventSeries { first, count, .. } = unrequested.series;
             // The unseen restarts are probably like the seen ones, so they count only if all of those do.
-            let has_lost_some = first.or_earlier && restarts > count as u64 && unrequested.occasions == count;
-            unrequested.occasions + usize::from(has_lost_some) >= FREQUENT
+            let has_lost_some = first.or_earlier && restarts > count as u64 && unrequested.counted_restarts == count;
+            unrequested.counted_restarts + usize::from(has_lost_some) >= FREQUENT
         })
     }
 }

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::steps::RepairStep;
 use super::symptoms::JobSymptoms;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::job_changes::{JobChange, JobField};
-use crate::cluster::acts::trouble::Trouble;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
-use crate::cluster::model::dependencies::{FacilityNeed, services_needed};
+use crate::cluster::model::dependencies::{DependencyNeed, services_needed};
 use crate::cluster::model::templates::{InputKind, TemplateModel};
 use crate::cluster::model::{JobModel, TaskModel};
 use crate::doctor::cluster::acts::ActChange;
@@ -88,7 +88,7 @@ fn systems_of(task: TaskModel<'_>) -> Vec<Dependency> {
 }
 
 /// Returns the jobs that can provide a service, unless the job that needs it is one of them.
-fn providers_of(need: &FacilityNeed, job: &CheckedJob<'_>) -> BTreeSet<DependencyId> {
+fn providers_of(need: &DependencyNeed, job: &CheckedJob<'_>) -> BTreeSet<DependencyId> {
     let mut providers = job.cluster.providers(need);
     let state = job.cluster.state.untraced();
     providers.retain(|one| one.withdrawn.is_none() && state.job(&one.job).is_some_and(|row| !row.stop));
@@ -262,7 +262,7 @@ impl DependencyStates {
             let (Some(failure), Some(update)) = (stage.symptom.failure(), stage.cause()) else { continue };
             // A node can still have the image to which a job was reverted.
             let is_new = update.act.as_ref().is_some_and(|act| matches!(act.change, ActChange::Updated { .. }));
-            if !is_new || !matches!(failure.trouble, Trouble::Exit { .. } | Trouble::OutOfMemory) {
+            if !is_new || !matches!(failure.issue, TaskIssue::Exit { .. } | TaskIssue::OutOfMemory) {
                 continue;
             }
             for change in update.job_changes() {

@@ -156,17 +156,17 @@ fn has_all_canaries(job: &CheckedJob<'_>, deployment: &Deployment) -> bool {
     })
 }
 
-/// A healthy canary shows only that one start worked, on one node. Trouble in an older version may hit the others.
+/// A healthy canary shows only that one start worked, on one node. A problem in an older version may hit the others.
 fn may_replacements_fail(job: &CheckedJob<'_>) -> bool {
     let failing: HashSet<_> = job.failing_tasks().iter().map(|failing| &failing.alloc.row.id).collect();
     if job.tracked.allocs.outdated.iter().all(|id| failing.contains(id)) {
         return false;
     }
-    !failing.is_empty() || job.allocs().any(|alloc| shows_outside_trouble(job, alloc))
+    !failing.is_empty() || job.allocs().any(|alloc| shows_outside_issue(job, alloc))
 }
 
 /// Returns true if a template waits, or if the allocation had a recent failure that may not have been the job's fault.
-fn shows_outside_trouble(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool {
+fn shows_outside_issue(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool {
     let is_recent = |at: Mark| !job.cluster.has_passed(UNRELATED_FAILURES, at);
     let mut faults = alloc
         .failures()

@@ -65,8 +65,8 @@ impl Check for DeploymentStalled {
                     !stall.is_manual && !is_new,
                     SymptomEffect::Delay { since: stall.began, expected: stall.probation },
                 )
-                .extent(usize::from(!is_new))
-                .about(job, oldest.map_or(JobInquiry::Placement, JobInquiry::Delay))
+                .magnitude(usize::from(!is_new))
+                .about(job, oldest.map_or(JobCauseQuery::Placement, JobCauseQuery::Delay))
                 .at(job.place(&allocs.iter().map(|alloc| &alloc.row.node_id).collect()))
                 .in_allocs(allocs.iter().map(|alloc| alloc.row))
                 .needing_scheduler(is_queued)
@@ -106,7 +106,7 @@ struct Stall<'e> {
     waiting: Vec<CheckedAlloc<'e>>,
     oldest: Option<CheckedAlloc<'e>>,
     began: Mark,
-    /// The job itself can ask for a long time without a verdict, or for one by hand.
+    /// The job itself can ask for a long time without a health report, or for one by hand.
     probation: SignedDuration,
     is_manual: bool,
 }
@@ -180,8 +180,8 @@ impl StallReason {
             StallReason::Starting(wait) => wait.words(wording),
             StallReason::JustStarted { alloc } => format!("allocation {alloc} {} only just started", tense.has()),
             StallReason::NotHealthy { alloc, is_manual } => {
-                let verdict = if *is_manual { "been marked as healthy" } else { "passed its health checks" };
-                format!("allocation {alloc} {}, but {} not {verdict}", tense.pick("runs", "ran"), tense.has())
+                let success = if *is_manual { "been marked as healthy" } else { "passed its health checks" };
+                format!("allocation {alloc} {}, but {} not {success}", tense.pick("runs", "ran"), tense.has())
             }
             StallReason::EvaluationPending => format!("its evaluation {} pending", tense.is()),
             StallReason::NothingPlaced => format!("no further allocation {} been placed", tense.has()),

@@ -43,13 +43,13 @@ impl Check for FrequentRestarts {
                 last: newest.last.clone(),
                 has_one_reason: reason.is_some(),
             };
-            let restarts = JobInquiry::TemplateRestarts { alloc, task: &task.name, last: newest.series.last };
+            let restarts = JobCauseQuery::TemplateRestarts { alloc, task: &task.name, last: newest.series.last };
             let is_by_template = newest.has_one_reason && newest.last.reason == RestartReason::Template;
             let has_failed =
                 newest.has_one_reason && matches!(newest.last.reason, RestartReason::Crash | RestartReason::Check);
             Diagnosis::new(first, symptom)
                 .effect_if(has_failed && !job.is_child(), SymptomEffect::failures(newest.series))
-                .extent(count)
+                .magnitude(count)
                 .last_seen(newest.series.last)
                 .about(job, is_by_template.then_some(restarts))
                 .in_allocs(all.iter().map(|(alloc, ..)| alloc.row))

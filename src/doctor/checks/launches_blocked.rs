@@ -66,7 +66,7 @@ impl Check for LaunchesBlocked {
             let is_partial = job.tracked.submitted.time > Some(start);
             let symptom = LaunchesBlocked { count, is_partial, run: id.name.to_owned(), status, schedule };
             let diagnosis = Diagnosis::new(since, symptom)
-                .extent(count)
+                .magnitude(count)
                 .effect(SymptomEffect::SkippedLaunches(count))
                 .in_child(&child.key)
                 .next_nomad("job status", &key.namespace, &child.key.id);
@@ -113,7 +113,7 @@ fn with_cause<'e>(
         Some(revived) => {
             diagnosis.set_by(move || Some(cluster.event(revived.restore, ChangedObject::Cluster, ActChange::Restored)))
         }
-        None => diagnosis.about(job, JobInquiry::BlockingRun(child)),
+        None => diagnosis.about(job, JobCauseQuery::BlockingRun(child)),
     }
 }
 

@@ -2,16 +2,16 @@
 
 use super::*;
 use crate::cluster::acts::{job_name, message};
-use crate::cluster::model::dependencies::Facility;
+use crate::cluster::model::dependencies::JobDependency;
 use crate::doctor::cluster::storage::{missing_part, parts_of};
-use crate::doctor::types::inquiry::Inquiry;
+use crate::doctor::types::cause_query::CauseQuery;
 use crate::entry::body::csi_details::InstanceReport;
 use crate::fsm::table::TableName;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PluginUnhealthy {
     #[serde(flatten)]
-    extent: PluginTrouble,
+    failure: PluginFailure,
     /// The jobs that provide any part of the plugin.
     #[serde(default)]
     pub jobs: Vec<JobKey>,
@@ -28,7 +28,7 @@ pub struct PluginUnhealthy {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum PluginTrouble {
+enum PluginFailure {
     NoController { volumes: usize },
     NoNode { volumes: usize },
     OnNodes(NameList),
@@ -61,14 +61,14 @@ impl Check for PluginUnhealthy {
         found(move || {
             let volumes = cluster.state.as_far_as_known(|| volumes().count());
             let has_unseen_volumes = !cluster.state.has_all(TableName::CsiVolumes);
-            let extent = match missing_part(plugin) {
-                Some(Facility::Controller(_)) => PluginTrouble::NoController { volumes },
-                Some(_) => PluginTrouble::NoNode { volumes },
+            let failure = match missing_part(plugin) {
+                Some(JobDependency::Controller(_)) => PluginFailure::NoController { volumes },
+                Some(_) => PluginFailure::NoNode { volumes },
                 None => {
-                    PluginTrouble::OnNodes(NameList::of(unhealthy.iter().map(|(node, _)| cluster.former_name(node))))
+                    PluginFailure::OnNodes(NameList::of(unhealthy.iter().map(|(node, _)| cluster.former_name(node))))
                 }
             };
-            let blocks_volumes = volumes > 0 && !matches!(extent, PluginTrouble::OnNodes(_));
+            let blocks_volumes = volumes > 0 && !matches!(failure, PluginFailure::OnNodes(_));
             let state = cluster.state.untraced();
             let allocs = unhealthy.iter().filter_map(|(_, info)| state.alloc(&info.alloc_id));
             let unhealthy_jobs = NameList::of(match missing_part(plugin) {
@@ -86,11 +86,11 @@ impl Check for PluginUnhealthy {
             let [controllers, nodes] = parts_of(&plugin.id).map(|part| cluster.jobs_providing(part));
             let jobs = controllers.union(&nodes).copied().cloned().collect();
             let unhealthy_jobs = Some(unhealthy_jobs).filter(|names| !names.is_empty());
-            let symptom = PluginUnhealthy { extent, jobs, unhealthy_jobs, report, has_unseen_volumes };
+            let symptom = PluginUnhealthy { failure, jobs, unhealthy_jobs, report, has_unseen_volumes };
             let mut diagnosis = Diagnosis::new(since, symptom)
                 .effect_if(blocks_volumes, SymptomEffect::Stuck)
                 .needing(ProblemObject::Job, needed);
-            diagnosis.inquiry = Inquiry::Plugin(plugin);
+            diagnosis.cause_query = CauseQuery::Plugin(plugin);
             diagnosis.finding.evidence.nodes.extend(unhealthy.iter().map(|(node, _)| node.to_string()));
             diagnosis.next_nomad("plugin status -verbose", "", &plugin.id)
         })
@@ -102,20 +102,20 @@ impl Check for PluginUnhealthy {
             (true, 0) => "an unknown number of volumes".to_owned(),
             (true, _) => format!("at least {}", counted(volumes, "volume")),
         };
-        match &self.extent {
-            PluginTrouble::NoController { volumes } => {
+        match &self.failure {
+            PluginFailure::NoController { volumes } => {
                 format!("{} no healthy controller for {}", tense.has(), in_words(volumes))
             }
-            PluginTrouble::NoNode { volumes } => {
+            PluginFailure::NoNode { volumes } => {
                 format!("{} no healthy node for {}", tense.has(), in_words(volumes))
             }
-            PluginTrouble::OnNodes(nodes) => format!("{} unhealthy on {nodes}", tense.is()),
+            PluginFailure::OnNodes(nodes) => format!("{} unhealthy on {nodes}", tense.is()),
         }
     }
 
     fn reason(&self, wording: Wording) -> Option<String> {
         let jobs = self.unhealthy_jobs.as_ref().map(|jobs| {
-            let part = if let PluginTrouble::NoController { .. } = self.extent { "its controller" } else { "it" };
+            let part = if let PluginFailure::NoController { .. } = self.failure { "its controller" } else { "it" };
             format!("{part} {} provided by {jobs}", wording.tense.is())
         });
         let reports = wording.tense.pick("reports", "reported");

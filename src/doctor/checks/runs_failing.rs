@@ -32,7 +32,7 @@ impl Check for RunsFailing {
             let last = &runs.last;
             let failure = if let RunOutcome::Failed(failure) = &last.end.outcome { failure.as_ref() } else { None };
             let task = failure.map_or("", |failure| &failure.task);
-            let message = failure.and_then(|failure| failure.trouble.message());
+            let message = failure.and_then(|failure| failure.issue.message());
             let symptom = RunsFailing {
                 count: runs.count,
                 certainty: runs.certainty,
@@ -45,16 +45,16 @@ impl Check for RunsFailing {
                         SharedError::reported(text, &job.cluster.error(text), &[&key.id, &last.group, task])
                     }))
                     .with_client_error(message.map(|text| job.cluster.error(text)))
-                    .extent(runs.count)
+                    .magnitude(runs.count)
                     .effect(effect(job, runs))
                     .in_child(&last.child)
                     .in_alloc_of(&last.end);
-            let inquiry = match last.end.outcome {
+            let cause_query = match last.end.outcome {
                 RunOutcome::Killed(_) if runs.count > 1 => None,
                 RunOutcome::Killed(_) => run_unfinished::kill_of(job.cluster, &last.end),
-                _ => Some(JobInquiry::FailedRuns(runs)),
+                _ => Some(JobCauseQuery::FailedRuns(runs)),
             };
-            diagnosis.about(job, inquiry)
+            diagnosis.about(job, cause_query)
         })
     }
 

@@ -1,8 +1,8 @@
 //! Most tasks of a node ended together although nobody asked for it, as when its Docker daemon restarts.
 
 use super::*;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::job_name;
-use crate::cluster::acts::trouble::Trouble;
 use crate::cluster::health::graph::Provider;
 use crate::cluster::health::joint_exits::JointExit;
 
@@ -42,7 +42,7 @@ impl Check for TasksEnded {
         }
         found(move || {
             let symptom = TasksEnded { allocs: exit.allocs.len(), jobs: exit.jobs.iter().cloned().collect() };
-            let mut diagnosis = Diagnosis::new(exit.first, symptom).extent(exit.allocs.len()).last_seen(exit.last);
+            let mut diagnosis = Diagnosis::new(exit.first, symptom).magnitude(exit.allocs.len()).last_seen(exit.last);
             diagnosis.finding.evidence.allocations.extend(exit.allocs.iter().map(ToString::to_string));
             diagnosis
         })
@@ -72,7 +72,7 @@ fn follows_provider<'e>(job: &JobKey, exit: &JointExit, cluster: &'e ClusterView
     let allocs = exit.allocs.iter().filter_map(|id| cluster.alloc(id)).filter(|alloc| alloc.row.job_key == *job);
     let mut failures = allocs.flat_map(CheckedAlloc::failures);
     let has_own_error = exit.has_failure
-        && failures.all(|failing| matches!(failing.run.trouble, Trouble::Exit { code: 1..128, signal: 0 }));
+        && failures.all(|failing| matches!(failing.run.issue, TaskIssue::Exit { code: 1..128, signal: 0 }));
     let was_disturbed = |provider: &&Provider| {
         let outage = cluster.health.job(&provider.job).timeline.outage();
         provider.job != *job

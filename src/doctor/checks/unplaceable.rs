@@ -54,8 +54,8 @@ impl Unplaceable {
         let needs = obstacles.needed.clone();
         let nodes = obstacles.lacking.clone();
         // The scheduler reports a failure before it places what does fit, so the first description may only quote it.
-        let extent = usize::from(obstacles.is_compared());
-        let mut diagnosis = Diagnosis::new(since, self).with_error(error).extent(extent);
+        let magnitude = usize::from(obstacles.is_compared());
+        let mut diagnosis = Diagnosis::new(since, self).with_error(error).magnitude(magnitude);
         diagnosis.finding.clues.needs = needs;
         diagnosis.finding.evidence.nodes = nodes;
         diagnosis
@@ -132,7 +132,7 @@ fn refused<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             .diagnosis(since)
             .effect(effect)
             .decided_by(if matches!(effect, SymptomEffect::Stuck) { None } else { setting })
-            .about(job, JobInquiry::Placement)
+            .about(job, JobCauseQuery::Placement)
             .for_reason(format!("{reason} since {}", unplaced.since.index))
             .in_eval(&eval.id);
         if let Some(error) = &mut diagnosis.finding.clues.error {

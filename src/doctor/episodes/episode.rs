@@ -13,14 +13,14 @@ use serde::{Deserialize, Serialize};
 use super::description::Description;
 use crate::cluster::health::Mark;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
-use crate::cluster::health::timeline::{Outage, Supply};
+use crate::cluster::health::timeline::{Outage, WorkingCount};
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::facts::{DatedError, OtherTargets, ProblemFacts, StageFacts};
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::running_counts::RunningCounts;
-use crate::doctor::severity::{self, ProblemCourse};
+use crate::doctor::severity::{self, ProblemHistory};
 use crate::types::Index;
 use outage::OutageReading;
 use recorded::ProblemAlias;
@@ -37,8 +37,9 @@ pub(crate) struct Episode {
     #[serde(default)]
     errors: Vec<DatedError>,
     /// How much of the job runs now.
-    supply: Option<Supply>,
-    fewest_running: Option<Supply>,
+    #[serde(rename = "supply")]
+    working_count: Option<WorkingCount>,
+    fewest_running: Option<WorkingCount>,
     /// `None` unless this is the problem of a job's outage.
     outage: Option<OutageReading>,
     was_down: bool,
@@ -90,7 +91,7 @@ impl Stage {
 
     fn update_worst(&mut self, description: &Description) {
         let has_facts = |one: &Description| !matches!(one.finding.symptom, Symptom::Older(_));
-        let badness = |one: &Description| (one.is_fault || one.is_error(), one.finding.extent, has_facts(one));
+        let badness = |one: &Description| (one.is_fault || one.is_error(), one.finding.magnitude, has_facts(one));
         // A setting explains only a moment of the symptom, such as the wait for a replacement.
         let setting = description.finding.details.setting.clone().or(self.worst.finding.details.setting.take());
         if badness(description) > badness(&self.worst) {
@@ -283,25 +284,25 @@ impl Episode {
         }
     }
 
-    fn course(&self, lead: CheckId, has_ended: bool) -> ProblemCourse {
+    fn history(&self, lead: CheckId, has_ended: bool) -> ProblemHistory {
         let can_relapse = self.outage.is_some() || lead.info().is_series;
-        ProblemCourse { has_paged: self.has_paged, has_ended, can_relapse }
+        ProblemHistory { has_paged: self.has_paged, has_ended, can_relapse }
     }
 
     pub fn open_problem(&self) -> Option<Problem> {
         let mut described: Vec<_> = self.stages.iter().enumerate().filter(|(_, stage)| stage.until.is_none()).collect();
         described.sort_by_key(|(_, stage)| (!stage.latest.is_fault, stage.check()));
-        let most_telling = self.stages.iter().enumerate().min_by_key(|(_, stage)| stage.rank())?;
-        let (position, lead) = described.first().copied().unwrap_or(most_telling);
+        let most_informative = self.stages.iter().enumerate().min_by_key(|(_, stage)| stage.rank())?;
+        let (position, lead) = described.first().copied().unwrap_or(most_informative);
         let described = if described.is_empty() {
             vec![position]
         } else {
             described.iter().map(|(position, _)| *position).collect()
         };
-        let mut problem = self.problem(&lead.latest, described, self.supply.clone());
+        let mut problem = self.problem(&lead.latest, described, self.working_count.clone());
         if lead.check().info().role == CheckRole::LastResort {
             // While the job only waits for its next attempt, the problem is still known by what went wrong.
-            let known = &most_telling.1.worst;
+            let known = &most_informative.1.worst;
             problem.check = known.check().name().to_owned();
             problem.links.clues.error.clone_from(&known.finding.clues.error);
             problem.links.clues.place.clone_from(&known.finding.clues.place);
@@ -310,7 +311,7 @@ impl Episode {
                 problem.set_cause(known.explanation.cause().cloned());
             }
         }
-        problem.severity = severity::of_problem(problem.severity, self.course(lead.check(), false));
+        problem.severity = severity::of_problem(problem.severity, self.history(lead.check(), false));
         let are_runs = !problem.evidence.jobs.is_empty();
         let start = lead.latest.finding.since.index;
         let own_start =
@@ -330,7 +331,7 @@ impl Episode {
         let facts = description.links.facts.as_ref()?;
         let others = self.targets.len().saturating_sub(1);
         let is_still_shared = facts.others.is_some() && others > 0;
-        let counts_allocations = self.outage.is_some() || self.supply.is_some() || facts.supply.is_some();
+        let counts_allocations = self.outage.is_some() || self.working_count.is_some() || facts.working_count.is_some();
         let has_same_collection =
             facts.is_collected == self.collected.is_some() && facts.job_collected == self.job_collected;
         (is_still_shared && has_same_collection && !counts_allocations)
@@ -351,17 +352,17 @@ impl Episode {
         for stage in &mut ended.stages {
             stage.until = Some(stage.until.filter(|own| own.index < until.index).unwrap_or(until));
         }
-        let fewest = self.fewest_running.clone().filter(|supply| match &self.outage {
+        let fewest = self.fewest_running.clone().filter(|working_count| match &self.outage {
             // A job that has only just started did not have its final count during the problem.
-            Some(outage) => supply.is_short() || !outage.omits_first_start(),
+            Some(outage) => working_count.is_short() || !outage.omits_first_start(),
             // A shortfall belongs to the job's outage, which also knows how long it lasted.
-            None => !supply.is_short(),
+            None => !working_count.is_short(),
         });
         let mut problem = ended.problem(&lead.worst, described, fewest);
         problem.open = false;
         problem.until = Some(until);
         problem.outage = self.was_down && !self.outage.as_ref().is_some_and(OutageReading::rules_out_downtime);
-        problem.severity = severity::of_problem(problem.severity, self.course(lead.check(), true));
+        problem.severity = severity::of_problem(problem.severity, self.history(lead.check(), true));
         problem.links.is_in_past_tense = !matches!(lead.worst.finding.symptom, Symptom::Older(_));
         problem.links.closed = Some(now.index).filter(|closed| *closed != until.index);
         if let Some(lowest) = &mut problem.links.lowest {
@@ -378,7 +379,7 @@ impl Episode {
     }
 
     /// `described` has the positions of the stages that the sentence describes, and `lead` describes the first of them.
-    fn problem(&self, lead: &Description, described: Vec<usize>, supply: Option<Supply>) -> Problem {
+    fn problem(&self, lead: &Description, described: Vec<usize>, working_count: Option<WorkingCount>) -> Problem {
         let mut problem = Problem { id: self.id.clone(), since: self.since, ..lead.to_problem() };
         // A failed deployment or an exhausted policy must stay in the incident of the failures that led to it.
         let mut earlier = self.stages.iter().map(|stage| &stage.latest);
@@ -413,7 +414,7 @@ impl Episode {
             stages: stages.collect(),
             described,
             errors: if self.errors.len() > 1 { self.errors.clone() } else { Vec::new() },
-            supply: supply.filter(|supply| supply.is_short() || wants_counts),
+            working_count: working_count.filter(|working_count| working_count.is_short() || wants_counts),
             others: None,
             is_collected: false,
             older_check: self.older_check,

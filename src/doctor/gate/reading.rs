@@ -8,13 +8,13 @@ use crate::cluster::acts::short;
 use crate::cluster::acts::tasks::TaskWait;
 use crate::cluster::coverage::topics;
 use crate::cluster::health::counts::AllocPhase;
-use crate::cluster::health::live_checks::{CheckStatus, CheckVerdict, UnreadChecks};
+use crate::cluster::health::live_checks::{CheckHealth, CheckStatus, UnreadChecks};
 use crate::cluster::health::rollouts::rollback_target;
 use crate::cluster::health::runs::RunOutcome;
 use crate::cluster::health::tasks::TrackedTask;
 use crate::cluster::health::thresholds::{TIME_TO_PASS_CHECKS, UNRELATED_FAILURES};
 use crate::cluster::health::traces::Reschedule;
-use crate::cluster::model::TaskStage;
+use crate::cluster::model::LifecyclePhase;
 use crate::cluster::model::statuses::{
     ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus,
 };
@@ -25,14 +25,14 @@ use crate::doctor::checks::support::unsound_check::UnsoundCheck;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::problems::problem::Problem;
-use crate::doctor::standing::{HealthStanding, derive};
+use crate::doctor::status::{HealthStatus, derive};
 use crate::doctor::types::terms::ProblemObject;
 use crate::fsm::row::Deployment;
 
 impl DeployMoment {
     /// `problems` can include those of other objects.
     pub(crate) fn of(job: &CheckedJob<'_>, problems: &[Problem], now: Timestamp) -> Self {
-        let standing = derive::of_job(&job.row.key, job.cluster);
+        let status = derive::of_job(&job.row.key, job.cluster);
         let is_own = |problem: &&Problem| {
             let key = problem.object_key();
             let parent = job.cluster.state.job(&key).and_then(|run| run.parent());
@@ -48,14 +48,14 @@ impl DeployMoment {
             job_changed: job.row.indexes.modify,
             versions: job.own_history().versions().map(|own| version(job, own, &requests, now)).collect(),
             requests,
-            shape: shape(job, &standing),
+            shape: shape(job, &status),
             scheduling: scheduling(job),
             deployments: job.deployments().into_iter().map(deployment).collect(),
             has_manual_health: job.needs().groups().is_some_and(|all| all.iter().any(|group| group.has_manual_health)),
             lacks_allocs: job.unplaced_group().is_some(),
             allocs: job.allocs().map(|one| alloc(job, one)).collect(),
             groups: groups(job),
-            problems: problems.iter().filter(is_own).filter_map(|one| problem(one, &standing)).collect(),
+            problems: problems.iter().filter(is_own).filter_map(|one| problem(one, &status)).collect(),
             has_unknown_nodes: !topics::can_judge_health(job.row, job.cluster.state.untraced().coverage()),
         }
     }
@@ -114,46 +114,46 @@ fn only_scales(version: JobVersion<'_>) -> bool {
     })
 }
 
-fn shape(job: &CheckedJob<'_>, standing: &HealthStanding) -> JobShape {
-    match standing {
+fn shape(job: &CheckedJob<'_>, status: &HealthStatus) -> JobShape {
+    match status {
         _ if job.row.stop => JobShape::Stopped,
         _ if job.row.groups.iter().all(|group| group.count == 0) => JobShape::WithoutCount,
-        HealthStanding::Parent(parent) => JobShape::Parent { is_untried: parent.trial.is_some() },
+        HealthStatus::Parent(parent) => JobShape::Parent { is_untried: parent.trial.is_some() },
         _ if job.row.job_type().is_long_running() => JobShape::LongRunning,
-        HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobShape::SucceededBatch,
-        HealthStanding::Ended(None) => match job.traces().has_completed() {
+        HealthStatus::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobShape::SucceededBatch,
+        HealthStatus::Ended(None) => match job.traces().has_completed() {
             Some(true) => JobShape::SucceededBatch,
             Some(false) => JobShape::FailedBatch,
             None => JobShape::CollectedBatch,
         },
-        HealthStanding::Ended(_) | HealthStanding::NeverPlaced => JobShape::FailedBatch,
+        HealthStatus::Ended(_) | HealthStatus::NeverPlaced => JobShape::FailedBatch,
         _ => JobShape::UnfinishedBatch,
     }
 }
 
-fn scheduling(job: &CheckedJob<'_>) -> SchedulingStage {
+fn scheduling(job: &CheckedJob<'_>) -> SchedulingProgress {
     let due: Vec<_> = job
         .unfinished_evals()
         .filter(|eval| eval.indexes.create >= job.row.job_modify_index && job.cluster.delay_of(eval).is_none())
         .collect();
     match &due[..] {
-        [] => SchedulingStage::Done,
-        all if all.iter().any(|eval| eval.status() == EvalStatus::Blocked) => SchedulingStage::Blocked,
-        _ => SchedulingStage::Pending,
+        [] => SchedulingProgress::Done,
+        all if all.iter().any(|eval| eval.status() == EvalStatus::Blocked) => SchedulingProgress::Blocked,
+        _ => SchedulingProgress::Pending,
     }
 }
 
 fn deployment(row: &Deployment) -> DeploymentFacts {
-    let stage = match row.status() {
-        DeploymentStatus::Successful => DeploymentStage::Successful,
-        DeploymentStatus::Failed if rollback_target(row).is_some() => DeploymentStage::RolledBack,
-        DeploymentStatus::Failed => DeploymentStage::Failed,
-        DeploymentStatus::Cancelled => DeploymentStage::Cancelled,
-        DeploymentStatus::Paused => DeploymentStage::Paused,
-        _ if awaits_promotion(row) => DeploymentStage::AwaitingPromotion,
-        _ => DeploymentStage::Running,
+    let progress = match row.status() {
+        DeploymentStatus::Successful => DeploymentProgress::Successful,
+        DeploymentStatus::Failed if rollback_target(row).is_some() => DeploymentProgress::RolledBack,
+        DeploymentStatus::Failed => DeploymentProgress::Failed,
+        DeploymentStatus::Cancelled => DeploymentProgress::Cancelled,
+        DeploymentStatus::Paused => DeploymentProgress::Paused,
+        _ if awaits_promotion(row) => DeploymentProgress::AwaitingPromotion,
+        _ => DeploymentProgress::Running,
     };
-    DeploymentFacts { version: row.job_version, stage, changed: row.indexes.modify }
+    DeploymentFacts { version: row.job_version, progress, changed: row.indexes.modify }
 }
 
 fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
@@ -164,11 +164,11 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
         task: task.name.to_string(),
     };
     let checks = checks(job, alloc);
-    let stage = match AllocPhase::of_row(alloc.row) {
-        AllocPhase::Stopping => AllocStage::Stopping,
-        AllocPhase::Ended => stage_of_ended(job, alloc),
-        AllocPhase::Unknown => AllocStage::Gone,
-        _ => stage_of_live(job, alloc, checks),
+    let progress = match AllocPhase::of_row(alloc.row) {
+        AllocPhase::Stopping => AllocProgress::Stopping,
+        AllocPhase::Ended => progress_of_ended(job, alloc),
+        AllocPhase::Unknown => AllocProgress::Gone,
+        _ => progress_of_live(job, alloc, checks),
     };
     let collected_crashes = collected_crashes(job, alloc);
     let unread = job.check_results(alloc).and_then(|results| results.unread);
@@ -177,7 +177,7 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
         version: alloc.version(),
         placed: alloc.row.indexes.create,
         changed: alloc.row.indexes.modify,
-        stage,
+        progress,
         checks,
         unsound_check: unsound_check(job, alloc),
         failure: last_failure(alloc),
@@ -240,7 +240,7 @@ fn last_failure(alloc: CheckedAlloc<'_>) -> Option<LastTaskFailure> {
     Some(LastTaskFailure { time: last.run.latest.time?, clause })
 }
 
-fn stage_of_ended<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocStage {
+fn progress_of_ended<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocProgress {
     let row = alloc.row;
     let is_left = if job.is_on_every_node() {
         row.client_status() == ClientStatus::Failed && !row.is_server_terminal() && !job.is_replaced(alloc)
@@ -248,9 +248,9 @@ fn stage_of_ended<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocSta
         job.is_left_failed(alloc)
     };
     if !is_left {
-        return AllocStage::Gone;
+        return AllocProgress::Gone;
     }
-    if job.will_retry(alloc) { AllocStage::AwaitingReplacement } else { AllocStage::GivenUp }
+    if job.will_retry(alloc) { AllocProgress::AwaitingReplacement } else { AllocProgress::GivenUp }
 }
 
 fn exits_by_design(task: &TrackedTask) -> bool {
@@ -265,21 +265,23 @@ fn is_between_runs(task: &TrackedTask) -> bool {
     }
 }
 
-fn stage_of_live(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, checks: CheckFacts) -> AllocStage {
+fn progress_of_live(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, checks: CheckFacts) -> AllocProgress {
     let needs = job.needs();
     let tasks = &alloc.tracked.tasks;
-    let stage_of = |task: &TrackedTask| needs.group(&alloc.row.task_group)?.stage(&task.name);
-    let due: Vec<_> =
-        tasks.iter().filter(|task| task.pending.is_some() && stage_of(task) != Some(TaskStage::Poststop)).collect();
+    let phase_of = |task: &TrackedTask| needs.group(&alloc.row.task_group)?.lifecycle_phase(&task.name);
+    let due: Vec<_> = tasks
+        .iter()
+        .filter(|task| task.pending.is_some() && phase_of(task) != Some(LifecyclePhase::Poststop))
+        .collect();
     let has_just_resumed = |task: &TrackedTask| {
         exits_by_design(task)
             && task.running_since.is_some_and(|start| job.cluster.now.is_within(TIME_TO_PASS_CHECKS, start))
     };
     match &due[..] {
-        all if all.iter().any(|task| task.waiting.is_some()) => AllocStage::AwaitingTemplate,
-        all if tasks.is_empty() || !all.iter().all(|task| is_between_runs(task)) => AllocStage::Starting,
-        [] if !(checks.is_unsound() && tasks.iter().any(has_just_resumed)) => AllocStage::Running,
-        _ => AllocStage::BetweenRuns,
+        all if all.iter().any(|task| task.waiting.is_some()) => AllocProgress::AwaitingTemplate,
+        all if tasks.is_empty() || !all.iter().all(|task| is_between_runs(task)) => AllocProgress::Starting,
+        [] if !(checks.is_unsound() && tasks.iter().any(has_just_resumed)) => AllocProgress::Running,
+        _ => AllocProgress::BetweenRuns,
     }
 }
 
@@ -290,9 +292,9 @@ fn checks<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> CheckFacts {
         let is_read_later = has_checks && alloc.row.client_status() == ClientStatus::Pending;
         return if is_read_later { CheckFacts::Pending } else { CheckFacts::Fine };
     };
-    match (results.verdict(false), results.unread) {
-        (CheckVerdict::Passing, _) => CheckFacts::Fine,
-        (CheckVerdict::Failing, _) => CheckFacts::Failing,
+    match (results.health(false), results.unread) {
+        (CheckHealth::Passing, _) => CheckFacts::Fine,
+        (CheckHealth::Failing, _) => CheckFacts::Failing,
         (_, Some(UnreadChecks::UnseenNode)) if results.has_pending() => CheckFacts::Pending,
         (_, Some(UnreadChecks::UnseenNode | UnreadChecks::ConsulNotSet | UnreadChecks::OverBudget)) => {
             CheckFacts::Unreadable
@@ -320,12 +322,12 @@ fn task(task: &TrackedTask, slot: TaskSlot, collected_crashes: Option<TaskCrashe
 }
 
 /// Returns `None` for a warning that only says that allocations were replaced.
-fn problem(problem: &Problem, standing: &HealthStanding) -> Option<GateProblem> {
+fn problem(problem: &Problem, status: &HealthStatus) -> Option<GateProblem> {
     let check = CheckId::named(&problem.check);
     let is_error = problem.is_open_error();
     let topic = match check {
         Some(check) if check.is_replacement() && !is_error => return None,
-        _ if matches!(standing, HealthStanding::Parent(_)) && standing.may_repair(problem) => GateTopic::OlderRuns,
+        _ if matches!(status, HealthStatus::Parent(_)) && status.may_repair(problem) => GateTopic::OlderRuns,
         Some(CheckId::CrashLoop | CheckId::FrequentRestarts | CheckId::DeploymentFailed | CheckId::CheckFailing) => {
             GateTopic::Allocations
         }

@@ -3,7 +3,7 @@
 
 use jiff::Timestamp;
 
-use super::moment::{AllocFacts, AllocStage, CheckFacts, LastTaskFailure};
+use super::moment::{AllocFacts, AllocProgress, CheckFacts, LastTaskFailure};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenSymptoms {
@@ -24,22 +24,22 @@ impl SeenSymptoms {
     /// `allocs` are those of the deploy, which was submitted at `since`.
     pub fn note(&mut self, allocs: &[&AllocFacts], since: Timestamp) {
         let failures = allocs.iter().filter_map(|alloc| {
-            let is_over = matches!(alloc.stage, AllocStage::Running | AllocStage::Gone);
+            let is_over = matches!(alloc.progress, AllocProgress::Running | AllocProgress::Gone);
             alloc.failure.clone().filter(|failure| failure.time >= since || !is_over)
         });
         self.failure = self.failure.take().into_iter().chain(failures).max_by_key(|failure| failure.time);
 
         // A failure says more than a pending check, and the oldest allocation has had the most time to pass.
         let has_failed = self.unsound.as_ref().is_some_and(|last| last.checks == CheckFacts::Failing);
-        let telling = allocs.iter().filter(|alloc| !has_failed || alloc.checks != CheckFacts::Pending);
-        let unsound = telling.copied().filter(|alloc| alloc.unsound_check.is_some());
+        let informative = allocs.iter().filter(|alloc| !has_failed || alloc.checks != CheckFacts::Pending);
+        let unsound = informative.copied().filter(|alloc| alloc.unsound_check.is_some());
         if let Some(alloc) = unsound.min_by_key(|alloc| (alloc.checks == CheckFacts::Pending, alloc.placed, &alloc.id))
         {
             self.unsound = Some(alloc.clone());
             self.is_still_unsound = true;
         } else if let Some(last) = &self.unsound {
             self.is_still_unsound = false;
-            let mut running = allocs.iter().filter(|alloc| alloc.stage == AllocStage::Running);
+            let mut running = allocs.iter().filter(|alloc| alloc.progress == AllocProgress::Running);
             if running
                 .any(|alloc| (alloc.id == last.id || last.is_replaced_by(alloc)) && alloc.checks == CheckFacts::Fine)
             {

@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use super::problem::{Problem, ProblemStage};
 use super::reasoning::Exposure;
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::health::Mark;
 use crate::cluster::health::runs::FailedTaskFacts;
 use crate::cluster::health::thresholds::FIRST_ATTEMPT;
-use crate::cluster::health::timeline::Supply;
+use crate::cluster::health::timeline::WorkingCount;
 use crate::cluster::words::{Tense, counted};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::explanation::CauseExplanation;
@@ -32,14 +32,14 @@ pub(crate) struct ProblemFacts {
     pub(crate) is_outage: bool,
     /// In the order in which they first appeared.
     pub(crate) stages: Vec<StageFacts>,
-    /// The positions of the stages that the sentence describes, the most telling first.
+    /// The positions of the stages that the sentence describes, the most informative first.
     pub(crate) described: Vec<usize>,
     /// The different errors of an outage, the oldest first. It is empty unless there are several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) errors: Vec<DatedError>,
     /// How much of the job runs, or ran at its worst.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) supply: Option<Supply>,
+    #[serde(rename = "supply", default, skip_serializing_if = "Option::is_none")]
+    pub(crate) working_count: Option<WorkingCount>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) others: Option<OtherTargets>,
     /// Garbage collection has removed the allocations that showed the symptom.
@@ -91,7 +91,7 @@ pub(crate) struct OtherTargets {
 
 impl StageFacts {
     pub(crate) fn client_error(&self) -> Option<ClientError> {
-        Some(ClientError::parse(self.symptom.failure()?.trouble.message()?))
+        Some(ClientError::parse(self.symptom.failure()?.issue.message()?))
     }
 
     pub fn cause(&self) -> Option<&ProblemCause> {
@@ -166,8 +166,8 @@ impl ProblemFacts {
     pub(crate) fn words_beside_reason(&self, failure: &FailedTaskFacts, today: Option<Timestamp>) -> String {
         let mut quoted = self.described_stages().filter_map(|stage| stage.symptom.failure());
         let mut failure = failure.clone();
-        if quoted.find(|own| own.trouble.message().is_some()) == Some(&failure)
-            && let Trouble::Killed { message } | Trouble::NotStarted { message, .. } = &mut failure.trouble
+        if quoted.find(|own| own.issue.message().is_some()) == Some(&failure)
+            && let TaskIssue::Killed { message } | TaskIssue::NotStarted { message, .. } = &mut failure.issue
         {
             *message = None;
         }
@@ -185,17 +185,17 @@ impl ProblemFacts {
 
     /// `0 of 2 running`, or `at worst 0 of 2 running`.
     pub(crate) fn count(&self, is_open: bool) -> Option<String> {
-        Some(match self.supply.as_ref()? {
-            supply if is_open => supply.words(Tense::Present),
-            supply if supply.is_short() => format!("at worst {}", supply.words(Tense::Past)),
-            supply => supply.words(Tense::Past),
+        Some(match self.working_count.as_ref()? {
+            working_count if is_open => working_count.words(Tense::Present),
+            working_count if working_count.is_short() => format!("at worst {}", working_count.words(Tense::Past)),
+            working_count => working_count.words(Tense::Past),
         })
     }
 
     /// The clauses that end the sentence, such as `; the same goes for 8 other runs`.
     pub(crate) fn remarks(&self, is_open: bool) -> String {
         let mut text = String::new();
-        if let Some(Supply { running, most_wanted: Some(wanted), .. }) = &self.supply {
+        if let Some(WorkingCount { running, most_wanted: Some(wanted), .. }) = &self.working_count {
             text += &format!(", and at some point {running} of {wanted}");
         }
         if let Some(OtherTargets { count: count @ 1.., are_runs, .. }) = self.others {
@@ -231,7 +231,7 @@ impl Problem {
     }
 
     /// Returns the stages without the vague ones, such as the first failure of a crash loop, unless those lead.
-    pub(crate) fn telling_stages(&self) -> impl Iterator<Item = &ProblemStage> {
+    pub(crate) fn informative_stages(&self) -> impl Iterator<Item = &ProblemStage> {
         self.stages.iter().filter(|stage| {
             stage.check == self.check || CheckId::named(&stage.check).is_none_or(|check| !check.info().is_vague)
         })

@@ -10,7 +10,7 @@ use crate::cluster::health::Mark;
 use crate::cluster::health::parent_runs::RunCountCertainty;
 use crate::cluster::health::run_tally::SUCCESSES_TO_RECOVER;
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
-use crate::doctor::severity::{self, ProblemCourse};
+use crate::doctor::severity::{self, ProblemHistory};
 use crate::doctor::types::terms::ProblemSeverity;
 use crate::types::Index;
 
@@ -22,7 +22,7 @@ pub(crate) enum EndingSign {
     /// Entries are missing in which the problem can have ended without a trace.
     Gap,
     /// After a gap, the job is neither degraded nor has it ended without success.
-    UntroubledAfterGap,
+    NoProblemAfterGap,
     /// Somebody has restored a backup.
     Restore,
     /// The job asks for allocations again.
@@ -62,7 +62,7 @@ impl Problem {
             Some(FrequentElections | NodeFlapping | NodeIdShared | TokenExpired) => Vec::new(),
             Some(_) if self.job_collected().is_some() => vec![JobStarted],
             Some(RunsFailing) => vec![RunsSucceeded(self.successes_to_recover()), JobStopped, Restore],
-            Some(_) if self.is_outage() => vec![JobWorks, NewBatchVersion, JobStopped, UntroubledAfterGap, lost_track],
+            Some(_) if self.is_outage() => vec![JobWorks, NewBatchVersion, JobStopped, NoProblemAfterGap, lost_track],
             Some(DeploymentFailed) => vec![NewVersion, JobStopped, lost_track],
             Some(FrequentRestarts) => vec![NewVersion, JobStopped, Gap],
             Some(FrequentRollbacks) => vec![VersionAccepted, JobStopped, Gap],
@@ -119,16 +119,16 @@ impl Problem {
             whole = Problem { open: later.open, until: later.until, ..self.clone() };
             whole.links.closed = later.links.closed;
         }
-        whole.severity = severity::of_problem(later.severity, self.course_with(later));
+        whole.severity = severity::of_problem(later.severity, self.history_with(later));
         if let Some(failed) = self.failed_runs_with(later) {
             whole.set_failed_runs(failed);
         }
         whole
     }
 
-    fn course_with(&self, later: &Problem) -> ProblemCourse {
+    fn history_with(&self, later: &Problem) -> ProblemHistory {
         let is_series = CheckId::named(&later.check).is_some_and(|check| check.info().is_series);
-        ProblemCourse {
+        ProblemHistory {
             // A problem without facts is a wrong count, or was judged by the rules of an older release.
             has_paged: self.severity == ProblemSeverity::Error && self.links.facts.is_some(),
             has_ended: !later.open,

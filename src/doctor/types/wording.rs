@@ -20,7 +20,7 @@ pub(crate) enum Audience {
     Program,
     /// A page that has room for whole errors gives them with local times.
     Page,
-    /// A person gets the telling part of a long error, and local times. Those of `today` need no date.
+    /// A person gets the informative part of a long error, and local times. Those of `today` need no date.
     Person { today: Option<Timestamp>, cites_entries: bool },
 }
 
@@ -51,7 +51,7 @@ impl Wording {
     /// `task main ended with exit code 3`.
     pub fn failure(self, failure: &FailedTaskFacts) -> String {
         let mut quoted = failure.clone();
-        if let Some(message) = quoted.trouble.message_mut() {
+        if let Some(message) = quoted.issue.message_mut() {
             *message = self.message(message).into_owned();
         }
         quoted.to_string()

@@ -1,4 +1,4 @@
-//! How the answer is said: the report, the view of an incident, and the verdict on one job.
+//! How the answer is said: the report, the view of an incident, and the status summary of one job.
 
 pub mod attribution;
 mod brevity;
@@ -14,4 +14,4 @@ mod quotes;
 pub mod repeats;
 pub mod report;
 pub mod screen;
-pub mod verdict;
+pub mod summary;

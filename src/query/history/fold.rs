@@ -8,12 +8,12 @@ use std::hash::{Hash, Hasher};
 
 use jiff::SignedDuration;
 
-use super::likeness::{ActInstance, ActPatterns};
+use super::patterns::{ActInstance, ActPatterns};
 use super::routines::{FoldedRoutines, fold_routines};
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::tasks::RestartReason;
-use crate::cluster::acts::trouble::Trouble;
 use crate::cluster::acts::{
-    Act, ActSummary, Action, AllocAction, Effect, JobAction, JobPart, Scope, ShortfallCourse, Target, TargetKind,
+    Act, ActSummary, Action, AllocAction, Effect, JobAction, JobPart, Scope, ShortfallOutcome, Target, TargetKind,
 };
 use crate::cluster::words::{self, Event, RepeatCount};
 use crate::fsm::id::Id;
@@ -174,8 +174,8 @@ fn count_repeats(series: &[usize], acts: &[Act]) -> RepeatCount {
     let mut instances = HashSet::new();
     for act in series.iter().map(|&line| &acts[line]) {
         let (times, nanos) = match &act.action {
-            Action::Summary(_, ActSummary::Shortfall(shortfall)) => match shortfall.course {
-                ShortfallCourse::Lasted { nanos } => (shortfall.times, nanos),
+            Action::Summary(_, ActSummary::Shortfall(shortfall)) => match shortfall.outcome {
+                ShortfallOutcome::Lasted { nanos } => (shortfall.times, nanos),
                 _ => (shortfall.times, None),
             },
             _ => (1, None),
@@ -195,7 +195,7 @@ fn is_common_report(act: &Act) -> bool {
     let Action::Alloc(JobPart { job: Some(_), .. }, action) = &act.action else { return false };
     match action {
         AllocAction::TaskRestart(_) | AllocAction::Unhealthy(_) | AllocAction::Ended { .. } => true,
-        AllocAction::TaskTrouble(trouble) => trouble.is_last_repeat,
+        AllocAction::TaskIssue(issue) => issue.is_last_repeat,
         _ => false,
     }
 }
@@ -212,19 +212,19 @@ fn put_kills_first(acts: &mut [Act]) {
 
 /// Leaves out a failure if the line of its restart says the same. A client can report the restart in a later entry.
 fn remove_restated_failures(acts: &mut Vec<Act>) {
-    let mut unanswered: HashMap<(&Id, &str), Vec<(usize, &Trouble)>> = HashMap::new();
+    let mut unanswered: HashMap<(&Id, &str), Vec<(usize, &TaskIssue)>> = HashMap::new();
     let mut restated = HashSet::new();
     for (line, act) in acts.iter().enumerate() {
         match &act.action {
             _ if act.is_gap() => unanswered.clear(),
-            Action::Alloc(alloc, AllocAction::TaskTrouble(trouble)) => {
-                unanswered.entry((&alloc.id, &trouble.task)).or_default().push((line, &trouble.what));
+            Action::Alloc(alloc, AllocAction::TaskIssue(issue)) => {
+                unanswered.entry((&alloc.id, &issue.task)).or_default().push((line, &issue.what));
             }
             Action::Alloc(alloc, AllocAction::TaskRestart(restart))
                 if restart.reason == Some(RestartReason::Crash) && act.effect == Effect::Applied =>
             {
                 let failures = unanswered.entry((&alloc.id, &restart.task)).or_default();
-                if let Some(position) = failures.iter().position(|(_, what)| Some(*what) == restart.trouble.as_ref()) {
+                if let Some(position) = failures.iter().position(|(_, what)| Some(*what) == restart.issue.as_ref()) {
                     restated.insert(failures.remove(position).0);
                 }
             }
@@ -245,7 +245,7 @@ fn repeats(act: &Act, last: &Act) -> bool {
         }
         (action, last) => action == last,
     };
-    is_same && (&act.sender, act.effect, act.standing) == (&last.sender, last.effect, last.standing)
+    is_same && (&act.sender, act.effect, act.validity) == (&last.sender, last.effect, last.validity)
 }
 
 fn is_answer(act: &Act) -> bool {

@@ -12,13 +12,13 @@ mod event_id;
 #[doc(hidden)]
 pub mod focus;
 mod fold;
-mod likeness;
 mod live;
 mod operations;
 mod order;
 #[doc(hidden)]
 pub mod panic;
 mod parts;
+mod patterns;
 mod rendered;
 pub(crate) mod revisions;
 mod routines;
@@ -39,7 +39,7 @@ pub use crate::cluster::acts::object::ClusterObject;
 #[doc(hidden)]
 pub use crate::cluster::acts::revealed_values::SecretValues;
 #[doc(hidden)]
-pub use crate::cluster::acts::{Act, ActStanding};
+pub use crate::cluster::acts::{Act, ActValidity};
 pub use crate::cluster::words::Event;
 #[doc(hidden)]
 pub use collect::ActHistory;

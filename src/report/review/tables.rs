@@ -15,7 +15,7 @@ use crate::types::JobKey;
 pub(crate) const TITLE: &str = "Review of the period";
 const UNKNOWN: &str = "unknown";
 const NONE: &str = "none";
-/// A table with more jobs than this folds those that had no trouble.
+/// A table with more jobs than this folds those that had no problems.
 const FEW_JOBS: usize = 30;
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
 
@@ -43,7 +43,7 @@ pub(crate) struct ReviewTable<const N: usize> {
     pub notes: String,
 }
 
-/// The jobs of a large cluster that had no trouble.
+/// The jobs of a large cluster that had no problems.
 pub(crate) struct FoldedJobs<const N: usize> {
     pub title: String,
     /// One row that stands for all these jobs.
@@ -88,14 +88,14 @@ impl PeriodReview {
         };
         let mut sentences = vec![format!("The period is {}.", times::span(from, to))];
         let covered = self.clock.total();
-        let Some(extent) = self.clock.extent() else {
+        let Some(span) = self.clock.span() else {
             sentences.push("The ledger's record of health covers none of it.".to_owned());
             return sentences;
         };
         let unknown = [
-            (extent.start.duration_since(from), "at its start"),
-            (extent.end.duration_since(extent.start) - covered, "in gaps"),
-            (to.duration_since(extent.end), "at its end"),
+            (span.start.duration_since(from), "at its start"),
+            (span.end.duration_since(span.start) - covered, "in gaps"),
+            (to.duration_since(span.end), "at its end"),
         ];
         let unknown = unknown.iter().filter(|(time, _)| *time >= SECOND);
         let unknown: Vec<_> = unknown.map(|(time, place)| format!("{} {place}", length(*time))).collect();
@@ -123,7 +123,7 @@ impl PeriodReview {
 
     /// Returns true if the ledger has the health of jobs for some entry of the period.
     fn is_recorded(&self) -> bool {
-        self.period.stretches.last().is_some_and(|stretch| stretch.last.index >= self.period.first.index)
+        self.period.ranges.last().is_some_and(|range| range.last.index >= self.period.first.index)
     }
 
     fn table<const N: usize, J: ReviewedJob<N>>(
@@ -175,7 +175,7 @@ impl ReviewedJob<8> for ServiceReview {
     const DEFINITIONS: &'static str = SERVICE_DEFINITIONS;
 
     fn is_notable(&self) -> bool {
-        self.had_trouble()
+        self.had_problems()
             || self.times.share().is_none()
             || self.times.without_nodes.max(self.times.unknown()) >= SECOND
     }
@@ -242,7 +242,7 @@ impl ReviewedJob<4> for ParentReview {
     const DEFINITIONS: &'static str = PARENT_DEFINITIONS;
 
     fn is_notable(&self) -> bool {
-        self.had_trouble()
+        self.had_problems()
     }
 
     fn row(&self, name: String) -> [String; 4] {

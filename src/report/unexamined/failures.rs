@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::cluster::acts::trouble::Trouble;
+use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::{
-    Act, ActStanding, Action, AllocAction, DeploymentAction, EvalAction, JobAction, NodeAction, NodeLoss, RunEnding,
+    Act, ActValidity, Action, AllocAction, DeploymentAction, EvalAction, JobAction, NodeAction, NodeLoss, RunEnding,
     TaskRestart, job_name, parent_by_name,
 };
 use crate::cluster::model::statuses::{DeploymentStatus, EvalStatus, NodeStatus};
@@ -68,7 +68,7 @@ impl FailureList {
 
 impl ReportedFailure {
     pub fn of(act: &Act) -> Option<Self> {
-        if !act.effect.has_entry() || act.standing > ActStanding::Unproven {
+        if !act.effect.has_entry() || act.validity > ActValidity::Unproven {
             return None;
         }
         let (words, object) = match &act.action {
@@ -115,12 +115,10 @@ fn of_job(action: &JobAction) -> Option<FailureWords> {
 
 fn of_alloc(action: &AllocAction) -> Option<FailureWords> {
     match action {
-        AllocAction::TaskTrouble(trouble) => Some(of_task(&trouble.task, trouble.what.clone())),
-        AllocAction::TaskRestart(TaskRestart { task, trouble: Some(trouble), .. }) => {
-            Some(of_task(task, trouble.clone()))
-        }
-        AllocAction::Unhealthy(verdict) => {
-            Some(FailureWords::new(format!("task {} was reported as unhealthy", verdict.task), verdict.message.clone()))
+        AllocAction::TaskIssue(issue) => Some(of_task(&issue.task, issue.what.clone())),
+        AllocAction::TaskRestart(TaskRestart { task, issue: Some(issue), .. }) => Some(of_task(task, issue.clone())),
+        AllocAction::Unhealthy(report) => {
+            Some(FailureWords::new(format!("task {} was reported as unhealthy", report.task), report.message.clone()))
         }
         AllocAction::TimedOut => of_ending("an allocation", &RunEnding::TimedOut),
         AllocAction::Ended { ending, .. } => of_ending("an allocation", ending),
@@ -128,15 +126,15 @@ fn of_alloc(action: &AllocAction) -> Option<FailureWords> {
     }
 }
 
-fn of_task(task: &str, mut trouble: Trouble) -> FailureWords {
-    let details = match &mut trouble {
-        Trouble::Killed { message } | Trouble::NotStarted { message, .. } | Trouble::WaitsForTemplate { message } => {
-            message.take()
-        }
-        Trouble::Exit { .. } | Trouble::OutOfMemory | Trouble::NotRestored => None,
+fn of_task(task: &str, mut issue: TaskIssue) -> FailureWords {
+    let details = match &mut issue {
+        TaskIssue::Killed { message }
+        | TaskIssue::NotStarted { message, .. }
+        | TaskIssue::WaitsForTemplate { message } => message.take(),
+        TaskIssue::Exit { .. } | TaskIssue::OutOfMemory | TaskIssue::NotRestored => None,
     };
-    let is_wait = matches!(trouble, Trouble::WaitsForTemplate { .. });
-    FailureWords { kind: format!("task {task} {}", trouble.words()), details, is_wait }
+    let is_wait = matches!(issue, TaskIssue::WaitsForTemplate { .. });
+    FailureWords { kind: format!("task {task} {}", issue.words()), details, is_wait }
 }
 
 fn of_ending(subject: &str, ending: &RunEnding) -> Option<FailureWords> {

@@ -10,7 +10,7 @@ use crate::cluster::acts::Subject;
 use crate::cluster::acts::revealed_values::SecretValues;
 use crate::cluster::words::counted;
 use crate::doctor::{
-    Doctor, DoctorQuestion, DoctorReport, IdPrefix, LiveChecks, ProblemObject, StopLog, Verdict, page_id,
+    Doctor, DoctorQuestion, DoctorReport, IdPrefix, LiveChecks, ProblemObject, StatusSummary, StopLog, page_id,
 };
 use crate::error::Error;
 use crate::fsm::id::Id;
@@ -35,11 +35,11 @@ pub enum DiagnosisSource<'s> {
 }
 
 pub struct DiagnosisQuestion<'q> {
-    /// Chooses the problems, and can name the one object that gets a verdict.
+    /// Chooses the problems, and can name the one object that gets a status summary.
     pub filter: &'q Filter,
     /// The path of the log or ledger, for suggested commands.
     pub path: &'q Path,
-    pub wants_verdict: bool,
+    pub wants_summary: bool,
     pub wants_metrics: bool,
     pub wants_stops: bool,
     /// The values stay hidden if metrics are wanted, and a ledger has none.
@@ -53,7 +53,7 @@ pub struct DiagnosisQuestion<'q> {
 }
 
 pub struct ClusterDiagnosis {
-    /// The problems that pass the filter, with the verdict.
+    /// The problems that pass the filter, with the status summary.
     pub report: DoctorReport,
     /// How many open problems the filter left out. It is 0 if a running cluster was asked about one object.
     pub unlisted: usize,
@@ -71,7 +71,7 @@ pub struct ClusterDiagnosis {
 #[derive(Debug, PartialEq, Eq)]
 pub enum UnmatchedId {
     Unknown,
-    /// A page with the ID is named after this job or node, and the report has the verdict on that.
+    /// A page with the ID is named after this job or node, and the report has the status summary of that.
     PageOf(Subject),
 }
 
@@ -107,8 +107,8 @@ pub fn diagnose(
             let mut audit = whole_audit.into_answer(&request, replay)?;
             doctor.forget_resolved();
             report.stops = doctor.stops.take().map(StopLog::finish).unwrap_or_default();
-            let verdict = subject.and_then(|subject| doctor.verdict(subject, replay.state()));
-            let answer = question.answer(report, verdict, paged, ProblemSource::Log(replay))?;
+            let summary = subject.and_then(|subject| doctor.summary(subject, replay.state()));
+            let answer = question.answer(report, summary, paged, ProblemSource::Log(replay))?;
             // The diagnosis needs more tables than the audit.
             audit.scope.coverage.clone_from(&answer.report.coverage);
             let observe = || Observation::of_replay(answer.report.clone(), &doctor, replay, question.filter);
@@ -125,11 +125,11 @@ pub fn diagnose(
                 driver.warn(doubt.clone());
             }
             // The caller warns of these entries, as it does of the gaps.
-            doubts.extend(span.unreplayed.reasons());
+            doubts.extend(span.unreadable.reasons());
             let mut report =
                 DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, question.path);
             for job in report.jobs_with_repeats() {
-                if ledger.standing(&Subject::Job(job.clone()), last)?.is_some_and(|standing| standing.is_taken_down()) {
+                if ledger.status(&Subject::Job(job.clone()), last)?.is_some_and(|status| status.is_taken_down()) {
                     report.taken_down.insert(job);
                 }
             }
@@ -137,14 +137,14 @@ pub fn diagnose(
                 report.stops = ledger.stops(last)?;
             }
             let paged = question.paged_object(|| Ok([ledger.jobs()?, ledger.nodes()?].concat()))?;
-            let verdict = match question.subject(|name, namespace| ledger.find_job(name, namespace)).or(paged.clone()) {
-                Some(subject) => Verdict::new(subject.clone(), ledger.standing(&subject, last)?),
+            let summary = match question.subject(|name, namespace| ledger.find_job(name, namespace)).or(paged.clone()) {
+                Some(subject) => StatusSummary::new(subject.clone(), ledger.status(&subject, last)?),
                 None => None,
             };
-            let answer = question.answer(report, verdict, paged, ProblemSource::Ledger(ledger))?;
+            let answer = question.answer(report, summary, paged, ProblemSource::Ledger(ledger))?;
             let observe = || Observation::of_ledger(answer.report.clone(), ledger);
             let metrics = question.wants_metrics.then(observe).transpose()?;
-            let metrics = metrics.map(|observation| observation.with_unreadable(&span.unreplayed));
+            let metrics = metrics.map(|observation| observation.with_unreadable(&span.unreadable));
             Ok(ClusterDiagnosis { since: span.entries.map(|_| first), doubts, metrics, ..answer })
         }
     }
@@ -170,12 +170,12 @@ fn jobs_and_nodes(replay: &Replay, bodies: &LogBodies<'_>) -> Result<Vec<Subject
 }
 
 impl<'q> DiagnosisQuestion<'q> {
-    /// Asks for the problems alone, without a verdict or metrics.
+    /// Asks for the problems alone, without a status summary or metrics.
     pub fn about_problems(filter: &'q Filter, path: &'q Path) -> Self {
         DiagnosisQuestion {
             filter,
             path,
-            wants_verdict: false,
+            wants_summary: false,
             wants_metrics: false,
             wants_stops: false,
             secret_values: SecretValues::Hidden,
@@ -190,9 +190,9 @@ impl<'q> DiagnosisQuestion<'q> {
         DiagnosisQuestion { wants_stops: true, ..Self::about_problems(filter, path) }
     }
 
-    /// The object that the name or the filter asks about, if it is to get a verdict.
+    /// The object that the name or the filter asks about, if it is to get a status summary.
     fn subject(&self, find_job: impl FnOnce(&str, Option<&str>) -> Result<JobKey, Error>) -> Option<Subject> {
-        let filter = Some(self.filter).filter(|_| self.wants_verdict)?;
+        let filter = Some(self.filter).filter(|_| self.wants_summary)?;
         filter.subject().cloned().or_else(|| find_job(filter.one_job()?, filter.one_namespace()).ok().map(Subject::Job))
     }
 
@@ -210,11 +210,11 @@ impl<'q> DiagnosisQuestion<'q> {
         Ok(found.pop().map(|(_, object)| object))
     }
 
-    /// If the evidence lacks the incident of a page, the answer is the verdict on the `paged` object.
+    /// If the evidence lacks the incident of a page, the answer is the status summary of the `paged` object.
     fn answer(
         &self,
         mut report: DoctorReport,
-        mut verdict: Option<Verdict>,
+        mut summary: Option<StatusSummary>,
         paged: Option<Subject>,
         source: ProblemSource<'_>,
     ) -> Result<ClusterDiagnosis, Error> {
@@ -223,15 +223,15 @@ impl<'q> DiagnosisQuestion<'q> {
         let mut unmatched_id = None;
         if let Some(prefix) = self.id {
             if report.keep_identified(prefix, self.wants_earlier_pages)? {
-                verdict = None;
+                summary = None;
             } else {
                 report.problems.clear();
                 unmatched_id = Some(paged.map_or(UnmatchedId::Unknown, UnmatchedId::PageOf));
             }
         }
         source.select(&mut report, self.filter)?;
-        if let Some(verdict) = verdict {
-            verdict.add_to(&mut report, self.filter.has_only_names());
+        if let Some(summary) = summary {
+            summary.add_to(&mut report, self.filter.has_only_names());
         }
         if self.filter.subject().is_some() {
             report.limit_to_named_object();

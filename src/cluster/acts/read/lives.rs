@@ -6,9 +6,9 @@ use jiff::Timestamp;
 
 use super::requests::Request;
 use super::{ActReader, task_steps};
+use crate::cluster::acts::issue::{BadExit, FailedTask, TaskEventFacts};
 use crate::cluster::acts::message::message;
 use crate::cluster::acts::senders::Sender;
-use crate::cluster::acts::trouble::{BadExit, FailedTask, TaskEventFacts};
 use crate::cluster::acts::{Action, AllocAction, EvalAction, JobPart};
 use crate::cluster::acts::{Scope, placement};
 use crate::cluster::model::statuses::{ClientStatus, EvalStatus, HasAllocStatus, HasStatus};
@@ -31,7 +31,7 @@ impl ActReader<'_> {
         let id = Id::new(id);
         match request.state().and_then(|state| state.alloc(&id)) {
             Some(stored) => JobPart::of(&stored.id, &stored.job_key),
-            None => JobPart { job: self.recall.owners.get(&id).cloned(), id },
+            None => JobPart { job: self.inferred.owners.get(&id).cloned(), id },
         }
     }
 

@@ -5,7 +5,7 @@
 //! `before_log.rs` recovers acts that only a snapshot still shows.
 //!
 //! An act must be readable from its entry alone, because a server keeps thousands of entries that are older than any of
-//! its snapshots. If the entry has a state, the state adds detail. Otherwise `recall.rs` stands in for it.
+//! its snapshots. If the entry has a state, the state adds detail. Otherwise `inferred.rs` stands in for it.
 
 mod answers;
 mod before_log;
@@ -13,6 +13,7 @@ mod carried_lives;
 mod cluster;
 mod context;
 mod deployments;
+mod inferred;
 mod jobs;
 mod launches;
 mod links;
@@ -23,7 +24,6 @@ mod nodes;
 mod object_acts;
 mod outcomes;
 mod pools;
-mod recall;
 mod removals;
 mod requests;
 mod restore;
@@ -38,7 +38,7 @@ use super::hidden_values::RecentValues;
 use super::job_secrets::JobSecretsCache;
 use super::object::ObjectId;
 use super::senders::{Sender, Senders};
-use super::{Act, ActStanding, Action, ClusterAction, Effect, Scope, Stamp};
+use super::{Act, ActValidity, Action, ClusterAction, Effect, Scope, Stamp};
 use crate::cluster::acts::revealed_values::SecretValues;
 use crate::entry::message::Message;
 use crate::entry::redact::CredentialVariables;
@@ -57,11 +57,11 @@ use crate::types::{Index, JobKey, Term};
 use answers::OpenRequests;
 pub(crate) use carried_lives::{carried_evals, is_placement};
 use context::StopOrders;
+use inferred::InferredState;
 pub(crate) use jobs::is_launch;
 use links::Links;
 use losses::NodeLosses;
 use pools::PoolMember;
-use recall::Recall;
 use requests::Request;
 use restore::RestoreStates;
 use task_steps::VariableWrites;
@@ -119,7 +119,7 @@ pub(crate) struct ActReader<'b> {
     servers: Option<Vec<Server>>,
     /// Jobs that were registered without an evaluation, which then has an entry of its own.
     without_eval: HashSet<JobKey>,
-    recall: Recall,
+    inferred: InferredState,
 }
 
 impl<'b> ActReader<'b> {
@@ -160,7 +160,7 @@ impl<'b> ActReader<'b> {
             launches_before_restore: Default::default(),
             servers: None,
             without_eval: HashSet::new(),
-            recall: Recall::default(),
+            inferred: InferredState::default(),
         }
     }
 
@@ -180,7 +180,7 @@ impl<'b> ActReader<'b> {
         if reader.first_entry < after_base {
             let holes = replay.holdings.holes.iter().filter(|hole| hole.first < after_base);
             let unbroken_from = holes.map(|hole| hole.last.next()).max().unwrap_or_default();
-            reader.recall = Recall::before(replay.state(), &*replay.evidence.log, unbroken_from..after_base);
+            reader.inferred = InferredState::before(replay.state(), &*replay.evidence.log, unbroken_from..after_base);
             reader.senders.up_to_base(replay);
         }
         reader.variables.follow_state(replay.state(), bodies);
@@ -212,7 +212,7 @@ impl<'b> ActReader<'b> {
 
     fn read_without_state(&mut self, record: &Record<'_>) {
         self.advance(record, EntryTime::of_record(record));
-        self.recall.began = self.recall.began.or(self.time.map(|at| at.time.as_nanosecond()));
+        self.inferred.began = self.inferred.began.or(self.time.map(|at| at.time.as_nanosecond()));
         if let Some(message) = &decode(record) {
             self.variables.learn_entry(record.data);
             self.senders.request(message, record);
@@ -234,7 +234,7 @@ impl<'b> ActReader<'b> {
             self.stops.forget_unused(state);
             self.open_requests.forget_unused(state);
             self.variable_writes.forget_unused(state, self.time.map(|at| at.time.as_nanosecond()));
-            self.recall = Recall::default();
+            self.inferred = InferredState::default();
         }
     }
 
@@ -258,7 +258,7 @@ impl<'b> ActReader<'b> {
 
     fn push(&mut self, mut act: Act) {
         if act.effect.has_entry() && self.unproven.iter().any(|range| range.contains(&act.at.index)) {
-            act.standing = ActStanding::Unproven;
+            act.validity = ActValidity::Unproven;
         }
         match &act.action {
             Action::Object(object, action) => {

@@ -1,6 +1,6 @@
 //! Follows a symptom to a job that provides a service or a plugin, and proposes what happened to that job.
 //!
-//! The provider's trouble is explained like any other, so the search goes on through its own providers to the root.
+//! The provider's problem is explained like any other, so the search goes on through its own providers to the root.
 
 use std::cell::RefCell;
 
@@ -11,7 +11,7 @@ use crate::cluster::acts::job_name;
 use crate::cluster::health::Mark;
 use crate::cluster::health::graph::{Provider, ProviderOutage};
 use crate::cluster::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_PROVIDER_UPDATE, TIME_TO_PLACE};
-use crate::cluster::model::dependencies::Facility;
+use crate::cluster::model::dependencies::JobDependency;
 use crate::cluster::model::fields::FieldClass;
 use crate::cluster::model::fields::suspects::SuspectFields;
 use crate::doctor::causes::candidate::Candidate;
@@ -31,7 +31,7 @@ const LONGEST_CHAIN: usize = 12;
 /// The search for the cause of one symptom. It explains each provider once, however many paths lead there.
 #[derive(Default)]
 pub struct RootSearch {
-    explained: RefCell<HashMap<(JobKey, Facility), Option<Candidate>>>,
+    explained: RefCell<HashMap<(JobKey, JobDependency), Option<Candidate>>>,
 }
 
 impl RootSearch {
@@ -47,7 +47,7 @@ impl RootSearch {
         if user == Some(job) || length >= LONGEST_CHAIN || cluster.chain.borrow().contains(job) {
             return None;
         }
-        let key = (job.clone(), offer.facility.clone());
+        let key = (job.clone(), offer.dependency.clone());
         if let Some(known) = self.explained.borrow().get(&key) {
             return known.clone();
         }
@@ -105,7 +105,7 @@ impl RootSearch {
     }
 }
 
-/// If no act explains the trouble of a provider, that trouble itself is the root.
+/// If no act explains the problem of a provider, that problem itself is the root.
 fn or_failure(candidates: Vec<Candidate>, provider: &CheckedJob<'_>, since: Mark) -> Vec<Candidate> {
     if candidates.iter().any(Candidate::is_suspect) {
         return candidates;

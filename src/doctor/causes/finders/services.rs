@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 
 use super::providers::{ProviderRollout, RootSearch, recent_update, unnoticed_death};
-use super::tasks::{TaskSymptom, TroubleKind};
+use super::tasks::{IssueKind, TaskSymptom};
 use crate::cluster::acts::job_name;
 use crate::cluster::health::Mark;
 use crate::cluster::health::graph::{Provider, ProviderOutage};
 use crate::cluster::health::tasks::TaskRun;
 use crate::cluster::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SURVIVAL_WITHOUT_SERVICE};
-use crate::cluster::model::dependencies::{Facility, FacilityNeed, services_needed};
+use crate::cluster::model::dependencies::{DependencyNeed, JobDependency, services_needed};
 use crate::cluster::model::statuses::HasJobType;
 use crate::cluster::model::templates::{InputKind, TemplateModel};
 use crate::cluster::model::{JobModel, TaskModel};
@@ -28,14 +28,14 @@ use crate::rows::Row;
 /// Proposes an act for each service that bears on the symptom. `spec` is the version of the job that has it.
 pub fn of_task(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, search: &RootSearch) -> Vec<Candidate> {
     // Any task can keep an allocation from starting or from passing its checks.
-    let is_of_group = matches!(symptom.kind, TroubleKind::Unhealthy | TroubleKind::SlowStart);
+    let is_of_group = matches!(symptom.kind, IssueKind::Unhealthy | IssueKind::SlowStart);
     let tasks = JobModel::of(spec).select_tasks(symptom.group, (!is_of_group).then_some(symptom.task));
     let mut candidates = Vec::new();
     let task = JobModel::of(spec).task(symptom.group, symptom.task);
     // Before a task runs, only its templates use a service.
-    for need in services_needed(tasks).iter().filter(|need| need.is_in_template || symptom.kind != TroubleKind::Start) {
+    for need in services_needed(tasks).iter().filter(|need| need.is_in_template || symptom.kind != IssueKind::Start) {
         if job.cluster.health.graph.providers(need).is_empty() {
-            let is_in_consul = matches!(need.facility, Facility::ConsulService { .. });
+            let is_in_consul = matches!(need.dependency, JobDependency::ConsulService { .. });
             job.cluster.state.depend_on_unread(|other| {
                 other.job_type().is_long_running() && (is_in_consul || other.key.namespace == job.row.key.namespace)
             });
@@ -70,7 +70,7 @@ fn asks_for(query: &str, service: &str) -> bool {
 struct ServiceUse<'s, 'e> {
     job: &'s CheckedJob<'e>,
     task: Option<TaskModel<'s>>,
-    need: &'s FacilityNeed,
+    need: &'s DependencyNeed,
     symptom: &'s TaskSymptom<'s>,
 }
 
@@ -111,7 +111,7 @@ impl ServiceUse<'_, '_> {
             return None;
         }
         // Nomad keeps a service until it gives up the node, whereas Consul can notice the death at any time before that.
-        let is_in_consul = matches!(need.facility, Facility::ConsulService { .. });
+        let is_in_consul = matches!(need.dependency, JobDependency::ConsulService { .. });
         let has_own_event = symptom
             .signalled
             .or(symptom.reloaded)
@@ -121,7 +121,7 @@ impl ServiceUse<'_, '_> {
 
     fn updates(self) -> Vec<Candidate> {
         let ServiceUse { job, need, symptom, .. } = self;
-        if matches!(symptom.kind, TroubleKind::Start | TroubleKind::OutOfMemory) {
+        if matches!(symptom.kind, IssueKind::Start | IssueKind::OutOfMemory) {
             return Vec::new();
         }
         let mut candidates = Vec::new();
@@ -140,7 +140,7 @@ impl ServiceUse<'_, '_> {
 
     /// Adds the step from the outage of the provider to this job.
     fn through(self, provider: &Provider, cause: Candidate) -> Candidate {
-        if let Facility::ConsulService { .. } = self.need.facility {
+        if let JobDependency::ConsulService { .. } = self.need.dependency {
             // A job in any namespace could provide the service too.
             self.job.cluster.state.depend_on(TableName::Jobs);
         }
@@ -177,11 +177,11 @@ impl ServiceUse<'_, '_> {
 ///
 /// Jobs that were skipped on purpose do not count. The reader of a cluster asks for each job that has registered a
 /// needed Nomad service, and for every possible provider while a Consul service is down.
-fn may_have_unread_provider(job: &CheckedJob<'_>, need: &FacilityNeed) -> bool {
+fn may_have_unread_provider(job: &CheckedJob<'_>, need: &DependencyNeed) -> bool {
     let cluster = job.cluster;
-    let could_provide = |other: &Job| match &need.facility {
+    let could_provide = |other: &Job| match &need.dependency {
         _ if other.stop || !other.job_type().is_long_running() => false,
-        Facility::NomadService { namespace, name } => {
+        JobDependency::NomadService { namespace, name } => {
             *other.key.namespace == **namespace && has_registered(cluster, other, name)
         }
         _ => cluster.state.as_far_as_known(|| cluster.outage_at(need, cluster.now)).is_some(),
@@ -217,7 +217,7 @@ fn has_worked_since(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, moment: Mar
     }
     let mut later =
         job.allocs().filter(|alloc| *alloc.row.task_group == *symptom.group && alloc.tracked.placed.is_after(moment));
-    symptom.kind == TroubleKind::Unhealthy
+    symptom.kind == IssueKind::Unhealthy
         && job.needs().group(symptom.group).is_some_and(|group| group.is_judged_by_checks)
         && later.any(|alloc| alloc.is_healthy() == Some(true))
 }

@@ -1,4 +1,4 @@
-//! The course of every job through a range of a ledger, as plain data for a review.
+//! The phases of every job through a range of a ledger, as plain data for a review.
 //!
 //! A week can have millions of rows, so they are handed out one at a time.
 
@@ -13,8 +13,8 @@ use super::health::json_at;
 use super::period::RecordedPeriod;
 use crate::cluster::acts::Act;
 use crate::cluster::health::runs::RunOutcome;
-use crate::cluster::health::timeline::{Capacity, ServiceState, StateSince, Supply};
-use crate::doctor::{HealthStanding, IdleReason, Mark, StateGap};
+use crate::cluster::health::timeline::{Capacity, ServiceState, StateSince, WorkingCount};
+use crate::doctor::{HealthStatus, IdleReason, Mark, StateGap};
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
 use crate::ledger::{LedgerError, act_row};
 use crate::types::{Index, JobKey};
@@ -43,7 +43,7 @@ pub(crate) enum JobPhase {
     Ended,
 }
 
-pub(crate) enum CourseStep {
+pub(crate) enum PhaseEvent {
     /// The job has been in this phase since `at`. The rows of a snapshot have no time of their own.
     Change { job: JobKey, at: Mark, phase: JobPhase },
     /// The job has had health checks since this entry, or has had none.
@@ -56,31 +56,35 @@ pub(crate) enum CourseStep {
 
 impl LedgerFile {
     /// Hands out every change up to the end of the period, in order. Those before the period show how it began.
-    pub(crate) fn course(&self, period: &RecordedPeriod, take: &mut dyn FnMut(CourseStep)) -> Result<(), LedgerError> {
+    pub(crate) fn job_phases(
+        &self,
+        period: &RecordedPeriod,
+        take: &mut dyn FnMut(PhaseEvent),
+    ) -> Result<(), LedgerError> {
         let columns = "idx, time, namespace, object, condition, working, wanted, facts, state, correction";
         let mut previous_end = None;
-        for stretch in &period.stretches {
+        for range in &period.ranges {
             // Retention keeps the rows that hold at the start under their old indexes.
             let mut first = Index(0);
-            if let Some(last_known) = previous_end.replace(stretch.last) {
-                take(CourseStep::Gap(StateGap { last_known, snapshot: stretch.first }));
-                first = stretch.first.index;
+            if let Some(last_known) = previous_end.replace(range.last) {
+                take(PhaseEvent::Gap(StateGap { last_known, snapshot: range.first }));
+                first = range.first.index;
             }
-            let entries = first..=stretch.last.index.min(period.last.index);
+            let entries = first..=range.last.index.min(period.last.index);
             self.each_row("health", columns, "object_kind = 'job'", entries, &mut |row| {
                 let index = index(row.get(0)?);
-                let is_snapshot = index <= stretch.first.index;
+                let is_snapshot = index <= range.first.index;
                 let at =
                     Mark { index, time: if is_snapshot { None } else { time_at(row, 1)? }, or_earlier: is_snapshot };
                 if row.get_ref(9)? != ValueRef::Null {
-                    take(CourseStep::Correction { job: job_at(row, 2)?, states: json_at(row, 9)? });
+                    take(PhaseEvent::Correction { job: job_at(row, 2)?, states: json_at(row, 9)? });
                 }
                 if row.get_ref(4)?.as_str()? == "working"
-                    && let Some(exist) = json_at::<HealthStanding>(row, 7)?.has_checks()
+                    && let Some(exist) = json_at::<HealthStatus>(row, 7)?.has_checks()
                 {
-                    take(CourseStep::Checks { job: job_at(row, 2)?, since: index, exist });
+                    take(PhaseEvent::Checks { job: job_at(row, 2)?, since: index, exist });
                 }
-                take(CourseStep::Change { job: job_at(row, 2)?, at, phase: phase(row, at)? });
+                take(PhaseEvent::Change { job: job_at(row, 2)?, at, phase: phase(row, at)? });
                 Ok(())
             })?;
         }
@@ -165,33 +169,33 @@ fn phase(row: &Row<'_>, at: Mark) -> Sqlite<JobPhase> {
         (_, Some(Capacity { wanted: 0, .. }), _) => JobPhase::WithoutNodes,
         (.., Some(state)) => JobPhase::Wanted(state),
         // A row of schema 12 or older reads as one group, which is the worst one if its facts have that.
-        (_, Some(sum), None) if sum.is_short() => {
-            JobPhase::Wanted(supply_of(json_at(row, 7)?).map_or(sum, |worst| worst.capacity()).state().max(sum.state()))
-        }
+        (_, Some(sum), None) if sum.is_short() => JobPhase::Wanted(
+            working_count_of(json_at(row, 7)?).map_or(sum, |worst| worst.capacity()).state().max(sum.state()),
+        ),
         (_, Some(sum), None) => JobPhase::Wanted(sum.state()),
     })
 }
 
-fn phase_at_rest(standing: HealthStanding, at: Mark) -> JobPhase {
-    match standing {
-        HealthStanding::Idle(idle) => match idle.reason {
+fn phase_at_rest(status: HealthStatus, at: Mark) -> JobPhase {
+    match status {
+        HealthStatus::Idle(idle) => match idle.reason {
             IdleReason::WithoutNodes => JobPhase::WithoutNodes,
             IdleReason::Collected | IdleReason::Gone => JobPhase::Gone,
             _ => JobPhase::Stopped,
         },
-        HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobPhase::Succeeded(end.at),
+        HealthStatus::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobPhase::Succeeded(end.at),
         // The facts date a failed run by its first failure, which is all that a snapshot shows of its end.
-        HealthStanding::Ended(Some(end)) => JobPhase::Failed(if at.or_earlier { end.at } else { at }),
+        HealthStatus::Ended(Some(end)) => JobPhase::Failed(if at.or_earlier { end.at } else { at }),
         _ => JobPhase::Ended,
     }
 }
 
-fn supply_of(standing: HealthStanding) -> Option<Supply> {
-    match standing {
-        HealthStanding::Deploying { supply, .. }
-        | HealthStanding::Degraded { supply, .. }
-        | HealthStanding::Starting(supply)
-        | HealthStanding::BetweenRuns(supply) => supply,
+fn working_count_of(status: HealthStatus) -> Option<WorkingCount> {
+    match status {
+        HealthStatus::Deploying { working_count, .. }
+        | HealthStatus::Degraded { working_count, .. }
+        | HealthStatus::Starting(working_count)
+        | HealthStatus::BetweenRuns(working_count) => working_count,
         _ => None,
     }
 }

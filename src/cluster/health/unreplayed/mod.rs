@@ -1,4 +1,5 @@
-//! Keeps what the requests without a state show of jobs that the next snapshot may no longer have.
+//! Keeps what unreplayed requests show of jobs that the next snapshot may no longer have. A request is unreplayed if
+//! there is no state to apply it to.
 //!
 //! The record follows every allocation through those requests, but only a state says which job an allocation belongs
 //! to. A purge or garbage collection removes that link before the snapshot. So this module takes the links from the
@@ -17,23 +18,23 @@ mod takedowns;
 use super::{HealthRecord, TrackedRequest};
 use crate::types::Index;
 pub(super) use runs::RemovedRun;
-use runs::StatelessRuns;
-use takedowns::StatelessTakedowns;
+use runs::UnreplayedRuns;
+use takedowns::UnreplayedTakedowns;
 pub use takedowns::WorkingTakedown;
 
 /// It is empty whenever the record has a state, so a checkpoint does not hold it.
 #[derive(Default)]
-pub(super) struct StatelessRecord {
+pub(super) struct UnreplayedRecord {
     /// The entry or the snapshot after which the record has seen every request, if it has had no state since.
     pub began_after: Option<Index>,
-    runs: StatelessRuns,
-    takedowns: StatelessTakedowns,
+    runs: UnreplayedRuns,
+    takedowns: UnreplayedTakedowns,
 }
 
 impl HealthRecord {
     /// Takes a request without a state, after the records of its allocations have.
-    pub(super) fn note_stateless(&mut self, request: TrackedRequest<'_>) {
-        self.note_stateless_runs(request.message);
-        self.note_stateless_takedowns(request);
+    pub(super) fn note_unreplayed(&mut self, request: TrackedRequest<'_>) {
+        self.note_unreplayed_runs(request.message);
+        self.note_unreplayed_takedowns(request);
     }
 }

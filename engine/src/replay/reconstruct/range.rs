@@ -14,27 +14,27 @@ use crate::types::{Index, JobKey};
 
 #[derive(Debug, Default)]
 pub struct Reconstruction {
-    /// The stretches are in order of index. A whole log has none.
-    pub stretches: Vec<CountedStretch>,
+    /// The ranges are in order of index. A whole log has none.
+    pub ranges: Vec<CountedRange>,
     /// The first of the entries without a state that no snapshot follows within the replay's range.
     pub(super) without_later_state: Option<Index>,
 }
 
-impl From<Vec<CountedStretch>> for Reconstruction {
-    fn from(stretches: Vec<CountedStretch>) -> Self {
-        Reconstruction { stretches, without_later_state: None }
+impl From<Vec<CountedRange>> for Reconstruction {
+    fn from(ranges: Vec<CountedRange>) -> Self {
+        Reconstruction { ranges, without_later_state: None }
     }
 }
 
 impl Reconstruction {
-    /// Returns the stretches that end after the state at `earlier`, and no later than the state at `later`.
-    pub fn between(&self, earlier: Index, later: Index) -> &[CountedStretch] {
-        let count_up_to = |index| self.stretches.partition_point(|stretch| stretch.end.index <= index);
-        self.stretches.get(count_up_to(earlier)..count_up_to(later)).unwrap_or_default()
+    /// Returns the ranges that end after the state at `earlier`, and no later than the state at `later`.
+    pub fn between(&self, earlier: Index, later: Index) -> &[CountedRange] {
+        let count_up_to = |index| self.ranges.partition_point(|range| range.end.index <= index);
+        self.ranges.get(count_up_to(earlier)..count_up_to(later)).unwrap_or_default()
     }
 
-    /// Returns the stretches that end after the state at `earlier`.
-    pub fn after(&self, earlier: Index) -> &[CountedStretch] {
+    /// Returns the ranges that end after the state at `earlier`.
+    pub fn after(&self, earlier: Index) -> &[CountedRange] {
         self.between(earlier, Index(u64::MAX))
     }
 
@@ -43,27 +43,27 @@ impl Reconstruction {
         Hole::of(damage).zip(self.without_later_state).is_some_and(|(hole, first)| hole.last >= first)
     }
 
-    /// Returns the stretch that has this entry.
-    pub fn stretch_with(&self, index: Index) -> Option<&CountedStretch> {
-        self.after(index.prev()).first().filter(|stretch| stretch.start.index < index)
+    /// Returns the range that has this entry.
+    pub fn range_with(&self, index: Index) -> Option<&CountedRange> {
+        self.after(index.prev()).first().filter(|range| range.start.index < index)
     }
 
     pub fn covers(&self, index: Index) -> bool {
-        self.stretch_with(index).is_some()
+        self.range_with(index).is_some()
     }
 
     pub fn entries(&self) -> impl Iterator<Item = &CountedEntry> {
-        self.stretches.iter().flat_map(|stretch| stretch.entries.values())
+        self.ranges.iter().flat_map(|range| range.entries.values())
     }
 
     pub fn entry(&self, index: Index) -> Option<&CountedEntry> {
-        self.stretch_with(index)?.entries.get(&index)
+        self.range_with(index)?.entries.get(&index)
     }
 }
 
 /// An unbroken run of entries without a state.
 #[derive(Debug)]
-pub struct CountedStretch {
+pub struct CountedRange {
     /// The state before the first entry.
     pub start: EntryRef,
     /// The state after the last entry.
@@ -74,13 +74,13 @@ pub struct CountedStretch {
     pub entries: BTreeMap<Index, CountedEntry>,
     /// The first entry of each new leader.
     pub elections: Vec<EntryRef>,
-    /// The entries that reconciled the summaries of all jobs, including those that no entry of the stretch names.
+    /// The entries that reconciled the summaries of all jobs, including those that no entry of the range names.
     pub reconciles: Vec<EntryRef>,
     /// The entries that wrote ACL tokens. They identify the senders that the snapshot no longer has.
     pub token_requests: Vec<Index>,
 }
 
-impl CountedStretch {
+impl CountedRange {
     pub fn range(&self) -> RangeInclusive<Index> {
         self.start.index.next()..=self.end.index
     }

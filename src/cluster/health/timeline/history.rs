@@ -10,7 +10,7 @@ use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use super::counts::{GroupAllocs, ServiceState};
-use super::supply::Supply;
+use super::working_count::WorkingCount;
 use super::{OutageDepth, Step};
 use crate::cluster::health::Mark;
 use crate::cluster::health::losses::{Loss, LossKind};
@@ -18,11 +18,11 @@ use crate::cluster::health::thresholds::{SHORTEST_OUTAGE, TIME_TO_PLACE};
 
 /// What the steps up to some moment show.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Course {
+pub(super) struct OutageHistory {
     /// The current or last outage.
     pub outage: Option<Box<Outage>>,
     /// The groups that have worked since the job began to want them.
-    pub groups: Vec<GroupCourse>,
+    pub groups: Vec<GroupHistory>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -54,7 +54,7 @@ pub struct Shortfall {
     /// `None` while it lasts.
     pub until: Option<Mark>,
     /// The counts at the first moment at which the fewest allocations worked.
-    pub fewest: Supply,
+    pub fewest: WorkingCount,
     /// The job has had another count for a part of the time.
     pub has_varied: bool,
     /// `None` if no allocation was lost, and the job only waits for what it asked for.
@@ -62,7 +62,7 @@ pub struct Shortfall {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct GroupCourse {
+pub(super) struct GroupHistory {
     pub name: Arc<str>,
     wanted: i64,
     /// The current or last outage.
@@ -117,18 +117,19 @@ impl Outage {
         ended.loss
     }
 
-    fn follow_shortfall(&mut self, step: &Step, supply: Supply, news: &mut Vec<Shortfall>) {
-        if let Some(current) = self.shortfall.as_mut().filter(|current| current.goes_on(step, &supply)) {
-            if supply.is_worse_than(&current.fewest) {
-                current.fewest = supply;
-            } else if current.has_varied || supply.capacity().is_same_known_count(current.fewest.capacity()) {
+    fn follow_shortfall(&mut self, step: &Step, working_count: WorkingCount, news: &mut Vec<Shortfall>) {
+        if let Some(current) = self.shortfall.as_mut().filter(|current| current.goes_on(step, &working_count)) {
+            if working_count.is_worse_than(&current.fewest) {
+                current.fewest = working_count;
+            } else if current.has_varied || working_count.capacity().is_same_known_count(current.fewest.capacity()) {
                 return;
             }
             current.has_varied = true;
         } else {
             let earlier_loss = self.end_shortfall(step.at, news);
             let loss = step.loss.clone().or(earlier_loss);
-            self.shortfall = Some(Shortfall { from: step.at, until: None, fewest: supply, has_varied: false, loss });
+            self.shortfall =
+                Some(Shortfall { from: step.at, until: None, fewest: working_count, has_varied: false, loss });
         }
         news.extend(self.shortfall.clone());
     }
@@ -137,10 +138,10 @@ impl Outage {
 impl Shortfall {
     /// A loss begins a new shortfall, so that it is not blamed for the time before it. A failed check does so even after
     /// another loss, because it refutes a run that seemed to end that loss. Unknown time stays apart from the rest.
-    fn goes_on(&self, step: &Step, supply: &Supply) -> bool {
+    fn goes_on(&self, step: &Step, working_count: &WorkingCount) -> bool {
         let has_new_reason =
             step.loss.as_ref().is_some_and(|loss| self.loss.is_none() || loss.kind == LossKind::FailedChecks);
-        !has_new_reason && (supply.unknown > 0) == (self.fewest.unknown > 0)
+        !has_new_reason && (working_count.unknown > 0) == (self.fewest.unknown > 0)
     }
 }
 
@@ -151,12 +152,12 @@ impl GroupOutage {
     }
 }
 
-impl GroupCourse {
+impl GroupHistory {
     pub(super) fn in_outage(group: &GroupAllocs, since: Mark, replaced_group: Option<Arc<str>>) -> Self {
         let GroupAllocs { name, wanted, .. } = group.clone();
         let down_since = (group.state() == ServiceState::Down).then_some(since);
         let outage = GroupOutage { group: name.clone(), since, until: None, down_since, wanted, replaced_group };
-        GroupCourse { name, wanted, outage: Some(Box::new(outage)) }
+        GroupHistory { name, wanted, outage: Some(Box::new(outage)) }
     }
 
     fn follow(&mut self, group: &GroupAllocs, at: Mark) {
@@ -165,17 +166,17 @@ impl GroupCourse {
             (Some(outage), ServiceState::Down) => outage.down_since = outage.down_since.or(Some(at)),
             (Some(outage), ServiceState::Unknown) => outage.down_since = None,
             (Some(outage), _) => outage.until = Some(at),
-            (None, ServiceState::Down | ServiceState::Unknown) => *self = GroupCourse::in_outage(group, at, None),
+            (None, ServiceState::Down | ServiceState::Unknown) => *self = GroupHistory::in_outage(group, at, None),
             (None, _) => {}
         }
     }
 }
 
-impl Course {
+impl OutageHistory {
     /// Reads the next step. `news` gets each shortfall that begins, deepens or ends with it.
     pub fn follow(&mut self, step: &Step, news: &mut Vec<Shortfall>) {
         self.follow_groups(step);
-        let Some(supply) = step.supply().filter(|_| step.is_short()) else {
+        let Some(working_count) = step.working_count().filter(|_| step.is_short()) else {
             if let Some(outage) = self.outage.as_mut().filter(|outage| !outage.is_over(step.at)) {
                 outage.recover(step, news);
             }
@@ -188,7 +189,7 @@ impl Course {
         outage.before_growth =
             if step.loss.is_none() && step.state() == ServiceState::Degraded { recovery } else { None };
         outage.depth.follow(step);
-        outage.follow_shortfall(step, supply, news);
+        outage.follow_shortfall(step, working_count, news);
     }
 
     fn follow_groups(&mut self, Step { at, groups, .. }: &Step) {
@@ -202,11 +203,11 @@ impl Course {
         let is_nothing_left = groups.iter().all(|group| group.working == 0);
         for group in groups.iter().filter(|group| group.wanted > 0 && new.contains_key(&*group.name)) {
             if group.working > 0 {
-                self.groups.push(GroupCourse { name: group.name.clone(), wanted: group.wanted, outage: None });
+                self.groups.push(GroupHistory { name: group.name.clone(), wanted: group.wanted, outage: None });
             } else {
                 // A new group takes the place of a removed one if it has the same count, or if nothing else is left.
                 let old = removed.iter().find(|old| is_nothing_left || old.wanted == group.wanted);
-                self.groups.extend(old.map(|old| GroupCourse::in_outage(group, *at, Some(old.name.clone()))));
+                self.groups.extend(old.map(|old| GroupHistory::in_outage(group, *at, Some(old.name.clone()))));
             }
         }
     }

@@ -13,17 +13,17 @@ use super::jobs::JobSpecs;
 use super::lists::JobLists;
 use super::names::NamedJobs;
 use super::rights::{NamespaceRight, TokenRights};
-use crate::cluster::model::dependencies::FacilityNeed;
+use crate::cluster::model::dependencies::DependencyNeed;
 use crate::cluster::words::first_few;
 use crate::error::Error;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::types::{ChildId, JobKey, LaunchKind, suggest};
 
-/// In a cluster with at most this many jobs, any trouble of a job is reason enough to read the others.
+/// In a cluster with at most this many jobs, any issue with a job is reason enough to read the others.
 const SMALL_CLUSTER: usize = 300;
 
 #[derive(Clone, Default)]
-pub(super) struct ReadExtent {
+pub(super) struct ReadScope {
     /// `None` stands for all namespaces.
     pub namespace: Option<String>,
     /// The job that the question names.
@@ -41,7 +41,7 @@ pub(super) struct ReadExtent {
     reach: Option<ProviderReach>,
 }
 
-impl ReadExtent {
+impl ReadScope {
     pub fn find(
         api: &NomadApi,
         rights: &TokenRights,
@@ -65,7 +65,7 @@ impl ReadExtent {
                     let hint = suggest::hint(unknown, rights.namespaces.iter().map(String::as_str));
                     return Err(Error::Usage(format!("the cluster has no namespace `{unknown}`{doubt}{hint}")));
                 }
-                return Ok(ReadExtent { namespace, ..ReadExtent::default() });
+                return Ok(ReadScope { namespace, ..ReadScope::default() });
             }
         };
         // A name such as `shop/web` overrides the namespace of the environment.
@@ -73,13 +73,7 @@ impl ReadExtent {
         // A run is judged together with its parent and the other runs.
         let root = if job.parent_id.is_empty() || named.are_unlisted { &*job.id } else { root_of(&job.parent_id) };
         let root = Some(JobKey::new(&*job.namespace, root));
-        Ok(ReadExtent {
-            namespace,
-            root,
-            is_unlisted: named.are_unlisted,
-            job: Some(job.key()),
-            ..ReadExtent::default()
-        })
+        Ok(ReadScope { namespace, root, is_unlisted: named.are_unlisted, job: Some(job.key()), ..ReadScope::default() })
     }
 
     /// Returns the root, if nothing but it and its descendants is read.
@@ -112,18 +106,18 @@ impl ReadExtent {
         api.keeping::<Vec<IgnoredAny>>(&path, 0, || api.get(&path)).is_ok_and(|page| page.len() <= SMALL_CLUSTER)
     }
 
-    /// Returns an extent with the other jobs, if they can explain the trouble in the lists of the named one.
+    /// Returns a scope with the other jobs, if they can explain the issues in the lists of the named one.
     pub fn widened_for(&self, lists: &JobLists, api: &NomadApi) -> Option<Self> {
         let is_wider = !lists.jobs_without_room().is_empty()
             || lists.show_wrong_child_count()
-            || (lists.show_trouble() && self.is_cluster_small(api));
-        let has_failures = lists.allocs.iter().any(|alloc| alloc.shows_trouble());
+            || (lists.show_issues() && self.is_cluster_small(api));
+        let has_failures = lists.allocs.iter().any(|alloc| alloc.shows_issue());
         let search = if has_failures { ProviderSearch::UntilFound } else { ProviderSearch::Off };
-        is_wider.then(|| ReadExtent { is_widened: true, search, ..self.clone() })
+        is_wider.then(|| ReadScope { is_widened: true, search, ..self.clone() })
     }
 
     /// Returns the needs whose providers are to be found.
-    pub fn sought_needs<'k>(&self, known: &'k ReadDependencies) -> Vec<&'k FacilityNeed> {
+    pub fn sought_needs<'k>(&self, known: &'k ReadDependencies) -> Vec<&'k DependencyNeed> {
         match &self.job {
             Some(job) if self.search != ProviderSearch::Off => known.needs_behind(job),
             _ => Vec::new(),
@@ -137,7 +131,7 @@ impl ReadExtent {
         }
     }
 
-    /// Returns an extent with more of the jobs that can provide the services behind the named one, if there are more.
+    /// Returns a scope with more of the jobs that can provide the services behind the named one, if there are more.
     /// `unsound` has the jobs that fail a health check.
     pub fn widened_for_dependencies(&self, specs: &JobSpecs, unsound: &BTreeSet<JobKey>) -> Option<Self> {
         let reach = specs.dependencies.as_ref()?.reach_of(self.job.as_ref()?)?;
@@ -146,7 +140,7 @@ impl ReadExtent {
         let search = if is_in_doubt { ProviderSearch::Exhaustive } else { ProviderSearch::UntilFound };
         let needs_other_lists = !self.is_widened || (is_in_consul && self.listed_namespace().is_some());
         let reach = if needs_other_lists { Some(reach) } else { self.reach };
-        (needs_other_lists || search > self.search).then(|| ReadExtent {
+        (needs_other_lists || search > self.search).then(|| ReadScope {
             is_widened: true,
             reach,
             search: search.max(self.search),
@@ -187,9 +181,9 @@ impl JobAccess {
     };
 
     pub fn learn(plan: &ReadPlan<'_>) -> Result<Self, LiveError> {
-        let ReadPlan { rights, extent, .. } = plan;
+        let ReadPlan { rights, scope, .. } = plan;
         let mut details = coverage_with(NamespaceRight::ReadJob, "evaluations", plan)?.coverage;
-        if extent.is_unlisted {
+        if scope.is_unlisted {
             return Ok(JobAccess { jobs: details.clone(), details, has_unknown_namespace: false });
         }
         let ProbedRight { coverage: jobs, has_unknown_namespace } =
@@ -215,8 +209,8 @@ struct ProbedRight {
 /// Where the rules do not show the right, a short request for a `list` that needs it does. If that request fails for
 /// an unrelated namespace, a diagnosis leaves the namespace uncovered.
 fn coverage_with(right: NamespaceRight, list: &'static str, plan: &ReadPlan<'_>) -> Result<ProbedRight, LiveError> {
-    let ReadPlan { api, rights, extent, .. } = plan;
-    let asked = extent.listed_namespace();
+    let ReadPlan { api, rights, scope, .. } = plan;
+    let asked = scope.listed_namespace();
     if asked.is_none() && rights.has_everywhere(right) {
         return Ok(ProbedRight { coverage: TableCoverage::of(CoveredRows::All), has_unknown_namespace: false });
     }
@@ -228,7 +222,7 @@ fn coverage_with(right: NamespaceRight, list: &'static str, plan: &ReadPlan<'_>)
         let path = ApiPath::new(list).in_namespace(namespace.as_str()).with("per_page", "1");
         let may_read = unless(api.get::<IgnoredAny>(&path), LiveError::is_denied).map(|page| page.is_some());
         let is_needed =
-            wanted.len() == 1 || extent.job.as_ref().is_some_and(|job| &*job.namespace == namespace.as_str());
+            wanted.len() == 1 || scope.job.as_ref().is_some_and(|job| &*job.namespace == namespace.as_str());
         if is_needed { may_read.map(Some) } else { plan.tolerate(may_read) }
     })?;
     let missing_right = (wanted.is_empty() || answers.contains(&Some(false))).then(|| right.name().to_owned());
