@@ -36,17 +36,17 @@ pub(super) fn of_job(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let key = call.request.job_key(id);
     let create_index = jobs::wanted_create_index(call, &key)?;
     let is_wanted = |job: &AllocJob| create_index.is_none_or(|index| index == job.create_index.0);
-    reply_stubs_by_id(call, call.state.allocs_of(&key).filter(|alloc| alloc.job.as_ref().is_none_or(is_wanted)))
+    reply_sorted_by_id(call, call.state.allocs_of(&key).filter(|alloc| alloc.job.as_ref().is_none_or(is_wanted)))
 }
 
 pub(super) fn of_eval(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let id = Id::new(id);
-    reply_stubs_by_id(call, call.state.allocs().filter(|alloc| alloc.eval_id == id))
+    reply_sorted_by_id(call, call.state.allocs().filter(|alloc| alloc.eval_id == id))
 }
 
 pub(super) fn of_deployment(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let id = Id::new(id);
-    reply_stubs_by_id(call, call.state.allocs().filter(|alloc| alloc.deployment_id == id))
+    reply_sorted_by_id(call, call.state.allocs().filter(|alloc| alloc.deployment_id == id))
 }
 
 /// Lists the allocations of a node with all their fields, and puts those that are not terminal first.
@@ -57,7 +57,7 @@ pub(super) fn of_node(call: &ApiCall<'_>, id: &str) -> ApiResult {
     call.reply_list(allocs.into_iter().map(|alloc| call.build(StateRow::Alloc(alloc.clone()))))
 }
 
-fn reply_stubs_by_id<'s>(call: &ApiCall<'_>, allocs: impl Iterator<Item = &'s Arc<Alloc>>) -> ApiResult {
+fn reply_sorted_by_id<'s>(call: &ApiCall<'_>, allocs: impl Iterator<Item = &'s Arc<Alloc>>) -> ApiResult {
     call.reply_page(allocs, |alloc| PageToken::Id(alloc.id.clone()), |alloc| stub(call, alloc))
 }
 

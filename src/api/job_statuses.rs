@@ -19,25 +19,25 @@ use crate::types::JobKey;
 const STUB: &str = "ID Namespace Name Type NodePool Datacenters Priority Version ParentID Status Stop SubmitTime \
                     ModifyIndex";
 
-/// The body of a request that asks for particular jobs.
+/// The body of a request that asks for particular jobs. The names of these two structs appear in serde's errors.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct JobSelection {
+struct Choice {
     #[serde(alias = "Jobs")]
-    jobs: Option<Vec<SelectedJob>>,
+    jobs: Option<Vec<ChosenJob>>,
     #[serde(alias = "IncludeChildren")]
     include_children: bool,
 }
 
 #[derive(Deserialize)]
-struct SelectedJob {
+struct ChosenJob {
     #[serde(alias = "ID")]
     id: String,
     #[serde(alias = "Namespace")]
     namespace: Option<String>,
 }
 
-impl SelectedJob {
+impl ChosenJob {
     fn key(&self) -> JobKey {
         match self.namespace.as_deref() {
             None | Some("") => JobKey::new("default", &*self.id),
@@ -48,16 +48,15 @@ impl SelectedJob {
 
 pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
     let request = call.request;
-    let selection: JobSelection = match &*request.body {
-        [] => JobSelection::default(),
+    let choice: Choice = match &*request.body {
+        [] => Choice::default(),
         body => serde_json::from_slice(body).map_err(|e| ApiError::BadRequest(format!("invalid list of jobs: {e}")))?,
     };
-    let selected: HashSet<JobKey> = selection.jobs.iter().flatten().map(SelectedJob::key).collect();
-    let with_children = selection.include_children || request.flag("include_children")?;
+    let chosen: HashSet<JobKey> = choice.jobs.iter().flatten().map(ChosenJob::key).collect();
+    let with_children = choice.include_children || request.flag("include_children")?;
     let is_wanted = |job: &&Arc<Job>| {
-        let is_selected =
-            if selected.is_empty() { request.matches_namespace(&job.key) } else { selected.contains(&job.key) };
-        is_selected && (with_children || job.parent_id.is_empty())
+        let is_chosen = if chosen.is_empty() { request.matches_namespace(&job.key) } else { chosen.contains(&job.key) };
+        is_chosen && (with_children || job.parent_id.is_empty())
     };
     // The reply is sorted by ModifyIndex. This earlier sort breaks the ties between jobs that one entry changed.
     let mut jobs: Vec<_> = call.state.jobs().filter(is_wanted).collect();
