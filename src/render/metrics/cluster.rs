@@ -108,7 +108,7 @@ fn incident_series(incident: &Incident<'_>, value: f64) -> Series {
 
 /// Returns the series whose labels describe an incident in words, for the text of an alert.
 fn incident_info(incident: &Incident<'_>, report: &DoctorReport) -> Series {
-    // If a filter has left only one of the incident's problems, the text is that of the problem.
+    // If only one of the incident's problems is listed, the text is that of the problem.
     let text = match incident.problems[..] {
         [only] if !incident.is_whole => &only.text,
         _ => incident.text,

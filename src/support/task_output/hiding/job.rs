@@ -190,7 +190,7 @@ impl JobSecrets {
     /// prints.
     fn add_script(&mut self, script: &str, context: ValueContext<'_>) {
         // The list also has keywords of Python and SQL, because their interpreters take code after `-c` too.
-        const COMMANDS_WITHOUT_SECRETS: &str = "echo printf export unset cd cp mkdir import from raise except class return \
+        const SKIPPED_PROGRAMS: &str = "echo printf export unset cd cp mkdir import from raise except class return \
                                        select insert update delete";
         let before_here_document = script.split("<<").next().unwrap_or_default();
         for command in before_here_document.replace("\\\n", " ").split(['\n', ';', '|', '&']) {
@@ -198,7 +198,7 @@ impl JobSecrets {
             let precedes_program =
                 |word: &&String| word.contains('=') || is_among(word, "do else exec if then until while {");
             let mut words = words.iter().skip_while(precedes_program);
-            let Some(mut previous) = words.next().filter(|program| !is_among(program, COMMANDS_WITHOUT_SECRETS)) else {
+            let Some(mut previous) = words.next().filter(|program| !is_among(program, SKIPPED_PROGRAMS)) else {
                 continue;
             };
             for word in words {
