@@ -1,4 +1,4 @@
-//! Follows a request that only asks the scheduler to look at a job, and adds an act for what came of it.
+//! Follows each request that only asks the scheduler to look at a job, and adds an act for the scheduler's answer.
 //!
 //! Such a request carries an evaluation. The plans of that evaluation are collected until it is complete.
 
@@ -39,16 +39,18 @@ impl OpenRequests {
         let Some(answer) = self.0.get_mut(&Id::new(&plan.eval_id)) else { return };
         let placed = plan.updated.iter().chain(&plan.allocs).filter(|alloc| is_placement(alloc));
         answer.placed.extend(placed.map(|alloc| Id::new(&alloc.id)));
-        let stopped =
-            plan.stopped.iter().chain(plan.allocs.iter().filter(|alloc| alloc.desired_status() == DesiredStatus::Stop));
-        answer.stopped.extend(stopped.map(|alloc| Id::new(&alloc.id)));
+        let updated_to_stop = plan.allocs.iter().filter(|alloc| alloc.desired_status() == DesiredStatus::Stop);
+        answer.stopped.extend(plan.stopped.iter().chain(updated_to_stop).map(|alloc| Id::new(&alloc.id)));
     }
 }
 
 impl ActReader<'_> {
+    /// Collects the plans of the open requests, and closes a request once its evaluation is no longer pending.
     pub(super) fn note_answers(&mut self, request: &Request<'_>) {
+        if self.open_requests.0.is_empty() {
+            return;
+        }
         match request.message {
-            _ if self.open_requests.0.is_empty() => {}
             Message::ApplyPlanResults(plan) => self.open_requests.note_plan(plan),
             Message::EvalUpdate(update) => {
                 for eval in update.evals.iter().filter(|eval| eval.status() != EvalStatus::Pending) {
@@ -71,14 +73,14 @@ impl ActReader<'_> {
             answer.reason = state.and_then(|state| no_placement_reason(&job, state));
         }
         let has_effect = !answer.placed.is_empty() || !answer.stopped.is_empty();
-        let is_news = match answer.request {
+        let is_worth_listing = match answer.request {
             SchedulerRequest::Reschedule | SchedulerRequest::Evaluation => true,
             // Another evaluation often carries out a stop, so one without any effect shows nothing.
             SchedulerRequest::AllocStop => has_effect && answer.placed.is_empty(),
             // Pipelines submit unchanged services all day, and expect nothing to happen.
             SchedulerRequest::SameJob => has_effect || answer.reason.is_some() || JobType::named(&eval.kind).is_batch(),
         };
-        if is_news && self.scope >= Scope::Job {
+        if is_worth_listing && self.scope >= Scope::Job {
             let action =
                 EvalAction { status: Word::new(&eval.status), answer: Some(answer.into()), ..EvalAction::default() };
             self.closing_acts.push(Act::new(self.at, Sender::Server, Action::Eval(JobPart::of(&id, &job), action)));
@@ -95,14 +97,13 @@ fn no_placement_reason(key: &JobKey, state: &State) -> Option<NoPlacementReason>
     let mut allocs: Vec<_> = state.allocs_of(key).collect();
     allocs.retain(|alloc| !has_replacement(alloc, |id| state.alloc(id)) && !is_withdrawn(alloc));
     allocs.retain(|alloc| {
-        alloc.job.as_ref().is_some_and(|own| own.create_index == job.indexes.create && own.version == job.version)
+        alloc.job.as_ref().is_some_and(|copy| copy.create_index == job.indexes.create && copy.version == job.version)
     });
     if !job.job_type().is_batch() {
         let failed = allocs.iter().filter(|alloc| alloc.client_status() == ClientStatus::Failed);
         let mut deployments = failed.filter_map(|alloc| state.deployment(&alloc.deployment_id));
-        return deployments
-            .any(|deployment| deployment.status() == DeploymentStatus::Failed)
-            .then_some(NoPlacementReason::DeploymentFailed);
+        let has_failed_deployment = deployments.any(|deployment| deployment.status() == DeploymentStatus::Failed);
+        return has_failed_deployment.then_some(NoPlacementReason::DeploymentFailed);
     }
     if allocs.is_empty() || allocs.iter().any(|alloc| alloc.is_server_terminal() || !alloc.followup_eval.is_empty()) {
         None

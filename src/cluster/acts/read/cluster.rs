@@ -1,4 +1,4 @@
-//! Elections, changes of the servers, and gaps in the log.
+//! Reads the acts of raft itself: elections, changes of the servers, and gaps in the log.
 
 use super::ActReader;
 use super::restore::RestoreStates;
@@ -28,27 +28,30 @@ impl ActReader<'_> {
                 self.leader_since = Some(self.at);
                 self.add(Sender::Server, Action::Cluster(ClusterAction::Elected));
             }
-            _ => self.configuration(record),
+            _ => self.read_configuration(record),
         }
     }
 
-    /// True if `--skip` has emptied this entry.
+    /// Returns true if `--skip` has emptied this entry.
     pub fn is_skipped(&self, index: Index) -> bool {
         self.evidence.as_ref().is_some_and(|evidence| evidence.log.facts().skipped.contains(&index))
     }
 
-    /// Accounts for the indexes without an entry up to `index`, where the state is `state`.
+    /// Moves on to `index`, and adds a gap or a restore for the indexes without an entry on the way. `state` is the
+    /// state at `index`, if it is known.
     pub(super) fn skip_to(&mut self, index: Index, term: Term, state: Option<&State>) {
         let is_excerpt = self.evidence.as_ref().is_some_and(|evidence| evidence.log.facts().excerpt.is_some());
         if index <= self.at.index || is_excerpt {
             return;
         }
         self.acts.extend(self.in_gaps.extract_if(.., |act| act.at.index <= index));
-        if let Some(evidence) = self.evidence.as_ref().filter(|evidence| evidence.restored_at(index)) {
+        if let Some(evidence) = &self.evidence
+            && evidence.restored_at(index)
+        {
             if let Some((_, last)) = evidence.missed_before_restore(index) {
                 self.skip_to(last, term, None);
             }
-            return self.restored(index, term, RestoreStates { before: None, after: state });
+            return self.read_restore(index, term, RestoreStates { before: None, after: state });
         }
         self.servers = self.servers_in_snapshot(index);
         let first = self.at.index.next();
@@ -71,7 +74,7 @@ impl ActReader<'_> {
         (next.configuration_index <= index).then(|| next.servers.clone())
     }
 
-    fn configuration(&mut self, record: &Record<'_>) {
+    fn read_configuration(&mut self, record: &Record<'_>) {
         let Some(servers) = servers::set_by(record) else { return };
         let action = match &self.servers {
             None => ClusterAction::Servers(addresses(&servers, &[])),
@@ -81,14 +84,17 @@ impl ActReader<'_> {
         self.add(Sender::Server, Action::Cluster(action));
     }
 
-    /// Takes the servers from the snapshots. A peers.json recovery writes a snapshot whose configuration claims index 1,
-    /// and empties the log, which then begins with an election (`docs/nomad/storage.md` 7, 7).
-    pub(super) fn first_servers(&mut self, evidence: &Evidence) {
+    /// Takes the servers at the start of the log from the snapshots, and adds an act for a peers.json recovery. Such a
+    /// recovery writes a snapshot whose configuration claims index 1, and empties the log, which then begins with an
+    /// election (`docs/nomad/storage.md` 7, 7).
+    pub(super) fn learn_first_servers(&mut self, evidence: &Evidence) {
         let Some(start) = evidence.window.terms.first() else { return };
         let snapshots = evidence.snapshots.iter().map(|snapshot| snapshot.info());
-        let known: Vec<_> =
+        let candidates: Vec<_> =
             snapshots.filter(|s| !s.servers.is_empty() && s.configuration_index < start.first_index).collect();
-        let Some(snapshot) = known.iter().find(|snapshot| snapshot.index.next() >= start.first_index) else { return };
+        let Some(snapshot) = candidates.iter().find(|snapshot| snapshot.index.next() >= start.first_index) else {
+            return;
+        };
         self.servers = Some(snapshot.servers.clone());
         let starts_over = snapshot.index.next() == start.first_index && snapshot.term < start.term;
         if starts_over && snapshot.configuration_index == Index(1) {

@@ -1,4 +1,5 @@
-//! What a client's report leaves out about its allocation: where it runs, for which job, and why it was told to stop.
+//! Supplies what a client's report leaves out about its allocation: where it runs, for which job, and why it was told
+//! to stop.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,12 +16,12 @@ use crate::fsm::row::{Alloc, Origin, Source};
 use crate::fsm::state::State;
 use crate::types::Index;
 
-/// The facts of an allocation that its placement fixed.
+/// The facts about an allocation that were fixed when it was placed.
 #[derive(Clone, Debug)]
 pub(super) struct AllocContext {
     pub node: Id,
     pub group: Arc<str>,
-    /// Empty if the allocation is in no deployment, or if that is unknown.
+    /// This is empty if the allocation is in no deployment, or if that is unknown.
     pub deployment: Id,
     /// The job as the allocation runs it.
     pub job: Option<Origin>,
@@ -40,7 +41,7 @@ impl AllocContext {
         }
     }
 
-    /// For an allocation that the plan at entry `at` places.
+    /// Returns the context of an allocation that the plan at entry `at` places.
     pub fn of_placement(body: &AllocBody<'_>, job: Option<&JobBody<'_>>, at: Index) -> Self {
         AllocContext {
             node: Id::new(&body.node_id),
@@ -56,15 +57,16 @@ impl AllocContext {
 /// Why each batch allocation was told to stop, until its client reports its end.
 #[derive(Default)]
 pub(super) struct StopOrders {
-    /// A drain or a request has marked these. The plan that stops them does not say which.
+    /// The allocations that a drain or a request has marked for migration. The plan that stops them names neither.
     marked: HashMap<Id, StopCause>,
-    told: HashMap<Id, Option<StopCause>>,
+    /// The allocations that a plan has stopped, each with the cause if the evidence shows it.
+    stopped: HashMap<Id, Option<StopCause>>,
 }
 
 impl StopOrders {
     pub fn forget_unused(&mut self, state: &State) {
         keep_live(&mut self.marked, state);
-        keep_live(&mut self.told, state);
+        keep_live(&mut self.stopped, state);
     }
 }
 
@@ -75,12 +77,12 @@ fn keep_live<T>(allocs: &mut HashMap<Id, T>, state: &State) {
 /// Whether the servers told an allocation to stop.
 pub(super) enum StopOrder {
     NoneKnown,
-    /// With the cause, if the evidence shows it.
+    /// The servers told the allocation to stop. The cause is set if the evidence shows it.
     Given(Option<StopCause>),
 }
 
 impl ActReader<'_> {
-    pub(super) fn context(&self, id: &Id, request: &Request<'_>) -> Option<AllocContext> {
+    pub(super) fn alloc_context(&self, id: &Id, request: &Request<'_>) -> Option<AllocContext> {
         match request.state() {
             Some(state) => state.alloc(id).map(|alloc| AllocContext::of(alloc, state)),
             None => self.inferred.contexts.get(id).cloned(),
@@ -95,21 +97,28 @@ impl ActReader<'_> {
         }
     }
 
-    /// The context of an allocation of a batch job, unless its client has reported its end.
-    fn live_batch(&self, id: &Id, request: &Request<'_>) -> Option<AllocContext> {
+    /// Returns the context of an allocation of a batch job, unless its client has reported its end.
+    fn unfinished_batch_context(&self, id: &Id, request: &Request<'_>) -> Option<AllocContext> {
         let has_ended = match request.state() {
             Some(state) => state.alloc(id).is_some_and(|alloc| alloc.client_status().has_ended()),
             None => self.inferred.reports.get(id).is_some_and(|report| report.has_ended),
         };
-        self.context(id, request).filter(|context| context.is_batch && !has_ended)
+        if has_ended {
+            return None;
+        }
+        self.alloc_context(id, request).filter(|context| context.is_batch)
     }
 
     fn note_marks(&mut self, transitions: &DesiredTransitions<'_>, request: &Request<'_>) {
         let is_trigger = |trigger: &str| transitions.evals.iter().any(|eval| eval.triggered_by == trigger);
         let is_drain = is_trigger("node-drain");
         let is_request = is_trigger("alloc-stop");
-        for id in transitions.allocs.0.iter().map(|(id, _)| Id::new(id)).filter(|_| is_drain || is_request) {
-            if let Some(context) = self.live_batch(&id, request) {
+        if !is_drain && !is_request {
+            return;
+        }
+        for (id, _) in &transitions.allocs.0 {
+            let id = Id::new(id);
+            if let Some(context) = self.unfinished_batch_context(&id, request) {
                 let cause = if is_drain { StopCause::Drain(self.node(&context.node)) } else { StopCause::Request };
                 self.stops.marked.entry(id).or_insert(cause);
             }
@@ -118,8 +127,8 @@ impl ActReader<'_> {
 
     fn note_plan(&mut self, plan: &ApplyPlanResults<'_>, request: &Request<'_>) {
         for body in plan.stopped.iter().chain(&plan.preempted) {
-            let alloc = self.alloc(&body.id, request);
-            if self.live_batch(&alloc.id, request).is_none() {
+            let alloc = self.resolve_alloc(&body.id, request);
+            if self.unfinished_batch_context(&alloc.id, request).is_none() {
                 continue;
             }
             let is_job_stopped = alloc.job.is_some_and(|key| match request.state() {
@@ -132,22 +141,27 @@ impl ActReader<'_> {
                 described @ (None | Some(StopCause::Migration)) => marked.or(described),
                 described => described,
             };
-            self.stops.told.entry(alloc.id).or_insert(cause);
+            self.stops.stopped.entry(alloc.id).or_insert(cause);
         }
     }
 
-    /// `row` is the stored allocation, which shows the order if its plan is older than the log.
+    /// Returns and forgets the order to stop an allocation. `row` is the stored allocation, which shows the order if
+    /// its plan is older than the log.
     pub(super) fn take_stop_order(&mut self, id: &Id, row: Option<&Alloc>) -> StopOrder {
         self.stops.marked.remove(id);
-        let stored = || {
-            let row = row.filter(|row| row.is_server_terminal())?;
-            Some(described_cause(&row.preempted_by, &row.desired_description))
-        };
-        self.stops.told.remove(id).or_else(stored).map_or(StopOrder::NoneKnown, StopOrder::Given)
+        if let Some(cause) = self.stops.stopped.remove(id) {
+            return StopOrder::Given(cause);
+        }
+        match row {
+            Some(row) if row.is_server_terminal() => {
+                StopOrder::Given(described_cause(&row.preempted_by, &row.desired_description))
+            }
+            _ => StopOrder::NoneKnown,
+        }
     }
 }
 
-/// What the scheduler's own description proves.
+/// Returns the cause of a stop, as far as the scheduler's description of it proves one.
 fn described_cause(preempted_by: &Id, description: &str) -> Option<StopCause> {
     if !preempted_by.is_empty() {
         Some(StopCause::Preemption(preempted_by.clone()))
@@ -155,7 +169,9 @@ fn described_cause(preempted_by: &Id, description: &str) -> Option<StopCause> {
         Some(StopCause::LostNode)
     } else if description.contains("being migrated") {
         Some(StopCause::Migration)
+    } else if description.contains("due to job update") {
+        Some(StopCause::JobChange)
     } else {
-        description.contains("due to job update").then_some(StopCause::JobChange)
+        None
     }
 }

@@ -1,4 +1,4 @@
-//! The acts of requests about deployments, and how deployments begin and end.
+//! Reads the acts of requests about deployments, and those with which deployments begin and end.
 
 use super::ActReader;
 use super::inferred::{InferredJob, Prior};
@@ -16,11 +16,11 @@ use crate::replay::Replayed;
 use crate::types::JobKey;
 
 /// How the description of a deployment begins if somebody ended it.
-const MARKED: &str = "Deployment marked";
+const MARKED_PREFIX: &str = "Deployment marked";
 
 impl ActReader<'_> {
-    /// `eval` is the evaluation that the same request carries.
-    fn deployment(&self, id: &str, eval: Option<&EvalBody<'_>>, request: &Request<'_>) -> JobPart {
+    /// Returns the deployment with its job, if that is known. `eval` is the evaluation that the same request carries.
+    fn resolve_deployment(&self, id: &str, eval: Option<&EvalBody<'_>>, request: &Request<'_>) -> JobPart {
         let id = Id::new(id);
         if let Some(stored) = request.state().and_then(|state| state.deployment(&id)) {
             return JobPart::of(&stored.id, &stored.job);
@@ -29,42 +29,42 @@ impl ActReader<'_> {
         JobPart { job: job.or_else(|| eval.map(|eval| JobKey::canonical(&eval.namespace, &eval.job_id))), id }
     }
 
-    pub(super) fn deployment_status(&mut self, status: &DeploymentStatusUpdate<'_>, request: &Request<'_>) {
+    pub(super) fn read_deployment_status(&mut self, status: &DeploymentStatusUpdate<'_>, request: &Request<'_>) {
         let update = &status.update;
-        let deployment = self.deployment(&update.deployment_id, status.eval.as_ref(), request);
+        let deployment = self.resolve_deployment(&update.deployment_id, status.eval.as_ref(), request);
         let action = match DeploymentStatus::named(&update.status) {
             DeploymentStatus::Running => Some(DeploymentAction::Resumed),
             DeploymentStatus::Paused => Some(DeploymentAction::Paused),
-            DeploymentStatus::Failed if update.status_description.starts_with(MARKED) => {
+            DeploymentStatus::Failed if update.status_description.starts_with(MARKED_PREFIX) => {
                 Some(DeploymentAction::MarkedFailed)
             }
             _ => None,
         };
         if let Some(action) = action {
-            self.sent(request, Action::Deployment(deployment.clone(), action));
+            self.add_from_sender(request, Action::Deployment(deployment.clone(), action));
         }
-        self.auto_revert(status.job.as_ref(), deployment, request);
+        self.read_auto_revert(status.job.as_ref(), deployment, request);
     }
 
-    pub(super) fn promote(&mut self, promote: &DeploymentPromote<'_>, request: &Request<'_>) {
-        self.depends_on_state(request);
-        let deployment = self.deployment(&promote.deployment_id, promote.eval.as_ref(), request);
+    pub(super) fn read_promotion(&mut self, promote: &DeploymentPromote<'_>, request: &Request<'_>) {
+        self.mark_effect_unknown(request);
+        let deployment = self.resolve_deployment(&promote.deployment_id, promote.eval.as_ref(), request);
         if request.is_internal() {
             self.add(Sender::Server, Action::Deployment(deployment, DeploymentAction::AutoPromoted));
         } else {
-            self.sent(request, Action::Deployment(deployment, DeploymentAction::Promoted));
+            self.add_from_sender(request, Action::Deployment(deployment, DeploymentAction::Promoted));
         }
     }
 
-    pub(super) fn deployment_health(&mut self, health: &DeploymentAllocHealth<'_>, request: &Request<'_>) {
-        let deployment = self.deployment(&health.deployment_id, health.eval.as_ref(), request);
+    pub(super) fn read_deployment_health(&mut self, health: &DeploymentAllocHealth<'_>, request: &Request<'_>) {
+        let deployment = self.resolve_deployment(&health.deployment_id, health.eval.as_ref(), request);
         let action = DeploymentAction::Health { healthy: health.healthy.len(), unhealthy: health.unhealthy.len() };
-        self.sent(request, Action::Deployment(deployment.clone(), action));
-        self.auto_revert(health.job.as_ref(), deployment, request);
+        self.add_from_sender(request, Action::Deployment(deployment.clone(), action));
+        self.read_auto_revert(health.job.as_ref(), deployment, request);
     }
 
-    /// `job` is the version that a failed deployment puts back.
-    fn auto_revert(&mut self, job: Option<&JobBody<'_>>, deployment: JobPart, request: &Request<'_>) {
+    /// Adds the revert of a job by its failed deployment. `job` is the version that the request puts back, if any.
+    fn read_auto_revert(&mut self, job: Option<&JobBody<'_>>, deployment: JobPart, request: &Request<'_>) {
         let Some(job) = job else { return };
         if request.replayed.is_none() {
             let spec = Some(Origin { source: Source::Entry(self.at.index), offset: job.at });
@@ -74,7 +74,8 @@ impl ActReader<'_> {
         self.add(Sender::Server, Action::Deployment(deployment, DeploymentAction::Reverted { to: job.version }));
     }
 
-    pub(super) fn deployment_lives(&mut self, entry: &Replayed<'_>) {
+    /// Adds the acts for deployments that start or end in a replayed entry.
+    pub(super) fn read_deployment_lifecycles(&mut self, entry: &Replayed<'_>) {
         for row in &entry.net.deployments {
             let Some(after) = row.after else { continue };
             let action = match row.before {
@@ -89,7 +90,7 @@ impl ActReader<'_> {
     }
 
     /// Adds the acts for deployments that start or end in a request that has no state.
-    pub(super) fn carried_deployments(&mut self, request: &Request<'_>) {
+    pub(super) fn read_carried_deployments(&mut self, request: &Request<'_>) {
         let (new, updates) = match request.message {
             Message::ApplyPlanResults(plan) => (plan.deployment.as_ref(), plan.deployment_updates.as_slice()),
             Message::JobRegister(register) => (register.deployment.as_ref(), &[][..]),
@@ -107,18 +108,19 @@ impl ActReader<'_> {
             self.inferred.owners.insert(id, job);
         }
         for update in updates {
-            let deployment = self.deployment(&update.deployment_id, None, request);
+            let deployment = self.resolve_deployment(&update.deployment_id, None, request);
             let before = self.inferred.statuses.insert(deployment.id.clone(), Word::new(&update.status));
-            let is_news = before.is_none_or(|status| status.as_str() != update.status);
-            if let Some(action) = ended(&update.status, &update.status_description).filter(|_| is_news) {
+            let has_changed = before.is_none_or(|status| status.as_str() != update.status);
+            if has_changed && let Some(action) = ended(&update.status, &update.status_description) {
                 self.add(Sender::Server, Action::Deployment(deployment, action));
             }
         }
     }
 }
 
-/// `None` while a deployment runs, and if somebody ended it, which is an act of its own.
+/// Returns the action for the end of a deployment. It returns `None` while the deployment runs, and also if somebody
+/// ended it, because that request has an act of its own.
 pub(super) fn ended(status: &str, description: &str) -> Option<DeploymentAction> {
-    let is_end = DeploymentStatus::named(status).has_ended() && !description.starts_with(MARKED);
+    let is_end = DeploymentStatus::named(status).has_ended() && !description.starts_with(MARKED_PREFIX);
     is_end.then(|| DeploymentAction::Ended { status: Word::new(status), description: description.to_owned() })
 }

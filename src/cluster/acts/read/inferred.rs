@@ -19,11 +19,11 @@ use crate::fsm::row::{Indexes, Job, Origin, Source};
 use crate::fsm::state::State;
 use crate::types::{Index, JobKey};
 
-/// A job or object right before a request.
+/// What is known about a job or another object right before a request.
 #[derive(Clone, Debug)]
 pub(super) enum Prior<T> {
     Absent,
-    /// With its value, if that is known.
+    /// The object existed. Its value is set if that is known.
     Present(Option<T>),
     Unknown,
 }
@@ -41,7 +41,7 @@ impl<T> Prior<T> {
         }
     }
 
-    /// What the creation index of a later row shows about the moment before the entry `at`.
+    /// Returns what the creation index of a row in a later state shows about the moment before the entry `at`.
     fn by_creation(created: Option<Index>, at: Index) -> Self {
         match created {
             Some(created) if created == at => Prior::Absent,
@@ -55,6 +55,7 @@ impl<T> Prior<T> {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct InferredJob {
     pub at: Index,
+    /// The position of the job in the log, if a request carried it as it was stored.
     pub spec: Option<Origin>,
     pub is_stopped: bool,
 }
@@ -75,13 +76,15 @@ pub(super) struct InferredState {
     pub losses: HashMap<Id, NodeLoss>,
     /// The status of each allocation and evaluation.
     pub statuses: HashMap<Id, Word>,
+    /// What the log has shown of each allocation so far.
     pub reports: HashMap<Id, EarlierReport>,
+    /// Whether each allocation was healthy in its last report.
     pub health: HashMap<Id, bool>,
     /// What caused each evaluation.
     pub triggers: HashMap<Id, Word>,
     /// The client's time of the last requested restart of each allocation.
     pub restarts: HashMap<Id, i64>,
-    /// The time of the first entry since the last gap, in unix nanoseconds.
+    /// The time of the first entry since the last gap, in Unix nanoseconds.
     pub began: Option<i128>,
     pub jobs: HashMap<JobKey, Prior<InferredJob>>,
     /// The second of each periodic job's last launch.
@@ -95,11 +98,11 @@ pub(super) struct InferredState {
 /// The parts of the next snapshot that explain earlier entries.
 #[derive(Default)]
 struct LaterState {
-    /// The entries that lead to it without a gap.
+    /// The entries that lead to the snapshot without a gap.
     entries: Range<Index>,
     /// When each job was created.
     jobs: HashMap<JobKey, Index>,
-    /// By the entry that made the version.
+    /// The job versions, by the entry that made each of them.
     versions: HashMap<Index, VersionPair>,
     objects: HashMap<ObjectId, Indexes>,
     /// The last request to delete each object.
@@ -107,7 +110,7 @@ struct LaterState {
 }
 
 impl InferredState {
-    /// For a log in which `entries` lead to `state`.
+    /// Returns the initial knowledge for a log in which `entries` lead to `state`.
     pub fn before(state: &State, log: &dyn Log, entries: Range<Index>) -> Self {
         let mut deletions = HashMap::new();
         // The replay reads the same entries, and reports any error.
@@ -117,7 +120,11 @@ impl InferredState {
                 return;
             }
             let writes = decode(&record).map(|message| object::writes(&message, record.index)).unwrap_or_default();
-            deletions.extend(writes.into_iter().filter(|w| w.value.is_none()).map(|w| (w.id, record.index)));
+            for write in writes {
+                if write.value.is_none() {
+                    deletions.insert(write.id, record.index);
+                }
+            }
         });
         let allocs = state.allocs().map(|alloc| (alloc.id.clone(), alloc.job_key.clone()));
         let deployments = state.deployments().map(|deployment| (deployment.id.clone(), deployment.job.clone()));
@@ -142,14 +149,15 @@ impl InferredState {
         InferredState { owners: allocs.chain(deployments).collect(), contexts, later, ..InferredState::default() }
     }
 
-    /// Entries that were not read here may have changed anything.
+    /// Forgets what requests have written. It is called after a gap or a restore, which may have changed anything.
     pub fn forget_changes(&mut self) {
         let InferredState { owners, contexts, later, .. } = std::mem::take(self);
         *self = InferredState { owners, contexts, later, ..InferredState::default() };
     }
 
+    /// Returns the next snapshot, if the entry `at` leads to it without a gap.
     fn later(&self, at: Index) -> Option<&LaterState> {
-        Some(&self.later).filter(|later| later.entries.contains(&at))
+        self.later.entries.contains(&at).then_some(&self.later)
     }
 
     pub fn version_made(&self, key: &JobKey, at: Index) -> Option<&VersionPair> {
@@ -166,7 +174,9 @@ impl InferredState {
         self.objects.get(id).cloned().unwrap_or_else(|| Prior::by_creation(created(), at))
     }
 
-    /// The leader checks most requests before it logs them. The state machine decides the others.
+    /// Returns whether a write or a deletion took effect. The next snapshot decides that where it can. Otherwise most
+    /// requests count as applied, because the leader checks them before it logs them; the state machine decides the
+    /// rest.
     pub fn object_effect(&self, write: &ObjectWrite, message: &Message<'_>, at: Index) -> Effect {
         match self.later(at).and_then(|later| later.objects.get(&write.id)) {
             Some(row) if row.create == at || row.modify == at => return Effect::Applied,
@@ -175,20 +185,10 @@ impl InferredState {
             _ => {}
         }
         let before = self.object_before(&write.id, at);
-        let check_and_set = |expected: u64| {
-            let written = before.value().and_then(|write| write.value).map(|origin| origin.source);
-            let holds = match (&before, written) {
-                (Prior::Absent, _) => expected == 0,
-                (_, Some(source)) => source == Source::Entry(Index(expected)),
-                (Prior::Present(_), _) if expected == 0 => false,
-                _ => return Effect::Unknown,
-            };
-            if holds { Effect::Applied } else { Effect::Nothing }
-        };
         let is_last_deletion = self.later(at).is_some_and(|later| later.deletions.get(&write.id) == Some(&at));
         match message {
             _ if write.value.is_none() && matches!(before, Prior::Absent) => Effect::Nothing,
-            // These reach the log, and fail, if the object does not exist.
+            // These requests reach the log, and then fail, if the object does not exist.
             Message::AclRoleDelete(_)
             | Message::AclAuthMethodDelete(_)
             | Message::AclBindingRuleDelete(_)
@@ -203,13 +203,15 @@ impl InferredState {
             _ if is_last_deletion => Effect::Applied,
             Message::VarApplyState(apply) => match &*apply.op {
                 "set" | "delete" => Effect::Applied,
-                "cas" | "delete-cas" => check_and_set(apply.var.as_ref().map_or(0, |var| var.modify_index)),
+                "cas" | "delete-cas" => {
+                    check_and_set_effect(&before, apply.var.as_ref().map_or(0, |var| var.modify_index))
+                }
                 _ => Effect::Unknown,
             },
             Message::SchedulerConfig(set) | Message::Autopilot(set) if set.cas => {
-                check_and_set(set.config.modify_index)
+                check_and_set_effect(&before, set.config.modify_index)
             }
-            // These fail while the object is in use.
+            // These requests fail while the object is in use.
             Message::NamespaceDelete(_) | Message::CsiVolumeDeregister(_) | Message::HostVolumeDelete(_) => {
                 Effect::Unknown
             }
@@ -235,4 +237,17 @@ impl InferredState {
             _ => self.objects.remove(&id),
         };
     }
+}
+
+/// Returns the effect of a check-and-set that expects the object to have the modify index `expected`. An index of 0
+/// expects that the object does not exist.
+fn check_and_set_effect(before: &Prior<ObjectWrite>, expected: u64) -> Effect {
+    let last_write = before.value().and_then(|write| write.value).map(|origin| origin.source);
+    let is_as_expected = match (before, last_write) {
+        (Prior::Absent, _) => expected == 0,
+        (_, Some(source)) => source == Source::Entry(Index(expected)),
+        (Prior::Present(_), _) if expected == 0 => false,
+        _ => return Effect::Unknown,
+    };
+    if is_as_expected { Effect::Applied } else { Effect::Nothing }
 }

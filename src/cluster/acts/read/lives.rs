@@ -1,4 +1,4 @@
-//! What became of allocations and evaluations, from the rows that an entry changed.
+//! Reads the lifecycles of allocations and evaluations from the rows that a replayed entry changed.
 
 use std::sync::Arc;
 
@@ -27,7 +27,8 @@ use crate::rows::StateRow;
 use crate::types::JobKey;
 
 impl ActReader<'_> {
-    pub(super) fn alloc(&self, id: &str, request: &Request<'_>) -> JobPart {
+    /// Returns the allocation with its job, if that is known.
+    pub(super) fn resolve_alloc(&self, id: &str, request: &Request<'_>) -> JobPart {
         let id = Id::new(id);
         match request.state().and_then(|state| state.alloc(&id)) {
             Some(stored) => JobPart::of(&stored.id, &stored.job_key),
@@ -35,34 +36,38 @@ impl ActReader<'_> {
         }
     }
 
-    pub(super) fn lives(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {
+    pub(super) fn read_lifecycles(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {
         if let Message::AllocClientUpdate(update) = request.message
             && task_steps::has_restart_signal(request.record.data)
         {
             for body in &update.allocs {
-                self.requested_restart(body, entry);
+                self.read_requested_restart(body, entry);
             }
         }
         if self.scope >= Scope::Job {
-            self.deployment_lives(entry);
-            self.setbacks(request, entry);
+            self.read_deployment_lifecycles(entry);
+            self.read_failures_and_ends(request, entry);
         }
         if self.scope < Scope::Object {
             return;
         }
         for row in &entry.net.evals {
-            if let Some(eval) = row.after.filter(|eval| row.before.is_none_or(|before| before.status != eval.status)) {
-                self.add(Sender::Server, self.evaluated(eval, row.before.is_none()));
+            if let Some(eval) = row.after
+                && row.before.is_none_or(|before| before.status != eval.status)
+            {
+                self.add(Sender::Server, self.eval_action(eval, row.before.is_none()));
             }
         }
         for row in &entry.net.allocs {
             match (row.before, row.after) {
-                (Some(before), Some(after)) => self.alloc_changed(before, after, request),
-                (None, Some(alloc)) => self.add(Sender::Server, self.placed(alloc, entry.state)),
+                (Some(before), Some(after)) => self.read_alloc_change(before, after, request),
+                (None, Some(alloc)) => self.add(Sender::Server, self.placement_action(alloc, entry.state)),
                 (Some(alloc), None) => {
                     let alloc = JobPart::of(&alloc.id, &alloc.job_key);
                     match request.message {
-                        Message::JobDeregister(_) => self.sent(request, Action::Alloc(alloc, AllocAction::Purged)),
+                        Message::JobDeregister(_) => {
+                            self.add_from_sender(request, Action::Alloc(alloc, AllocAction::Purged));
+                        }
                         _ => self.add(Sender::Server, Action::Alloc(alloc, AllocAction::Collected)),
                     }
                 }
@@ -70,48 +75,52 @@ impl ActReader<'_> {
             }
         }
         if !matches!(request.message, Message::ServiceDeleteById(_)) {
-            self.dropped_services(entry);
+            self.read_dropped_services(entry);
         }
     }
 
-    /// The client reports a restart, but not who asked for it.
-    fn requested_restart(&mut self, body: &AllocBody<'_>, entry: &Replayed<'_>) {
+    /// Adds an act if the report has a new requested restart. The client does not report who asked for it.
+    fn read_requested_restart(&mut self, body: &AllocBody<'_>, entry: &Replayed<'_>) {
         let id = Id::new(&body.id);
         let Some(before) = entry.net.allocs.iter().find(|row| *row.key == id).and_then(|row| row.before) else {
             return;
         };
         let earlier = before.task_states.and_then(|origin| self.bodies.body(origin).ok());
-        let known =
+        let earlier_times =
             earlier.map(|body| task_steps::requested_restarts(&body.bytes, body.offset as u64)).unwrap_or_default();
-        if task_steps::requested_restarts(entry.record.data, body.at).iter().any(|time| !known.contains(time)) {
+        if task_steps::requested_restarts(entry.record.data, body.at).iter().any(|time| !earlier_times.contains(time)) {
             self.add(Sender::Unnamed, Action::Alloc(JobPart::of(&id, &before.job_key), AllocAction::Restarted));
         }
     }
 
-    /// Failures and the ends of runs, which the history of a job shows.
-    fn setbacks(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {
+    /// Adds the failures and the ends of runs, which the history of a job shows.
+    fn read_failures_and_ends(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {
         match request.message {
             Message::AllocClientUpdate(update) => {
                 for body in &update.allocs {
-                    self.outcomes(body, request);
+                    self.read_outcomes(body, request);
                 }
             }
-            // A wider scope has all evaluations anyway.
-            Message::EvalUpdate(update) if self.scope == Scope::Job => self.unsuccessful_evals(&update.evals, request),
+            // `Scope::Object` has an act for every evaluation anyway.
+            Message::EvalUpdate(update) if self.scope == Scope::Job => {
+                self.read_unsuccessful_evals(&update.evals, request);
+            }
             Message::ApplyPlanResults(_) => {
-                let was_live =
-                    entry.net.allocs.iter().filter(|row| row.before.is_some_and(|a| !a.is_client_terminal()));
-                for alloc in
-                    was_live.filter_map(|row| row.after).filter(|alloc| alloc.client_status() == ClientStatus::Lost)
-                {
-                    self.run_lost(&JobPart::of(&alloc.id, &alloc.job_key));
+                for row in &entry.net.allocs {
+                    let was_live = row.before.is_some_and(|alloc| !alloc.is_client_terminal());
+                    if was_live
+                        && let Some(alloc) = row.after
+                        && alloc.client_status() == ClientStatus::Lost
+                    {
+                        self.add_lost_run(&JobPart::of(&alloc.id, &alloc.job_key));
+                    }
                 }
             }
             _ => {}
         }
     }
 
-    pub(super) fn unsuccessful_evals(&mut self, evals: &[EvalBody<'_>], request: &Request<'_>) {
+    pub(super) fn read_unsuccessful_evals(&mut self, evals: &[EvalBody<'_>], request: &Request<'_>) {
         let is_unplaced = |eval: &EvalBody<'_>| eval.failed_groups.0 && eval.status() == EvalStatus::Complete;
         for eval in evals.iter().filter(|eval| is_unplaced(eval) || eval.status() == EvalStatus::Failed) {
             let unplaced = placement::of_eval(request.record.data, eval.at);
@@ -127,12 +136,11 @@ impl ActReader<'_> {
         }
     }
 
-    pub(super) fn evaluated(&self, eval: &Arc<Eval>, is_new: bool) -> Action {
-        let error = || message(self.build(&StateRow::Eval(eval.clone()))?.text("StatusDescription"));
+    pub(super) fn eval_action(&self, eval: &Arc<Eval>, is_new: bool) -> Action {
         let body = self.bodies.body(eval.origin).ok();
         let (data, offset) = body.as_ref().map_or((&[][..], 0), |body| (&body.bytes[..], body.offset as u64));
         let action = EvalAction {
-            error: (eval.status() == EvalStatus::Failed).then(error).flatten(),
+            error: self.stored_eval_error(eval),
             trigger: is_new.then(|| eval.triggered_by.clone()),
             status: eval.status.clone(),
             unplaced: placement::of_eval(data, offset),
@@ -142,7 +150,15 @@ impl ActReader<'_> {
         Action::Eval(JobPart::of(&eval.id, &eval.job), action)
     }
 
-    pub(super) fn placed(&self, alloc: &Alloc, state: &State) -> Action {
+    /// Returns the scheduler's description of a stored evaluation, if that has failed.
+    fn stored_eval_error(&self, eval: &Arc<Eval>) -> Option<String> {
+        if eval.status() != EvalStatus::Failed {
+            return None;
+        }
+        message(self.build_row(&StateRow::Eval(eval.clone()))?.text("StatusDescription"))
+    }
+
+    pub(super) fn placement_action(&self, alloc: &Alloc, state: &State) -> Action {
         let action = AllocAction::Placed {
             name: self.name_at(alloc.origin),
             node: self.node(&alloc.node_id).name,
@@ -152,7 +168,7 @@ impl ActReader<'_> {
         Action::Alloc(JobPart::of(&alloc.id, &alloc.job_key), action)
     }
 
-    fn alloc_changed(&mut self, before: &Alloc, after: &Alloc, request: &Request<'_>) {
+    fn read_alloc_change(&mut self, before: &Alloc, after: &Alloc, request: &Request<'_>) {
         let mut add = |sender, action| self.add(sender, Action::Alloc(JobPart::of(&after.id, &after.job_key), action));
         let is_client = matches!(request.message, Message::AllocClientUpdate(_));
         let reporter = if is_client { Sender::Client } else { Sender::Server };
@@ -167,7 +183,9 @@ impl ActReader<'_> {
             add(reporter.clone(), AllocAction::Status { status, failure: failure(&after.id, request) });
         }
         let healthy = |alloc: &Alloc| alloc.health.and_then(|health| health.healthy);
-        if let Some(is_healthy) = healthy(after).filter(|now| healthy(before) != Some(*now)) {
+        if let Some(is_healthy) = healthy(after)
+            && healthy(before) != Some(is_healthy)
+        {
             add(reporter, AllocAction::Health { is_healthy });
         }
     }
@@ -185,11 +203,15 @@ pub(super) fn waits_until(status: EvalStatus, data: &[u8], offset: u64) -> Optio
     Timestamp::from_nanosecond(until.unix_nanos().into()).ok()
 }
 
+/// Returns the scheduler's description of an evaluation in a request, if that has failed.
 pub(super) fn eval_error(eval: &EvalBody<'_>, request: &Request<'_>) -> Option<String> {
-    (eval.status() == EvalStatus::Failed).then(|| message(&request.text_at(eval.at, "StatusDescription"))).flatten()
+    if eval.status() != EvalStatus::Failed {
+        return None;
+    }
+    message(&request.text_at(eval.at, "StatusDescription"))
 }
 
-/// Why the tasks of an allocation failed, if its client reports a failure in this request.
+/// Returns the task that made an allocation fail, if its client reports a failure in this request.
 pub(super) fn failure(alloc: &Id, request: &Request<'_>) -> Option<FailedTask> {
     let Message::AllocClientUpdate(update) = request.message else { return None };
     let body = update
@@ -197,12 +219,12 @@ pub(super) fn failure(alloc: &Id, request: &Request<'_>) -> Option<FailedTask> {
         .iter()
         .find(|body| body.client_status() == ClientStatus::Failed && Id::new(&body.id) == *alloc)?;
     let tasks = task_events::read(request.record.data, body.at).ok()?.tasks.0;
-    // The other tasks of the group are killed after the one that failed.
+    // The task that failed is searched first, because the other tasks of the group are killed after it.
     let (failed, others): (Vec<_>, Vec<_>) =
         tasks.iter().partition(|(_, task)| task.events.iter().any(|e| e.fails_task));
     failed.into_iter().chain(others).find_map(|(name, task)| {
         let at = task.events.iter().rposition(|event| BadExit::of(event).is_some() || event.fails_task)?;
-        // The event that gives up follows the one with the reason.
+        // The event `Not Restarting` follows the event with the reason.
         let event = task.events.iter().take(at + 1).rev().take(2).find(|event| event.kind != "Not Restarting");
         let event = event.or(task.events.get(at))?;
         Some(FailedTask { task: name.to_string(), event: TaskEventFacts::of(event, None) })

@@ -1,4 +1,4 @@
-//! The allocations that a job loses with a node, and the return of a system job to that node.
+//! Reads the acts for allocations that a job loses with a node, and for the return of a system job to that node.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -18,11 +18,20 @@ use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
 use crate::types::JobKey;
 
+/// An allocation's job and node, and how it was lost. The allocations of a plan that agree in these share one act.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct LossGroup {
+    job: JobKey,
+    node: Option<Id>,
+    how: NodeLoss,
+    is_system: bool,
+}
+
 #[derive(Default)]
 pub(super) struct NodeLosses {
     /// The allocations that a drain has marked. The plan that stops them does not name the drain.
     drained: HashSet<Id>,
-    /// By node, the system jobs that lost their allocations on it and have got none since.
+    /// For each node, the system jobs that lost their allocations on it and have not got a new one since.
     absent: HashMap<Id, BTreeSet<JobKey>>,
 }
 
@@ -48,7 +57,7 @@ impl NodeLosses {
         });
     }
 
-    /// The system jobs that could return to a node after this action.
+    /// Returns the system jobs that could return to a node after this action.
     pub fn awaiting(&self, node: &Id, action: &NodeAction) -> Vec<ObjectRef> {
         let is_usable_again = match action {
             NodeAction::Back | NodeAction::Rejoined { is_back: true, .. } => true,
@@ -58,7 +67,10 @@ impl NodeLosses {
             }
             _ => false,
         };
-        self.absent.get(node).filter(|_| is_usable_again).into_iter().flatten().map(ObjectRef::of_job).collect()
+        match self.absent.get(node) {
+            Some(jobs) if is_usable_again => jobs.iter().map(ObjectRef::of_job).collect(),
+            _ => Vec::new(),
+        }
     }
 
     fn end_absence(&mut self, node: &Id, job: &JobKey) -> bool {
@@ -67,76 +79,89 @@ impl NodeLosses {
 }
 
 impl ActReader<'_> {
-    /// These acts come last in their entry, so the IDs of the others do not depend on them.
-    pub(super) fn node_losses(&mut self, request: &Request<'_>) {
+    /// Adds the acts for lost allocations and returning system jobs. They come last in their entry, so that the IDs of
+    /// the other acts do not depend on them.
+    pub(super) fn read_node_losses(&mut self, request: &Request<'_>) {
         match request.message {
-            Message::AllocUpdateDesiredTransition(transitions) => self.marked_by_drain(transitions),
+            Message::AllocUpdateDesiredTransition(transitions) => self.note_drain_marks(transitions),
             Message::ApplyPlanResults(plan) => {
-                self.lost_allocs(plan, request);
-                self.placed_again(plan, request);
+                self.read_lost_allocs(plan, request);
+                self.read_placements(plan, request);
             }
             Message::JobDeregister(stop) => {
                 let job = JobKey::canonical(&stop.namespace, &stop.job_id);
-                self.losses.absent.values_mut().for_each(|jobs| _ = jobs.remove(&job));
+                for jobs in self.losses.absent.values_mut() {
+                    jobs.remove(&job);
+                }
             }
             _ => {}
         }
     }
 
-    fn marked_by_drain(&mut self, transitions: &DesiredTransitions<'_>) {
+    fn note_drain_marks(&mut self, transitions: &DesiredTransitions<'_>) {
         if transitions.evals.iter().any(|eval| eval.triggered_by == "node-drain") {
             self.losses.drained.extend(transitions.allocs.0.iter().map(|(id, _)| Id::new(id)));
         }
     }
 
-    fn lost_allocs(&mut self, plan: &ApplyPlanResults<'_>, request: &Request<'_>) {
-        let mut lost: BTreeMap<_, Vec<Id>> = BTreeMap::new();
+    fn read_lost_allocs(&mut self, plan: &ApplyPlanResults<'_>, request: &Request<'_>) {
+        let mut lost: BTreeMap<LossGroup, Vec<Id>> = BTreeMap::new();
         for body in plan.stopped.iter().chain(&plan.updated).chain(&plan.allocs) {
-            let Some(how) = self.loss(body, request) else { continue };
-            let alloc = self.alloc(&body.id, request);
-            // A periodic or dispatched run has a line for its end.
+            let Some(how) = self.note_loss(body, request) else { continue };
+            let alloc = self.resolve_alloc(&body.id, request);
+            // A periodic or dispatched run gets an act for its end instead.
             let Some(job) = alloc.job.filter(|job| parent_by_name(job).is_none()) else { continue };
-            let host = self.context(&alloc.id, request);
-            let is_system = host.as_ref().is_some_and(|host| host.is_system);
-            lost.entry((job, host.map(|host| host.node), how, is_system)).or_default().push(alloc.id);
+            let context = self.alloc_context(&alloc.id, request);
+            let is_system = context.as_ref().is_some_and(|context| context.is_system);
+            let node = context.map(|context| context.node);
+            lost.entry(LossGroup { job, node, how, is_system }).or_default().push(alloc.id);
         }
-        for ((job, node, how, is_system), mut allocs) in lost {
+        for (LossGroup { job, node, how, is_system }, mut allocs) in lost {
             allocs.sort();
             // The allocations of a disconnected node can still run, and need no new placement.
             let is_absent = is_system && how != NodeLoss::Disconnected;
-            if let Some(node) = node.clone().filter(|_| is_absent) {
-                self.losses.absent.entry(node).or_default().insert(job.clone());
+            if is_absent && let Some(node) = &node {
+                self.losses.absent.entry(node.clone()).or_default().insert(job.clone());
             }
             let action = JobAction::LostAllocs { node: node.as_ref().map(|id| self.node(id)), how, allocs, is_absent };
-            self.on_node(job, node.as_ref(), action);
+            self.add_job_act_on_node(job, node.as_ref(), action);
         }
     }
 
-    /// How a plan takes the allocation from its job, if its node is the reason.
-    fn loss(&mut self, body: &AllocBody<'_>, request: &Request<'_>) -> Option<NodeLoss> {
+    /// Returns how a plan takes the allocation from its job, if its node is the reason and the loss is new.
+    fn note_loss(&mut self, body: &AllocBody<'_>, request: &Request<'_>) -> Option<NodeLoss> {
         let how = match body.client_status() {
             ClientStatus::Lost => NodeLoss::Down,
             ClientStatus::Disconnected => NodeLoss::Disconnected,
             ClientStatus::Failed | ClientStatus::Complete => return None,
             // A plan lists its stops without a desired status.
             _ if body.desired_status() == DesiredStatus::Run || self.losses.drained.is_empty() => return None,
-            _ => self.losses.drained.remove(&Id::new(&body.id)).then_some(NodeLoss::Drained)?,
+            _ => {
+                let was_drained = self.losses.drained.remove(&Id::new(&body.id));
+                if !was_drained {
+                    return None;
+                }
+                NodeLoss::Drained
+            }
         };
         let id = Id::new(&body.id);
-        let is_news = match request.replayed {
+        let is_new = match request.replayed {
             Some(entry) => {
                 let before = entry.net.allocs.iter().find(|row| *row.key == id).and_then(|row| row.before);
                 before.is_some_and(|before| {
-                    !before.is_terminal()
-                        && (how, before.client_status()) != (NodeLoss::Disconnected, ClientStatus::Disconnected)
+                    let is_still_disconnected =
+                        how == NodeLoss::Disconnected && before.client_status() == ClientStatus::Disconnected;
+                    !before.is_terminal() && !is_still_disconnected
                 })
             }
             None => self.inferred.losses.insert(id, how) != Some(how),
         };
-        is_news.then_some(how)
+        is_new.then_some(how)
     }
 
-    fn placed_again(&mut self, plan: &ApplyPlanResults<'_>, request: &Request<'_>) {
+    /// Adds an act for each system job that a plan returns to a node. For an unreplayed entry, it also notes the
+    /// context of every placement.
+    fn read_placements(&mut self, plan: &ApplyPlanResults<'_>, request: &Request<'_>) {
         for body in plan.updated.iter().chain(&plan.allocs).filter(|body| is_placement(body)) {
             let alloc = Id::new(&body.id);
             let node = Id::new(&body.node_id);
@@ -146,12 +171,13 @@ impl ActReader<'_> {
             }
             let job = JobKey::canonical(&body.namespace, &body.job_id);
             if self.losses.end_absence(&node, &job) {
-                self.on_node(job, Some(&node), JobAction::BackOnNode { node: self.node(&node), alloc });
+                self.add_job_act_on_node(job, Some(&node), JobAction::BackOnNode { node: self.node(&node), alloc });
             }
         }
     }
 
-    fn on_node(&mut self, key: JobKey, node: Option<&Id>, action: JobAction) {
+    /// Adds an act on a job that is also in the history of the node.
+    fn add_job_act_on_node(&mut self, key: JobKey, node: Option<&Id>, action: JobAction) {
         let related = node.map(|id| ObjectRef::by_id(TargetKind::Node, id)).into_iter().collect();
         let act = Act::new(self.at, Sender::Server, Action::Job(JobTarget { key, parent: None }, action));
         self.push(Act { related, ..act });

@@ -67,12 +67,12 @@ use restore::RestoreStates;
 use task_steps::VariableWrites;
 
 pub(crate) struct ActReader<'b> {
-    /// In order of index, until somebody takes them.
+    /// The acts that were read and not yet taken, in order of index.
     pub acts: Vec<Act>,
-    /// Acts of a wider scope can be missing, since they take time to read.
+    /// Acts of a more detailed scope than this can be missing, since they take time to read.
     pub scope: Scope,
     pub senders: Senders<'b>,
-    /// That of the last entry, or of the latest before it that has one.
+    /// The time of the current entry, or of the latest entry before it that has a time.
     pub time: Option<EntryTime>,
     /// The current entry.
     pub at: Stamp,
@@ -83,24 +83,25 @@ pub(crate) struct ActReader<'b> {
     pub secret_values: SecretValues,
     job_copies: JobCopies,
     job_secrets: JobSecretsCache,
-    /// Without it, only replayed entries count.
+    /// If this is `None`, the reader ignores unreplayed entries.
     evidence: Option<Arc<Evidence>>,
-    /// The state machine, not the leader, checks the index that a register enforces.
+    /// This is true if the state machine, and not the leader, checks the index that a `JobRegister` enforces.
     checks_job_index: bool,
     /// Only a snapshot shows what happened before this entry.
     first_entry: Index,
     holes: Vec<Hole>,
-    /// What the snapshot shows of those holes; it waits until the log comes to them.
+    /// The acts that the snapshot shows in the holes. Each waits here until the reader reaches its hole.
     in_gaps: Vec<Act>,
     /// Entries before gaps that a later leader may have replaced.
     unproven: Vec<RangeInclusive<Index>>,
-    /// The last entry that is asked for.
+    /// The last entry of the range that was asked for.
     last_entry: Index,
+    /// The name of each node.
     nodes: HashMap<Id, String>,
     pool_members: HashMap<Id, PoolMember>,
     /// Nodes that went down or were disconnected, and have not been ready since.
     lost_nodes: HashSet<Id>,
-    /// True if a node has registered under another name since somebody last reset this.
+    /// This is true if a node has registered under another name since the caller last reset it.
     pub(crate) has_renamed_node: bool,
     links: Links,
     losses: NodeLosses,
@@ -123,7 +124,7 @@ pub(crate) struct ActReader<'b> {
 }
 
 impl<'b> ActReader<'b> {
-    /// For the entries after the base. `bodies` are those of the replayed log.
+    /// Returns a reader for the entries after the replay's base snapshot. `bodies` are those of the replayed log.
     pub fn new(bodies: &'b dyn Bodies, scope: Scope) -> Self {
         ActReader {
             acts: Vec::new(),
@@ -164,7 +165,7 @@ impl<'b> ActReader<'b> {
         }
     }
 
-    /// For every entry in the log of `replay`, which has not run yet.
+    /// Returns a reader for every entry in the log of `replay`, which must not have run yet.
     pub fn of_log(replay: &Replay, bodies: &'b dyn Bodies, scope: Scope) -> Self {
         let after_base = replay.base.index().next();
         let mut reader = ActReader {
@@ -187,7 +188,7 @@ impl<'b> ActReader<'b> {
         reader.job_copies = replay.state().job_copies.clone();
         reader.learn_names(replay.state());
         reader.learn_links(replay.state());
-        reader.first_servers(&replay.evidence);
+        reader.learn_first_servers(&replay.evidence);
         reader
     }
 
@@ -195,7 +196,8 @@ impl<'b> ActReader<'b> {
     pub fn sender_of_entry(&self, record: &Record<'_>) -> Sender {
         let sender = self.senders.of_entry(decode(record).as_ref(), record.data);
         match self.acts.iter().find(|act| act.at.index == record.index) {
-            // A client's report can make the server write an evaluation, which is the first act then.
+            // A client's report can make the server write an evaluation, whose act comes first, so a client stays the
+            // sender.
             Some(act) if matches!(sender, Sender::Unnamed | Sender::Server) => act.sender.clone(),
             _ => sender,
         }
@@ -216,16 +218,16 @@ impl<'b> ActReader<'b> {
         if let Some(message) = &decode(record) {
             self.variables.learn_entry(record.data);
             self.senders.request(message, record);
-            self.request(&Request { record, message, replayed: None });
+            self.read_request(&Request { record, message, replayed: None });
         }
     }
 
-    /// Whether the state at `index` is within the range that was asked for.
+    /// Returns true if the state at `index` is within the range that was asked for.
     pub fn reaches(&self, index: Index) -> bool {
         index <= self.last_entry
     }
 
-    /// Bounds the memory of a reader that follows a log. `state` is the replay's, which has come to `replayed`.
+    /// Bounds the memory of a reader that follows a log. `state` is the replay's state after the entry `replayed`.
     pub fn forget_unused(&mut self, state: &State, replayed: Index, is_node_needed: impl Fn(&Id) -> bool) {
         self.nodes.retain(|id, _| state.node(id).is_some() || is_node_needed(id));
         self.without_eval.retain(|key| state.job(key).is_some());
@@ -238,7 +240,7 @@ impl<'b> ActReader<'b> {
         }
     }
 
-    /// The next entries are applied to `state`.
+    /// Learns names, links and lost nodes from `state`, to which the next entries are applied.
     fn resume(&mut self, state: &State) {
         self.variables.follow_state(state, self.bodies);
         self.learn_names(state);
@@ -277,30 +279,34 @@ impl<'b> ActReader<'b> {
         self.acts.push(act);
     }
 
-    /// `None` if the evidence cannot be read again; the act then has less detail.
-    fn build(&self, row: &StateRow) -> Option<Row> {
+    /// Builds a row with all its fields. It returns `None` if the evidence cannot be read again; the act then has less
+    /// detail.
+    fn build_row(&self, row: &StateRow) -> Option<Row> {
         let built = row.build(self.bodies).ok()?;
         Some(if matches!(row, StateRow::Job(_)) { self.variables.attach(built) } else { built })
     }
 
-    /// The struct `name` of Nomad, as an entry or a snapshot has it.
+    /// Reads the value at `origin` as the Nomad struct with this name.
     fn struct_row(&self, name: &str, origin: Origin) -> Option<Row> {
         rows::bodies::object(self.bodies, name, Some(origin)).ok()
     }
 
-    /// The value at `offset` of the current entry.
-    fn here(&self, offset: u64) -> Origin {
+    /// Returns the origin of the value at `offset` in the current entry.
+    fn origin_in_entry(&self, offset: u64) -> Origin {
         Origin { source: Source::Entry(self.at.index), offset }
     }
 
     fn object_row(&self, id: &ObjectId, row: &Arc<TableRow>) -> Option<Row> {
-        self.build(&StateRow::Other(id.kind.table(), id.key.clone(), row.clone()))
+        self.build_row(&StateRow::Other(id.kind.table(), id.key.clone(), row.clone()))
     }
 }
 
-/// The message of an entry that is not replayed; `None` for raft's own entries and for one that cannot be decoded.
+/// Decodes the message of an entry. It returns `None` for raft's own entries, and for one that cannot be decoded.
 pub(crate) fn decode<'a>(record: &Record<'a>) -> Option<Message<'a>> {
-    (record.kind == LogType::Command).then(|| Message::read(record.data)?.ok()).flatten()
+    if record.kind != LogType::Command {
+        return None;
+    }
+    Message::read(record.data)?.ok()
 }
 
 impl Subscriber for ActReader<'_> {
@@ -309,8 +315,8 @@ impl Subscriber for ActReader<'_> {
     }
 
     fn refreshed(&mut self, evidence: &Arc<Evidence>) {
-        if let Some(own) = &mut self.evidence {
-            own.clone_from(evidence);
+        if let Some(current) = &mut self.evidence {
+            current.clone_from(evidence);
         }
     }
 
@@ -343,7 +349,7 @@ impl Subscriber for ActReader<'_> {
     fn restore(&mut self, restored: Rebased<'_>) {
         self.resume(restored.state);
         let states = RestoreStates { before: Some(restored.before), after: Some(restored.state) };
-        self.restored(restored.index, restored.term, states);
+        self.read_restore(restored.index, restored.term, states);
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
@@ -352,7 +358,7 @@ impl Subscriber for ActReader<'_> {
         self.job_copies.clone_from(&entry.state.job_copies);
         if let Some(Ok(message)) = entry.message {
             self.variables.learn_entry(entry.record.data);
-            self.request(&Request { record: entry.record, message, replayed: Some(&entry) });
+            self.read_request(&Request { record: entry.record, message, replayed: Some(&entry) });
         }
     }
 }

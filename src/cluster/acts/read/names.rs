@@ -1,4 +1,4 @@
-//! The names of tokens and nodes, from states and from snapshots that the replay does not read.
+//! Learns the names of tokens and nodes, from states and from snapshots that the replay does not read.
 
 use std::cmp::Reverse;
 use std::ops::ControlFlow;
@@ -23,8 +23,8 @@ use crate::types::Index;
 const TOKEN_RECORD: u8 = 12;
 
 impl Senders<'_> {
-    /// Learns the tokens of the base, and of older snapshots. Those can have a token that sent one of the first entries
-    /// and was deleted before the base.
+    /// Learns the tokens of the replay's base snapshot, and of older snapshots. An older snapshot can have a token that
+    /// sent one of the first entries and was deleted before the base.
     pub(crate) fn up_to_base(&mut self, replay: &Replay) {
         self.base(replay.state());
         let snapshots = replay.evidence.snapshots.iter().rev();
@@ -33,7 +33,8 @@ impl Senders<'_> {
         }
     }
 
-    /// A backup can have another bootstrap token with the same secret. Only the next snapshot shows which one it has.
+    /// Updates the tokens after a restore whose state is unknown. A backup can have another bootstrap token with the
+    /// same secret, and only the next snapshot shows which one it has.
     pub(super) fn restored_without_state(&mut self, index: Index, evidence: &Evidence) {
         self.forget_bootstrap_secrets(index);
         if let Some(next) = evidence.snapshots.iter().find(|s| s.info().index >= index && s.is_usable()) {
@@ -74,7 +75,7 @@ impl ActReader<'_> {
         self.nodes.insert(node.id.clone(), self.name_at(node.origin));
     }
 
-    /// The field `Name` of a stored value; empty if it cannot be read.
+    /// Returns the field `Name` of a stored value, or an empty text if it cannot be read.
     pub(super) fn name_at(&self, origin: Origin) -> String {
         let Ok(body) = self.bodies.body(origin) else { return String::new() };
         senders::text_at(&body.bytes, body.offset as u64, b"Name").unwrap_or_default().into_owned()
@@ -82,7 +83,7 @@ impl ActReader<'_> {
 
     pub fn node(&self, id: &Id) -> NodeTarget {
         // A request can spell the ID in another case than the node does.
-        let id = self.nodes.get_key_value(id).map_or(id, |(known, _)| known);
+        let id = self.nodes.get_key_value(id).map_or(id, |(stored_id, _)| stored_id);
         let name = self.nodes.get(id).filter(|name| !name.is_empty());
         NodeTarget { id: id.clone(), name: name.cloned().unwrap_or_else(|| short(id)) }
     }

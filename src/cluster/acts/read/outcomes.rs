@@ -1,4 +1,7 @@
-//! The acts in a client's report: tasks that fail, wait or restart, and the end of batch work.
+//! Reads the acts in a client's report on an allocation: tasks that fail, wait or restart, and the end of batch work.
+//!
+//! Each report repeats the last ten events of every task, so it is compared with the previous report. An issue is a
+//! task's failure, or its wait for a template.
 
 use super::ActReader;
 use super::context::StopOrder;
@@ -35,16 +38,18 @@ pub(super) struct EndedWork<'t> {
 pub(super) struct EarlierReport {
     /// The job as the allocation runs it.
     pub job: Option<Origin>,
+    /// The position of the task states in the previous report.
     pub tasks: Option<Origin>,
     pub has_ended: bool,
 }
 
 impl ActReader<'_> {
-    pub(super) fn outcomes(&mut self, body: &AllocBody<'_>, request: &Request<'_>) {
+    /// Adds the acts for the new task events in the report on one allocation, and for its end.
+    pub(super) fn read_outcomes(&mut self, body: &AllocBody<'_>, request: &Request<'_>) {
         if self.scope < Scope::Job {
             return;
         }
-        let alloc = self.alloc(&body.id, request);
+        let alloc = self.resolve_alloc(&body.id, request);
         let has_ended = body.client_status().has_ended();
         let earlier = match request.replayed {
             Some(entry) => {
@@ -54,23 +59,25 @@ impl ActReader<'_> {
                 EarlierReport { job, tasks: before.task_states, has_ended: before.is_client_terminal() }
             }
             None => {
-                let known = self.inferred.reports.entry(alloc.id.clone()).or_default();
-                let tasks = Some(Origin { source: Source::Entry(self.at.index), offset: body.at });
-                std::mem::replace(known, EarlierReport { tasks, has_ended, ..*known })
+                let report = self.inferred.reports.entry(alloc.id.clone()).or_default();
+                let earlier = *report;
+                report.tasks = Some(Origin { source: Source::Entry(self.at.index), offset: body.at });
+                report.has_ended = has_ended;
+                earlier
             }
         };
         let Ok(mut tasks) = task_events::read(request.record.data, body.at) else { return };
-        tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
+        tasks.tasks.0.sort_by(|(left, _), (right, _)| left.cmp(right));
         if tasks.tasks.0.iter().any(|(_, task)| task_steps::is_eventful(task, self.scope)) {
-            self.task_acts(&alloc, &tasks, earlier, request);
+            self.add_task_acts(&alloc, &tasks, earlier, request);
         }
         let was_lost = earlier.has_ended && is_end_after_loss(&alloc, request);
         if !has_ended || (earlier.has_ended && !was_lost) {
             return;
         }
-        let context = self.context(&alloc.id, request);
-        let order =
-            self.take_stop_order(&alloc.id, request.state().and_then(|state| state.alloc(&alloc.id)).map(|row| &**row));
+        let context = self.alloc_context(&alloc.id, request);
+        let stored = request.state().and_then(|state| state.alloc(&alloc.id));
+        let order = self.take_stop_order(&alloc.id, stored.map(|row| &**row));
         let action = self.end_of_work(EndedWork {
             alloc: &alloc,
             tasks: &tasks,
@@ -80,20 +87,25 @@ impl ActReader<'_> {
             order,
         });
         let last_event = tasks.tasks.0.iter().flat_map(|(_, task)| &task.events).map(|event| event.time).max();
-        let is_repeated = !knows_past(earlier, request) && last_event.is_some_and(|time| !self.is_in_log(time));
+        let ended_before_log =
+            !has_earlier_report(earlier, request) && last_event.is_some_and(|time| !self.is_in_log(time));
         match action {
-            Action::Job(..) if was_lost => self.closing_acts.push(self.run_end(&alloc, Sender::Client, action)),
-            Action::Job(..) => self.push(self.run_end(&alloc, Sender::Client, action)),
+            // A periodic or dispatched run ended. If it had been lost, this act corrects the one for the loss.
+            Action::Job(..) if was_lost => self.closing_acts.push(self.run_end_act(&alloc, Sender::Client, action)),
+            Action::Job(..) => self.push(self.run_end_act(&alloc, Sender::Client, action)),
             Action::Alloc(_, AllocAction::TimedOut) if !was_lost => self.add(Sender::Client, action),
-            _ if is_repeated => {}
-            _ if !context.is_some_and(|context| context.is_batch) => self.last_failures(&alloc, &tasks, earlier.job),
+            _ if ended_before_log => {}
+            // An allocation of a service gets no act for its end, only for the failures that ended it.
+            _ if !context.is_some_and(|context| context.is_batch) => {
+                self.add_last_failures(&alloc, &tasks, earlier.job);
+            }
             _ => self.closing_acts.push(Act::new(self.at, Sender::Client, action)),
         }
     }
 
     /// Adds the failures that ended a service's allocation, if they have no act yet. A repeated failure is otherwise
     /// listed only with its restart. These acts come last, because the IDs of an entry's acts follow from their order.
-    fn last_failures(&mut self, alloc: &JobPart, tasks: &AllocTasks<'_>, job: Option<Origin>) {
+    fn add_last_failures(&mut self, alloc: &JobPart, tasks: &AllocTasks<'_>, job: Option<Origin>) {
         for (name, task) in &tasks.tasks.0 {
             if task.events.iter().all(|event| event.kind != "Not Restarting") {
                 continue;
@@ -111,38 +123,48 @@ impl ActReader<'_> {
     }
 
     /// Adds the acts for the task events that the earlier report lacks.
-    fn task_acts(&mut self, alloc: &JobPart, tasks: &AllocTasks<'_>, earlier: EarlierReport, request: &Request<'_>) {
+    fn add_task_acts(
+        &mut self,
+        alloc: &JobPart,
+        tasks: &AllocTasks<'_>,
+        earlier: EarlierReport,
+        request: &Request<'_>,
+    ) {
         let bodies = self.bodies;
-        let context = self.context(&alloc.id, request);
+        let context = self.alloc_context(&alloc.id, request);
         let body = earlier.tasks.and_then(|origin| bodies.body(origin).ok());
-        let known = body.as_ref().and_then(|body| task_events::read(&body.bytes, body.offset as u64).ok());
-        let known = known.unwrap_or_default().tasks.0;
+        let earlier_tasks = body.as_ref().and_then(|body| task_events::read(&body.bytes, body.offset as u64).ok());
+        let earlier_tasks = earlier_tasks.unwrap_or_default().tasks.0;
         for (name, task) in &tasks.tasks.0 {
-            let before = known.iter().find(|(known, _)| known == name).map(|(_, task)| task);
-            for issue in self.new_issue(name, task, before, earlier) {
+            let before = earlier_tasks.iter().find(|(earlier_name, _)| earlier_name == name).map(|(_, task)| task);
+            for issue in self.new_issues(name, task, before, earlier) {
                 self.add(Sender::Client, Action::Alloc(alloc.clone(), AllocAction::TaskIssue(issue)));
             }
             let is_new = |time| match before {
                 Some(before) => before.events.iter().all(|event| event.time != time),
-                None => knows_past(earlier, request) || self.is_in_log(time),
+                None => has_earlier_report(earlier, request) || self.is_in_log(time),
             };
             let task = ReportedTask { name, state: task, job: alloc.job.as_ref(), context: context.as_ref() };
             for step in self.task_steps(task, is_new) {
                 let is_health_report = matches!(step.action, AllocAction::Unhealthy(_));
-                let deployment = context.iter().map(|context| &context.deployment);
-                let deployment = deployment.filter(|id| is_health_report && !id.is_empty());
-                let related = deployment.map(|id| ObjectRef::by_id(TargetKind::Deployment, id)).collect();
+                let related = match &context {
+                    Some(context) if is_health_report && !context.deployment.is_empty() => {
+                        vec![ObjectRef::by_id(TargetKind::Deployment, &context.deployment)]
+                    }
+                    _ => Vec::new(),
+                };
                 let act = Act::new(self.at, Sender::Client, Action::Alloc(alloc.clone(), step.action));
                 self.closing_acts.push(Act { related, ..act });
             }
         }
     }
 
-    /// False for a time of a client's clock before the entries without a state begin.
-    fn is_in_log(&self, time: i64) -> bool {
+    /// Returns false if a time of a client's clock is before the first of the unreplayed entries.
+    pub(super) fn is_in_log(&self, time: i64) -> bool {
         self.inferred.began.is_none_or(|began| i128::from(time) >= began)
     }
 
+    /// Returns the action for the end of an allocation. For a periodic or dispatched run, it is an action of the job.
     pub(super) fn end_of_work(&self, work: EndedWork<'_>) -> Action {
         let ending = if work.description.contains("exceeded max_run_duration") {
             RunEnding::TimedOut
@@ -162,15 +184,15 @@ impl ActReader<'_> {
         }
     }
 
-    pub(super) fn run_lost(&mut self, alloc: &JobPart) {
+    pub(super) fn add_lost_run(&mut self, alloc: &JobPart) {
         if let Some(run) = run_of(alloc) {
             let action = JobAction::RunEnded { ending: RunEnding::Lost, nanos: None, cause: None };
-            self.push(self.run_end(alloc, Sender::Server, Action::Job(run, action)));
+            self.push(self.run_end_act(alloc, Sender::Server, Action::Job(run, action)));
         }
     }
 
-    /// The end of a run is also in the history of its allocation.
-    fn run_end(&self, alloc: &JobPart, sender: Sender, action: Action) -> Act {
+    /// Returns the act for the end of a run, which is also in the history of its allocation.
+    fn run_end_act(&self, alloc: &JobPart, sender: Sender, action: Action) -> Act {
         let related = vec![ObjectRef::by_id(TargetKind::Allocation, &alloc.id)];
         Act { effect: self.effect, related, ..Act::new(self.at, sender, action) }
     }
@@ -183,8 +205,8 @@ impl ActReader<'_> {
         self.job_secrets.get(self.job_copies.first(job?), &self.variables, self.bodies)
     }
 
-    /// A task that fails the same way again and again gets one line.
-    fn new_issue(
+    /// Returns the issues of a task that `before` lacks. A task that keeps failing in the same way gets only one.
+    fn new_issues(
         &self,
         name: &str,
         task: &TaskState<'_>,
@@ -192,23 +214,24 @@ impl ActReader<'_> {
         earlier: EarlierReport,
     ) -> Vec<ReportedIssue> {
         let mut reader = TaskReader::default();
-        // A failure from before the log has no line, so it cannot stand for later ones.
+        // A failure from before the log has no act, so later failures must not count as its repeats.
         let is_in_log = |news: &TaskNews| self.is_in_log(news.time);
         let mut last = before.and_then(|task| reader.read(task).into_iter().rfind(is_issue)).filter(is_in_log);
         // The first report about an allocation that is older than the log repeats events from before it.
         let is_first_report = earlier.tasks.is_none() && earlier.job.is_none();
-        let mut lines = Vec::new();
+        let mut issues = Vec::new();
         for news in reader.read(task).into_iter().filter(is_issue) {
-            let is_repeat = last.take().is_some_and(|last| repeats(&news, &last));
+            let previous = last.take();
+            let is_repeat = previous.is_some_and(|previous| repeats(&news, &previous));
             if is_first_report && !is_in_log(&news) {
                 continue;
             }
-            if !is_repeat {
-                lines.extend(self.issue(name, &news.step, earlier.job));
+            if !is_repeat && let Some(issue) = self.issue(name, &news.step, earlier.job) {
+                issues.push(issue);
             }
             last = Some(news);
         }
-        lines
+        issues
     }
 
     pub(super) fn issue(&self, task: &str, step: &TaskStep, job: Option<Origin>) -> Option<ReportedIssue> {
@@ -219,6 +242,7 @@ impl ActReader<'_> {
         })
     }
 
+    /// Returns how the work ended, from the last step of each task that is not a sidecar.
     fn ending(&self, work: &EndedWork<'_>) -> RunEnding {
         let is_end = |news: &TaskNews| match news.step {
             TaskStep::Failed(_) | TaskStep::Finished => true,
@@ -253,10 +277,9 @@ impl ActReader<'_> {
 /// Returns true if the report replaces the status `lost`, which the servers had set without hearing from the client.
 fn is_end_after_loss(alloc: &JobPart, request: &Request<'_>) -> bool {
     let row = request.replayed.and_then(|entry| entry.net.allocs.iter().find(|row| *row.key == alloc.id));
-    let rows = row.and_then(|row| row.before.zip(row.after));
-    rows.is_some_and(|(before, after)| {
-        before.client_status() == ClientStatus::Lost && after.client_status() != ClientStatus::Lost
-    })
+    let Some(row) = row else { return false };
+    let (Some(before), Some(after)) = (row.before, row.after) else { return false };
+    before.client_status() == ClientStatus::Lost && after.client_status() != ClientStatus::Lost
 }
 
 fn is_issue(news: &TaskNews) -> bool {
@@ -273,20 +296,28 @@ fn repeats(news: &TaskNews, previous: &TaskNews) -> bool {
     is_same && news.time.saturating_sub(previous.time) < HOUR
 }
 
-/// False for the first report about an allocation among entries without a state. It can repeat events from before the log.
-fn knows_past(earlier: EarlierReport, request: &Request<'_>) -> bool {
+/// Returns false for the first report on an allocation among the unreplayed entries. That report can repeat events from
+/// before the log.
+fn has_earlier_report(earlier: EarlierReport, request: &Request<'_>) -> bool {
     request.replayed.is_some() || earlier.tasks.is_some()
 }
 
+/// Returns the job of the allocation, if it is a periodic or dispatched run.
 pub(super) fn run_of(alloc: &JobPart) -> Option<JobTarget> {
     let key = alloc.job.clone()?;
     Some(JobTarget { parent: Some(parent_by_name(&key)?), key })
 }
 
-/// From the first start of a task to the last exit; `None` if the first events have dropped out of the list.
+/// Returns the nanoseconds from the first start of a task to the last exit, or `None` if the first events have dropped
+/// out of the list.
 fn duration(tasks: &AllocTasks<'_>) -> Option<i64> {
     let tasks = || tasks.tasks.0.iter().map(|(_, task)| task);
     let times = |kind| tasks().flat_map(|task| &task.events).filter(move |e| e.kind == kind).map(|event| event.time);
     let is_whole = tasks().all(|task| task.events.first().is_some_and(|event| event.kind == "Received"));
-    Some(times("Terminated").max()?.saturating_sub(times("Started").min()?).max(0)).filter(|_| is_whole)
+    if !is_whole {
+        return None;
+    }
+    let first_start = times("Started").min()?;
+    let last_exit = times("Terminated").max()?;
+    Some(last_exit.saturating_sub(first_start).max(0))
 }

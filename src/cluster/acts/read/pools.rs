@@ -1,4 +1,4 @@
-//! The pool and the versions of each node, which most requests about a node leave out.
+//! Remembers the pool and the versions of each node, which most requests about a node leave out.
 
 use std::cell::OnceCell;
 
@@ -36,11 +36,11 @@ impl ActReader<'_> {
         self.pool_members.get(id).is_some_and(|member| member.joined < self.at.index)
     }
 
-    /// Notes a registration, whose node is `row` at `origin`. For an entry without a state, the next snapshot can show
-    /// that it is the node's first.
+    /// Notes a registration, whose node is `row` at `origin`. `has_joined` is true if the state shows that this is the
+    /// node's first registration. For an unreplayed entry, the next snapshot can show that instead.
     pub(super) fn enter_pool(&mut self, id: &Id, row: &Row, origin: Origin, has_joined: bool) -> Box<NodeFacts> {
         let pool = node_changes::pool(row).to_owned();
-        let joined = self.pool_members.get(id).map(|member| member.joined).filter(|_| !has_joined);
+        let joined = if has_joined { None } else { self.pool_members.get(id).map(|member| member.joined) };
         let is_first = has_joined || joined == Some(self.at.index);
         let arrival = is_first.then(|| self.arrival(&pool, row));
         let joined = joined.map_or(self.at.index, |joined| joined.min(self.at.index));
@@ -49,6 +49,7 @@ impl ActReader<'_> {
         Box::new(NodeFacts { pool, arrival })
     }
 
+    /// Compares the versions of a new node with those of the nodes that joined its pool earlier.
     fn arrival(&self, pool: &str, row: &Row) -> NodeArrival {
         let others = || self.pool_members.values().filter(|other| other.joined < self.at.index && other.pool == pool);
         if others().next().is_none() {

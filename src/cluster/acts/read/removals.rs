@@ -1,4 +1,4 @@
-//! The acts for evaluations and deployments that leave the state.
+//! Reads the acts for evaluations and deployments that an entry removes from the state.
 
 use super::ActReader;
 use super::requests::Request;
@@ -9,7 +9,7 @@ use crate::entry::wire::WireText;
 use crate::fsm::id::Id;
 
 impl ActReader<'_> {
-    pub(super) fn removals(&mut self, request: &Request<'_>) {
+    pub(super) fn read_removals(&mut self, request: &Request<'_>) {
         let mut evals = Vec::new();
         let mut deployments = Vec::new();
         match (request.replayed, request.message) {
@@ -36,7 +36,8 @@ impl ActReader<'_> {
         }
     }
 
-    /// Returns the evaluations or deployments with their jobs, as far as earlier entries have named those.
+    /// Forgets the jobs of these evaluations or deployments, and returns each with its job if an earlier entry named
+    /// it.
     fn forget_parts(&mut self, ids: &[WireText<'_>]) -> Vec<JobPart> {
         ids.iter().map(|id| Id::new(id)).map(|id| JobPart { job: self.inferred.owners.remove(&id), id }).collect()
     }

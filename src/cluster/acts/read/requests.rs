@@ -18,12 +18,12 @@ use crate::types::JobKey;
 pub(super) struct Request<'a> {
     pub record: &'a Record<'a>,
     pub message: &'a Message<'a>,
-    /// `None` if there was no state to apply it to.
+    /// This is `None` if there was no state to apply the request to.
     pub replayed: Option<&'a Replayed<'a>>,
 }
 
 impl<'a> Request<'a> {
-    /// The state after the request.
+    /// Returns the state after the request.
     pub fn state(&self) -> Option<&'a State> {
         self.replayed.map(|entry| entry.state)
     }
@@ -32,7 +32,7 @@ impl<'a> Request<'a> {
         senders::is_internal(self.record.data)
     }
 
-    /// A text field of the value at `offset` that the decoded message lacks.
+    /// Reads a text field that the decoded message lacks, from the map at `offset`.
     pub fn text_at(&self, offset: u64, name: &str) -> String {
         senders::text_at(self.record.data, offset, name.as_bytes()).unwrap_or_default().into_owned()
     }
@@ -44,44 +44,46 @@ impl ActReader<'_> {
     }
 
     /// Adds an act of the request's sender.
-    pub(super) fn sent(&mut self, request: &Request<'_>, action: Action) {
+    pub(super) fn add_from_sender(&mut self, request: &Request<'_>, action: Action) {
         self.add(self.sender(request), action);
     }
 
-    pub(super) fn request(&mut self, request: &Request<'_>) {
+    /// Adds all acts of a request: what the sender asked for, what followed from it, and its refusal.
+    pub(super) fn read_request(&mut self, request: &Request<'_>) {
         let Some(entry) = request.replayed else {
-            self.asked(request);
-            self.carried_lives(request);
+            self.read_requested_change(request);
+            self.read_carried_lifecycles(request);
             return self.close_entry(request);
         };
         match &entry.step.outcome {
             Outcome::Applied | Outcome::AppliedWithout(_) | Outcome::PartiallyApplied(_) => {
-                // A deployment that marks a pruned version as stable succeeds in any case.
-                let is_own_request = matches!(
+                // The replay can be unsure whether one of these requests failed. A deployment that marks a pruned
+                // version as stable is not among them, because it succeeds in any case.
+                let can_fail = matches!(
                     request.message,
                     Message::JobVersionTag(_) | Message::JobStability(_) | Message::VolumeClaimDelete(_)
                 );
-                if is_own_request && entry.doubt().is_some_and(|doubt| doubt.concerns_outcome()) {
+                if can_fail && entry.doubt().is_some_and(|doubt| doubt.concerns_outcome()) {
                     self.effect = Effect::Unknown;
                 }
-                self.asked(request);
-                self.dropped_volumes(request, entry);
-                self.lives(request, entry);
-                self.plugin_lives(request, entry);
+                self.read_requested_change(request);
+                self.read_dropped_volumes(request, entry);
+                self.read_lifecycles(request, entry);
+                self.read_plugin_lifecycles(request, entry);
                 self.close_entry(request);
             }
-            // Old servers log this error, but do not return it.
+            // Old servers log the error of a namespace's deletion, but do not return it.
             Outcome::NoEffect(error) if matches!(request.message, Message::NamespaceDelete(_)) => {
-                self.refused(request, entry, &Refusal(error.clone()));
+                self.add_refusal(request, entry, &Refusal(error.clone()));
             }
             Outcome::NoEffect(_) => {
                 self.effect = Effect::Nothing;
-                self.asked(request);
+                self.read_requested_change(request);
             }
             _ => {}
         }
         if let Outcome::Refused(error) | Outcome::PartiallyApplied(error) = &entry.step.outcome {
-            self.refused(request, entry, error);
+            self.add_refusal(request, entry, error);
         }
     }
 
@@ -91,18 +93,18 @@ impl ActReader<'_> {
         if self.scope < Scope::Job {
             return;
         }
-        self.node_losses(request);
+        self.read_node_losses(request);
         self.note_stops(request);
         for act in std::mem::take(&mut self.closing_acts) {
             self.push(act);
         }
         if self.scope == Scope::Object {
-            self.removals(request);
+            self.read_removals(request);
         }
     }
 
-    fn refused(&mut self, request: &Request<'_>, entry: &Replayed<'_>, error: &Refusal) {
-        let facts = carried::facts(request.record).0;
+    fn add_refusal(&mut self, request: &Request<'_>, entry: &Replayed<'_>, error: &Refusal) {
+        let (facts, _) = carried::facts(request.record);
         let job =
             facts.jobs.first().and_then(|job| Some(JobKey::canonical(job.namespace.as_deref()?, job.job.as_deref()?)));
         let is_stale_scaling = match (request.message, job.as_ref().and_then(|key| entry.state.job(key))) {
@@ -115,7 +117,7 @@ impl ActReader<'_> {
             _ => None,
         };
         let sender = self.sender(request);
-        // The part of a request that was applied already has a line.
+        // The part of a request that was applied has an act already.
         let is_by_user = !matches!(entry.step.outcome, Outcome::PartiallyApplied(_))
             && (sender.is_user()
                 || matches!(
@@ -129,87 +131,90 @@ impl ActReader<'_> {
         self.add(sender, Action::Refused(RefusedRequest { error, job, object, is_by_user, is_stale_scaling }));
     }
 
-    /// What the sender asked for.
-    fn asked(&mut self, request: &Request<'_>) {
+    /// Adds the acts for what the sender asked for.
+    fn read_requested_change(&mut self, request: &Request<'_>) {
         match request.message {
-            Message::JobRegister(register) => self.register(register, request),
+            Message::JobRegister(register) => self.read_job_register(register, request),
             Message::JobDeregister(stop) => {
                 let action = if stop.purge { JobAction::Purged } else { JobAction::Stopped };
-                self.deregister(JobKey::canonical(&stop.namespace, &stop.job_id), action, request);
+                self.read_job_deregister(JobKey::canonical(&stop.namespace, &stop.job_id), action, request);
             }
             Message::JobBatchDeregister(batch) => {
                 for (job, _) in &batch.jobs.0 {
-                    self.deregister(JobKey::canonical(&job.namespace, &job.id), JobAction::Collected, request);
+                    self.read_job_deregister(JobKey::canonical(&job.namespace, &job.id), JobAction::Collected, request);
                 }
             }
             Message::JobStability(mark) => {
                 let action = JobAction::Stability { version: mark.job_version, is_stable: mark.stable };
-                self.job_act(JobKey::canonical(&mark.namespace, &mark.job_id), action, request);
+                self.add_job_act(JobKey::canonical(&mark.namespace, &mark.job_id), action, request);
             }
             Message::JobVersionTag(apply) => {
-                self.depends_on_state(request);
+                self.mark_effect_unknown(request);
                 let version = (!apply.latest).then_some(apply.version);
                 let action = match &apply.tag {
                     Some(tag) => JobAction::Tagged { version, name: tag.name.to_string() },
                     None => JobAction::Untagged(apply.name.to_string()),
                 };
-                self.job_act(JobKey::canonical(&apply.namespace, &apply.job_id), action, request);
+                self.add_job_act(JobKey::canonical(&apply.namespace, &apply.job_id), action, request);
             }
-            Message::ScalingEventRegister(register) => self.scaling_event(register, request),
+            Message::ScalingEventRegister(register) => self.read_scaling_event(register, request),
             Message::EvalUpdate(update) => {
                 for eval in &update.evals {
-                    self.resubmitted(eval, request);
+                    self.read_resubmission(eval, request);
                 }
             }
-            Message::AllocUpdateDesiredTransition(transitions) => self.transitions(transitions, request),
-            Message::DeploymentStatusUpdate(update) => self.deployment_status(update, request),
-            Message::DeploymentPromote(promote) => self.promote(promote, request),
-            Message::DeploymentAllocHealth(health) => self.deployment_health(health, request),
-            Message::ReconcileJobSummaries(_) => self.sent(request, Action::Cluster(ClusterAction::Reconciled)),
+            Message::AllocUpdateDesiredTransition(transitions) => self.read_transitions(transitions, request),
+            Message::DeploymentStatusUpdate(update) => self.read_deployment_status(update, request),
+            Message::DeploymentPromote(promote) => self.read_promotion(promote, request),
+            Message::DeploymentAllocHealth(health) => self.read_deployment_health(health, request),
+            Message::ReconcileJobSummaries(_) => {
+                self.add_from_sender(request, Action::Cluster(ClusterAction::Reconciled));
+            }
             Message::EvalDelete(delete) if delete.user_initiated || !delete.filter.is_empty() => {
-                self.sent(request, Action::Cluster(ClusterAction::EvalsDeleted));
+                self.add_from_sender(request, Action::Cluster(ClusterAction::EvalsDeleted));
             }
             Message::NodeRegister(register) => {
                 if let Some(node) = &register.node {
-                    self.node_register(node, request);
+                    self.read_node_register(node, request);
                 }
             }
-            Message::NodeUpdateStatus(update) => self.node_status(update, request),
-            Message::NodeUpdateDrain(update) => self.node_drain(update, request),
+            Message::NodeUpdateStatus(update) => self.read_node_status(update, request),
+            Message::NodeUpdateDrain(update) => self.read_node_drain(update, request),
             Message::ApplyPlanResults(plan) => {
                 for node in &plan.ineligible_nodes {
-                    self.plans_rejected(node);
+                    self.add_plans_rejected(node);
                 }
             }
             Message::BatchNodeUpdateDrain(batch) => {
                 for (node, _) in &batch.updates.0 {
-                    self.node_act(node, NodeAction::DrainFinished, request);
+                    self.add_node_act(node, NodeAction::DrainFinished, request);
                 }
             }
             Message::NodeUpdateEligibility(update) => {
-                self.node_act(&update.node_id, NodeAction::Eligibility(Word::new(&update.eligibility)), request);
+                self.add_node_act(&update.node_id, NodeAction::Eligibility(Word::new(&update.eligibility)), request);
             }
-            Message::NodeDeregister(purge) => self.node_removed(&purge.node_id, NodeAction::Purged, request),
+            Message::NodeDeregister(purge) => self.read_node_removal(&purge.node_id, NodeAction::Purged, request),
             Message::NodeBatchDeregister(batch) => {
                 for node in &batch.node_ids {
-                    self.node_removed(node, NodeAction::Collected, request);
+                    self.read_node_removal(node, NodeAction::Collected, request);
                 }
             }
             Message::CsiVolumeClaim(claim) => {
-                self.depends_on_state(request);
-                self.claim(claim, request);
+                self.mark_effect_unknown(request);
+                self.read_claim(claim, request);
             }
             Message::CsiVolumeClaimBatch(batch) => {
                 for claim in &batch.claims {
-                    self.claim(claim, request);
+                    self.read_claim(claim, request);
                 }
             }
-            _ => self.objects(request),
+            _ => self.read_object_writes(request),
         }
     }
 
-    /// Marks a request that the state machine often refuses.
-    pub(super) fn depends_on_state(&mut self, request: &Request<'_>) {
+    /// Marks the effect of an unreplayed request as unknown. It is called for requests that the state machine often
+    /// refuses.
+    pub(super) fn mark_effect_unknown(&mut self, request: &Request<'_>) {
         if request.replayed.is_none() {
             self.effect = Effect::Unknown;
         }

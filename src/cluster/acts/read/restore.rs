@@ -1,4 +1,5 @@
-//! What a snapshot restore brought back, removed and rolled back.
+//! Compares the states before and after a snapshot restore, and adds acts for what the restore brought back, removed
+//! and rolled back. A parameter of two states has the state before the restore first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,13 +30,15 @@ pub(super) struct RestoreStates<'s> {
 
 impl ActReader<'_> {
     /// Adds the acts of a restore. A restore writes no request, so nothing shows who did it.
-    pub(super) fn restored(&mut self, index: Index, term: Term, states: RestoreStates<'_>) {
+    pub(super) fn read_restore(&mut self, index: Index, term: Term, states: RestoreStates<'_>) {
         let next = self.evidence.as_ref().and_then(|evidence| EntryTime::at(&*evidence.log, index.next()).ok()?);
         self.at = Stamp { index, term, time: next.or(self.time) };
         self.effect = Effect::Applied;
         self.leader_since = Some(self.at);
         self.remember_launches(states.before);
-        if let Some(evidence) = self.evidence.as_ref().filter(|_| states.after.is_none()) {
+        if states.after.is_none()
+            && let Some(evidence) = &self.evidence
+        {
             self.senders.restored_without_state(index, evidence);
         }
         let mut changes = match (states.before, states.after) {
@@ -44,7 +47,7 @@ impl ActReader<'_> {
             _ => Vec::new(),
         };
         let backup = states.after.and_then(|state| state.table_indexes().values().max().copied());
-        let undone = changes.iter().filter_map(undone).collect();
+        let undone = changes.iter().filter_map(summary_item).collect();
         self.add(Sender::Unnamed, Action::Cluster(ClusterAction::Restored { backup, undone }));
         if states.before.is_none() {
             changes.insert(0, Action::Cluster(ClusterAction::RestoreUnexplained));
@@ -55,10 +58,11 @@ impl ActReader<'_> {
         self.inferred.forget_changes();
     }
 
-    /// The ID of an act depends on its position among the acts on objects of the same name, so new kinds go last.
+    /// Returns an action for everything that differs between the states. The ID of an act depends on its position among
+    /// the acts on objects of the same name, so a new kind of action must go last.
     fn all_undone(&self, states: [&State; 2]) -> Vec<Action> {
         let mut actions = self.jobs_undone(states);
-        // Snapshots lack the configuration of autopilot.
+        // Services and plugins are compared later, and snapshots lack the configuration of autopilot.
         let is_plain = |kind: &&ObjectKind| {
             !matches!(kind, ObjectKind::Service | ObjectKind::CsiPlugin | ObjectKind::AutopilotConfig)
         };
@@ -79,16 +83,19 @@ impl ActReader<'_> {
 
     fn jobs_undone(&self, states @ [_, after]: [&State; 2]) -> Vec<Action> {
         let keys: BTreeSet<&JobKey> = states.iter().flat_map(|state| state.jobs()).map(|job| &job.key).collect();
-        let action = |key: &JobKey| {
+        let mut actions = Vec::new();
+        for key in keys {
             let jobs = states.map(|state| state.job(key));
-            let rows = || jobs.map(|job| self.build(&StateRow::Job(job?.clone())));
-            let how = rollback(jobs.map(|job| Some(job?.job_modify_index))).or_else(|| replacement(states, rows))?;
-            Some(job_undone(key, how, after))
-        };
-        keys.into_iter().filter_map(action).collect()
+            let indexes = jobs.map(|job| job.map(|job| job.job_modify_index));
+            let rows = || jobs.map(|job| self.build_row(&StateRow::Job(job?.clone())));
+            if let Some(how) = rollback(indexes).or_else(|| rollback_across_clusters(states, rows)) {
+                actions.push(job_undone(key, how, after));
+            }
+        }
+        actions
     }
 
-    /// Without the earlier state, only the jobs that earlier requests named can be compared.
+    /// Compares the jobs where the earlier state is unknown. Only jobs that earlier requests named can be compared.
     fn inferred_jobs_undone(&self, after: &State) -> Vec<Action> {
         let keys: BTreeSet<&JobKey> = self.inferred.jobs.keys().collect();
         let action = |key: &JobKey| {
@@ -105,7 +112,8 @@ impl ActReader<'_> {
         keys.into_iter().filter_map(action).collect()
     }
 
-    /// Without the earlier state, a node is only known to be removed, and only if the log has its registration.
+    /// Returns the nodes that the restore removed, where the earlier state is unknown. That is all that can be known of
+    /// a node then, and only if the log has its registration.
     fn inferred_nodes_undone(&self, after: &State) -> Vec<Action> {
         let removed: BTreeSet<&Id> = self.inferred.nodes.keys().filter(|id| after.node(id).is_none()).collect();
         let action = NodeAction::Restored(StatusRollback { how: Rollback::Removed, status: None });
@@ -115,18 +123,21 @@ impl ActReader<'_> {
     fn objects_undone(&self, kind: ObjectKind, states: [&State; 2]) -> Vec<Action> {
         let table = kind.table();
         let keys: BTreeSet<&RowKey> = states.iter().flat_map(|state| state.rows(table)).map(|(key, _)| key).collect();
-        let action = |key: &RowKey| {
+        let mut actions = Vec::new();
+        for key in keys {
             let [old, new] = states.map(|state| state.row(table, key));
+            let indexes = [old, new].map(|row| row.map(|row| row.indexes.modify));
             let build = |row| self.object_row(&ObjectId { kind, key: key.clone() }, row);
-            let how = rollback([old, new].map(|row| Some(row?.indexes.modify)))
-                .or_else(|| replacement(states, || [old, new].map(|row| build(row?))))?;
+            let rows = || [old, new].map(|row| build(row?));
+            let Some(how) = rollback(indexes).or_else(|| rollback_across_clusters(states, rows)) else { continue };
             let row = new.or(old).and_then(build);
-            Some(Action::Object(ClusterObject::new(kind, key, row.as_ref()), ObjectAction::Restored(how)))
-        };
-        keys.into_iter().filter_map(action).collect()
+            actions.push(Action::Object(ClusterObject::new(kind, key, row.as_ref()), ObjectAction::Restored(how)));
+        }
+        actions
     }
 
-    /// A service has a row for each allocation that provides it, and it changes if any of those rows does.
+    /// Compares the services. A service has a row for each allocation that provides it, and it changes if any of those
+    /// rows does.
     fn services_undone(&self, states: [&State; 2]) -> Vec<Action> {
         let kind = ObjectKind::Service;
         let [before, after] = states.map(|state| {
@@ -148,7 +159,7 @@ impl ActReader<'_> {
 
 fn job_undone(key: &JobKey, how: Rollback, after: &State) -> Action {
     let parent = parent_by_name(key);
-    let version = after.job(key).filter(|_| parent.is_none()).map(|job| job.version);
+    let version = if parent.is_none() { after.job(key).map(|job| job.version) } else { None };
     Action::Job(JobTarget { key: key.clone(), parent }, JobAction::Restored { how, version })
 }
 
@@ -164,7 +175,7 @@ fn revived_runs([before, after]: [&State; 2]) -> Vec<Action> {
     targets.map(|target| Action::Job(target, JobAction::Revived)).collect()
 }
 
-/// The acts on allocations, evaluations and deployments.
+/// Returns the actions for the allocations, evaluations and deployments that differ between the states.
 fn job_parts_undone(states: [&State; 2]) -> Vec<Action> {
     let allocs = states.map(|state| {
         state.allocs().map(|row| ((&row.job_key, &row.id), (row.indexes.modify, &row.client_status))).collect()
@@ -209,9 +220,10 @@ fn rollback<T: PartialEq>([before, after]: [Option<T>; 2]) -> Option<Rollback> {
     }
 }
 
-/// Two clusters can have written different objects under one name and index. This compares the fields that tell writes
-/// apart, because a snapshot and a replay can differ in the defaults of other fields.
-fn replacement([before, after]: [&State; 2], rows: impl FnOnce() -> [Option<Row>; 2]) -> Option<Rollback> {
+/// Finds a rollback that the indexes hide: two clusters can have written different objects under one name and index. It
+/// compares only the fields that distinguish writes, because a snapshot and a replay can differ in the defaults of
+/// other fields.
+fn rollback_across_clusters([before, after]: [&State; 2], rows: impl FnOnce() -> [Option<Row>; 2]) -> Option<Rollback> {
     if before.cluster_id() == after.cluster_id() {
         return None;
     }
@@ -220,9 +232,9 @@ fn replacement([before, after]: [&State; 2], rows: impl FnOnce() -> [Option<Row>
     ["SubmitTime", "ModifyTime", "Hash"].into_iter().any(differs).then_some(Rollback::RolledBack)
 }
 
-/// The item for the restore's own line. That line leaves out what merely follows from a job or a node, such as
-/// children, allocations, services and plugins, because they would crowd out the rest.
-fn undone(action: &Action) -> Option<Undone> {
+/// Returns the item that the restore's own act lists for an action. That list leaves out what merely follows from a job
+/// or a node, such as children, allocations, services and plugins, because they would crowd out the rest.
+fn summary_item(action: &Action) -> Option<Undone> {
     match action {
         Action::Job(JobTarget { key, parent: None }, JobAction::Restored { how, .. }) => {
             Some(Undone { what: UndoneItem::Job(key.clone()), how: *how })

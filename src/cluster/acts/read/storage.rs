@@ -1,4 +1,5 @@
-//! The acts of CSI: claims of volumes, and plugins, which no request of their own creates.
+//! Reads the acts of CSI: claims of volumes, and the creation, health and deletion of plugins. No request is about a
+//! plugin itself, so its acts follow from requests about jobs and nodes.
 
 use std::collections::BTreeSet;
 
@@ -16,12 +17,12 @@ use crate::replay::Replayed;
 use crate::rows::Row;
 
 impl ActReader<'_> {
-    pub(super) fn claim(&mut self, claim: &CsiVolumeClaim<'_>, request: &Request<'_>) {
+    pub(super) fn read_claim(&mut self, claim: &CsiVolumeClaim<'_>, request: &Request<'_>) {
         // Without an allocation, the entry only wakes those that watch the volume.
         if claim.allocation_id.is_empty() {
             return;
         }
-        let alloc = self.alloc(&claim.allocation_id, request);
+        let alloc = self.resolve_alloc(&claim.allocation_id, request);
         let related = vec![ObjectRef::by_id(TargetKind::Allocation, &alloc.id)];
         let node = Id::new(&request.text_at(claim.at, "NodeID"));
         let node = (!node.is_empty()).then(|| self.node(&node));
@@ -34,8 +35,9 @@ impl ActReader<'_> {
         self.push(Act { effect: self.effect, related, ..act });
     }
 
-    /// `before` is `None` for the first registration that the evidence has of the node.
-    pub(super) fn plugin_health(&mut self, id: &Id, before: Option<&Row>, after: &Row) {
+    /// Adds an act for each plugin whose health a node's registration changes. `before` is `None` for the first
+    /// registration that the evidence has of the node.
+    pub(super) fn read_plugin_health(&mut self, id: &Id, before: Option<&Row>, after: &Row) {
         for (plugin, role, health) in storage::plugin_changes(before.unwrap_or(&Row::Null), after) {
             let action = ObjectAction::PluginReported { node: self.node(id), role, health };
             let act = Act::new(self.at, Sender::Client, Action::Object(ClusterObject::plugin(plugin), action));
@@ -43,17 +45,21 @@ impl ActReader<'_> {
         }
     }
 
-    /// A plugin exists as long as a job or a node names it.
-    pub(super) fn plugin_lives(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {
+    /// Adds the acts for plugins that an entry creates or deletes. A plugin exists as long as a job or a node names it.
+    pub(super) fn read_plugin_lifecycles(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {
         let mut seen = BTreeSet::new();
         for change in &entry.step.changes {
             let RowChange::Row { table: TableName::CsiPlugins, key, before } = change else { continue };
-            let action = match (seen.insert(key), before, entry.state.row(TableName::CsiPlugins, key)) {
-                (true, None, Some(_)) => ObjectAction::Created,
-                (true, Some(_), None) => ObjectAction::Deleted,
+            // Only the first change of a row shows what it was before the entry.
+            if !seen.insert(key) {
+                continue;
+            }
+            let action = match (before, entry.state.row(TableName::CsiPlugins, key)) {
+                (None, Some(_)) => ObjectAction::Created,
+                (Some(_), None) => ObjectAction::Deleted,
                 _ => continue,
             };
-            self.sent(request, Action::Object(ClusterObject::plugin(&key.id), action));
+            self.add_from_sender(request, Action::Object(ClusterObject::plugin(&key.id), action));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The acts that say why a client restarts or kills a task, and why it calls an allocation unhealthy.
+//! Reads the acts that say why a client restarts or kills a task, and why it calls an allocation unhealthy.
 //!
 //! Each report repeats the last ten events of a task. An event becomes an act in the first report that has it.
 
@@ -22,10 +22,10 @@ use crate::types::JobKey;
 /// The type of the event with which a client decides to start a task again.
 const RESTARTING: &str = "Restarting";
 
-/// A write of a variable is named beside a restart that follows it within so many nanoseconds.
-const SHORTLY: i128 = 5 * 60 * 1_000_000_000;
+/// The act of a restart names the write of a variable if the restart follows it within this many nanoseconds.
+const RECENT_WRITE_NANOS: i128 = 5 * 60 * 1_000_000_000;
 
-/// The last write of each variable, with its time in unix nanoseconds.
+/// The last write of each variable, with its time in Unix nanoseconds.
 #[derive(Default)]
 pub(super) struct VariableWrites(HashMap<RowKey, (i128, VariableWrite)>);
 
@@ -35,7 +35,7 @@ impl VariableWrites {
         let is_write = object.kind == ObjectKind::Variable
             && act.effect == Effect::Applied
             && matches!(action, Created | Changed(_) | Written | Deleted);
-        if let Some(at) = act.at.time.filter(|_| is_write) {
+        if is_write && let Some(at) = act.at.time {
             let write = VariableWrite {
                 path: object.key.id.to_string(),
                 by: act.sender.is_user().then(|| act.sender.to_string()),
@@ -46,9 +46,9 @@ impl VariableWrites {
         }
     }
 
-    /// A deletion is kept while a restart can still follow it.
+    /// Forgets the variables that were deleted, once no restart can follow the deletion any more.
     pub fn forget_unused(&mut self, state: &State, now: Option<i128>) {
-        let is_recent = |time: i128| now.is_none_or(|now| now - time <= SHORTLY);
+        let is_recent = |time: i128| now.is_none_or(|now| now - time <= RECENT_WRITE_NANOS);
         self.0.retain(|key, (time, _)| is_recent(*time) || state.row(TableName::Variables, key).is_some());
     }
 }
@@ -68,7 +68,7 @@ pub(super) struct TimedAction {
     pub action: AllocAction,
 }
 
-/// False if the events of a task can give no act, neither here nor as a task issue.
+/// Returns false if the events of a task can give no act, neither in this file nor as a failure or a wait.
 pub(super) fn is_eventful(task: &TaskState<'_>, scope: Scope) -> bool {
     let gives_act = |news: &TaskNews| match news.step {
         TaskStep::Failed(_) | TaskStep::Waiting(_) | TaskStep::Unhealthy(_) => true,
@@ -78,12 +78,12 @@ pub(super) fn is_eventful(task: &TaskState<'_>, scope: Scope) -> bool {
     task.events.iter().any(|event| event.kind == RESTARTING) || TaskReader::default().read(task).iter().any(gives_act)
 }
 
-/// False if no task in an entry was told to restart. This is much cheaper than decoding the events.
+/// Returns false if no task in an entry was told to restart. This is much cheaper than decoding the events.
 pub(super) fn has_restart_signal(data: &[u8]) -> bool {
     memchr::memmem::find(data, RESTART_SIGNAL.as_bytes()).is_some()
 }
 
-/// When somebody asked to restart a task of the allocation at `offset`, by the client's clock.
+/// Returns the times, by the client's clock, at which somebody asked to restart a task of the allocation at `offset`.
 pub(super) fn requested_restarts(data: &[u8], offset: u64) -> Vec<i64> {
     let tasks = task_events::read(data, offset).unwrap_or_default().tasks.0;
     let news = tasks.iter().flat_map(|(_, task)| TaskReader::default().read(task));
@@ -92,27 +92,29 @@ pub(super) fn requested_restarts(data: &[u8], offset: u64) -> Vec<i64> {
 }
 
 impl ActReader<'_> {
-    /// The restarts, kills and health reports among the events of a task. `is_new` chooses events by their time.
+    /// Returns the restarts, kills and health reports among the events of a task. `is_new` chooses events by their
+    /// time.
     pub(super) fn task_steps(&self, task: ReportedTask<'_>, is_new: impl Fn(i64) -> bool) -> Vec<TimedAction> {
         let news = TaskReader::default().read(task.state);
         let mut actions = Vec::new();
         for (position, event) in task.state.events.iter().enumerate() {
             if event.kind == RESTARTING && is_new(event.time) {
                 let until_then: Vec<&TaskNews> = news.iter().filter(|news| news.time <= event.time).collect();
-                // A signal comes two events before the restart, so without both, an exit may not be the reason.
-                let restart = self.restart(task, if position < 2 { &[] } else { &until_then });
+                // A restart signal comes two events before the restart. If those have dropped out of the list, an exit
+                // may not be the real reason, so no reason is given.
+                let restart = self.describe_restart(task, if position < 2 { &[] } else { &until_then });
                 actions.push(TimedAction { time: event.time, action: AllocAction::TaskRestart(restart) });
             }
         }
         for news in news.iter().filter(|news| is_new(news.time)) {
-            let said = |message| TaskMessage {
+            let task_message = |message| TaskMessage {
                 task: task.name.to_owned(),
                 message: quoted(message, self.secrets_of_task(task)),
             };
             let action = match &news.step {
-                TaskStep::Unhealthy(message) => AllocAction::Unhealthy(said(message)),
+                TaskStep::Unhealthy(message) => AllocAction::Unhealthy(task_message(message)),
                 TaskStep::Interrupted(Interruption::Kill(message)) if self.scope == Scope::Object => {
-                    AllocAction::TaskKill(said(message))
+                    AllocAction::TaskKill(task_message(message))
                 }
                 _ => continue,
             };
@@ -121,17 +123,18 @@ impl ActReader<'_> {
         actions
     }
 
-    /// `news` ends at the restart.
-    fn restart(&self, task: ReportedTask<'_>, news: &[&TaskNews]) -> TaskRestart {
+    /// Describes a restart with its reason. `news` has the steps of the task up to that restart.
+    fn describe_restart(&self, task: ReportedTask<'_>, news: &[&TaskNews]) -> TaskRestart {
         let mut restart = TaskRestart { task: task.name.to_owned(), reason: None, issue: None, after: None };
         let is_reason = |news: &&TaskNews| {
             matches!(news.step, TaskStep::Failed(_) | TaskStep::Interrupted(Interruption::Restart(_)))
         };
         let last = news.iter().rposition(|news| is_reason(news) || news.step == TaskStep::Started);
-        let Some((before, [cause, ..])) = last.and_then(|last| news.split_at_checked(last)) else { return restart };
+        let Some(last) = last else { return restart };
+        let Some((before, [cause, ..])) = news.split_at_checked(last) else { return restart };
         match &cause.step {
             TaskStep::Failed(failure) => {
-                // The other kills by a client fail the task for good.
+                // A kill that is followed by a restart comes from a health check. Other kills fail the task for good.
                 let is_check = matches!(failure, TaskFailure::Killed(_));
                 restart.reason = Some(if is_check { RestartReason::Check } else { RestartReason::Crash });
                 restart.issue = Some(TaskIssue::of_failure(failure, || self.secrets_of_task(task)));
@@ -150,9 +153,9 @@ impl ActReader<'_> {
         restart
     }
 
-    /// The last write of a variable that can restart the task, if it is recent and later than `since`.
+    /// Returns the last write of a variable that can restart the task, if it is recent and not earlier than `since`.
     fn write_before(&self, task: ReportedTask<'_>, since: Option<i64>) -> Option<VariableWrite> {
-        let earliest = (self.time?.time.as_nanosecond() - SHORTLY).max(since.unwrap_or(0).into());
+        let earliest = (self.time?.time.as_nanosecond() - RECENT_WRITE_NANOS).max(since.unwrap_or(0).into());
         let spec = self.job_row(task.context?.job)?;
         let variables = JobModel::of(&spec).task(&task.context?.group, task.name)?.variables_that_restart(task.job?);
         let writes = variables.iter().filter_map(|key| self.variable_writes.0.get(key));
