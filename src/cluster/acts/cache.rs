@@ -15,7 +15,7 @@ impl<K, V, const CAPACITY: usize> Default for Cache<K, V, CAPACITY> {
 }
 
 impl<K: Eq + Hash, V: Clone, const CAPACITY: usize> Cache<K, V, CAPACITY> {
-    /// Calls `read` if the key is new. It must not use this cache.
+    /// Returns the value for `key`, and calls `read` if the key is new. `read` must not use this cache.
     pub fn get(&self, key: K, read: impl FnOnce() -> V) -> V {
         let mut values = self.0.borrow_mut();
         if values.len() >= CAPACITY && !values.contains_key(&key) {

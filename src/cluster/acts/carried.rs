@@ -1,34 +1,52 @@
-//! What an entry itself carries: its jobs, evaluations, allocations, nodes and deployments.
+//! Reads the jobs, evaluations, allocations, nodes and deployments that an entry names, without decoding its message.
 //!
-//! Only the keys that a filter can ask for are read; everything else is skipped. Facts of a body
-//! that ends early are those that stand before the fault.
+//! Only the keys that a filter can ask for are read; everything else is skipped. If a body ends early, the facts
+//! before that point are kept.
 
 use std::borrow::Cow;
 
 use super::{EntryType, Facts, JobFact};
 use crate::entry::body::restart::{JobRestart, is_its_shape};
+use crate::entry::message_type::numbers::{EVAL_DELETE, JOB_DEREGISTER, NODE_REGISTER, SCALING_EVENT, VERSION_TAG};
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::{DecodeError, Reader, Result, Token};
 use crate::evidence::{LogType, Record};
 
-/// The facts of an entry, and why its body could not be read to the end.
+// These message types have no name in `message_type::numbers` (`docs/nomad/fsm.md` 1).
+const VAULT_ACCESSOR_REGISTER: u8 = 11;
+const VAULT_ACCESSOR_DEREGISTER: u8 = 12;
+const JOB_STABILITY: u8 = 18;
+const JOB_BATCH_DEREGISTER: u8 = 26;
+const DESIRED_TRANSITION: u8 = 27;
+const BATCH_NODE_DRAIN: u8 = 29;
+const SI_ACCESSOR_REGISTER: u8 = 33;
+const SI_ACCESSOR_DEREGISTER: u8 = 34;
+const CSI_VOLUME_REGISTER: u8 = 35;
+const CSI_VOLUME_CLAIM: u8 = 37;
+const CSI_VOLUME_CLAIM_BATCH: u8 = 39;
+const SERVICE_UPSERT: u8 = 47;
+const VARIABLE_APPLY: u8 = 50;
+const NAMESPACE_UPSERT: u8 = 64;
+const NAMESPACE_DELETE: u8 = 65;
+const HOST_VOLUME_REGISTER: u8 = 75;
+
+/// Returns the facts of an entry, and the error if its body could not be read to the end.
 ///
-/// The second part is `None` for an entry that was read; the command without a byte has the type
-/// [`EntryType::Raft`] of [`LogType::Command`].
+/// A command without any data has the type [`EntryType::Raft`] of [`LogType::Command`].
 pub fn facts<'a>(record: &Record<'a>) -> (Facts<'a>, Option<DecodeError>) {
     let kind = entry_type(record);
     let mut facts = Facts::of(record.index, record.term, kind);
     let error = match (kind, record.data.get(1..)) {
-        (EntryType::Command(number), Some(body)) if MAY_BE_RESTARTS.contains(&number) && is_its_shape(body) => {
-            job_restart(&mut Reader::new(body), &mut facts).err()
+        (EntryType::Command(number), Some(body)) if POSSIBLE_RESTART_TYPES.contains(&number) && is_its_shape(body) => {
+            read_job_restart(&mut Reader::new(body), &mut facts).err()
         }
-        (EntryType::Command(number), Some(body)) => request(number, &mut Reader::new(body), &mut facts).err(),
+        (EntryType::Command(number), Some(body)) => read_request(number, &mut Reader::new(body), &mut facts).err(),
         _ => None,
     };
     (facts, error)
 }
 
-/// The type of an entry: of a command the low seven bits of its first byte (`docs/nomad/fsm.md` 1).
+/// Returns the type of an entry. A command has it in the low seven bits of its first byte (`docs/nomad/fsm.md` 1).
 pub fn entry_type(record: &Record<'_>) -> EntryType {
     match (record.kind, record.data.first()) {
         (LogType::Command, Some(byte)) => EntryType::Command(byte & 0x7f),
@@ -36,7 +54,7 @@ pub fn entry_type(record: &Record<'_>) -> EntryType {
     }
 }
 
-/// What can be the value of a key and has facts in it.
+/// The kinds of value in a request that have facts in them.
 #[derive(Clone, Copy)]
 enum Shape {
     Job,
@@ -46,9 +64,9 @@ enum Shape {
     Alloc,
     Deployment,
     Node,
-    /// Something that lies in a namespace and may name a job, an allocation, a node: a service
-    /// registration, a volume claim, an accessor, a host volume, a variable.
-    Thing,
+    /// Another object that is in a namespace and may name a job, an allocation or a node: a service registration, a
+    /// volume, a volume claim, an accessor or a variable.
+    Other,
     EvalId,
     AllocId,
     NodeId,
@@ -56,12 +74,12 @@ enum Shape {
     Namespace,
 }
 
-/// The keys of requests, with what they hold. Where a key holds an array or a map, each item or
-/// each key is meant (`docs/nomad/fsm.md` 3, `docs/nomad/storage.md` 4).
-fn of_request(number: u8, key: &[u8]) -> Option<Shape> {
+/// Returns the shape of the value under a key of a request. If the key holds an array or a map of IDs, the shape is
+/// that of each item or each key (`docs/nomad/fsm.md` 3, `docs/nomad/storage.md` 4).
+fn shape_under_key(number: u8, key: &[u8]) -> Option<Shape> {
     Some(match (number, key) {
-        (7, b"Evals") => Shape::EvalId,
-        (7 | 27, b"Allocs") => Shape::AllocId,
+        (EVAL_DELETE, b"Evals") => Shape::EvalId,
+        (EVAL_DELETE | DESIRED_TRANSITION, b"Allocs") => Shape::AllocId,
         (_, b"Job") => Shape::Job,
         (_, b"Eval" | b"Evals" | b"PreemptionEvals") => Shape::Eval,
         (_, b"EvalID") => Shape::EvalId,
@@ -69,23 +87,31 @@ fn of_request(number: u8, key: &[u8]) -> Option<Shape> {
         (_, b"HealthyAllocationIDs" | b"UnhealthyAllocationIDs") => Shape::AllocId,
         (_, b"Deployment" | b"DeploymentUpdate" | b"DeploymentUpdates") => Shape::Deployment,
         (_, b"Deployments" | b"DeploymentID") => Shape::DeploymentId,
-        (0, b"Node") => Shape::Node,
+        (NODE_REGISTER, b"Node") => Shape::Node,
         (_, b"NodeID" | b"NodeIDs" | b"NodeEvents" | b"IneligibleNodes") => Shape::NodeId,
-        (29, b"Updates") => Shape::NodeId,
-        (64, b"Namespaces") => Shape::Thing,
-        (65, b"Namespaces") => Shape::Namespace,
-        (11 | 12 | 33 | 34, b"Accessors") | (47, b"Services") | (39, b"Claims") => Shape::Thing,
-        (35, b"Volumes") | (75, b"Volume") | (50, b"Var") => Shape::Thing,
-        (37, b"AllocationID") => Shape::AllocId,
+        (BATCH_NODE_DRAIN, b"Updates") => Shape::NodeId,
+        (NAMESPACE_DELETE, b"Namespaces") => Shape::Namespace,
+        (NAMESPACE_UPSERT, b"Namespaces")
+        | (
+            VAULT_ACCESSOR_REGISTER | VAULT_ACCESSOR_DEREGISTER | SI_ACCESSOR_REGISTER | SI_ACCESSOR_DEREGISTER,
+            b"Accessors",
+        )
+        | (SERVICE_UPSERT, b"Services")
+        | (CSI_VOLUME_CLAIM_BATCH, b"Claims")
+        | (CSI_VOLUME_REGISTER, b"Volumes")
+        | (HOST_VOLUME_REGISTER, b"Volume")
+        | (VARIABLE_APPLY, b"Var") => Shape::Other,
+        (CSI_VOLUME_CLAIM, b"AllocationID") => Shape::AllocId,
         _ => return None,
     })
 }
 
-/// Numbers that builds with another table can have given to job restarts: those behind the releases of before.
-const MAY_BE_RESTARTS: std::ops::RangeInclusive<u8> = 41..=127;
+/// The message types that a private build of Nomad can have given to job restarts. Earlier releases had taken the lower
+/// numbers.
+const POSSIBLE_RESTART_TYPES: std::ops::RangeInclusive<u8> = 41..=127;
 
-/// A job restart of the early design: known by its keys, since its number is not fixed.
-fn job_restart<'a>(r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
+/// Reads a job restart of the early design. It is recognised by its keys, because its message type is not fixed.
+fn read_job_restart<'a>(r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
     let restart = JobRestart::read(r)?;
     for id in restart.restarted {
         push(&mut facts.allocs, id);
@@ -94,63 +120,66 @@ fn job_restart<'a>(r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
     Ok(())
 }
 
-fn request<'a>(number: u8, r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
-    // The request's own `JobID` and `Namespace` name a job.
-    let names_a_job = matches!(number, 5 | 18 | 38 | 61);
-    let mut own = JobFact::default();
+fn read_request<'a>(number: u8, r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
+    // In these requests, the fields `JobID` and `Namespace` at the top level name a job.
+    let names_a_job = matches!(number, JOB_DEREGISTER | JOB_STABILITY | SCALING_EVENT | VERSION_TAG);
+    let mut named_job = JobFact::default();
     r.fields(|key, r| {
         match key {
-            b"JobID" if names_a_job => own.job = Some(r.text()?),
-            b"Namespace" if names_a_job => own.namespace = Some(r.text()?),
-            b"AuthToken" => facts.sender = Some(r.text()?).filter(|token| !token.is_empty()),
-            b"Jobs" if number == 26 => job_keys(r, facts)?,
-            _ => match of_request(number, key) {
-                Some(shape) => each(shape, r, facts)?,
+            b"JobID" if names_a_job => named_job.job = Some(r.text()?),
+            b"Namespace" if names_a_job => named_job.namespace = Some(r.text()?),
+            b"AuthToken" => {
+                let token = r.text()?;
+                facts.sender = if token.is_empty() { None } else { Some(token) };
+            }
+            b"Jobs" if number == JOB_BATCH_DEREGISTER => read_job_keys(r, facts)?,
+            _ => match shape_under_key(number, key) {
+                Some(shape) => read_values(shape, r, facts)?,
                 None => r.skip()?,
             },
         }
         Ok(())
     })?;
-    if own.job.is_some() {
-        facts.add_job(own);
+    if named_job.job.is_some() {
+        facts.add_job(named_job);
     }
     Ok(())
 }
 
-/// One value of a shape, or each item of an array of them.
-fn each<'a>(shape: Shape, r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
+/// Reads one value of a shape, or each item of an array of such values.
+fn read_values<'a>(shape: Shape, r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
     match r.clone().token()? {
-        Token::Array(_) => r.items(|r| one(shape, r, facts)).map(|_| ()),
-        _ => one(shape, r, facts),
+        Token::Array(_) => r.items(|r| read_value(shape, r, facts)).map(|_| ()),
+        _ => read_value(shape, r, facts),
     }
 }
 
-/// One value of a shape, or each key of a map of IDs. Whatever has another form is skipped.
-fn one<'a>(shape: Shape, r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
+/// Reads one value of a shape, or each key of a map of IDs. A value of any other form is skipped.
+fn read_value<'a>(shape: Shape, r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
     let mut ahead = r.clone();
     match ahead.token()? {
         Token::Map(n) => match shape {
-            // Maps by ID: node events, drain updates, desired transitions.
+            // Node events, drain updates and desired transitions are maps whose keys are IDs.
             Shape::EvalId | Shape::AllocId | Shape::NodeId | Shape::DeploymentId | Shape::Namespace => {
                 *r = ahead;
                 for _ in 0..n {
-                    id(shape, r.text()?, facts);
+                    add_id(shape, r.text()?, facts);
                     r.skip()?;
                 }
                 Ok(())
             }
-            _ => object(shape, r, facts),
+            _ => read_object(shape, r, facts),
         },
         Token::Raw(_) => {
-            id(shape, r.text()?, facts);
+            add_id(shape, r.text()?, facts);
             Ok(())
         }
         _ => r.skip(),
     }
 }
 
-/// Text where a shape is expected: an ID, for the shapes that are IDs.
-fn id<'a>(shape: Shape, id: Cow<'a, str>, facts: &mut Facts<'a>) {
+/// Adds a text to the facts, if the shape is that of an ID or a namespace.
+fn add_id<'a>(shape: Shape, id: Cow<'a, str>, facts: &mut Facts<'a>) {
     match shape {
         Shape::EvalId => push(&mut facts.evals, id),
         Shape::AllocId => push(&mut facts.allocs, id),
@@ -161,15 +190,15 @@ fn id<'a>(shape: Shape, id: Cow<'a, str>, facts: &mut Facts<'a>) {
     }
 }
 
-/// Adds an ID; empty ones name nothing.
+/// Adds an ID to the list, unless it is empty or repeats the last one.
 fn push<'a>(ids: &mut Vec<Cow<'a, str>>, id: Cow<'a, str>) {
     if !id.is_empty() && ids.last() != Some(&id) {
         ids.push(id);
     }
 }
 
-fn object<'a>(shape: Shape, r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
-    use Shape::{Alloc, Deployment, Eval, Job, JobKey, Node, Thing};
+fn read_object<'a>(shape: Shape, r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
+    use Shape::{Alloc, Deployment, Eval, Job, JobKey, Node, Other};
     let mut job = JobFact::default();
     if let Job = shape {
         let empty = || Some(Cow::Borrowed(""));
@@ -178,18 +207,18 @@ fn object<'a>(shape: Shape, r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result
     r.fields(|key, r| {
         match (shape, key) {
             (Eval, b"ID") | (Alloc, b"EvalID") => push(&mut facts.evals, r.text()?),
-            (Alloc, b"ID") | (Thing, b"AllocID" | b"AllocationID") => push(&mut facts.allocs, r.text()?),
-            (Node, b"ID") | (Eval | Alloc | Thing, b"NodeID") => push(&mut facts.nodes, r.text()?),
+            (Alloc, b"ID") | (Other, b"AllocID" | b"AllocationID") => push(&mut facts.allocs, r.text()?),
+            (Node, b"ID") | (Eval | Alloc | Other, b"NodeID") => push(&mut facts.nodes, r.text()?),
             (Deployment, b"ID") | (Deployment | Eval | Alloc, b"DeploymentID") => {
                 push(&mut facts.deployments, r.text()?);
             }
-            (Job | JobKey, b"ID") | (Eval | Alloc | Deployment | Thing, b"JobID") => job.job = Some(r.text()?),
-            // A namespace itself is named by its name.
-            (Thing, b"Name") if facts.kind == EntryType::Command(64) => job.namespace = Some(r.text()?),
-            (Job | JobKey | Eval | Alloc | Deployment | Thing, b"Namespace") => job.namespace = Some(r.text()?),
+            (Job | JobKey, b"ID") | (Eval | Alloc | Deployment | Other, b"JobID") => job.job = Some(r.text()?),
+            // A namespace has its own name in the field `Name`.
+            (Other, b"Name") if facts.kind == EntryType::Command(NAMESPACE_UPSERT) => job.namespace = Some(r.text()?),
+            (Job | JobKey | Eval | Alloc | Deployment | Other, b"Namespace") => job.namespace = Some(r.text()?),
             (Job, b"ParentID") => job.parent = Some(r.text()?),
             (Job, b"Status") => job.status = Some(r.text()?),
-            // The copy's status is as old as the copy and says nothing of the job (nomad #9386).
+            // The status in an allocation's copy of its job is outdated, so only the parent is read (nomad #9386).
             (Alloc, b"Job") => {
                 r.fields(|key, r| match key {
                     b"ParentID" => r.text().map(|id| job.parent = Some(id)),
@@ -202,8 +231,8 @@ fn object<'a>(shape: Shape, r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result
     })?;
     match shape {
         Job => facts.add_job(job),
-        Thing if job.namespace.is_some() || job.job.is_some() => facts.add_job(job),
-        Thing => {}
+        Other if job.namespace.is_some() || job.job.is_some() => facts.add_job(job),
+        Other => {}
         _ if job.job.as_deref().is_some_and(|id| !id.is_empty()) => {
             // An omitted namespace is an empty one.
             job.namespace.get_or_insert_default();
@@ -214,10 +243,10 @@ fn object<'a>(shape: Shape, r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result
     Ok(())
 }
 
-/// The keys of a batch deregister's jobs: maps of ID and Namespace (`docs/nomad/storage.md` 4.2).
-fn job_keys<'a>(r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
+/// Reads the jobs of a batch deregistration. Each key is a map with `ID` and `Namespace` (`docs/nomad/storage.md` 4.2).
+fn read_job_keys<'a>(r: &mut Reader<'a>, facts: &mut Facts<'a>) -> Result<()> {
     for _ in 0..r.map()?.unwrap_or_default() {
-        object(Shape::JobKey, r, facts)?;
+        read_object(Shape::JobKey, r, facts)?;
         r.skip()?;
     }
     Ok(())

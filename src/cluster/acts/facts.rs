@@ -1,4 +1,4 @@
-//! The jobs and IDs that an entry or a row names, which a filter can ask for.
+//! The jobs and IDs that an entry or a row of the state names. Filters match these facts.
 
 use std::borrow::Cow;
 
@@ -7,27 +7,27 @@ use serde::Serialize;
 use crate::evidence::LogType;
 use crate::types::{Index, JobKey, Term};
 
-/// What wrote a row: the `type` of a filter.
+/// The type of the entry that wrote a row. A filter matches it as `type`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryType {
-    /// A command of that message type, without the ignore flag.
+    /// A command with this message type, without the ignore flag.
     Command(u8),
-    /// An entry of raft's own, or a command without a byte.
+    /// One of raft's own entries, or a command without any data.
     Raft(LogType),
-    /// The base snapshot.
+    /// The row comes from the snapshot at which the replay began.
     Snapshot,
 }
 
-/// What a row says of one job. A field is `None` where the row does not know it; empty text is a
-/// value, as in the status of a new child.
+/// What an entry or a row says about one job. A field is `None` if it is unknown. Empty text is a value, as in the
+/// status of a new child.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct JobFact<'a> {
-    /// An empty one counts as `default`.
+    /// An empty namespace counts as `default`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub namespace: Option<Cow<'a, str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub job: Option<Cow<'a, str>>,
-    /// Empty for a job without a parent.
+    /// This is empty for a job without a parent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parent: Option<Cow<'a, str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -40,7 +40,7 @@ impl<'a> JobFact<'a> {
     }
 }
 
-/// What a filter can look at in one row: its entry, and what it names.
+/// What a filter can match in an entry or a row: the entry's index, term and type, and the objects that it names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Facts<'a> {
     pub index: Index,
@@ -56,13 +56,22 @@ pub struct Facts<'a> {
 }
 
 impl<'a> Facts<'a> {
-    /// The facts that need no body.
+    /// Returns the facts that are known without reading the entry's body.
     pub fn of(index: Index, term: Term, kind: EntryType) -> Self {
-        let (jobs, evals, allocs, nodes, deployments, sender) = Default::default();
-        Facts { index, term, kind, jobs, evals, allocs, nodes, deployments, sender }
+        Facts {
+            index,
+            term,
+            kind,
+            jobs: Vec::new(),
+            evals: Vec::new(),
+            allocs: Vec::new(),
+            nodes: Vec::new(),
+            deployments: Vec::new(),
+            sender: None,
+        }
     }
 
-    /// Adds a job, unless just that was the last one added.
+    /// Adds a job, unless it equals the job that was added last.
     pub fn add_job(&mut self, job: JobFact<'a>) {
         if self.jobs.last() != Some(&job) {
             self.jobs.push(job);

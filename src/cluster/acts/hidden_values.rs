@@ -22,7 +22,7 @@ pub(crate) enum HiddenSetting {
     Block(ChangedBlock),
 }
 
-/// The new value of a setting, which must stay in memory.
+/// The new value of a hidden setting. It is kept only in memory, and never stored.
 pub(super) struct HiddenValue {
     pub setting: HiddenSetting,
     pub value: Row,
@@ -35,22 +35,30 @@ pub(crate) struct RepeatedValue {
     pub first: Index,
 }
 
-/// The values that updates have set, the most recently used first, each with the entry that set it first.
+/// The values that updates have set, the most recently used first.
 #[derive(Default)]
-pub(super) struct RecentValues(VecDeque<(HiddenValue, Index)>);
+pub(super) struct RecentValues(VecDeque<RecentValue>);
+
+struct RecentValue {
+    hidden: HiddenValue,
+    /// The entry that first set the value.
+    first: Index,
+}
 
 impl RecentValues {
     /// Notes the values that the entry `at` sets, and returns those that an earlier entry has set too.
     pub fn note(&mut self, values: Vec<HiddenValue>, at: Index) -> Vec<RepeatedValue> {
         let mut repeated = Vec::new();
         for new in values {
-            let known =
-                self.0.iter().position(|(old, _)| old.setting == new.setting && is_same(&old.value, &new.value));
-            let first = known.and_then(|position| self.0.remove(position)).map_or(at, |(_, first)| first);
+            let is_equal =
+                |old: &RecentValue| old.hidden.setting == new.setting && is_same(&old.hidden.value, &new.value);
+            let position = self.0.iter().position(is_equal);
+            let earlier = position.and_then(|position| self.0.remove(position));
+            let first = earlier.map_or(at, |earlier| earlier.first);
             if first != at {
                 repeated.push(RepeatedValue { setting: new.setting.clone(), first });
             }
-            self.0.push_front((new, first));
+            self.0.push_front(RecentValue { hidden: new, first });
         }
         self.0.truncate(RECENT_VALUES);
         repeated

@@ -1,4 +1,5 @@
-//! What acts keep of task events. The secrets of the job are hidden in every message.
+//! The parts of task events that acts keep. A task issue is a task's failure, or its wait for a template. The secrets
+//! of the job are hidden in every message.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +10,7 @@ use crate::rows::Row;
 
 /// A task's failure, or its wait for a template.
 ///
-/// Without the job, nothing shows what is secret in a client's message, so the message is `None`.
+/// A client's message is `None` if the job is unknown, because its secrets cannot be hidden then.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum TaskIssue {
@@ -18,11 +19,12 @@ pub(crate) enum TaskIssue {
         signal: i64,
     },
     OutOfMemory,
+    /// The task was gone when its client started again, as after a reboot.
     NotRestored,
     Killed {
         message: Option<String>,
     },
-    /// `step` is the type of the event, in lower case.
+    /// The task could not start. `step` is the type of the event, in lower case.
     NotStarted {
         step: String,
         message: Option<String>,
@@ -33,7 +35,7 @@ pub(crate) enum TaskIssue {
 }
 
 impl TaskIssue {
-    /// `secrets` is called only if there is a message to keep.
+    /// Converts a failure. `secrets` is called only if the failure has a message.
     pub fn of_failure(failure: &TaskFailure, secrets: impl FnOnce() -> Option<JobSecrets>) -> Self {
         match failure {
             &TaskFailure::Exit { code, signal } => TaskIssue::Exit { code, signal },
@@ -64,11 +66,12 @@ impl TaskIssue {
     }
 }
 
+/// Returns the message without the job's secrets, or `None` if those are unknown.
 pub(super) fn quoted(message: &ClientMessage, secrets: Option<JobSecrets>) -> Option<String> {
     Some(message.without_secrets(&secrets?))
 }
 
-/// How a task ended, other than well.
+/// How a task ended, unless it exited with 0.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum BadExit {
@@ -93,7 +96,7 @@ pub(crate) struct TaskEventFacts {
     /// The type of the event, such as `Driver Failure`.
     pub kind: String,
     pub exit: Option<BadExit>,
-    /// Why the task does not start.
+    /// The client's message, if the event says why the task does not start.
     pub message: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! What an update changed in a job.
+//! Compares two versions of a job, and lists what the update changed. The changes leave out secret values.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -13,7 +13,7 @@ use crate::cluster::model::fields::{JobLevel, differences, part_named};
 use crate::entry::redact::{CredentialVariables, Redactor, Secrecy};
 use crate::rows::Row;
 
-/// `within` names the group or task if there are several.
+/// One change of a job. In each variant, `within` names the group or task that changed, if the job has several.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum JobChange {
@@ -30,7 +30,7 @@ pub(crate) enum JobChange {
         name: String,
         is_added: bool,
     },
-    /// An empty value is `None`.
+    /// A well-known field, such as the image, changed. An empty value is `None`.
     Value {
         within: Option<String>,
         field: JobField,
@@ -48,7 +48,7 @@ pub(crate) enum JobChange {
         #[serde(default, skip_serializing_if = "ChangedSettings::is_empty")]
         settings: ChangedSettings,
     },
-    /// The values are secret.
+    /// A key of `env` or `meta` changed. Its values are secret.
     Key {
         within: Option<String>,
         map: JobMap,
@@ -64,7 +64,7 @@ pub(crate) enum JobChange {
         #[serde(default, skip_serializing_if = "ChangedSettings::is_empty")]
         settings: ChangedSettings,
     },
-    /// The number of further such fields.
+    /// The number of other changed fields that are not listed.
     Others(usize),
     /// Another token submitted the same job. Only an act has this change, and only if it has no other.
     Submitter,
@@ -122,27 +122,29 @@ pub(crate) enum MapKeyChange {
     Changed,
 }
 
-const NAMED_FIELDS: usize = 16;
+/// At most this many changes of fields without special handling are listed. The rest are only counted.
+const MAX_OTHER_FIELDS: usize = 16;
 
 /// Unrelated updates often change a key to the same value if it is shorter than this, such as a small counter.
 const SHORTEST_DISTINCTIVE_VALUE: usize = 4;
 
-/// The changes between two rows of one job; empty if it stayed the same.
+/// Returns the changes between two rows of one job. The list is empty if the job stayed the same.
 pub(crate) fn changes(before: &Row, after: &Row) -> Vec<JobChange> {
     changes_with(before, after, SecretValues::Hidden)
 }
 
 pub(crate) fn changes_with(before: &Row, after: &Row, secret_values: SecretValues) -> Vec<JobChange> {
-    changes_and_values(before, after, secret_values).0
+    let (changes, _) = changes_and_values(before, after, secret_values);
+    changes
 }
 
-/// The changes between two rows of one job, and the new values that those changes leave out.
+/// Returns the changes between two rows of one job, and the new values that those changes leave out.
 pub(super) fn changes_and_values(
     before: &Row,
     after: &Row,
     secret_values: SecretValues,
 ) -> (Vec<JobChange>, Vec<HiddenValue>) {
-    // The search for copies of a version begins with that version itself.
+    // The search for copies of a version begins by comparing that version with itself.
     if std::ptr::eq(before, after) {
         return (Vec::new(), Vec::new());
     }
@@ -156,20 +158,24 @@ pub(super) fn changes_and_values(
         settings: SettingsDiff::new(before, after, secret_values),
     };
     let variables = [before, after].map(|job| &job[CredentialVariables::FIELD]);
-    diff.redactor.enter_record(Row::secrets_of(variables, Secrecy::ROW.value(CredentialVariables::FIELD.as_bytes()).0));
-    diff.object(&authored.old, &authored.new, Secrecy::ROW, JobPlace::default());
-    let unnamed = diff.others.len().saturating_sub(NAMED_FIELDS);
-    diff.changes.extend(diff.others.into_iter().take(NAMED_FIELDS));
-    diff.changes.extend((unnamed > 0).then_some(JobChange::Others(unnamed)));
+    let (variables_secrecy, _) = Secrecy::ROW.value(CredentialVariables::FIELD.as_bytes());
+    diff.redactor.enter_record(Row::secrets_of(variables, variables_secrecy));
+    diff.compare_fields(&authored.old, &authored.new, Secrecy::ROW, JobPosition::default());
+    let unlisted = diff.others.len().saturating_sub(MAX_OTHER_FIELDS);
+    diff.changes.extend(diff.others.into_iter().take(MAX_OTHER_FIELDS));
+    if unlisted > 0 {
+        diff.changes.push(JobChange::Others(unlisted));
+    }
     if authored.has_derived_change && diff.changes.iter().all(|change| matches!(change, JobChange::Count { .. })) {
         diff.changes.push(JobChange::Derived);
     }
     (diff.changes, diff.values)
 }
 
+/// The position in the job that the comparison has reached.
 #[derive(Clone, Copy, Default)]
-struct JobPlace<'r> {
-    /// The group or task, if there are several.
+struct JobPosition<'r> {
+    /// The name of the enclosing group or task, if the job has several.
     within: Option<&'r str>,
     level: JobLevel,
     /// The name of the group or task at that level.
@@ -178,9 +184,12 @@ struct JobPlace<'r> {
     blocks: &'r [&'r str],
 }
 
+/// Walks two versions of a job side by side, and collects their differences.
 struct JobDiff<'r> {
     changes: Vec<JobChange>,
+    /// The changes of fields without special handling, which are listed last.
     others: Vec<JobChange>,
+    /// The new values that the changes leave out.
     values: Vec<HiddenValue>,
     secret_values: SecretValues,
     redactor: Redactor,
@@ -188,20 +197,23 @@ struct JobDiff<'r> {
 }
 
 impl JobDiff<'_> {
-    fn object(&mut self, before: &Row, after: &Row, secrecy: Secrecy, at: JobPlace<'_>) {
+    fn compare_fields(&mut self, before: &Row, after: &Row, secrecy: Secrecy, at: JobPosition<'_>) {
         let is_free_form = is_free_form(at.blocks.iter().copied());
         for (key, field) in differences(before, after).filter(|(_, field)| is_free_form || !field.is_unset()) {
-            self.field(key, field.old, field.new, secrecy.value(key.as_bytes()).0, at);
+            let (field_secrecy, _) = secrecy.value(key.as_bytes());
+            self.compare_field(key, field.old, field.new, field_secrecy, at);
         }
     }
 
-    fn field(&mut self, key: &str, old: &Row, new: &Row, secrecy: Secrecy, at: JobPlace<'_>) {
+    fn compare_field(&mut self, key: &str, old: &Row, new: &Row, secrecy: Secrecy, at: JobPosition<'_>) {
         let within = at.within.map(str::to_owned);
         let path = [at.blocks, &[key]].concat();
         match FieldRole::of(at.level, &path, old, new) {
-            FieldRole::Parts(level) => return self.parts(level, items(old), items(new), secrecy.item(), at.within),
-            FieldRole::Map(map) => return self.keys(map, old, new, at.within),
-            FieldRole::Struct => return self.object(old, new, secrecy, JobPlace { blocks: &path, ..at }),
+            FieldRole::Parts(level) => {
+                return self.compare_groups_or_tasks(level, items(old), items(new), secrecy.item(), at.within);
+            }
+            FieldRole::Map(map) => return self.compare_keys(map, old, new, at.within),
+            FieldRole::Struct => return self.compare_fields(old, new, secrecy, JobPosition { blocks: &path, ..at }),
             FieldRole::Count => {
                 let [from, to] = [old, new].map(|count| count.as_int().unwrap_or_default());
                 return self.changes.push(JobChange::Count { group: at.name.to_owned(), from, to });
@@ -212,8 +224,8 @@ impl JobDiff<'_> {
                 return self.changes.push(JobChange::Block { within, block, settings });
             }
             FieldRole::Value(field) => {
-                if let (Some(from), Some(to)) = (self.text(old, secrecy), self.text(new, secrecy)) {
-                    let [from, to] = [from, to].map(|text| Some(text).filter(|text| !text.is_empty()));
+                if let (Some(from), Some(to)) = (self.public_text(old, secrecy), self.public_text(new, secrecy)) {
+                    let [from, to] = [from, to].map(|text| if text.is_empty() { None } else { Some(text) });
                     let task = (at.level == JobLevel::Task).then(|| at.name.to_owned());
                     let revealed = self.secret_values.reveal(old, new);
                     return self.changes.push(JobChange::Value { within, field, from, to, task, revealed });
@@ -222,29 +234,33 @@ impl JobDiff<'_> {
             FieldRole::Other => {}
         }
         let settings = self.settings.compare(&path, old, new, secrecy);
-        self.other(within, at.blocks.first().unwrap_or(&key), settings);
+        self.add_other_change(within, at.blocks.first().unwrap_or(&key), settings);
     }
 
-    /// The fields of one block follow each other, and count as one change.
-    fn other(&mut self, within: Option<String>, name: &str, settings: ChangedSettings) {
+    /// Adds the change of a field without special handling. The fields of one block follow each other, and are merged
+    /// into one change.
+    fn add_other_change(&mut self, within: Option<String>, name: &str, settings: ChangedSettings) {
         let block = ChangedBlock::of(name);
         match (self.others.last_mut().filter(|last| last.within() == within.as_deref()), block) {
-            (Some(JobChange::Block { block: last, settings: known, .. }), Some(block)) if *last == block => {
-                known.append(settings);
+            (Some(JobChange::Block { block: last, settings: merged, .. }), Some(block)) if *last == block => {
+                merged.append(settings);
             }
-            (Some(JobChange::Field { name: last, settings: known, .. }), None) if last == name => {
-                known.append(settings);
+            (Some(JobChange::Field { name: last, settings: merged, .. }), None) if last == name => {
+                merged.append(settings);
             }
             (_, Some(block)) => self.others.push(JobChange::Block { within, block, settings }),
             (_, None) => self.others.push(JobChange::Field { within, name: name.to_owned(), settings }),
         }
     }
 
-    /// `None` for a secret, and for what no line can show.
-    fn text(&mut self, value: &Row, secrecy: Secrecy) -> Option<String> {
+    /// Returns the value as text, or `None` if it is secret or is neither null, a text nor a number.
+    fn public_text(&mut self, value: &Row, secrecy: Secrecy) -> Option<String> {
         let mut json = Vec::new();
         value.write(secrecy, &mut self.redactor, &mut json);
-        match serde_json::from_slice(&json).ok().filter(|_| secrecy.hides_text().is_none())? {
+        if secrecy.hides_text().is_some() {
+            return None;
+        }
+        match serde_json::from_slice(&json).ok()? {
             Value::Null => Some(String::new()),
             Value::String(text) => Some(text),
             Value::Number(number) => Some(number.to_string()),
@@ -252,7 +268,7 @@ impl JobDiff<'_> {
         }
     }
 
-    fn keys(&mut self, map: JobMap, old: &Row, new: &Row, at: Option<&str>) {
+    fn compare_keys(&mut self, map: JobMap, old: &Row, new: &Row, within: Option<&str>) {
         let mut keys = old.beside(new);
         keys.sort_by_key(|(key, ..)| *key);
         for (key, old, new) in keys {
@@ -264,36 +280,45 @@ impl JobDiff<'_> {
             };
             let revealed = self.secret_values.reveal(old.unwrap_or(&Row::Null), new.unwrap_or(&Row::Null));
             self.changes.push(JobChange::Key {
-                within: at.map(str::to_owned),
+                within: within.map(str::to_owned),
                 map,
                 key: key.to_owned(),
                 how,
                 revealed,
             });
             let is_short = |value: &Row| value.as_text().is_some_and(|text| text.len() < SHORTEST_DISTINCTIVE_VALUE);
-            if let Some(value) = new.filter(|value| old.is_none() || !is_short(value)) {
+            if let Some(value) = new
+                && (old.is_none() || !is_short(value))
+            {
                 let setting = HiddenSetting::Key { map, key: key.to_owned() };
                 self.values.push(HiddenValue { setting, value: value.clone() });
             }
         }
     }
 
-    /// Groups or tasks, which belong together by name.
-    fn parts(&mut self, level: JobLevel, old: &[Row], new: &[Row], secrecy: Secrecy, at: Option<&str>) {
-        let part = |name: &str, is_added| match level {
+    /// Compares two lists of groups or of tasks, whose items are paired by name.
+    fn compare_groups_or_tasks(
+        &mut self,
+        level: JobLevel,
+        old: &[Row],
+        new: &[Row],
+        secrecy: Secrecy,
+        outer: Option<&str>,
+    ) {
+        let added_or_removed = |name: &str, is_added| match level {
             JobLevel::Task => JobChange::Task { name: name.to_owned(), is_added },
             _ => JobChange::Group { name: name.to_owned(), is_added },
         };
         let is_only = old.len() == 1 && new.len() == 1;
         for name in old.iter().map(name_of).filter(|name| part_named(new, name).is_null()) {
-            self.changes.push(part(name, false));
+            self.changes.push(added_or_removed(name, false));
         }
         for after in new {
             let name = name_of(after);
-            let within = if is_only { at } else { Some(name) };
+            let within = if is_only { outer } else { Some(name) };
             match part_named(old, name) {
-                Row::Null => self.changes.push(part(name, true)),
-                before => self.object(before, after, secrecy, JobPlace { within, level, name, blocks: &[] }),
+                Row::Null => self.changes.push(added_or_removed(name, true)),
+                before => self.compare_fields(before, after, secrecy, JobPosition { within, level, name, blocks: &[] }),
             }
         }
     }

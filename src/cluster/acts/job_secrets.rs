@@ -1,4 +1,4 @@
-//! The secrets of a job that the messages of its clients and tasks can quote.
+//! Collects the secrets of a job, so that they can be hidden where the message of a client or a task quotes them.
 
 use super::cache::Cache;
 use crate::entry::redact::{
@@ -32,7 +32,8 @@ pub(crate) struct JobSecretsCache(Cache<SearchedJob, Option<JobSecrets>, 1024>);
 #[derive(PartialEq, Eq, Hash)]
 struct SearchedJob {
     origin: Origin,
-    /// A variable that is learned later can show that another text of the job is secret.
+    /// The number of known variables is part of the key, because a variable that is learned later can show that another
+    /// text of the job is secret.
     known_variables: usize,
 }
 
@@ -60,10 +61,12 @@ fn collect_quotable(value: &Row, secrecy: Secrecy, secrets: &mut SecretCollector
         }
         Row::Object(fields) => {
             for (key, field) in fields.iter().filter(|(_, field)| !field.is_empty() && field.as_int().is_none()) {
-                let secrecy = secrecy.value(key.as_bytes()).0;
-                match field.as_text().filter(|text| key == "command" && !text.contains('\n')) {
-                    Some(command) => secrets.add(secrecy, secret_part_of_command(command).as_bytes()),
-                    None => collect_quotable(field, secrecy, secrets),
+                let (secrecy, _) = secrecy.value(key.as_bytes());
+                match field.as_text() {
+                    Some(command) if key == "command" && !command.contains('\n') => {
+                        secrets.add(secrecy, secret_part_of_command(command).as_bytes());
+                    }
+                    _ => collect_quotable(field, secrecy, secrets),
                 }
             }
         }

@@ -28,7 +28,8 @@ impl<'r> PublicTexts<'r> {
 
     /// Returns the part of a tag before its first `=`, with an ellipsis for any secret.
     pub fn key_of_tag(&self, tag: &str, secrecy: Secrecy) -> String {
-        // A secret can reach across the sign, and the search of a whole tag skips the key if it hides the value.
+        // The whole tag is searched first, because a secret can reach across the `=`. The key is then searched alone,
+        // because the first search skips the key if it hides the value.
         let redacted = self.redacted(tag, secrecy);
         let [key, redacted] = [tag, &redacted].map(|text| text.split('=').next().unwrap_or_default());
         self.elided(key, &self.redacted(redacted, secrecy))
@@ -36,31 +37,31 @@ impl<'r> PublicTexts<'r> {
 
     /// Returns the name that a template reads, with an ellipsis for any secret.
     pub fn query(&self, query: &str) -> String {
-        // Names rarely have a colon, and logins do.
+        // The text after a colon is left out, because names rarely have a colon, and `user:password` does.
         if let Some((start, _)) = query.split_once(':') {
-            let redacted = self.searched_query(query);
-            return format!(
-                "{}…",
-                start.chars().take(common_length(start.chars(), redacted.chars())).collect::<String>()
-            );
+            let redacted = self.redacted_query(query);
+            let public_chars = common_length(start.chars(), redacted.chars());
+            let public: String = start.chars().take(public_chars).collect();
+            return format!("{public}…");
         }
-        self.searched_query(query)
+        self.redacted_query(query)
     }
 
-    fn searched_query(&self, query: &str) -> String {
+    fn redacted_query(&self, query: &str) -> String {
         // The slash makes the first segment a part of the path, where random words are hidden, and not a host.
         let secrecy = Secrecy::Partly(TemplateModel::TEXT);
         let redacted = self.redacted(&format!("/{}", self.redacted(query, secrecy)), secrecy);
         self.elided(query, redacted.strip_prefix('/').unwrap_or(&redacted))
     }
 
-    /// Keeps the start and the end that redaction left alone. A marker's number would mean nothing in another output.
+    /// Returns `text` with an ellipsis in place of the part that differs in `redacted`. The redactor's markers are not
+    /// kept, because their numbers would mean nothing in another output.
     fn elided(&self, text: &str, redacted: &str) -> String {
         let start: String = text.chars().take(common_length(text.chars(), redacted.chars())).collect();
         let rest = text.strip_prefix(&start).unwrap_or_default();
         let hidden_chars = rest.chars().count() - common_length(rest.chars().rev(), redacted.chars().rev());
         let hidden: String = rest.chars().take(hidden_chars).collect();
-        // Names are public, although a job often repeats its own in a secret place, such as its environment.
+        // Names are public, although a job often repeats its name in a secret field, such as its environment.
         if text == redacted || self.jobs.iter().any(|job| declares_name(job, &hidden)) {
             return text.to_owned();
         }
@@ -80,11 +81,13 @@ impl<'r> PublicTexts<'r> {
     }
 }
 
-fn common_length(one: impl Iterator<Item = char>, other: impl Iterator<Item = char>) -> usize {
-    one.zip(other).take_while(|(one, other)| one == other).count()
+/// Returns the number of characters at the start that two texts have in common.
+fn common_length(left: impl Iterator<Item = char>, right: impl Iterator<Item = char>) -> usize {
+    left.zip(right).take_while(|(left, right)| left == right).count()
 }
 
-/// Long values lose most of their common start, so that the difference is still there after they are cut.
+/// Shortens an old and a new value to one line each. Long values lose most of their common start, so that the
+/// difference is still visible after they are cut.
 pub(super) fn excerpts(from: &str, to: &str, max_chars: usize) -> [String; 2] {
     const CONTEXT_CHARS: usize = 20;
     let is_long = from.chars().count().max(to.chars().count()) > max_chars;

@@ -8,20 +8,20 @@ use serde::{Deserialize, Serialize};
 use crate::evidence::time::GoTime;
 use crate::types::Index;
 
-/// A point in the log.
+/// The index of an entry, with its time if that is known.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
     pub index: Index,
     pub time: Option<Timestamp>,
-    /// The entry is not in the evidence: it was this one or an earlier one.
+    /// The event happened at this entry or an earlier one; its own entry is not in the evidence.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub or_earlier: bool,
 }
 
 impl Mark {
-    /// `nanos` is 0 for an unknown time.
+    /// Returns the mark of an entry. `nanos` is its time in Unix nanoseconds, or 0 if that is unknown.
     pub(crate) fn at(index: Index, nanos: i64) -> Self {
-        let time = Timestamp::from_nanosecond(nanos.into()).ok().filter(|_| nanos > 0);
+        let time = if nanos > 0 { Timestamp::from_nanosecond(nanos.into()).ok() } else { None };
         Mark { index, time, or_earlier: false }
     }
 
@@ -29,11 +29,12 @@ impl Mark {
         Mark::at(index, if time.is_zero() { 0 } else { time.unix_nanos() })
     }
 
+    /// Returns the mark as an upper bound.
     pub(crate) fn at_the_latest(self) -> Self {
         Mark { or_earlier: true, ..self }
     }
 
-    /// A moment between this entry and the next.
+    /// Returns a moment between this entry and the next, `duration` after this one.
     pub(crate) fn after(self, duration: Duration) -> Self {
         Mark { time: self.time.map(|time| time.checked_add(duration).unwrap_or(time)), ..self }
     }
@@ -42,17 +43,17 @@ impl Mark {
         self.time?.as_nanosecond().try_into().ok()
     }
 
-    /// The time from `earlier` to this mark, in nanoseconds.
+    /// Returns the time from `earlier` to this mark, in nanoseconds.
     pub(crate) fn since(self, earlier: Mark) -> Option<i64> {
         Some(self.nanos()?.saturating_sub(earlier.nanos()?))
     }
 
-    /// The time from `earlier` to this mark, for comparisons with a threshold.
+    /// Returns the time from `earlier` to this mark, for comparisons with a threshold.
     pub(crate) fn elapsed(self, earlier: Mark) -> Option<SignedDuration> {
         Some(self.time?.duration_since(earlier.time?))
     }
 
-    /// Whether both times are known, and this mark is less than `limit` after `earlier`.
+    /// Returns true if both times are known, and this mark is less than `limit` after `earlier`.
     pub(crate) fn is_within(self, limit: SignedDuration, earlier: Mark) -> bool {
         self.elapsed(earlier).is_some_and(|elapsed| elapsed < limit)
     }
@@ -66,6 +67,7 @@ impl Mark {
         if self.is_after(other) { other } else { self }
     }
 
+    /// Compares the indexes. If one of them is only an upper bound, and both times are known, it compares the times.
     pub(crate) fn is_after(self, other: Mark) -> bool {
         match self.since(other) {
             Some(nanos) if self.or_earlier || other.or_earlier => nanos > 0,

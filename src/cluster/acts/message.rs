@@ -1,14 +1,14 @@
-//! Free text that an entry carries, as an act may keep it.
+//! Prepares free text from an entry, such as the message of a drain, so that an act can keep it.
 
 use crate::entry::redact::Redactor;
 use crate::types::text::cut;
 
-const LONGEST: usize = 300;
+const MAX_CHARS: usize = 300;
 
-/// One line without credentials; `None` if it is empty.
+/// Returns the text as one line without credentials, or `None` if it is empty.
 pub(crate) fn message(text: &str) -> Option<String> {
     let line = Redactor::hiding().without_credentials(text).split_whitespace().collect::<Vec<_>>().join(" ");
-    (!line.is_empty()).then(|| cut(&line, LONGEST).into_owned())
+    (!line.is_empty()).then(|| cut(&line, MAX_CHARS).into_owned())
 }
 
 #[cfg(test)]

@@ -3,8 +3,8 @@
 //!
 //! `act/` defines the types. [`ActReader`] subscribes to a replay and reads the acts of each entry. It uses
 //! `senders.rs` to identify who sent an entry, and `tasks.rs` to read the task events that clients report. Other files
-//! describe the details of an act, such as what changed in a job or why a placement failed. `operations/` finds the acts
-//! that are one decision.
+//! describe the details of an act, such as what changed in a job or why a placement failed. `operations/` groups the
+//! acts that come from one decision.
 //!
 //! An act must be readable from its entry alone, because a server keeps thousands of entries that are older than its
 //! snapshots. Subscribers receive those entries through `unreplayed`, without a state. For them, `read/inferred.rs`

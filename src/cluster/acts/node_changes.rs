@@ -9,10 +9,10 @@ use crate::entry::redact::{Redactor, holds_marker};
 use crate::rows::Row;
 
 /// A longer meta value can be a secret that the search for credentials misses.
-const LONGEST_META: usize = 24;
+const MAX_META_CHARS: usize = 24;
 
 /// Attributes that a client measures anew, or lists in another order, whenever it fingerprints.
-const UNSTEADY: &[&str] =
+const VOLATILE_ATTRIBUTES: &[&str] =
     &["cpu.frequency", "cpu.totalcompute", "cpu.usablecompute", "os.signals", "unique.storage.bytesfree"];
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +35,7 @@ pub(crate) enum NodeChange {
         resource: Resource,
         from: i64,
         to: i64,
-        /// The disk is the same, and only had somewhat more or less free space when the client started.
+        /// The disk has the same size, and only had somewhat more or less free space when the client started.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_drift: bool,
     },
@@ -64,7 +64,7 @@ pub(crate) enum NodeValue {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum DriverState {
     Healthy,
-    /// With the client's description.
+    /// The driver is unhealthy, and the client may have described why.
     Unhealthy(Option<String>),
     Undetected,
 }
@@ -77,7 +77,8 @@ pub(crate) struct NodeSetting {
 }
 
 impl NodeSetting {
-    /// The position of the field among the versions of a node's system, the most significant first.
+    /// Returns 0 for the version of Nomad, 1 for that of the kernel, 2 for that of the operating system, and `None` for
+    /// any other field.
     pub fn system_rank(&self) -> Option<usize> {
         let NodeField::Attribute(key) = &self.field else { return None };
         ["nomad.version", "kernel.version", "os.version"].iter().position(|system| system == key)
@@ -115,7 +116,7 @@ impl NodeChange {
             NodeChange::Value { field: NodeField::Attribute(key), from: Text(_), to: Text(_) } if is_version(key) => {
                 NodeSignificance::Major
             }
-            // The total differs a little after each boot, and a real change is also one of the capacity.
+            // The total differs a little after each boot, and a real change also shows as a change of the capacity.
             NodeChange::Value { field: NodeField::Attribute(key), .. } if key == "memory.totalbytes" => {
                 NodeSignificance::Noise
             }
@@ -123,10 +124,10 @@ impl NodeChange {
         }
     }
 
-    /// Whether somebody configured it; a client finds the rest by itself.
+    /// Returns true if the change comes from the node's configuration. A client detects the other fields by itself.
     pub fn is_configured(&self) -> bool {
         match self {
-            // Each release of Nomad has its own defaults for these.
+            // Each release of Nomad has its own defaults for the `connect.` keys.
             NodeChange::Value { field: NodeField::Meta(key), .. } => !key.starts_with("connect."),
             NodeChange::Value { field, .. } => !matches!(field, NodeField::Attribute(_)),
             NodeChange::Driver { .. } | NodeChange::HostVolume { .. } | NodeChange::Capacity { .. } => false,
@@ -143,21 +144,23 @@ pub(super) fn pool_or_default(pool: &str) -> &str {
     if pool.is_empty() { "default" } else { pool }
 }
 
-/// True for an attribute that identifies a release of some software, or a machine image.
+/// Returns true for an attribute that identifies a release of some software, or a machine image.
 pub(crate) fn is_version(key: &str) -> bool {
     !key.starts_with("unique.") && key.split(['.', '-', '_']).any(|word| matches!(word, "version" | "ami" | "image"))
 }
 
-/// The attributes of a node that are versions, in order of name.
+/// Returns the attributes of a node that are versions, in order of name.
 pub(super) fn versions(node: &Row) -> Vec<NodeSetting> {
     let mut attributes = node["Attributes"].beside(&Row::Null);
     attributes.retain(|(key, ..)| is_version(key));
     attributes.sort_by_key(|(key, ..)| *key);
-    let setting = |(key, value, _): (&str, _, _)| match attribute_value(key, value) {
-        NodeValue::Text(value) => Some(NodeSetting { field: NodeField::Attribute(key.to_owned()), value }),
-        NodeValue::Hidden | NodeValue::Unset => None,
-    };
-    attributes.into_iter().filter_map(setting).collect()
+    let mut versions = Vec::new();
+    for (key, value, _) in attributes {
+        if let NodeValue::Text(value) = attribute_value(key, value) {
+            versions.push(NodeSetting { field: NodeField::Attribute(key.to_owned()), value });
+        }
+    }
+    versions
 }
 
 pub(super) fn changes(before: &Row, after: &Row) -> Vec<NodeChange> {
@@ -174,28 +177,26 @@ pub(super) fn changes(before: &Row, after: &Row) -> Vec<NodeChange> {
             changes.push(NodeChange::Value { field, from, to });
         }
     }
-    for (key, values) in differing(before, after, "Meta") {
+    for (key, values) in differing_keys(before, after, "Meta") {
         let [from, to] = values.map(|value| meta_value(key, value));
         changes.push(NodeChange::Value { field: NodeField::Meta(key.to_owned()), from, to });
     }
-    for (name, drivers) in differing(before, after, "Drivers") {
+    for (name, drivers) in differing_keys(before, after, "Drivers") {
         let [old, state] = drivers.map(driver_state);
         if std::mem::discriminant(&old) != std::mem::discriminant(&state) {
             changes.push(NodeChange::Driver { name: name.to_owned(), state });
         }
     }
-    for (name, [old, new]) in differing(before, after, "HostVolumes") {
+    for (name, [old, new]) in differing_keys(before, after, "HostVolumes") {
         if old.is_some() != new.is_some() {
             changes.push(NodeChange::HostVolume { name: name.to_owned(), is_added: new.is_some() });
         }
     }
     changes.extend(capacity_changes(before, after));
-    let is_told_by_driver = |key: &str| {
-        let is_of = |driver: &str| key.strip_prefix("driver.").is_some_and(|key| key.split('.').next() == Some(driver));
-        changes.iter().any(|change| matches!(change, NodeChange::Driver { name, .. } if is_of(name)))
-    };
-    let mut attributes = differing(before, after, "Attributes");
-    attributes.retain(|(key, _)| !is_told_by_driver(key) && !UNSTEADY.iter().any(|start| key.starts_with(start)));
+    let mut attributes = differing_keys(before, after, "Attributes");
+    attributes.retain(|(key, _)| {
+        !belongs_to_changed_driver(key, &changes) && !VOLATILE_ATTRIBUTES.iter().any(|start| key.starts_with(start))
+    });
     for (key, values) in attributes {
         let [from, to] = values.map(|value| attribute_value(key, value));
         changes.push(NodeChange::Value { field: NodeField::Attribute(key.to_owned()), from, to });
@@ -203,9 +204,16 @@ pub(super) fn changes(before: &Row, after: &Row) -> Vec<NodeChange> {
     changes
 }
 
+/// Returns true if the attribute describes a driver whose change is listed already.
+fn belongs_to_changed_driver(attribute: &str, changes: &[NodeChange]) -> bool {
+    let driver = attribute.strip_prefix("driver.").and_then(|rest| rest.split('.').next());
+    changes.iter().any(|change| matches!(change, NodeChange::Driver { name, .. } if driver == Some(name.as_str())))
+}
+
 /// Compares what a node offers to allocations. A client measures that anew at each start, so a small change is ignored.
 fn capacity_changes(before: &Row, after: &Row) -> Vec<NodeChange> {
-    const SMALLEST_PART: u64 = 20;
+    /// A change must exceed a twentieth of the old capacity.
+    const THRESHOLD_DIVISOR: u64 = 20;
     let mut changes = Vec::new();
     for (resource, part, field) in [
         (Resource::Memory, "Memory", "MemoryMB"),
@@ -215,9 +223,9 @@ fn capacity_changes(before: &Row, after: &Row) -> Vec<NodeChange> {
         let [from, to] = [before, after].map(|node| {
             node["NodeResources"][part].int(field).saturating_sub(node["ReservedResources"][part].int(field))
         });
-        if from > 0 && to > 0 && from.abs_diff(to) > from.unsigned_abs() / SMALLEST_PART {
+        if from > 0 && to > 0 && from.abs_diff(to) > from.unsigned_abs() / THRESHOLD_DIVISOR {
             let is_moderate = from.min(to) > from.max(to) / 2;
-            let is_drift = resource == Resource::Disk && is_moderate && has_only_other_free_space(before, after);
+            let is_drift = resource == Resource::Disk && is_moderate && differs_only_in_free_space(before, after);
             changes.push(NodeChange::Capacity { resource, from, to, is_drift });
         }
     }
@@ -225,22 +233,22 @@ fn capacity_changes(before: &Row, after: &Row) -> Vec<NodeChange> {
 }
 
 /// Returns true if the free space of a node's disk differs, while its size and its reserved part are the same.
-fn has_only_other_free_space(before: &Row, after: &Row) -> bool {
+fn differs_only_in_free_space(before: &Row, after: &Row) -> bool {
     let is_same = |map, key| before[map][key] == after[map][key];
     is_same("Attributes", "unique.storage.bytestotal")
         && is_same("ReservedResources", "Disk")
         && !is_same("Attributes", "unique.storage.bytesfree")
 }
 
-/// The keys of a map whose values differ, in order, each with the old and the new value.
-fn differing<'r>(before: &'r Row, after: &'r Row, map: &str) -> Vec<(&'r str, [Option<&'r Row>; 2])> {
+/// Returns the keys of a node's map whose values differ, in order, each with the old and the new value.
+fn differing_keys<'r>(before: &'r Row, after: &'r Row, map: &str) -> Vec<(&'r str, [Option<&'r Row>; 2])> {
     let pairs = before[map].beside(&after[map]).into_iter().filter(|(_, old, new)| old != new);
     let mut pairs: Vec<_> = pairs.map(|(key, old, new)| (key, [old, new])).collect();
     pairs.sort_by_key(|(key, _)| *key);
     pairs
 }
 
-/// A meta value as output may show it.
+/// Returns the value of a meta key, if output may show it.
 pub(crate) fn shown_meta(key: &str, value: &str) -> Option<String> {
     match meta_value(key, Some(&Row::Text(value.to_owned().into()))) {
         NodeValue::Text(text) => Some(text),
@@ -261,7 +269,7 @@ pub(crate) fn shown_property(name: &str, value: &str) -> Option<String> {
 
 fn meta_value(key: &str, value: Option<&Row>) -> NodeValue {
     match value.and_then(Row::as_text) {
-        Some(text) if text.chars().count() > LONGEST_META => NodeValue::Hidden,
+        Some(text) if text.chars().count() > MAX_META_CHARS => NodeValue::Hidden,
         _ => attribute_value(key, value),
     }
 }

@@ -9,6 +9,7 @@ use crate::evidence::msgpack::Reader;
 use crate::fsm::row::{Node, NodeEvent};
 use crate::rows::Bodies;
 
+/// An event that changed whether a node can take work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeTurn {
     pub kind: NodeTurnKind,
@@ -43,7 +44,7 @@ impl NodeTurnKind {
     }
 }
 
-/// Returns `None` for an event of another kind, and for one that cannot be read.
+/// Reads one event of a node. It returns `None` if the event is of no [`NodeTurnKind`], or cannot be read.
 pub fn turn(node: &Node, event: &NodeEvent, bodies: &dyn Bodies) -> Option<NodeTurn> {
     let (kind, time, index) = match event {
         NodeEvent::Made { message, timestamp, create_index, .. } => {
@@ -55,6 +56,6 @@ pub fn turn(node: &Node, event: &NodeEvent, bodies: &dyn Bodies) -> Option<NodeT
             (NodeTurnKind::of(&event.message)?, event.timestamp, create_index)
         }
     };
-    // The first event of a node has no index.
+    // The first event of a node has no index, so it gets the index at which the node was created.
     Some(NodeTurn { kind, at: Mark::of_go_time(node.indexes.create.max(*index), time) })
 }

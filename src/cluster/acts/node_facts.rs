@@ -1,4 +1,4 @@
-//! What an act on a node says about the node itself. Ledgers store these types.
+//! The pool and the versions of a node, which an act on that node keeps. Ledgers store these types.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,6 +20,7 @@ pub(crate) struct NodeArrival {
     /// The versions that no other node of the pool has.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub new_versions: Vec<NodeSetting>,
+    /// The versions that another node of the pool has, or may have.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub known_versions: Vec<NodeSetting>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]

@@ -1,4 +1,5 @@
-//! Policies, variables, keys and the other objects that requests write whole, and which of them a request writes.
+//! The objects that a request writes as a whole, such as policies, variables and root keys. [`writes`] lists those of
+//! one request.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use crate::fsm::table::{RowKey, TableName, TableRow};
 use crate::rows::{Bodies, Row, StateRow};
 use crate::types::Index;
 
+/// Declares `ObjectKind` from lines of a variant, its table, its noun and its prefix.
 macro_rules! kinds {
     ($($kind:ident $table:ident $noun:literal $prefix:literal,)*) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -35,7 +37,7 @@ macro_rules! kinds {
                 }
             }
 
-            /// Selects this kind in a name, as in `policy:web`.
+            /// Returns the prefix that selects this kind in a name, as in `policy:web`.
             pub fn prefix(self) -> &'static str {
                 match self {
                     $(ObjectKind::$kind => $prefix,)*
@@ -64,7 +66,7 @@ kinds! {
 }
 
 impl ObjectKind {
-    /// Other regions copy these from the authoritative one.
+    /// Returns true if other regions copy objects of this kind from the authoritative region.
     pub fn is_replicated(self) -> bool {
         use ObjectKind::{AuthMethod, BindingRule, Namespace, NodePool, Policy, Role, Token};
         matches!(self, Policy | Token | Role | AuthMethod | BindingRule | Namespace | NodePool)
@@ -75,13 +77,13 @@ impl ObjectKind {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ClusterObject {
     pub(crate) kind: ObjectKind,
-    /// The key of its row. A service has many rows, so its name is the key.
+    /// The key of the object's row. A service has many rows, so its name is the key.
     pub(crate) key: RowKey,
     pub(crate) name: String,
 }
 
 impl ClusterObject {
-    /// Takes the name from `row`; without one, the ID is the name.
+    /// Takes the object's name from `row`. If there is no row, or it has no name, the ID is the name.
     pub(crate) fn new(kind: ObjectKind, key: &RowKey, row: Option<&Row>) -> Self {
         let field = if kind == ObjectKind::Service { "ServiceName" } else { "Name" };
         let name = row.map(|row| row.text(field)).filter(|name| !name.is_empty()).unwrap_or(&key.id);
@@ -98,7 +100,7 @@ impl ClusterObject {
     }
 }
 
-/// As a person types it to mean only this object.
+/// Formats the object as a user would type it to select only this object, as in `policy:web`.
 impl fmt::Display for ClusterObject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &*self.key.namespace {
@@ -118,21 +120,26 @@ pub(crate) struct ObjectId {
 #[derive(Clone, Debug)]
 pub(crate) struct ObjectWrite {
     pub id: ObjectId,
-    /// Where the request has the new value; `None` for a deletion.
+    /// The position of the new value in the request. It is `None` for a deletion.
     pub value: Option<Origin>,
 }
 
 impl ObjectWrite {
-    /// The new value as the request carries it.
+    /// Returns the new value as the request carries it.
     pub fn row(&self, bodies: &dyn Bodies) -> Option<Row> {
         let origin = Some(self.value?);
-        let (indexes, content, detail) = Default::default();
-        let row = Arc::new(TableRow { indexes, origin, first: origin, content, detail });
+        let row = Arc::new(TableRow {
+            indexes: Default::default(),
+            origin,
+            first: origin,
+            content: Default::default(),
+            detail: Default::default(),
+        });
         StateRow::Other(self.id.kind.table(), self.id.key.clone(), row).build(bodies).ok()
     }
 }
 
-/// The rows that the request at `index` asks to write or delete.
+/// Returns the rows that the request at `index` asks to write or delete.
 pub(crate) fn writes(message: &Message<'_>, index: Index) -> Vec<ObjectWrite> {
     use ObjectKind as K;
     let write = |kind: K, namespace: &str, id: &str, at: Option<u64>| ObjectWrite {

@@ -13,16 +13,16 @@ use crate::rows::delta::{self, FieldChange};
 use crate::types::text::cut;
 
 /// Fields that servers write by themselves.
-const BOOKKEEPING: &[&str] =
+const BOOKKEEPING_FIELDS: &[&str] =
     &["CreateIndex", "ModifyIndex", "CreateTime", "ModifyTime", "Hash", "SecretID", "WrappedKeys"];
 
-/// The most characters of a value in one line of history. `why` prints all of them.
-const LONGEST: usize = 160;
+/// The maximum number of characters of a value in one line of history. `why` prints the whole value.
+const MAX_VALUE_CHARS: usize = 160;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ObjectChange {
-    /// `field` is a path, such as `Config.OIDCClientID`. A value can be empty.
+    /// A field that is not secret changed. `field` is a path, such as `Config.OIDCClientID`. A value can be empty.
     Value {
         field: String,
         from: String,
@@ -31,14 +31,14 @@ pub(crate) enum ObjectChange {
     Secret {
         field: String,
     },
-    /// The lines in which the rules of a policy differ; none if only the layout does.
+    /// The lines in which the rules of a policy differ. Both texts are empty if only the layout differs.
     Rules {
         removed: String,
         added: String,
     },
 }
 
-/// `None` for a variable, whose content is encrypted.
+/// Returns the changes between two rows of an object, or `None` for a variable, whose content is encrypted.
 pub(super) fn changes(kind: ObjectKind, before: &Row, after: &Row) -> Changes<ObjectChange> {
     if kind == ObjectKind::Variable {
         return None;
@@ -46,7 +46,7 @@ pub(super) fn changes(kind: ObjectKind, before: &Row, after: &Row) -> Changes<Ob
     let mut changes = delta::changes(before, after, kind.table().secrecy());
     changes.retain(|change| {
         let is_blank = [change.before, change.after].into_iter().flatten().all(Row::is_empty);
-        !is_blank && !BOOKKEEPING.contains(&change.path.split('/').nth(1).unwrap_or_default())
+        !is_blank && !BOOKKEEPING_FIELDS.contains(&change.path.split('/').nth(1).unwrap_or_default())
     });
     let secrets = Row::secrets_of([before, after], kind.table().secrecy());
     Some(changes.iter().map(|change| described(change, &secrets)).collect())
@@ -63,7 +63,7 @@ fn described(change: &FieldChange<'_>, secrets: &RecordSecrets) -> ObjectChange 
     }
 }
 
-/// `None` if the value is a secret or contains one.
+/// Returns the value as text, or `None` if it is a secret or contains one.
 pub(super) fn shown_text(value: &Row, secrecy: Secrecy, secrets: &RecordSecrets) -> Option<String> {
     let [hidden, shown] = [Redactor::hiding(), Redactor::showing()].map(|mut redactor| {
         let mut json = Vec::new();
@@ -71,14 +71,17 @@ pub(super) fn shown_text(value: &Row, secrecy: Secrecy, secrets: &RecordSecrets)
         value.write(secrecy, &mut redactor, &mut json);
         json
     });
-    match serde_json::from_slice(&hidden).ok().filter(|_| hidden == shown)? {
+    if hidden != shown {
+        return None;
+    }
+    match serde_json::from_slice(&hidden).ok()? {
         _ if value.is_empty() => Some(String::new()),
         Value::String(text) => Some(text),
         other => Some(other.to_string()),
     }
 }
 
-/// The range of lines in which two texts differ.
+/// Returns the lines of two texts that are left after removing their common start and their common end.
 fn changed_lines(before: &str, after: &str) -> ObjectChange {
     let [mut old, mut new] = [before, after].map(|text| text.lines().map(str::trim).collect::<VecDeque<_>>());
     while !old.is_empty() && old.front() == new.front() {
@@ -95,7 +98,7 @@ fn changed_lines(before: &str, after: &str) -> ObjectChange {
 
 fn one_line(text: &str) -> String {
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    cut(&line, LONGEST).into_owned()
+    cut(&line, MAX_VALUE_CHARS).into_owned()
 }
 
 #[cfg(test)]

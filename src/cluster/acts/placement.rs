@@ -1,4 +1,4 @@
-//! Why the scheduler found no node for a task group.
+//! Reads from an evaluation why the scheduler found no node for a task group.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +15,7 @@ pub(crate) struct UnplacedGroup {
     pub obstacles: Vec<Obstacle>,
 }
 
+/// A reason for which the scheduler rejected nodes. `nodes` is the number of those nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Obstacle {
@@ -34,7 +35,7 @@ pub(crate) enum Obstacle {
     MissingDriver {
         nodes: i64,
     },
-    /// "computed class ineligible": the scheduler remembered that such nodes do not fit, but not why.
+    /// Nomad says "computed class ineligible": the scheduler remembered that such nodes do not fit, but not why.
     UnnamedConstraint {
         nodes: i64,
     },
@@ -46,23 +47,24 @@ impl UnplacedGroup {
         UnplacedGroup { name: name.to_owned(), obstacles: vec![Obstacle::NoNodes] }
     }
 
-    /// True if some nodes were rejected only for lack of resources, a free port or quota.
+    /// Returns true if some nodes were rejected only for lack of resources, a free port or quota.
     pub fn lacks_room(&self) -> bool {
         use Obstacle::{Exhausted, PortTaken, Quota};
         self.obstacles.iter().any(|obstacle| matches!(obstacle, Exhausted { .. } | PortTaken { .. } | Quota(_)))
     }
 }
 
-/// The groups that a stored evaluation could not place; none if it cannot be read.
+/// Returns the groups that a stored evaluation could not place. The list is empty if the evaluation cannot be read.
 pub(crate) fn of_stored(eval: Origin, bodies: &dyn Bodies) -> Vec<UnplacedGroup> {
     bodies.body(eval).map(|body| of_eval(&body.bytes, body.offset as u64)).unwrap_or_default()
 }
 
-/// The groups that the evaluation at `offset` of an entry could not place; empty if it cannot be read.
+/// Returns the groups that the evaluation at `offset` in `data` could not place. The list is empty if the evaluation
+/// cannot be read.
 pub(crate) fn of_eval(data: &[u8], offset: u64) -> Vec<UnplacedGroup> {
     let mut reader = Reader::at(data, usize::try_from(offset).unwrap_or(usize::MAX));
     let mut groups = EvalDetails::read(&mut reader).unwrap_or_default().failed_groups.0;
-    groups.sort_by(|a, b| a.0.cmp(&b.0));
+    groups.sort_by(|(left, _), (right, _)| left.cmp(right));
     groups.into_iter().map(|(name, metric)| UnplacedGroup { name: name.into(), obstacles: obstacles(metric) }).collect()
 }
 
@@ -82,6 +84,6 @@ fn obstacles(mut metric: PlacementMetric<'_>) -> Vec<Obstacle> {
         _ => Obstacle::Constraint { text: text.into(), nodes },
     });
     let quotas = metric.quotas.into_iter().map(|limit| Obstacle::Quota(limit.into()));
-    let found: Vec<Obstacle> = exhausted.chain(quotas).chain(excluded).collect();
-    if found.is_empty() { vec![Obstacle::NoNodes] } else { found }
+    let obstacles: Vec<Obstacle> = exhausted.chain(quotas).chain(excluded).collect();
+    if obstacles.is_empty() { vec![Obstacle::NoNodes] } else { obstacles }
 }

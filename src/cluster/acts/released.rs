@@ -1,6 +1,8 @@
-//! Migrates events to acts. Ledgers up to schema 9 and programs that use the library have only the sentence of an act.
+//! Converts events, the rendered form of acts, back into acts. Ledgers up to schema 9, and programs that use the
+//! library, have only the sentence of an act.
 //!
-//! Nothing else reads our own sentences. The words here are those of the releases that wrote them, so they never change.
+//! No other code parses our own sentences. The words here are those of the releases that wrote the sentences, so they
+//! must never change.
 
 use super::job_changes::JobChange;
 use super::object::ObjectKind;
@@ -77,57 +79,55 @@ impl ReleasedEvent {
             None if !target.object.is_empty() && ["health", "reverted"].contains(&&*kind) => TargetKind::Deployment,
             None => TargetKind::Job,
         };
-        let has_name = |kind| match kind {
-            TargetKind::Object(kind) => kind != ObjectKind::RootKey,
-            kind => kind == TargetKind::Node,
-        };
-        if let Some((_, rest)) = noun.filter(|(kind, rest)| has_name(*kind) && !rest.starts_with(&target.object)) {
+        if let Some((noun_kind, rest)) = noun
+            && is_called_by_name(noun_kind)
+            && !rest.starts_with(&target.object)
+        {
             let end = VERBS.iter().filter_map(|verb| rest.find(verb)).min();
             target.name = end.and_then(|end| rest.get(..end)).unwrap_or_default().to_owned();
         }
         ReleasedEvent { target, kind, text, scope }
     }
 
-    /// Gives a name to the object, which the sentence calls by its ID.
+    /// Gives the object a name, and puts it into the sentence in place of the object's ID.
     pub fn name_object(&mut self, name: &str) {
         self.text = self.text.replace(&self.target.object, name);
         name.clone_into(&mut self.target.name);
     }
 
-    /// The leader deletes only tokens that have expired, unless it replicates a deletion, which the sentence then says.
+    /// Adds to the sentence that a token had expired, if the leader deleted it. The leader deletes only tokens that
+    /// have expired, unless it replicates a deletion, which the sentence then says.
     pub fn note_expiry(&mut self, sender: &Sender) {
         if self.target.kind == TargetKind::TOKEN && *sender == Sender::Server && self.text.ends_with(" deleted") {
             self.text += " after it expired";
         }
     }
 
-    /// For an evaluation that could not place its job: the sentence without the evaluation's ID.
+    /// Returns the sentence without the evaluation's ID, if it is about an evaluation that could not place its job.
     pub fn placement_failure(&self) -> Option<&str> {
         let (_, outcome) = self.text.strip_prefix("evaluation ")?.split_once(' ')?;
         outcome.contains(" not placed: ").then_some(outcome)
     }
 
-    /// What it did to its job, if it registered, changed, stopped or purged the job.
+    /// Returns what the event did to its job, if it registered, changed, stopped or purged the job.
     pub fn job_action(&self) -> Option<JobAction> {
         let details = self.text.split_once(": ").map(|(_, details)| details.split(", "));
-        let count = |phrase: &str| {
-            let (name, count) = phrase.rsplit_once(" ×")?;
-            Some(GroupCount { name: name.to_owned(), count: count.parse().ok()? })
-        };
-        let change = |phrase: &str| {
-            let (rest, to) = phrase.rsplit_once(" → ")?;
-            let (group, from) = rest.rsplit_once(' ')?;
-            Some(JobChange::Count { group: group.to_owned(), from: from.parse().ok()?, to: to.parse().ok()? })
-        };
-        let is_own = self.target.kind == TargetKind::Job && ["", &*self.target.job].contains(&&*self.target.object);
+        let is_about_job_itself =
+            self.target.kind == TargetKind::Job && ["", &*self.target.job].contains(&&*self.target.object);
+        if !is_about_job_itself {
+            return None;
+        }
         Some(match &*self.kind {
-            _ if !is_own => return None,
             "registered" => {
-                JobAction::Registered(details.and_then(|list| list.map(count).collect()).unwrap_or_default())
+                JobAction::Registered(details.and_then(|list| list.map(parse_count).collect()).unwrap_or_default())
             }
-            "scaled" if self.text.contains(" ×") => JobAction::ScaledTo(details?.map(count).collect::<Option<_>>()?),
-            "scaled" => JobAction::Changed(JobEdit::Scaled, details.map(|list| list.filter_map(change).collect())),
-            // There, a change of memory reads like one of a count.
+            "scaled" if self.text.contains(" ×") => {
+                JobAction::ScaledTo(details?.map(parse_count).collect::<Option<_>>()?)
+            }
+            "scaled" => {
+                JobAction::Changed(JobEdit::Scaled, details.map(|list| list.filter_map(parse_count_change).collect()))
+            }
+            // In these sentences, a change of memory reads like a change of a count, so no change is parsed.
             "updated" | "started" | "reverted" => JobAction::Changed(JobEdit::Updated, None),
             "stopped" => JobAction::Stopped,
             "purged" => JobAction::Purged,
@@ -136,18 +136,40 @@ impl ReleasedEvent {
         })
     }
 
-    /// That of a refused request.
+    /// Returns the error of a refused request.
     pub fn error(&self) -> &str {
         self.text.strip_prefix("request refused: ").unwrap_or(&self.text)
     }
 
-    /// A shortfall that lasted to the end of one log was seen only up to the entry `last`.
+    /// Rewrites the sentence of a shortfall that lasted to the end of one log, to say that it was seen only up to the
+    /// entry `last`.
     pub fn cut_off(&mut self, last: u64) {
         self.text = self.text.replace("to the end of the log", &format!("at least until entry {last}"));
     }
 }
 
-/// The sender of an event.
+/// Returns true if sentences call an object of this kind by its name, and not by its ID.
+fn is_called_by_name(kind: TargetKind) -> bool {
+    match kind {
+        TargetKind::Object(kind) => kind != ObjectKind::RootKey,
+        kind => kind == TargetKind::Node,
+    }
+}
+
+/// Parses a phrase such as `web ×3`.
+fn parse_count(phrase: &str) -> Option<GroupCount> {
+    let (name, count) = phrase.rsplit_once(" ×")?;
+    Some(GroupCount { name: name.to_owned(), count: count.parse().ok()? })
+}
+
+/// Parses a phrase such as `web 3 → 5`.
+fn parse_count_change(phrase: &str) -> Option<JobChange> {
+    let (rest, to) = phrase.rsplit_once(" → ")?;
+    let (group, from) = rest.rsplit_once(' ')?;
+    Some(JobChange::Count { group: group.to_owned(), from: from.parse().ok()?, to: to.parse().ok()? })
+}
+
+/// Returns the sender of an event, from its fields `by` and `accessor`.
 pub(crate) fn sender(by: &str, accessor: &str) -> Sender {
     let token = || Sender::Token(TokenOwner { accessor: accessor.to_owned(), name: by.to_owned() });
     match by {
@@ -156,11 +178,12 @@ pub(crate) fn sender(by: &str, accessor: &str) -> Sender {
         "server" => Sender::Server,
         "client" => Sender::Client,
         "unknown token" => Sender::UnknownToken,
-        // Schema 7 has no accessors.
+        // Schema 7 has no accessors, so any other name is that of a workload or a token.
         _ => workload(by).unwrap_or_else(token),
     }
 }
 
+/// Parses a sender such as `job web, task main, allocation 1a2b3c4d`.
 fn workload(by: &str) -> Option<Sender> {
     let (job, alloc) = by.strip_prefix("job ")?.rsplit_once(", allocation ")?;
     let (job, task) = job.rsplit_once(", task ").unwrap_or((job, ""));

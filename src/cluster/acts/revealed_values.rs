@@ -18,7 +18,8 @@ pub enum SecretValues {
     Shown,
 }
 
-/// A value is empty if it is not set. This type must never implement `Serialize`.
+/// The old and the new value of a secret setting. A value is empty if it is not set. This type must never implement
+/// `Serialize`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RevealedValues {
     pub from: String,
@@ -31,10 +32,16 @@ impl SecretValues {
         if self == SecretValues::Hidden {
             return None;
         }
-        let whole = [old, new].map(text_of);
-        let own_lines = [lines_not_in(&whole[0], &whole[1]), lines_not_in(&whole[1], &whole[0])];
-        let [from, to] = if own_lines[0] == own_lines[1] { whole } else { own_lines };
-        let [from, to] = excerpts(&from, &to, MAX_CHARS);
+        let old_text = text_of(old);
+        let new_text = text_of(new);
+        let removed_lines = lines_not_in(&old_text, &new_text);
+        let added_lines = lines_not_in(&new_text, &old_text);
+        // If both texts have the same lines, as after a reordering, only the whole texts show the difference.
+        let [from, to] = if removed_lines == added_lines {
+            excerpts(&old_text, &new_text, MAX_CHARS)
+        } else {
+            excerpts(&removed_lines, &added_lines, MAX_CHARS)
+        };
         (from != to).then(|| Box::new(RevealedValues { from, to }))
     }
 }
@@ -47,7 +54,7 @@ fn text_of(value: &Row) -> String {
     }
 }
 
-/// An ellipsis stands for each run of lines that the other text has too.
+/// Joins the lines of `text`, with an ellipsis in place of each run of lines that `other` has too.
 fn lines_not_in(text: &str, other: &str) -> String {
     let shared: HashSet<_> = other.lines().collect();
     let mut lines: Vec<_> = text.lines().map(|line| if shared.contains(line) { "…" } else { line }).collect();

@@ -17,30 +17,31 @@ pub(super) struct SecretHolder {
     pub created: Index,
 }
 
-/// The holders of each secret, in lower case. A later holder in a list takes precedence.
+/// The holders of each secret. The key is the secret in lower case, and a later holder in a list takes precedence.
 #[derive(Default)]
 pub(super) struct SecretHolders(HashMap<String, Vec<SecretHolder>>);
 
 impl SecretHolders {
     /// Notes that a state or a bootstrap proves who has the secret.
     pub fn confirm(&mut self, secret: &str, holder: SecretHolder) {
-        let holders = self.list(secret);
-        holders.retain(|known| known.accessor != holder.accessor);
+        let holders = self.holders_mut(secret);
+        holders.retain(|listed| listed.accessor != holder.accessor);
         holders.push(holder);
     }
 
     /// Notes a token that has the secret unless another one does. It displaces only tokens that are deleted.
     pub fn suggest(&mut self, secret: &str, holder: SecretHolder, is_deleted: impl Fn(&str) -> bool) {
-        let holders = self.list(secret);
-        if holders.iter().all(|known| known.accessor != holder.accessor) {
+        let holders = self.holders_mut(secret);
+        if holders.iter().all(|listed| listed.accessor != holder.accessor) {
             holders.insert(0, holder);
         }
         if holders.len() > 1 {
-            holders.sort_by_cached_key(|known| !is_deleted(&known.accessor));
+            // Deleted tokens move to the front, where they have the lowest precedence.
+            holders.sort_by_cached_key(|listed| !is_deleted(&listed.accessor));
         }
     }
 
-    /// The accessor of the token that had the secret at the entry `at`, or that has it now if `at` is `None`.
+    /// Returns the accessor of the token that had the secret at the entry `at`, or that has it now if `at` is `None`.
     pub fn accessor(&self, secret: &str, at: Option<Index>) -> Option<&str> {
         let holders = self.0.get(&secret.to_ascii_lowercase())?;
         let holder = holders.iter().rfind(|holder| at.is_none_or(|at| holder.created <= at))?;
@@ -54,7 +55,7 @@ impl SecretHolders {
         });
     }
 
-    fn list(&mut self, secret: &str) -> &mut Vec<SecretHolder> {
+    fn holders_mut(&mut self, secret: &str) -> &mut Vec<SecretHolder> {
         self.0.entry(secret.to_ascii_lowercase()).or_insert_with(|| Vec::with_capacity(1))
     }
 }

@@ -1,4 +1,5 @@
-//! Who sent an entry: the owner of the ACL token or the workload identity that it carries.
+//! Identifies who sent an entry: the owner of the ACL token or the workload identity that it carries, or else a server
+//! or a client, by the type of its message.
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
@@ -24,19 +25,19 @@ use crate::replay::Replayed;
 use crate::rows::{self, Bodies, StateRow};
 use crate::types::{Index, JobKey, Term};
 
-/// What `by` says for senders without a known token.
+/// The names that the field `by` of an event has for senders without a known token.
 pub const TOKENLESS_SENDERS: [&str; 3] = ["server", "client", "unknown token"];
 
 /// An ACL token, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenOwner {
     pub accessor: String,
-    /// Can be empty.
+    /// The name can be empty.
     pub name: String,
 }
 
 impl TokenOwner {
-    /// Its name; its accessor if it has none.
+    /// Returns the token's name, or its accessor if it has no name.
     pub fn shown(&self) -> &str {
         if self.name.is_empty() { &self.accessor } else { &self.name }
     }
@@ -54,7 +55,7 @@ pub(crate) enum Sender {
     UnknownToken,
     Server,
     Client,
-    /// The entry does not say.
+    /// The entry does not show who sent it.
     Unnamed,
 }
 
@@ -63,7 +64,8 @@ impl Sender {
         if let Sender::Token(owner) = self { &owner.accessor } else { "" }
     }
 
-    /// `name` is an accessor, the name of a token, a job's [`workload_name`], or one of [`TOKENLESS_SENDERS`].
+    /// Returns true if `name` selects this sender. It is an accessor, the name of a token, a job's [`workload_name`],
+    /// or one of [`TOKENLESS_SENDERS`].
     pub fn is(&self, name: &str) -> bool {
         match self {
             Sender::Token(owner) => {
@@ -89,7 +91,8 @@ impl Sender {
             nomad_allocation_id: String,
             nomad_node_id: String,
         }
-        let claims: Claims = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()?;
+        let payload = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
+        let claims: Claims = serde_json::from_slice(&payload).ok()?;
         if claims.nomad_job_id.is_empty() {
             return (!claims.nomad_node_id.is_empty()).then_some(Sender::Client);
         }
@@ -114,12 +117,12 @@ impl fmt::Display for Sender {
     }
 }
 
-/// How `by` begins for the workload identities of a job.
+/// Returns the start of the sender's name that all workload identities of a job share, as in `job web`.
 pub(crate) fn workload_name(job: &JobKey) -> String {
     format!("job {}", job_name(job))
 }
 
-/// Tells apart tokens that have the same name.
+/// Distinguishes tokens that have the same name.
 #[derive(Clone, Debug, Default)]
 pub struct Namesakes {
     accessors: HashMap<String, HashSet<String>>,
@@ -130,7 +133,7 @@ impl Namesakes {
         self.accessors.entry(name.to_owned()).or_default().insert(accessor.to_owned());
     }
 
-    /// The name, followed by the short accessor if the name alone could mean another sender.
+    /// Returns the name, followed by the short accessor if the name alone could mean another sender.
     pub fn distinct(&self, name: &str, accessor: &str) -> String {
         let is_shared = self.accessors.get(name).is_some_and(|accessors| accessors.len() > 1);
         if !accessor.is_empty() && (is_shared || TOKENLESS_SENDERS.contains(&name) || name.starts_with("job ")) {
@@ -151,17 +154,18 @@ pub(crate) fn sender_words(name: &str) -> String {
 /// The minimum number of deleted tokens to remember. Not all can be kept, because logins keep creating tokens.
 const DELETED_TOKENS: usize = 8192;
 
-/// The tokens that the replay has met. Deleted ones stay for a while, since entries that they sent can come later.
+/// The ACL tokens that the replay has seen. Deleted tokens stay for a while, since entries that they sent can come
+/// later.
 #[derive(Default)]
 pub struct Senders<'b> {
-    /// Without them nobody is known.
+    /// The entries' bodies, which are needed to read ACL tokens. Without them, no token is known.
     bodies: Option<&'b dyn Bodies>,
-    /// By accessor.
+    /// The tokens, by accessor.
     owners: HashMap<String, TokenOwner>,
     secrets: SecretHolders,
-    /// The current entry if it is not replayed. Tokens of a later state can be known then.
+    /// The current entry, if it is unreplayed. Tokens from a later state can be known then, and must not match it.
     unreplayed: Option<Index>,
-    /// Accessors, in order of deletion.
+    /// The accessors of the deleted tokens, in order of deletion.
     deleted: Vec<RowKey>,
     pub(crate) namesakes: Namesakes,
 }
@@ -171,6 +175,7 @@ impl<'b> Senders<'b> {
         Senders { bodies: Some(bodies), ..Senders::default() }
     }
 
+    /// Learns the tokens of a state from which the replay starts or resumes.
     pub fn base(&mut self, state: &State) {
         self.unreplayed = None;
         if self.bodies.is_some() {
@@ -178,6 +183,7 @@ impl<'b> Senders<'b> {
         }
     }
 
+    /// Learns the tokens that a replayed entry wrote or deleted.
     pub fn entry(&mut self, entry: &Replayed<'_>) {
         self.unreplayed = None;
         let is_token = |change: &RowChange| matches!(change, RowChange::Row { table: TableName::AclTokens, .. });
@@ -277,7 +283,8 @@ impl<'b> Senders<'b> {
         self.secrets.retain(|holder| holder.created > last || !is_bootstrap(&holder.accessor));
     }
 
-    /// `None` if the entry carries no token, `Some(None)` if nobody is known to own it.
+    /// Returns the owner of the token that an entry carries. It returns `None` if the entry carries no token, and
+    /// `Some(None)` if the owner is unknown.
     pub fn of(&self, entry: &Replayed<'_>) -> Option<Option<&TokenOwner>> {
         token(entry.record.data).map(|token| self.by_secret(&token))
     }
@@ -290,10 +297,10 @@ impl<'b> Senders<'b> {
         self.by_secret(&token(&data)?)
     }
 
-    /// The sender of an entry that submitted or stopped a job, if the log still has that entry.
+    /// Returns the sender of an entry that submitted or stopped a job, if the log still has that entry.
     pub(crate) fn of_job_change(&self, index: Index, job: &JobKey) -> Option<&TokenOwner> {
         let data = self.bodies?.body(Origin { source: Source::Entry(index), offset: 0 }).ok()?.bytes;
-        // A restored job has the indexes of another log.
+        // The entry can be about something else, because a restored job has the indexes of another log.
         let is_about_job = match Message::read(&data)?.ok()? {
             Message::JobRegister(request) => *request.job?.id == *job.id,
             Message::JobDeregister(request) => *request.job_id == *job.id,
@@ -306,7 +313,7 @@ impl<'b> Senders<'b> {
         self.owners.get(accessor).or_else(|| self.owners.get(&accessor.to_ascii_lowercase()))
     }
 
-    /// A token that was deleted is known by its accessor alone.
+    /// Returns the token with this accessor as a sender. An unknown token, such as a deleted one, gets no name.
     pub(crate) fn of_accessor(&self, accessor: &str) -> Sender {
         let nameless = || TokenOwner { accessor: accessor.to_owned(), name: String::new() };
         Sender::Token(self.by_accessor(accessor).cloned().unwrap_or_else(nameless))
@@ -324,22 +331,25 @@ impl<'b> Senders<'b> {
         self.namesakes.distinct(owner.shown(), &owner.accessor)
     }
 
-    /// The token or workload that sent a command, as the `by` of an event has it.
+    /// Returns the name of the token or workload that sent a command, as the field `by` of an event has it.
     pub fn name(&self, data: &[u8]) -> String {
         self.of_token(data).to_string()
     }
 
-    /// Whoever owns the token that a command carries.
+    /// Returns the owner of the token that a command carries.
     pub(crate) fn of_token(&self, data: &[u8]) -> Sender {
         let Some(token) = token(data) else { return Sender::Unnamed };
-        let owner = self.by_secret(&token).cloned().map(Sender::Token);
-        owner.or_else(|| Sender::of_identity(&token)).unwrap_or(Sender::UnknownToken)
+        match self.by_secret(&token) {
+            Some(owner) => Sender::Token(owner.clone()),
+            None => Sender::of_identity(&token).unwrap_or(Sender::UnknownToken),
+        }
     }
 
-    /// The owner of the token, or else whoever sends messages of this type.
+    /// Returns the owner of the entry's token, or else whoever sends messages of this type.
     pub(crate) fn of_entry(&self, message: Option<&Message<'_>>, data: &[u8]) -> Sender {
         use Message as M;
-        let (Some(message), sender) = (message, self.of_token(data)) else { return Sender::Unnamed };
+        let Some(message) = message else { return Sender::Unnamed };
+        let sender = self.of_token(data);
         match message {
             _ if sender.is_user() => sender,
             M::AllocClientUpdate(_) | M::NodeRegister(_) | M::ServiceUpsert(_) | M::UpsertNodeEvents(_) => {
@@ -371,26 +381,27 @@ impl<'b> Senders<'b> {
     }
 }
 
-/// The token that a command carries, which is a secret.
+/// Returns the token that a command carries, which is a secret.
 pub fn token(data: &[u8]) -> Option<String> {
     text_field(data, b"AuthToken").filter(|token| !token.is_empty()).map(Cow::into_owned)
 }
 
-/// True if the leader wrote the command without an RPC, which would have a region.
+/// Returns true if the leader wrote the command by itself. A command from an RPC would have a region.
 pub(crate) fn is_internal(data: &[u8]) -> bool {
     text_field(data, b"Region").is_some_and(|region| region.is_empty()) && token(data).is_none()
 }
 
+/// Returns a text field of a command, whose body follows the byte with its type.
 fn text_field<'d>(data: &'d [u8], name: &[u8]) -> Option<Cow<'d, str>> {
     text_at(data, 1, name)
 }
 
-/// A text field of the map at `offset`; `None` if it has none or cannot be read.
+/// Returns a text field of the map at `offset`, or `None` if the field is missing or cannot be read.
 pub(crate) fn text_at<'d>(data: &'d [u8], offset: u64, name: &[u8]) -> Option<Cow<'d, str>> {
     field_at(data, offset, name)?.text().ok()
 }
 
-/// A reader at the value of a field of the map at `offset`.
+/// Returns a reader that is positioned at the value of a field of the map at `offset`.
 pub(super) fn field_at<'d>(data: &'d [u8], offset: u64, name: &[u8]) -> Option<Reader<'d>> {
     let mut reader = Reader::at(data, usize::try_from(offset).ok()?);
     for _ in 0..reader.map().ok()?? {

@@ -1,4 +1,4 @@
-//! The servers that raft's own entries name, and how two lists of them differ.
+//! Reads the servers that raft's own entries name, and compares two lists of servers.
 
 use super::{ClusterAction, ServerMove};
 use crate::evidence::configuration::{self, Server};
@@ -17,7 +17,7 @@ pub(crate) fn set_by(record: &Record<'_>) -> Option<Vec<Server>> {
                 servers.push(Server { suffrage: configuration::suffrage(0), id: address.clone(), address });
                 Ok(())
             });
-            read.ok().map(|_| servers)
+            if read.is_ok() { Some(servers) } else { None }
         }
         _ => None,
     }

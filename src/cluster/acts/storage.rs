@@ -1,4 +1,4 @@
-//! What acts keep of CSI: the steps of a claim, and the health of a plugin on a node.
+//! The facts about CSI that acts keep: the steps of a claim, and the health of a plugin on a node.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ pub(crate) enum ClaimState {
     NodeDetached,
     ControllerDetached,
     ReadyToFree,
-    /// No known release of Nomad writes its number.
+    /// The claim has a state that no known release of Nomad writes.
     Unknown,
 }
 
@@ -31,7 +31,7 @@ impl ClaimState {
     }
 }
 
-/// A monolith has both roles.
+/// The role of a CSI plugin on a node. A monolith has both roles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum PluginRole {
@@ -43,7 +43,7 @@ pub(crate) enum PluginRole {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum PluginHealth {
     Healthy,
-    /// With the client's description.
+    /// The plugin is unhealthy, and the client may have described why.
     Unhealthy(Option<String>),
     /// The node no longer reports the plugin.
     Gone,
@@ -59,7 +59,7 @@ impl PluginHealth {
     }
 }
 
-/// The plugins whose health differs between two registrations of a node, in order, each with its new health.
+/// Returns the plugins whose health differs between two registrations of a node, by ID, each with its new health.
 pub(super) fn plugin_changes<'r>(before: &'r Row, after: &'r Row) -> Vec<(&'r str, PluginRole, PluginHealth)> {
     let mut changes = Vec::new();
     for (role, map) in [(PluginRole::Controller, "CSIControllerPlugins"), (PluginRole::Node, "CSINodePlugins")] {
@@ -74,7 +74,7 @@ pub(super) fn plugin_changes<'r>(before: &'r Row, after: &'r Row) -> Vec<(&'r st
     changes
 }
 
-/// The ID of each node in the row of a plugin, with what that node reported last.
+/// Returns the ID of each node in the row of a plugin, with the health that the node reported last.
 pub(super) fn reported_health(plugin: &Row) -> impl Iterator<Item = (&str, PluginRole, PluginHealth)> {
     [(PluginRole::Controller, "Controllers"), (PluginRole::Node, "Nodes")].into_iter().flat_map(move |(role, map)| {
         plugin[map].fields().map(move |(node, info)| (&**node, role, PluginHealth::of(Some(info))))

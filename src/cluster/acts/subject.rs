@@ -1,4 +1,4 @@
-//! The things that have a history.
+//! The subject of a history: the job, allocation, node or other object whose acts are asked for.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ pub enum Subject {
     Alloc(Id),
     Eval(Id),
     Deployment(Id),
-    /// Its ID and name; the name is empty if only the ID is known.
+    /// A node's ID and name. The name is empty if only the ID is known.
     Node(Id, String),
     /// An ACL token's accessor and name. An empty accessor stands for every token with the name.
     Token(String, String),

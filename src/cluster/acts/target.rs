@@ -1,4 +1,4 @@
-//! What an act is about, in one shape for all kinds of acts.
+//! The target of an act is the object that it is about. This file gives it one form for all kinds of act.
 
 use std::borrow::Cow;
 
@@ -23,12 +23,12 @@ pub(crate) enum TargetKind {
     Object(ObjectKind),
 }
 
-/// Fields that do not apply, or are unknown, are empty.
+/// The object that an act is about. Fields that do not apply, or are unknown, are empty.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Target {
     pub kind: TargetKind,
     pub namespace: String,
-    /// For a child as a whole, its parent.
+    /// The ID of the job. For an act on a child job itself, this is the parent, and `object` is the child.
     pub job: String,
     /// The ID of the child, allocation, node, token or the like.
     pub object: String,
@@ -36,11 +36,11 @@ pub(crate) struct Target {
     pub name: String,
 }
 
-/// Something that has a history.
+/// A reference to a job, node or other object that has a history.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct ObjectRef {
     pub kind: TargetKind,
-    /// Empty for what has no namespace.
+    /// This is empty if the object has no namespace.
     pub namespace: String,
     pub id: String,
 }
@@ -50,7 +50,7 @@ impl TargetKind {
 }
 
 impl ObjectRef {
-    /// A node, an allocation or the like.
+    /// Returns a reference to a node, an allocation or another object that its ID alone identifies.
     pub fn by_id(kind: TargetKind, id: &Id) -> Self {
         ObjectRef { kind, namespace: String::new(), id: id.to_string() }
     }
@@ -121,7 +121,7 @@ impl Act {
 }
 
 impl ObjectAction {
-    /// The job of the allocation that serves or claims the object.
+    /// Returns the job of the allocation that serves or claims the object.
     fn job(&self) -> Option<&JobKey> {
         match self {
             ObjectAction::Serving { alloc, .. }
@@ -134,12 +134,12 @@ impl ObjectAction {
 }
 
 impl Act {
-    /// Whether the history of this allocation, node or the like includes the act, although it is about something else.
+    /// Returns true if the history of the object with this ID includes the act, although it is about something else.
     pub fn is_related_to(&self, id: &str) -> bool {
         self.related.iter().any(|related| related.id == id)
     }
 
-    /// What it did to this job itself, also if an earlier release recorded it.
+    /// Returns what the act did to this job itself, even if an earlier release recorded only its sentence.
     pub(crate) fn on_job(&self, job: &JobKey) -> Option<Cow<'_, JobAction>> {
         match &self.action {
             Action::Job(target, action) if target.key == *job => Some(Cow::Borrowed(action)),

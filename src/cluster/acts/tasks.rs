@@ -1,4 +1,7 @@
-//! Reads the task events that clients report, and tells failures from requested restarts and stops.
+//! Reads the task events that clients report, and distinguishes failures from requested restarts and stops.
+//!
+//! [`TaskReader`] turns the events of one task into steps, such as a start or a failure. An exit alone does not show
+//! whether the task failed, so the reader remembers whether the client had asked the task to end.
 
 use std::fmt;
 
@@ -23,7 +26,7 @@ pub(crate) enum TaskFailure {
     Killed(ClientMessage),
     /// The client started again, and the task was gone, as after a reboot.
     NotRestored,
-    /// `step` is the type of the event, such as `driver failure`.
+    /// The task could not start. `step` is the type of the event, such as `driver failure`.
     Start {
         step: String,
         message: ClientMessage,
@@ -31,7 +34,7 @@ pub(crate) enum TaskFailure {
 }
 
 impl TaskFailure {
-    /// A failure only for a task that should keep running.
+    /// An exit with 0, which is a failure only for a task that should keep running.
     pub const CLEAN_EXIT: TaskFailure = TaskFailure::Exit { code: 0, signal: 0 };
 
     pub(crate) fn of_exit(event: &TaskEvent<'_>) -> Self {
@@ -51,7 +54,7 @@ impl TaskFailure {
         matches!(self, TaskFailure::Start { .. })
     }
 
-    /// Messages have IDs and times in them, so they do not count.
+    /// Returns true if two failures are the same apart from their messages, which have IDs and times in them.
     pub fn is_like(&self, other: &TaskFailure) -> bool {
         match (self, other) {
             (TaskFailure::Start { step, .. }, TaskFailure::Start { step: other, .. }) => step == other,
@@ -101,13 +104,15 @@ impl ClientMessage {
         ClientMessage { text: event.message.replace(RPC_PREFIX, ""), redacted: None }
     }
 
-    /// `None` unless the event says why a task does not start.
+    /// Returns the message of an event that says why a task failed or waits, and `None` for any other event.
     pub(crate) fn of_issue(event: &TaskEvent<'_>) -> Option<Self> {
-        matches!(TaskReader::default().step(event)?, TaskStep::Failed(_) | TaskStep::Waiting(_))
-            .then(|| Self::of(event))
+        match TaskReader::default().step(event)? {
+            TaskStep::Failed(_) | TaskStep::Waiting(_) => Some(Self::of(event)),
+            _ => None,
+        }
     }
 
-    /// For matching, not for output.
+    /// Returns the text with its secrets. Use it for matching, and never for output.
     pub fn unredacted(&self) -> &str {
         &self.text
     }
@@ -119,15 +124,17 @@ impl ClientMessage {
         }
     }
 
-    /// One line. A short file name of a task's program stays, since most driver errors are about it.
+    /// Returns the text as one line without secrets. A short file name of a task's program stays, since most driver
+    /// errors are about it.
     pub fn without_secrets(&self, secrets: &JobSecrets) -> String {
         // The informative part of an error is its end, so only an error that is far longer than usual is cut.
-        const LONGEST: usize = 1000;
+        const MAX_CHARS: usize = 1000;
         let line = secrets.redactor().without_credentials(&self.text).split_whitespace().collect::<Vec<_>>().join(" ");
-        cut(&line, LONGEST).into_owned()
+        cut(&line, MAX_CHARS).into_owned()
     }
 }
 
+/// What one or more events mean for a task.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TaskStep {
     /// Earlier events dropped out of the client's list before they were read.
@@ -186,10 +193,11 @@ impl RestartReason {
             ("Vault", RestartReason::Credential),
             ("Identity", RestartReason::Credential),
         ];
-        prefixes.iter().find(|(prefix, _)| reason.starts_with(prefix)).map_or(RestartReason::Other, |known| known.1)
+        let matching = prefixes.into_iter().find(|(prefix, _)| reason.starts_with(prefix));
+        matching.map_or(RestartReason::Other, |(_, restart_reason)| restart_reason)
     }
 
-    /// The clause that follows "because".
+    /// Returns the clause that follows "because".
     pub fn words(self) -> &'static str {
         match self {
             RestartReason::Request => "somebody asked for it",
@@ -208,17 +216,17 @@ pub(crate) enum TaskWait {
     /// The client has not begun with the task.
     Turn,
     Restart {
-        /// Unix nanoseconds.
+        /// The time of the restart, in Unix nanoseconds.
         due: i64,
         /// The task exited with 0, and the restart policy has attempts left.
         is_routine: bool,
     },
-    /// Such as `Downloading image`.
+    /// The client is at the step that this message names, such as `Downloading image`.
     Step(ClientMessage),
 }
 
 impl TaskWait {
-    /// `None` unless the task is pending.
+    /// Returns `None` unless the task is pending.
     pub fn of(task: &TaskState<'_>) -> Option<Self> {
         if task.status() != TaskStatus::Pending {
             return None;
@@ -227,7 +235,9 @@ impl TaskWait {
         let is_remark =
             |event: &&TaskEvent<'_>| matches!(&*event.kind, "Alloc Unhealthy" | "Signaling" | "Reconnected");
         let mut steps = task.events.iter().rev().filter(|event| !is_remark(event));
-        let wait = match (steps.next(), steps.next(), task.events.last()) {
+        let last_step = steps.next();
+        let step_before = steps.next();
+        let wait = match (last_step, step_before, task.events.last()) {
             (Some(last), Some(exit), _) if last.kind == "Restarting" => TaskWait::Restart {
                 due: last.time.saturating_add(last.start_delay),
                 is_routine: exit.kind == "Terminated"
@@ -241,9 +251,10 @@ impl TaskWait {
     }
 }
 
+/// A step of a task, with its time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TaskNews {
-    /// The client's clock, unix nanoseconds.
+    /// The time by the client's clock, in Unix nanoseconds.
     pub time: i64,
     pub step: TaskStep,
     /// The client will not start the task again.
@@ -253,8 +264,9 @@ pub(crate) struct TaskNews {
 /// Follows one task through the reports of its client, each of which repeats the last ten events.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct TaskReader {
+    /// The time of the last event that was read.
     last_event: Option<i64>,
-    /// Unknown until an event shows it.
+    /// Whether the client has asked the task to end since its last start. It is `None` until an event shows that.
     is_asked_to_end: Option<bool>,
     /// An exit that is a failure only if the client goes on to apply the restart policy.
     doubtful_exit: Option<TaskFailure>,
@@ -264,33 +276,48 @@ pub(crate) struct TaskReader {
 }
 
 impl TaskReader {
-    /// What this report says that the earlier ones did not.
+    /// Returns the steps in this report that the earlier reports did not have.
     pub fn read(&mut self, task: &TaskState<'_>) -> Vec<TaskNews> {
         let mut news = Vec::new();
-        let known = task.events.iter().rposition(|event| Some(event.time) == self.last_event);
-        if let Some(first) = task.events.first().filter(|first| known.is_none() && first.kind != "Received") {
+        let last_read = task.events.iter().rposition(|event| Some(event.time) == self.last_event);
+        if last_read.is_none()
+            && let Some(first) = task.events.first()
+            && first.kind != "Received"
+        {
             *self = TaskReader::default();
             news.push(TaskNews { time: first.time, step: TaskStep::Missed, is_final: false });
         }
         // A task that runs has started, even if later events have pushed the start out of the list.
         let is_start_lost =
             task.status() == TaskStatus::Running && task.events.iter().all(|event| event.kind != "Started");
-        if let Some(first) = task.events.first().filter(|_| known.is_none() && is_start_lost) {
+        if last_read.is_none()
+            && is_start_lost
+            && let Some(first) = task.events.first()
+        {
             self.is_asked_to_end = Some(false);
             news.push(TaskNews { time: first.time, step: TaskStep::Started, is_final: false });
         }
-        for event in task.events.iter().skip(known.map_or(0, |known| known + 1)) {
+        let first_unread = last_read.map_or(0, |position| position + 1);
+        for event in task.events.iter().skip(first_unread) {
             let is_final = event.kind == "Not Restarting";
-            news.extend(self.step(event).map(|step| TaskNews { time: event.time, step, is_final }));
+            if let Some(step) = self.step(event) {
+                news.push(TaskNews { time: event.time, step, is_final });
+            }
             self.last_event = Some(event.time);
         }
-        if task.status() == TaskStatus::Dead && self.doubtful_exit.take() == Some(TaskFailure::CLEAN_EXIT) {
-            self.is_cleaning_up = true;
-            news.extend(self.last_event.map(|time| TaskNews { time, step: TaskStep::Finished, is_final: true }));
+        if task.status() == TaskStatus::Dead {
+            let exit = self.doubtful_exit.take();
+            if exit == Some(TaskFailure::CLEAN_EXIT) {
+                self.is_cleaning_up = true;
+                if let Some(time) = self.last_event {
+                    news.push(TaskNews { time, step: TaskStep::Finished, is_final: true });
+                }
+            }
         }
         news
     }
 
+    /// Reads the next event, and returns its step if it has one.
     fn step(&mut self, event: &TaskEvent<'_>) -> Option<TaskStep> {
         let message = || ClientMessage::of(event);
         let cannot_start = |step| Some(TaskStep::Failed(TaskFailure::Start { step, message: message() }));
@@ -307,6 +334,7 @@ impl TaskReader {
                 let is_routine = self.is_cleaning_up || self.doubtful_exit.is_some();
                 self.is_cleaning_up |= event.kind != RESTART_SIGNAL;
                 if (event.fails_task && event.kind == "Killing") || event.reason().starts_with("healthcheck") {
+                    // No event has shown that the task ever started.
                     if was_asked.is_none() && event.fails_task {
                         return cannot_start("setup failure".to_owned());
                     }
@@ -320,15 +348,17 @@ impl TaskReader {
             }
             "Terminated" if self.is_asked_to_end != Some(true) => {
                 let exit = TaskFailure::of_exit(event);
+                // The exit is a certain failure only if the task was seen to start, and was not asked to end.
                 if self.is_asked_to_end.is_some() && exit != TaskFailure::CLEAN_EXIT {
                     return Some(TaskStep::Failed(exit));
                 }
                 self.doubtful_exit = Some(exit);
                 None
             }
-            // A requested restart gives no reason.
             "Restarting" | "Not Restarting" => {
-                self.doubtful_exit.take().filter(|_| !event.reason().is_empty()).map(TaskStep::Failed)
+                let exit = self.doubtful_exit.take()?;
+                // The restart policy gives a reason, and a requested restart does not.
+                if event.reason().is_empty() { None } else { Some(TaskStep::Failed(exit)) }
             }
             "Driver Failure"
             | "Setup Failure"
@@ -355,7 +385,7 @@ pub(crate) enum RestartEvent {
     /// The task will be started again.
     Restarting,
     Started,
-    /// The client took the allocation: always the first event.
+    /// The client took the allocation. This is always the first event.
     Received,
     Other,
 }
@@ -377,7 +407,7 @@ impl RestartEvent {
         matches!(self, RestartEvent::UserSignal | RestartEvent::OtherSignal)
     }
 
-    /// False if an entry has no restart; this is much cheaper than decoding its events.
+    /// Returns false if an entry has no restart. This is much cheaper than decoding its events.
     pub fn may_be_in(data: &[u8]) -> bool {
         [RESTART_SIGNAL, "Restarting"].iter().any(|kind| memchr::memmem::find(data, kind.as_bytes()).is_some())
     }
@@ -439,7 +469,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kill_of_a_task_that_has_ended_is_no_stop() {
+    fn killing_a_task_that_has_ended_is_not_a_stop() {
         let kills_in = |events| kills(&TaskReader::default().read(&task_with(events)));
         assert_eq!(kills_in(&["Started", "Killing", "Terminated:130", "Killed", "Killing"]), 1);
         assert_eq!(kills_in(&["Started", "Terminated:1", "Not Restarting:Policy allows no restarts", "Killing"]), 0);

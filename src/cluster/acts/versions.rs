@@ -1,4 +1,4 @@
-//! The versions that Nomad keeps of a job, and what they show of how each came about.
+//! Reads the versions that Nomad keeps of a job, and what made each of them.
 //!
 //! Acts, causes, repairs and status summaries all read a job's versions through [`JobHistory`]. It builds the row of a
 //! version only when somebody asks for it.
@@ -56,10 +56,11 @@ pub(crate) struct HistoryVersion<'h, R> {
 }
 
 impl<'s, R: VersionRows> JobHistory<'s, R> {
-    /// `versions` are those that the state has under the folded key, which other jobs can share.
+    /// `versions` are those that the state has under the job's key in lower case. Other jobs can share that key, so
+    /// their versions are left out.
     pub fn new(key: &JobKey, versions: &'s [Arc<Job>], rows: R) -> Self {
-        let own = versions.iter().filter(|version| version.key == *key);
-        JobHistory { rows, kept: own.map(|job| KeptVersion { job, row: OnceCell::new() }).collect() }
+        let of_job = versions.iter().filter(|version| version.key == *key);
+        JobHistory { rows, kept: of_job.map(|job| KeptVersion { job, row: OnceCell::new() }).collect() }
     }
 
     /// Returns the state's record of each version, the oldest first.
@@ -79,7 +80,8 @@ impl<'s, R: VersionRows> JobHistory<'s, R> {
 
     /// Returns the versions up to an entry, the newest first. They end with the last one whose changes are known.
     pub fn until(&self, by: Index) -> impl Iterator<Item = HistoryVersion<'_, R>> {
-        let newest = HistoryVersion::last_of(self.split_at(by).0, self.rows);
+        let (earlier, _) = self.split_at(by);
+        let newest = HistoryVersion::last_of(earlier, self.rows);
         std::iter::successors(newest, |version| version.before())
             .take_while(|version| version.number() == 0 || version.before().is_some())
     }
@@ -88,10 +90,13 @@ impl<'s, R: VersionRows> JobHistory<'s, R> {
     pub fn current_at(&self, entry: Index) -> Option<HistoryVersion<'_, R>> {
         let (earlier, later) = self.split_at(entry);
         let version = HistoryVersion::last_of(earlier, self.rows)?;
-        // Tagged versions outlive their neighbours.
-        later.first().is_none_or(|next| next.job.version.checked_sub(1) == Some(version.number())).then_some(version)
+        // If the next version is gone, it may have been the current one. Such gaps exist because tagged versions
+        // outlive their neighbours.
+        let is_certain = later.first().is_none_or(|next| next.job.version.checked_sub(1) == Some(version.number()));
+        is_certain.then_some(version)
     }
 
+    /// Splits the versions into those that were made up to the entry, and those that were made later.
     fn split_at(&self, entry: Index) -> (&[KeptVersion<'s>], &[KeptVersion<'s>]) {
         self.kept.split_at(self.kept.partition_point(|kept| kept.job.job_modify_index <= entry))
     }
@@ -104,7 +109,7 @@ impl KeptVersion<'_> {
 }
 
 impl<'h, R: VersionRows> HistoryVersion<'h, R> {
-    /// Returns `None` if the last of these versions cannot be read.
+    /// Returns the last of these versions, or `None` if it cannot be read.
     fn last_of(versions: &'h [KeptVersion<'h>], rows: R) -> Option<Self> {
         let (kept, older) = versions.split_last()?;
         kept.row(rows)?;
@@ -142,7 +147,8 @@ impl<'h, R: VersionRows> HistoryVersion<'h, R> {
         self.older.iter().filter_map(move |older| older.row(self.rows)).map(JobModel::of)
     }
 
-    /// Returns `None` for a stop, and if the previous version is gone.
+    /// Returns the changes from the previous version. It returns `None` for a stop, and if the previous version is
+    /// gone.
     pub fn changes(self, secret_values: SecretValues) -> Option<Vec<JobChange>> {
         if self.job().stop {
             return None;
@@ -162,21 +168,21 @@ impl<'h, R: VersionRows> HistoryVersion<'h, R> {
         (self.source() == VersionSource::Submission).then_some(accessor)
     }
 
-    /// Stops, scalings, reverts and children copy a version together with its `NomadTokenID`. That field names the
-    /// sender only if this version cannot be such a copy.
+    /// Returns what made this version. Stops, scalings, reverts and children copy a version together with its
+    /// `NomadTokenID`, so a version counts as a submission only if it cannot be such a copy.
     pub fn source(self) -> VersionSource {
         let job = self.job();
         if job.stop && self.before().is_some_and(|previous| !previous.job().stop) {
             return VersionSource::Stop;
         }
-        // A revert can have copied a version that Nomad has dropped since, file and all.
+        // If Nomad has dropped an older version, a revert can have copied that one, and nothing would show it.
         if job.stop || !job.parent_id.is_empty() || self.older_models().count() as u64 != job.version {
             return VersionSource::Unknown;
         }
-        let own = self.model().unscaled();
-        let is_original = |other: JobModel<'_>| {
-            other.token_accessor() == self.model().token_accessor()
-                && job_changes::changes(&other.unscaled(), &own).is_empty()
+        let unscaled = self.model().unscaled();
+        let is_original = |older: JobModel<'_>| {
+            older.token_accessor() == self.model().token_accessor()
+                && job_changes::changes(&older.unscaled(), &unscaled).is_empty()
         };
         if self.older_models().any(is_original) { VersionSource::Unknown } else { VersionSource::Submission }
     }

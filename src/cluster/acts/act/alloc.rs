@@ -1,4 +1,4 @@
-//! What can happen to an allocation and its tasks.
+//! The actions of acts on an allocation and its tasks. Ledgers store these types, so their names must stay.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,14 +13,15 @@ pub(crate) struct TaskRestart {
     pub task: String,
     /// `None` if the event with the reason has dropped out of the client's list.
     pub reason: Option<RestartReason>,
-    /// The failure behind a crash or a failed check.
+    /// The failure that caused the restart, if the task crashed or failed a health check.
     #[serde(rename = "trouble", default, skip_serializing_if = "Option::is_none")]
     pub issue: Option<TaskIssue>,
-    /// A write, shortly before a template's restart, of a variable that the template reads.
+    /// If a template caused the restart, this is a recent write of a variable that the template reads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<VariableWrite>,
 }
 
+/// A request that wrote or deleted a Nomad variable.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct VariableWrite {
     pub path: String,
@@ -30,14 +31,15 @@ pub(crate) struct VariableWrite {
     pub is_deletion: bool,
 }
 
-/// What a client says about a task. The message is `None` if the job, and so its secrets, are unknown.
+/// A client's message about a task. The message is `None` if the job is unknown, because its secrets cannot be hidden
+/// then.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct TaskMessage {
     pub task: String,
     pub message: Option<String>,
 }
 
-/// A task failed, or waits for a template.
+/// A client's report that a task failed, or that it waits for a template.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ReportedIssue {
     pub task: String,
@@ -56,15 +58,20 @@ pub(crate) enum AllocAction {
         trigger: Option<Word>,
         replaces: Id,
     },
+    /// Somebody asked to stop the allocation.
     Stopped,
+    /// Somebody forced a reschedule of the allocation.
     Rescheduled,
+    /// Somebody asked to restart the allocation.
     Restarted,
+    /// The servers told the client to stop the allocation.
     ToldToStop {
         reason: String,
     },
     Replaced {
         by: Id,
     },
+    /// The client status changed to `status`.
     Status {
         status: Word,
         failure: Option<FailedTask>,
@@ -79,7 +86,7 @@ pub(crate) enum AllocAction {
     },
     #[serde(rename = "task_trouble")]
     TaskIssue(ReportedIssue),
-    /// It exceeded `max_run_duration`.
+    /// The allocation exceeded `max_run_duration`.
     TimedOut,
     /// An allocation of a batch job without a parent ended. `nanos` is how long it ran.
     Ended {
@@ -96,7 +103,9 @@ pub(crate) enum AllocAction {
         task: String,
         event: TaskEventFacts,
     },
+    /// Garbage collection removed the allocation.
     Collected,
+    /// The purge of its job removed the allocation.
     Purged,
     Restored(StatusRollback),
 }

@@ -1,4 +1,5 @@
-//! What can happen to the cluster as a whole, and what a restore does to the things in it.
+//! The actions of acts on the cluster as a whole, and what a snapshot restore does to its jobs, nodes and other
+//! objects. Ledgers store these types, so their names must stay.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,7 +17,7 @@ pub(crate) enum ClusterAction {
     ServersChanged {
         added: Vec<String>,
         removed: Vec<String>,
-        /// These servers got a vote.
+        /// The servers that became voters.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         promoted: Vec<String>,
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -24,18 +25,22 @@ pub(crate) enum ClusterAction {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         moved: Vec<ServerMove>,
     },
+    /// The log starts over with these servers, as it does after a peers.json recovery.
     Recovered(Vec<String>),
+    /// A snapshot was restored. `backup` is the index of its state.
     Restored {
         backup: Option<Index>,
         undone: Vec<Undone>,
     },
     /// The state before or after a restore is not in the evidence.
     RestoreUnexplained,
-    /// After an election in the gap, the cluster may have discarded the last entries before it.
+    /// The log lacks the entries from `first` up to the act's index. If there was an election in that gap, the cluster
+    /// may have discarded the last entries before it.
     Missing {
         first: Index,
         spans_election: bool,
     },
+    /// The job summaries were reconciled.
     Reconciled,
     EvalsDeleted,
 }

@@ -1,4 +1,5 @@
-//! What can happen to a job, and to its evaluations and deployments.
+//! The actions of acts on a job, and on its evaluations and deployments. Ledgers store these types, so their names must
+//! stay.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -41,15 +42,17 @@ pub(crate) enum JobAction {
     /// Nothing shows whether the job existed before.
     RegisteredOrUpdated(Vec<GroupCount>),
     Changed(JobEdit, Changes<JobChange>),
-    /// The earlier counts are unknown.
+    /// The job was scaled to these counts, and its earlier counts are unknown.
     ScaledTo(Vec<GroupCount>),
-    /// What the sender of a scaling says about it, in an entry of its own.
+    /// The sender of a scaling described it in a separate entry.
     ScalingEvent(ScalingReport),
+    /// The job was submitted again without a change.
     Resubmitted,
+    /// Somebody asked for an evaluation of the job.
     Evaluated,
     Launched,
     LaunchForced,
-    /// The leader launched it so many seconds after the schedule was last due.
+    /// The leader launched the periodic job this many seconds after its schedule was last due.
     LaunchedLate {
         seconds: i64,
     },
@@ -66,12 +69,13 @@ pub(crate) enum JobAction {
     },
     Stopped,
     Purged,
+    /// Garbage collection removed the job.
     Collected,
     Stability {
         version: u64,
         is_stable: bool,
     },
-    /// Without a version, the latest one.
+    /// A version of the job got a tag. If `version` is `None`, it was the latest version.
     Tagged {
         version: Option<u64>,
         name: String,
@@ -83,19 +87,20 @@ pub(crate) enum JobAction {
         how: Rollback,
         version: Option<u64>,
     },
-    /// A version in a snapshot.
+    /// A snapshot has this version of the job, and the log lacks the entry that made it.
     Version {
         number: u64,
         made_by: VersionSource,
         changes: Changes<JobChange>,
         tag: Option<String>,
     },
-    /// The node is `None` if the evidence has neither the allocations' placement nor their rows.
+    /// The job lost allocations because of their node. The node is `None` if the evidence has neither the placement nor
+    /// the rows of the allocations.
     LostAllocs {
         node: Option<NodeTarget>,
         how: NodeLoss,
         allocs: Vec<Id>,
-        /// It is a system job, so no other node makes up for them.
+        /// The job is a system job, so no other node makes up for the allocations.
         is_absent: bool,
     },
     /// A system job got an allocation on a node from which it was absent.
@@ -110,7 +115,7 @@ pub(crate) enum JobAction {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum NodeLoss {
     Drained,
-    /// It is down or was purged.
+    /// The node is down or was purged.
     Down,
     Disconnected,
 }
@@ -118,23 +123,24 @@ pub(crate) enum NodeLoss {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ScalingReport {
     pub group: String,
-    /// `None` if the sender only reports something.
+    /// This is `None` if the sender only reports something, and sets no count.
     pub count: Option<i64>,
-    /// `None` also for the fixed text of `nomad job scale`.
+    /// This is `None` if there is no message, or only the fixed text of `nomad job scale`.
     pub message: Option<String>,
     pub is_error: bool,
 }
 
+/// How an allocation of a batch job ended.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum RunEnding {
     Succeeded,
-    /// The client reported no exit.
+    /// The allocation is complete, but the client reported no exit of a task.
     Completed,
     Failed(Option<ReportedIssue>),
-    /// It exceeded `max_run_duration`.
+    /// The allocation exceeded `max_run_duration`.
     TimedOut,
-    /// The client killed it before its work was done.
+    /// The client killed the allocation before its work was done.
     Stopped,
     Lost,
 }
@@ -167,6 +173,7 @@ pub(crate) enum JobEdit {
     RevertedByScaling { to: u64 },
 }
 
+/// What made a version of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum VersionSource {
@@ -177,22 +184,22 @@ pub(crate) enum VersionSource {
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct EvalAction {
-    /// Set for a new evaluation.
+    /// The reason for the evaluation. It is set only if the evaluation is new.
     pub trigger: Option<Word>,
     pub status: Word,
     pub unplaced: Vec<UnplacedGroup>,
-    /// Why it failed, in the scheduler's words.
+    /// Why the evaluation failed, in the scheduler's words.
     pub error: Option<String>,
-    /// Set if a restore changed the evaluation. The other fields are then empty.
+    /// This is set if a restore changed the evaluation. The other fields are then empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored: Option<StatusRollback>,
-    /// Set if the act says what came of the request that made the evaluation.
+    /// This is set if the act describes the result of the request that made the evaluation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answer: Option<Box<SchedulerAnswer>>,
     /// The scheduler leaves this pending evaluation alone until then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_until: Option<Timestamp>,
-    /// Set if the evaluation left the state. The other fields are then empty.
+    /// This is set if the evaluation was removed from the state. The other fields are then empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removed: Option<PartRemoval>,
 }
@@ -202,9 +209,9 @@ pub(crate) struct EvalAction {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum PartRemoval {
     Collected,
-    /// Its job was purged.
+    /// The job of the evaluation or deployment was purged.
     Purged,
-    /// Somebody asked to delete it.
+    /// Somebody asked to delete the evaluation.
     Deleted,
 }
 

@@ -33,7 +33,7 @@ pub struct Act {
     pub(crate) action: Action,
     pub(crate) effect: Effect,
     pub(crate) validity: ActValidity,
-    /// Other things whose history includes it.
+    /// The other objects whose histories include this act.
     pub(crate) related: Vec<ObjectRef>,
     /// The facts about the node, if the act is a request about a node that the evidence has.
     pub(crate) node: Option<Box<NodeFacts>>,
@@ -41,16 +41,16 @@ pub struct Act {
     pub(crate) repeated_values: Vec<RepeatedValue>,
 }
 
-/// Who has to ask for an event to see it.
+/// The broadest history that shows an act.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Scope {
-    /// Everybody: a person or a tool did it, or the servers of the cluster changed.
+    /// The history of the cluster shows what a person or a tool did, and changes of the servers.
     #[default]
     Cluster,
-    /// Somebody who looks at one job: a launch, the end of a deployment.
+    /// The history of one job also shows such acts as a launch or the end of a deployment.
     Job,
-    /// Somebody who looks at one allocation, evaluation, deployment or node.
+    /// The history of one allocation, evaluation, deployment or node shows every act on that object.
     Object,
 }
 
@@ -59,7 +59,7 @@ pub enum Scope {
 #[serde(rename_all = "snake_case")]
 pub enum ActValidity {
     Current,
-    /// A later leader may have overwritten its entry.
+    /// A later leader may have overwritten the act's entry.
     Unproven,
     /// The cluster was rebuilt from an earlier backup, and reused the index.
     Undone,
@@ -71,7 +71,7 @@ pub enum ActValidity {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Stamp {
     pub index: Index,
-    /// 0 if the entry is not in the log.
+    /// The term is 0 if the entry is not in the log.
     pub term: Term,
     pub time: Option<EntryTime>,
 }
@@ -81,6 +81,7 @@ pub(crate) struct Stamp {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Effect {
     Applied,
+    /// The request changed nothing.
     Nothing,
     /// The outcome depends on a state that is not in the evidence.
     Unknown,
@@ -110,20 +111,23 @@ pub(crate) enum Action {
     Object(ClusterObject, ObjectAction),
     Refused(RefusedRequest),
     Summary(JobKey, ActSummary),
+    /// The act sums up several entries, such as those of a job restart.
+    /// Only the sentence of the act is known, as in the ledger of an earlier release.
     Released(ReleasedEvent),
 }
 
+/// A request that the state machine refused.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RefusedRequest {
     pub error: String,
     pub job: Option<JobKey>,
     pub object: Option<ClusterObject>,
     pub is_by_user: bool,
-    /// A scaling that carried an outdated copy of its job.
+    /// The request was a scaling that carried an outdated copy of its job.
     pub is_stale_scaling: bool,
 }
 
-/// `None` if the earlier version is not in the evidence.
+/// What an update changed. It is `None` if the earlier version is not in the evidence.
 pub(crate) type Changes<C> = Option<Vec<C>>;
 
 impl Act {
@@ -148,12 +152,13 @@ impl Act {
         self.validity
     }
 
-    /// Empty for what has no namespace.
+    /// Returns the namespace of the act's object, which is empty if the object has none.
     pub fn namespace(&self) -> String {
         self.target().namespace
     }
 
-    /// The ID of a streamed act depends on this, so an act keeps its scope from release to release.
+    /// Returns the broadest history that shows the act. The ID of a streamed act depends on its scope, so an act keeps
+    /// its scope from release to release.
     pub fn scope(&self) -> Scope {
         use {AllocAction as A, DeploymentAction as D, JobAction as J, NodeAction as N, ObjectAction as O};
         match &self.action {
@@ -168,9 +173,9 @@ impl Act {
             Action::Eval(_, eval) if eval.answer.is_some() => Scope::Job,
             Action::Released(event) => event.scope,
             Action::Summary(_, ActSummary::Restarted(_)) => Scope::Cluster,
-            // Such an event adds nothing to the scaling before it.
+            // A scaling event without a message or an error adds nothing to the scaling before it.
             Action::Job(_, J::ScalingEvent(ScalingReport { message: None, is_error: false, .. })) => Scope::Object,
-            // The request has an act of its own.
+            // The request to restart has an act of its own.
             Action::Alloc(_, A::TaskRestart(TaskRestart { reason: Some(RestartReason::Request), .. })) => Scope::Object,
             Action::Summary(_, ActSummary::Shortfall(_))
             | Action::Job(
@@ -210,7 +215,8 @@ impl Act {
         }
     }
 
-    /// The narrowest history that lists it.
+    /// Returns the broadest history that lists the act. That is its scope, except for a few acts that are listed more
+    /// widely although their scope must stay.
     pub(crate) fn listed_in(&self) -> Scope {
         match &self.action {
             Action::Node(_, NodeAction::Status(status)) if NodeStatus::named(status.as_str()).is_lost() => {
@@ -231,7 +237,7 @@ impl Act {
         }
     }
 
-    /// Anything can have happened there.
+    /// Returns true if the act marks a gap in the evidence, in which anything can have happened.
     pub fn is_gap(&self) -> bool {
         match &self.action {
             Action::Cluster(ClusterAction::Missing { .. } | ClusterAction::RestoreUnexplained) => true,
@@ -240,7 +246,8 @@ impl Act {
         }
     }
 
-    /// Servers write the first settings and look after the keyring, and clients keep services and plugins up to date.
+    /// Returns true for routine upkeep: servers write the first settings and look after the keyring, and clients keep
+    /// services and plugins up to date.
     fn is_housekeeping(&self, kind: ObjectKind, action: &ObjectAction) -> bool {
         let is_server = self.sender == Sender::Server;
         match kind {

@@ -1,4 +1,4 @@
-//! What can happen to a node.
+//! The actions of acts on a node. Ledgers store these types, so their names must stay.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use crate::fsm::id::{Id, Word};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct NodeTarget {
     pub id: Id,
-    /// The short ID if the name is unknown.
+    /// The node's name, or its short ID if the name is unknown.
     pub name: String,
 }
 
@@ -19,7 +19,7 @@ pub(crate) enum NodeAction {
     Joined,
     Rejoined {
         changes: Vec<NodeChange>,
-        /// It is ready, after it was down or disconnected.
+        /// The node is ready, after it was down or disconnected.
         is_back: bool,
     },
     /// The node had joined before, but the evidence lacks its earlier registration, so any change is unknown.
@@ -29,7 +29,7 @@ pub(crate) enum NodeAction {
     Status(Word),
     /// A snapshot shows this event, but not whether the node was then down or disconnected.
     MissedHeartbeat,
-    /// It is ready, after it was down or disconnected.
+    /// The node is ready, after it was down or disconnected.
     Back,
     DrainStarted {
         message: Option<String>,
@@ -40,9 +40,10 @@ pub(crate) enum NodeAction {
     },
     DrainFinished,
     Eligibility(Word),
-    /// The leader made it ineligible, after rejecting too many plans for it.
+    /// The leader made the node ineligible, after rejecting too many plans for it.
     PlansRejected,
     Purged,
+    /// Garbage collection removed the node.
     Collected,
     Restored(StatusRollback),
 }

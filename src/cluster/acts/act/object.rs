@@ -1,4 +1,5 @@
-//! What can happen to a variable, a token, a volume or another object of the cluster.
+//! The actions of acts on a variable, a token, a volume or another object of the cluster. Ledgers store these types, so
+//! their names must stay.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,12 +12,12 @@ use crate::fsm::id::Word;
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ObjectAction {
     Created,
-    /// A token or role was created, and grants these.
+    /// A token or role was created with these policies and roles.
     CreatedWith(Grants),
     /// A node registered in a pool that did not exist.
     CreatedForNode(NodeTarget),
     Changed(Changes<ObjectChange>),
-    /// One of those two.
+    /// The object was created or changed; the evidence does not show which.
     Written,
     Deleted,
     DeletedWithNode,
@@ -35,35 +36,38 @@ pub(crate) enum ObjectAction {
         is_full: bool,
         is_prepublished: bool,
     },
-    /// The activation of the key `by` made this one `inactive` or `rekeying`.
+    /// The activation of the root key `by` made this root key `inactive` or `rekeying`.
     Superseded {
         by: String,
         state: Word,
     },
-    /// With the paths of the variables that are still encrypted with the key.
+    /// A root key was removed. `unreadable` has the paths of the variables that are still encrypted with it.
     KeyRemoved {
         unreadable: Vec<String>,
     },
+    /// An allocation registered the service.
     Serving {
         alloc: JobPart,
         address: String,
     },
+    /// The service was deregistered for an allocation.
     NotServing {
         alloc: JobPart,
     },
+    /// An allocation claimed the volume, or its claim was released.
     Claimed {
         alloc: JobPart,
         is_release: bool,
         #[serde(default)]
         node: Option<NodeTarget>,
     },
-    /// A step between the two. The leader writes it again each time that it retries the next step.
+    /// The release of a claim is under way. The leader writes this step again each time that it retries the next step.
     Releasing {
         alloc: JobPart,
         node: Option<NodeTarget>,
         state: ClaimState,
     },
-    /// A node reports another health of a CSI plugin.
+    /// A node reports that the health of a CSI plugin has changed.
     PluginReported {
         node: NodeTarget,
         role: PluginRole,
@@ -72,7 +76,7 @@ pub(crate) enum ObjectAction {
     Restored(Rollback),
 }
 
-/// The names of policies and roles.
+/// The names of the policies and roles that a token or role grants.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Grants {
     pub policies: Vec<String>,

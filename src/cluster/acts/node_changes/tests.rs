@@ -1,9 +1,11 @@
+//! Tests the comparison of two registrations of a node, through the phrases that describe its changes.
+
 use serde_json::{Value, json};
 
 use super::*;
 use crate::cluster::words::node_changes;
 
-fn said(before: Value, after: Value) -> Vec<String> {
+fn described(before: Value, after: Value) -> Vec<String> {
     node_changes(&changes(&before.into(), &after.into()))
 }
 
@@ -11,7 +13,7 @@ fn said(before: Value, after: Value) -> Vec<String> {
 fn a_meta_value_is_shown_only_if_it_is_short_and_no_credential() {
     let meta = json!({"a": "x".repeat(24), "b": "x".repeat(25), "db_password": "hunter2", "env": "prod", "url": "http://me:pw@host"});
     assert_eq!(
-        said(json!({"Meta": {"env": "test", "pci": "true"}}), json!({"Meta": meta})),
+        described(json!({"Meta": {"env": "test", "pci": "true"}}), json!({"Meta": meta})),
         [
             "meta a set to xxxxxxxxxxxxxxxxxxxxxxxx",
             "meta b added",
@@ -29,17 +31,17 @@ fn a_new_fingerprint_is_not_a_change() {
         let drivers = json!({"exec": {"Detected": true, "Healthy": true, "UpdateTime": time}});
         json!({"Attributes": {"unique.storage.bytesfree": free}, "Drivers": drivers})
     };
-    assert!(said(node("1", 1), node("2", 2)).is_empty());
-    assert!(said(json!({"NodePool": ""}), json!({"NodePool": "default"})).is_empty());
+    assert!(described(node("1", 1), node("2", 2)).is_empty());
+    assert!(described(json!({"NodePool": ""}), json!({"NodePool": "default"})).is_empty());
 }
 
 #[test]
-fn a_driver_stands_for_its_attributes() {
+fn a_changed_driver_hides_the_changes_of_its_attributes() {
     let docker = |healthy| json!({"docker": {"Detected": true, "Healthy": healthy, "HealthDescription": "no daemon"}});
     let before = json!({"Drivers": docker(true), "Attributes": {"driver.docker.version": "27", "os.version": "12"}});
     let after = json!({"Drivers": docker(false), "Attributes": {"os.version": "13"}, "NodeClass": "gpu"});
     assert_eq!(
-        said(before, after),
+        described(before, after),
         ["class set to gpu", "driver docker unhealthy (no daemon)", "attribute os.version 12 → 13"]
     );
 }

@@ -1,4 +1,4 @@
-//! Tells a burst of dispatches from a steady stream.
+//! Distinguishes a burst of dispatches from a steady stream.
 //!
 //! A stream has the dispatches of one job by one sender. Its latest dispatches form a window, and those that have left
 //! the window without being part of a burst give its usual pace. A burst begins when the window is both short and much
@@ -30,7 +30,9 @@ pub(super) struct DispatchStream {
     window: VecDeque<Mark>,
     /// The number of dispatches at the end of the window that are part of no burst.
     unclaimed: usize,
+    /// The dispatches that give the usual pace.
     usual: DispatchCount,
+    /// The dispatches of the current burst.
     burst: Option<DispatchCount>,
 }
 
@@ -55,15 +57,17 @@ impl DispatchStream {
         DispatchStream { window: VecDeque::new(), unclaimed: 0, usual, burst: None }
     }
 
-    pub fn goes_on(&self, now: Mark) -> bool {
+    /// Returns true unless the stream has paused for too long before `now`.
+    pub fn is_active(&self, now: Mark) -> bool {
         self.window.back().is_some_and(|last| now.is_within(STREAM_PAUSE, *last))
     }
 
-    /// The first dispatch that can still become part of a burst.
+    /// Returns the entry of the first dispatch that can still become part of a burst.
     pub fn first_undecided(&self) -> Option<Index> {
         self.window.get(self.window.len().saturating_sub(self.unclaimed)).map(|at| at.index)
     }
 
+    /// Adds a dispatch to the window, and begins, extends or ends a burst.
     pub fn add(&mut self, at: Mark) -> BurstProgress {
         let has_paused = self.window.back().is_some_and(|last| !at.is_within(BURST_PAUSE, *last));
         if self.window.len() == WINDOW {
@@ -95,11 +99,12 @@ impl DispatchStream {
         }
     }
 
+    /// Returns the time within which a full window counts as a burst. It is shorter if the usual pace is fast.
     fn longest_burst_window(&self) -> SignedDuration {
-        let until = self.burst.map(|burst| burst.since).or(self.window.front().copied());
-        let windows = self.usual.count as f64 / WINDOW as f64;
-        match until.and_then(|until| until.elapsed(self.usual.since)) {
-            Some(elapsed) if windows >= 1.0 => BURST_WINDOW.min(elapsed.div_f64(windows) / BURST_FACTOR),
+        let usual_until = self.burst.map(|burst| burst.since).or(self.window.front().copied());
+        let usual_windows = self.usual.count as f64 / WINDOW as f64;
+        match usual_until.and_then(|until| until.elapsed(self.usual.since)) {
+            Some(elapsed) if usual_windows >= 1.0 => BURST_WINDOW.min(elapsed.div_f64(usual_windows) / BURST_FACTOR),
             _ => BURST_WINDOW,
         }
     }

@@ -1,8 +1,9 @@
-//! Operations: many acts that are one decision, such as the same new image in 30 jobs, or a wave of drains.
+//! An operation is a group of acts that come from one decision, such as the same new image in 30 jobs, or a wave of
+//! drains.
 //!
-//! [`OperationFinder`] reads acts in the order of the log, and nothing else, so a ledger's acts give the same operations
-//! as the log's. `steps.rs` says what an act could have in common with others, `series.rs` says how many such acts make
-//! an operation, and `dispatches.rs` tells a burst of dispatches from a steady stream.
+//! [`OperationFinder`] reads acts in the order of the log, and nothing else, so a ledger's acts give the same
+//! operations as the log's. `steps.rs` says what an act could have in common with others, `series.rs` says how many
+//! such acts make an operation, and `dispatches.rs` distinguishes a burst of dispatches from a steady stream.
 //! `docs/internals/acts.md` has the limits.
 //!
 //! Ledgers store these types, so the names of their variants and fields must stay, and a new field needs a default.
@@ -28,7 +29,7 @@ pub(crate) use finder::OperationFinder;
 /// An operation ends after this time even without a pause, which bounds its memory.
 pub(crate) const LONGEST_OPERATION: SignedDuration = SignedDuration::from_hours(24);
 
-/// Many acts that are one decision.
+/// A group of acts that come from one decision.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Operation {
     /// The first act. It stays the same while the operation grows.
@@ -134,7 +135,8 @@ impl OperationSender {
 }
 
 impl OperationKind {
-    /// Keeps only what is also true of another act of the operation.
+    /// Merges in the kind of another act of the operation. Only what both have in common is kept, except that the ways
+    /// of stopping jobs add up.
     fn include(&mut self, other: &OperationKind) {
         use OperationKind::{JobChange, NodeReplacement, NodeUpgrade, Stops};
         match (self, other) {

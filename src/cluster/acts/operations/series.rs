@@ -1,4 +1,5 @@
-//! Acts of one sender and one pattern that follow each other, and how many of them make an operation.
+//! A series is a run of acts with the same sender and the same pattern. This file decides when a series ends, and when
+//! it has enough acts to be an operation.
 
 use foldhash::HashSet;
 use jiff::SignedDuration;
@@ -10,7 +11,7 @@ use crate::cluster::acts::Mark;
 use crate::cluster::acts::job_changes::JobField;
 use crate::types::Index;
 
-/// Acts on this many objects are an operation if their pattern is distinctive, or if they come in quick succession.
+/// Acts on this many objects are an operation if they come within the `few_within` of their pattern.
 const FEW: usize = 3;
 /// Acts on this many objects are always an operation.
 const MANY: usize = 5;
@@ -19,7 +20,7 @@ const MANY: usize = 5;
 struct SeriesPace {
     /// A pause of this length ends a series.
     longest_pause: SignedDuration,
-    /// A few acts are enough if they all come within this time.
+    /// Acts on `FEW` objects are an operation if they all come within this time.
     few_within: SignedDuration,
 }
 
@@ -51,7 +52,9 @@ pub(super) struct WaitingAct {
     pub at: Mark,
     pub object: StepObject,
     pub name: String,
+    /// The kind of an operation that would have only this act.
     pub kind: OperationKind,
+    /// This is false for an act that only accompanies another one, as a purge accompanies a drain.
     pub is_counted: bool,
 }
 
@@ -71,7 +74,8 @@ impl ActSeries {
         ActSeries { began: at, last: at, waiting: Vec::new(), objects: HashSet::default(), operation: None }
     }
 
-    pub fn goes_on(&self, pattern: &StepPattern, now: Mark) -> bool {
+    /// Returns true if an act at `now` would still belong to this series.
+    pub fn is_active(&self, pattern: &StepPattern, now: Mark) -> bool {
         now.is_within(pattern.pace().longest_pause, self.last) && now.is_within(LONGEST_OPERATION, self.began)
     }
 
@@ -83,22 +87,22 @@ impl ActSeries {
     }
 
     /// Forgets the waiting acts that have become part of another operation.
-    pub fn release(&mut self, is_taken: impl Fn(Index) -> bool) {
+    pub fn drop_waiting(&mut self, is_taken: impl Fn(Index) -> bool) {
         self.waiting.retain(|act| !is_taken(act.at.index));
         self.objects = self.waiting.iter().filter(|act| act.is_counted).map(|act| act.object.clone()).collect();
     }
 
-    /// True if the waiting acts are enough for an operation.
+    /// Returns true if the waiting acts are enough for an operation.
     pub fn is_operation(&self, pattern: &StepPattern) -> bool {
-        self.objects.len() >= MANY || self.recent_objects(pattern.pace().few_within) >= FEW
+        self.objects.len() >= MANY || self.count_recent_objects(pattern.pace().few_within) >= FEW
     }
 
-    fn recent_objects(&self, span: SignedDuration) -> usize {
+    fn count_recent_objects(&self, span: SignedDuration) -> usize {
         let recent = self.waiting.iter().filter(|act| act.is_counted && self.last.is_within(span, act.at));
         recent.map(|act| &act.object).collect::<HashSet<_>>().len()
     }
 
-    /// Takes the waiting acts on the objects that count.
+    /// Removes and returns the waiting acts whose object has at least one counted act.
     pub fn take_members(&mut self) -> Vec<WaitingAct> {
         self.waiting.extract_if(.., |act| self.objects.contains(&act.object)).collect()
     }

@@ -1,4 +1,5 @@
-//! What an act could have in common with other acts of an operation.
+//! Lists the steps of an act. A step is one way in which the act could be part of an operation, such as setting a
+//! certain image or draining a node of a certain pool.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +16,7 @@ use crate::types::{Index, JobKey};
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum StepPattern {
     JobChange(SharedChange),
-    /// The entry that first set the value identifies it.
+    /// A setting got a value that acts do not show. The entry that first set the value identifies it.
     HiddenValue {
         setting: HiddenSetting,
         first: Index,
@@ -42,7 +43,7 @@ pub(super) struct OperationStep {
     pub pattern: StepPattern,
     /// The kind of an operation that would have only this act.
     pub kind: OperationKind,
-    /// False for an act that only accompanies another one on the same object, as a purge accompanies a drain.
+    /// This is false for an act that only accompanies another one on the same object, as a purge accompanies a drain.
     pub is_counted: bool,
 }
 
@@ -52,7 +53,7 @@ impl OperationStep {
     }
 }
 
-/// The steps that an act on a job could be, the most significant first.
+/// Returns the steps of an act on a job, the most significant first.
 pub(super) fn of_job(act: &Act, action: &JobAction) -> Vec<OperationStep> {
     if let Some(way) = StopMethod::of(action) {
         return vec![OperationStep::counted(StepPattern::Stop, OperationKind::Stops { ways: vec![way] })];
@@ -62,32 +63,32 @@ pub(super) fn of_job(act: &Act, action: &JobAction) -> Vec<OperationStep> {
     };
     let is_revert = matches!(action, JobAction::Changed(JobEdit::Reverted { .. }, _));
     let mut shared: Vec<_> = changes.iter().filter_map(shared_change).collect();
+    // A new image comes first.
     shared.sort_by_key(|(change, _)| !matches!(change, SharedChange::Value { field: JobField::Image, .. }));
-    let step = |(change, task): (SharedChange, Option<String>)| {
-        OperationStep::counted(
-            StepPattern::JobChange(change.clone()),
-            OperationKind::JobChange { change, task, is_revert },
-        )
-    };
-    let hidden_step = |setting: HiddenSetting| {
+    let mut steps = Vec::new();
+    for (change, task) in shared {
+        let pattern = StepPattern::JobChange(change.clone());
+        steps.push(OperationStep::counted(pattern, OperationKind::JobChange { change, task, is_revert }));
+    }
+    for setting in changes.iter().filter_map(hidden_setting) {
         let repeated = act.repeated_values.iter().find(|repeated| repeated.setting == setting);
         let first = repeated.map_or(act.at.index, |repeated| repeated.first);
         let kind = OperationKind::JobChange { change: SharedChange::Hidden(setting.clone()), task: None, is_revert };
-        OperationStep::counted(StepPattern::HiddenValue { setting, first }, kind)
-    };
-    shared.into_iter().map(step).chain(changes.iter().filter_map(hidden_setting).map(hidden_step)).collect()
+        steps.push(OperationStep::counted(StepPattern::HiddenValue { setting, first }, kind));
+    }
+    steps
 }
 
 impl StopMethod {
-    /// How the action stops a job, if it does.
+    /// Returns how the action stops a job, or `None` if it does not.
     pub(crate) fn of(action: &JobAction) -> Option<Self> {
         match action {
             JobAction::Stopped | JobAction::Changed(JobEdit::Stopped, _) => Some(StopMethod::Stopped),
             JobAction::Purged => Some(StopMethod::Purged),
-            JobAction::ScaledTo(groups) => are_all_zero(groups.iter().map(|group| group.count)),
+            JobAction::ScaledTo(groups) => scaled_to_zero(groups.iter().map(|group| group.count)),
             JobAction::Changed(JobEdit::Scaled | JobEdit::Updated, Some(changes)) => {
-                // A job that gains a group has moved its work there.
-                are_all_zero(changes.iter().filter_map(|change| match change {
+                // A job that gains a group has moved its work there, so a new group counts as more than zero.
+                scaled_to_zero(changes.iter().filter_map(|change| match change {
                     JobChange::Count { to, .. } => Some(*to),
                     JobChange::Group { is_added: true, .. } => Some(1),
                     _ => None,
@@ -98,12 +99,13 @@ impl StopMethod {
     }
 }
 
-fn are_all_zero(counts: impl Iterator<Item = i64>) -> Option<StopMethod> {
+/// Returns `ScaledToZero` if the highest of the counts is 0.
+fn scaled_to_zero(counts: impl Iterator<Item = i64>) -> Option<StopMethod> {
     (counts.max() == Some(0)).then_some(StopMethod::ScaledToZero)
 }
 
-/// The setting that got a hidden value. Its name alone proves nothing: routine deploys change the same variable or
-/// template in every job, each to a value of its own.
+/// Returns the setting if the change gave it a hidden value. The setting's name alone proves nothing: routine deploys
+/// change the same variable or template in every job, each to a different value.
 fn hidden_setting(change: &JobChange) -> Option<HiddenSetting> {
     match change {
         JobChange::Key { map, key, how: MapKeyChange::Added | MapKeyChange::Changed, .. } => {
@@ -114,7 +116,7 @@ fn hidden_setting(change: &JobChange) -> Option<HiddenSetting> {
     }
 }
 
-/// What the change set, with the name of its task, unless the new value is hidden.
+/// Returns what the change set, with the name of its task. It returns `None` if the new value is hidden.
 fn shared_change(change: &JobChange) -> Option<(SharedChange, Option<String>)> {
     Some(match change.clone() {
         JobChange::Value { field, to: Some(to), task, .. } => (SharedChange::Value { field, to }, task),
@@ -127,11 +129,11 @@ fn shared_change(change: &JobChange) -> Option<(SharedChange, Option<String>)> {
 
 impl SharedChange {
     pub(crate) fn is_made_by(&self, change: &JobChange) -> bool {
-        shared_change(change).is_some_and(|(own, _)| own == *self)
+        shared_change(change).is_some_and(|(shared, _)| shared == *self)
     }
 }
 
-/// The steps that an act on a node could be, the most significant first, unless the node is new.
+/// Returns the steps of an act on a node, the most significant first. [`of_arrival`] handles a new node.
 pub(super) fn of_node(action: &NodeAction, pool: Option<&str>) -> Vec<OperationStep> {
     let drain = |is_counted| {
         let pool = pool.map(str::to_owned);
@@ -156,7 +158,7 @@ pub(super) fn of_node(action: &NodeAction, pool: Option<&str>) -> Vec<OperationS
     }
 }
 
-/// The steps that the arrival of a node could be. `versions` are those that have only recently come to its pool.
+/// Returns the steps of a node's first registration. `versions` are those that have only recently come to its pool.
 pub(super) fn of_arrival(pool: &str, versions: Vec<NodeSetting>) -> Vec<OperationStep> {
     let values = by_significance(versions);
     let kind = OperationKind::NodeReplacement { pool: pool.to_owned(), values: values.clone() };
@@ -166,11 +168,12 @@ pub(super) fn of_arrival(pool: &str, versions: Vec<NodeSetting>) -> Vec<Operatio
 
 impl NodeSetting {
     pub(crate) fn is_set_by(&self, change: &NodeChange) -> bool {
-        new_setting(change).is_some_and(|own| own == *self)
+        new_setting(change).is_some_and(|setting| setting == *self)
     }
 }
 
-/// A version that appears for the first time is not an upgrade, since a client finds some software only after its start.
+/// Returns the value that a change rolled out to a node. A version that appears for the first time is not an upgrade,
+/// since a client finds some software only after its start.
 fn new_setting(change: &NodeChange) -> Option<NodeSetting> {
     let NodeChange::Value { field, from, to: NodeValue::Text(value) } = change else { return None };
     let is_rolled_out = match field {
@@ -186,7 +189,7 @@ fn by_significance(mut values: Vec<NodeSetting>) -> Vec<NodeSetting> {
 }
 
 impl StepObject {
-    /// The object of the act, and its name.
+    /// Returns the object of the act, and its name.
     pub fn of(act: &Act) -> Option<(Self, String)> {
         match &act.action {
             Action::Job(job, _) => Some((StepObject::Job(job.key.clone()), job_name(&job.key))),

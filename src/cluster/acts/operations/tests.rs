@@ -1,3 +1,5 @@
+//! Tests which sequences of acts become operations.
+
 use serde_json::json;
 
 use super::*;
@@ -14,14 +16,14 @@ use crate::types::JobKey;
 
 /// Feeds a finder with acts, one in each entry.
 #[derive(Default)]
-struct Story {
+struct Scenario {
     finder: OperationFinder,
     values: RecentValues,
     index: u64,
     millis: i64,
 }
 
-impl Story {
+impl Scenario {
     /// Returns an act that comes `pause` seconds after the last one. An empty `sender` is a cluster without ACLs.
     fn act(&mut self, pause: f64, sender: &str, action: Action) -> Act {
         self.index += 1;
@@ -93,7 +95,7 @@ fn images(old: &str, new: &str) -> [serde_json::Value; 2] {
     [old, new].map(|image| json!({"Config": {"image": image}}))
 }
 
-/// The arrival of a node whose kernel is new to its pool, or is not.
+/// Returns the arrival of a node with kernel 6.14. `is_new` says whether that version is new to its pool.
 fn with_kernel(is_new: bool) -> NodeArrival {
     let kernel = vec![NodeSetting { field: NodeField::Attribute("kernel.version".into()), value: "6.14".into() }];
     if is_new {
@@ -105,44 +107,44 @@ fn with_kernel(is_new: bool) -> NodeArrival {
 
 #[test]
 fn one_new_image_is_an_operation_whatever_the_jobs_had_before() {
-    let mut story = Story::default();
+    let mut scenario = Scenario::default();
     for job in 0..4 {
-        story.update(60.0, "ci", job, images(&format!("envoy:1.{job}"), "envoy:2.0"));
-        story.update(1.0, "ci", 10 + job, images(&format!("app-{job}:1"), &format!("app-{job}:2")));
+        scenario.update(60.0, "ci", job, images(&format!("envoy:1.{job}"), "envoy:2.0"));
+        scenario.update(1.0, "ci", 10 + job, images(&format!("app-{job}:1"), &format!("app-{job}:2")));
     }
-    story.update(1.0, "erin", 5, images("envoy:1.0", "envoy:2.0"));
-    assert_eq!(story.words(), ["ci updated the image of task proxy to 2.0 in 4 jobs"]);
-    let members: Vec<_> = (1..=9).filter(|index| story.finder.of(Index(*index)).is_some()).collect();
+    scenario.update(1.0, "erin", 5, images("envoy:1.0", "envoy:2.0"));
+    assert_eq!(scenario.words(), ["ci updated the image of task proxy to 2.0 in 4 jobs"]);
+    let members: Vec<_> = (1..=9).filter(|index| scenario.finder.of(Index(*index)).is_some()).collect();
     assert_eq!(members, [1, 3, 5, 7]);
-    assert_eq!(story.finder.of(Index(7)).unwrap().id(), Index(1));
+    assert_eq!(scenario.finder.of(Index(7)).unwrap().id(), Index(1));
 }
 
 #[test]
 fn an_act_with_two_shared_changes_is_part_of_one_operation() {
-    let mut story = Story::default();
+    let mut scenario = Scenario::default();
     let task = |n: u32| json!({"Config": {"image": format!("envoy:{n}")}, "Resources": {"MemoryMB": n * 64}});
     for job in 0..8 {
-        story.update(1.0, "", job, [task(1), task(2)]);
+        scenario.update(1.0, "", job, [task(1), task(2)]);
     }
-    assert_eq!(story.words(), ["the image of task proxy was updated to 2 in 8 jobs"]);
+    assert_eq!(scenario.words(), ["the image of task proxy was updated to 2 in 8 jobs"]);
 }
 
 #[test]
 fn a_hidden_value_counts_only_if_it_is_the_same() {
     let env = |value: &str| [json!({"Env": {"DB": "old"}}), json!({"Env": {"DB": value}})];
-    let mut story = Story::default();
+    let mut scenario = Scenario::default();
     for job in 0..9 {
-        story.update(1.0, "ci", job, env(&format!("own-{job}")));
+        scenario.update(1.0, "ci", job, env(&format!("own-{job}")));
     }
     for job in 0..9 {
-        story.update(1.0, "ci", job, env("2"));
+        scenario.update(1.0, "ci", job, env("2"));
     }
-    assert!(story.words().is_empty());
+    assert!(scenario.words().is_empty());
     for job in 0..6 {
-        story.update(20.0, "ci", job, env("shared-secret"));
+        scenario.update(20.0, "ci", job, env("shared-secret"));
     }
-    assert_eq!(story.words(), ["ci set env DB to the same new value in 6 jobs"]);
-    let operation = story.finder.all().next().unwrap();
+    assert_eq!(scenario.words(), ["ci set env DB to the same new value in 6 jobs"]);
+    let operation = scenario.finder.all().next().unwrap();
     let stored = serde_json::to_string(operation).unwrap();
     assert!(!stored.contains("shared-secret"), "{stored}");
     assert_eq!(serde_json::from_str::<Operation>(&stored).unwrap(), *operation);
@@ -150,29 +152,29 @@ fn a_hidden_value_counts_only_if_it_is_the_same() {
 
 #[test]
 fn drains_are_kept_apart_by_pool_and_include_what_accompanies_them() {
-    let mut story = Story::default();
+    let mut scenario = Scenario::default();
     for node in [0, 99] {
-        story.node(1.0, "scaler", node, in_pool("compute"), NodeAction::Eligibility(Word::new("ineligible")));
+        scenario.node(1.0, "scaler", node, in_pool("compute"), NodeAction::Eligibility(Word::new("ineligible")));
     }
     for node in 0..5 {
-        story.drain(90.0, "scaler", node, "compute");
-        story.node(5.0, "scaler", node, in_pool("compute"), NodeAction::Purged);
+        scenario.drain(90.0, "scaler", node, "compute");
+        scenario.node(5.0, "scaler", node, in_pool("compute"), NodeAction::Purged);
     }
     for node in 10..13 {
-        story.drain(90.0, "scaler", node, "edge");
+        scenario.drain(90.0, "scaler", node, "edge");
     }
-    assert_eq!(story.words(), ["scaler drained 5 nodes of pool compute"]);
-    let members: Vec<_> = (1..=15).filter(|index| story.finder.of(Index(*index)).is_some()).collect();
+    assert_eq!(scenario.words(), ["scaler drained 5 nodes of pool compute"]);
+    let members: Vec<_> = (1..=15).filter(|index| scenario.finder.of(Index(*index)).is_some()).collect();
     assert_eq!(members, [1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
 }
 
 #[test]
 fn an_upgrade_needs_a_version_that_changed() {
-    let mut story = Story::default();
+    let mut scenario = Scenario::default();
     let mut rejoin = |node, key: &str, from: NodeValue| {
         let change =
             NodeChange::Value { field: NodeField::Attribute(key.into()), from, to: NodeValue::Text("2".into()) };
-        story.node(600.0, "", node, in_pool("data"), NodeAction::Rejoined { changes: vec![change], is_back: true });
+        scenario.node(600.0, "", node, in_pool("data"), NodeAction::Rejoined { changes: vec![change], is_back: true });
     };
     for node in 0..4 {
         rejoin(node, "consul.version", NodeValue::Unset);
@@ -183,83 +185,83 @@ fn an_upgrade_needs_a_version_that_changed() {
     for node in 0..4 {
         rejoin(node, "nomad.version", NodeValue::Text(format!("1.{node}")));
     }
-    assert_eq!(story.words(), ["4 nodes came back with nomad.version 2"]);
+    assert_eq!(scenario.words(), ["4 nodes came back with nomad.version 2"]);
 }
 
 #[test]
 fn a_replacement_names_only_the_sender_whose_drains_match_it() {
-    let mut story = Story::default();
+    let mut scenario = Scenario::default();
     for node in 0..4 {
-        story.join(70.0, node, with_kernel(node == 0));
+        scenario.join(70.0, node, with_kernel(node == 0));
     }
-    story.drain(1.0, "erin", 20, "data");
-    assert_eq!(story.words(), ["4 new nodes with kernel.version 6.14 joined pool data"]);
+    scenario.drain(1.0, "erin", 20, "data");
+    assert_eq!(scenario.words(), ["4 new nodes with kernel.version 6.14 joined pool data"]);
     for node in 10..12 {
-        story.drain(70.0, "terraform", node, "data");
+        scenario.drain(70.0, "terraform", node, "data");
     }
     let named = "4 new nodes with kernel.version 6.14 joined pool data, where terraform drained nodes";
-    assert_eq!(story.words(), [named]);
-    assert_eq!(story.finder.grown_at(Index(story.index)).count(), 1);
+    assert_eq!(scenario.words(), [named]);
+    assert_eq!(scenario.finder.grown_at(Index(scenario.index)).count(), 1);
 }
 
 #[test]
-fn the_first_nodes_of_a_pool_and_more_of_the_same_replace_nothing() {
-    let mut story = Story::default();
-    story.join(0.0, 0, NodeArrival { is_first_in_pool: true, ..NodeArrival::default() });
+fn first_nodes_of_a_pool_and_nodes_with_known_versions_are_not_a_replacement() {
+    let mut scenario = Scenario::default();
+    scenario.join(0.0, 0, NodeArrival { is_first_in_pool: true, ..NodeArrival::default() });
     for node in 1..9 {
-        story.join(5.0, node, with_kernel(node == 1));
+        scenario.join(5.0, node, with_kernel(node == 1));
     }
     for node in 9..19 {
-        story.join(60.0, node, with_kernel(false));
+        scenario.join(60.0, node, with_kernel(false));
     }
-    assert!(story.words().is_empty());
+    assert!(scenario.words().is_empty());
 }
 
 #[test]
-fn a_steady_stream_of_dispatches_is_no_burst() {
-    let mut story = Story::default();
-    story.dispatch(5000, 2.0);
-    assert!(story.words().is_empty());
-    story.dispatch(300, 0.1);
-    story.dispatch(500, 2.0);
-    let sizes: Vec<_> = story.finder.all().map(|burst| burst.objects).collect();
+fn a_steady_stream_of_dispatches_is_not_a_burst() {
+    let mut scenario = Scenario::default();
+    scenario.dispatch(5000, 2.0);
+    assert!(scenario.words().is_empty());
+    scenario.dispatch(300, 0.1);
+    scenario.dispatch(500, 2.0);
+    let sizes: Vec<_> = scenario.finder.all().map(|burst| burst.objects).collect();
     assert!(matches!(sizes[..], [300..320]), "{sizes:?}");
 }
 
 #[test]
 fn a_fast_stream_becomes_the_usual_pace() {
-    let mut story = Story::default();
-    story.dispatch(30_000, 0.25);
-    assert_eq!(story.words(), ["hook dispatched 2400 runs of encode in 9 min"]);
+    let mut scenario = Scenario::default();
+    scenario.dispatch(30_000, 0.25);
+    assert_eq!(scenario.words(), ["hook dispatched 2400 runs of encode in 9 min"]);
 }
 
 #[test]
 fn stops_are_a_burst_only_in_quick_succession() {
-    let mut story = Story::default();
+    let mut scenario = Scenario::default();
     for job in 0..4 {
-        story.job(45.0, "portal", job, JobAction::Stopped);
+        scenario.job(45.0, "portal", job, JobAction::Stopped);
     }
     for job in 0..9 {
-        story.job(1.0, "", job, JobAction::Collected);
+        scenario.job(1.0, "", job, JobAction::Collected);
     }
-    assert!(story.words().is_empty());
+    assert!(scenario.words().is_empty());
     for job in 10..13 {
-        story.job(2.0, "script", job, JobAction::Stopped);
+        scenario.job(2.0, "script", job, JobAction::Stopped);
     }
-    story.job(2.0, "script", 10, JobAction::Purged);
-    assert_eq!(story.words(), ["script stopped or purged 3 jobs"]);
+    scenario.job(2.0, "script", 10, JobAction::Purged);
+    assert_eq!(scenario.words(), ["script stopped or purged 3 jobs"]);
 }
 
 #[test]
 fn a_gap_ends_a_series_and_old_operations_are_forgotten() {
-    let mut story = Story::default();
+    let mut scenario = Scenario::default();
     for job in 0..3 {
-        story.job(1.0, "script", job, JobAction::Stopped);
+        scenario.job(1.0, "script", job, JobAction::Stopped);
     }
-    let gap = story.act(1.0, "", Action::Cluster(ClusterAction::Missing { first: Index(4), spans_election: false }));
-    story.finder.note(&gap);
-    story.job(1.0, "script", 3, JobAction::Stopped);
-    assert_eq!(story.words(), ["script stopped 3 jobs"]);
-    story.job(7.0 * 3600.0, "script", 4, JobAction::Stopped);
-    assert!(story.words().is_empty() && story.finder.of(Index(1)).is_none());
+    let gap = scenario.act(1.0, "", Action::Cluster(ClusterAction::Missing { first: Index(4), spans_election: false }));
+    scenario.finder.note(&gap);
+    scenario.job(1.0, "script", 3, JobAction::Stopped);
+    assert_eq!(scenario.words(), ["script stopped 3 jobs"]);
+    scenario.job(7.0 * 3600.0, "script", 4, JobAction::Stopped);
+    assert!(scenario.words().is_empty() && scenario.finder.of(Index(1)).is_none());
 }
