@@ -1,4 +1,7 @@
-//! Renders an [`Act`] as an [`Event`].
+//! Renders an [`Act`] as an [`Event`], which has a kind and a sentence.
+//!
+//! There is one function for each kind of action. Most return only the predicate of the sentence, and the caller puts
+//! the subject before it. The sentence of an act on a job leaves out the job, which has a field of its own.
 
 use super::restores::{rollback, rollbacks, status_rollback};
 use super::storage::{claim, plugin_health};
@@ -22,34 +25,12 @@ impl From<&Act> for Event {
     fn from(act: &Act) -> Self {
         let mut event = match &act.action {
             Action::Cluster(action) => cluster(action, act.at),
-            Action::Job(target, action @ JobAction::RunEnded { .. }) => {
-                job(action).after(&line("run", "run").with_child(target).text)
-            }
-            Action::Job(
-                target @ JobTarget { parent: Some(_), .. },
-                action @ (JobAction::Changed(..)
-                | JobAction::Revived
-                | JobAction::Registered(_)
-                | JobAction::RegisteredOrUpdated(_)),
-            ) => job(action).after(&line("run", "run").with_child(target).text),
-            Action::Job(target, action @ JobAction::LaunchForced) => {
-                line("launched", "by force").after(&job(action).with_child(target).text)
-            }
-            Action::Job(target, action @ JobAction::LaunchedLate { seconds }) => {
-                let delay = time_span(seconds.saturating_mul(1_000_000_000));
-                line("launched", format!("late, {delay} after it was last due"))
-                    .after(&job(action).with_child(target).text)
-            }
-            Action::Job(target, action @ JobAction::LaunchedAgain) => {
-                line("launched", "to repeat a launch that a snapshot restore had undone")
-                    .after(&job(action).with_child(target).text)
-            }
-            Action::Job(target, action) => job(action).with_child(target),
-            Action::Alloc(part, action) => alloc(action).after(&format!("allocation {}", short(&part.id))),
-            Action::Eval(part, action) => eval(action).after(&format!("evaluation {}", short(&part.id))),
+            Action::Job(target, action) => job_with_child(target, action),
+            Action::Alloc(part, action) => alloc(action).with_subject(&format!("allocation {}", short(&part.id))),
+            Action::Eval(part, action) => eval(action).with_subject(&format!("evaluation {}", short(&part.id))),
             Action::Deployment(part, action) => deployment(&short(&part.id), action),
-            Action::Node(target, action) => node(action).after(&format!("node {}", target.name)),
-            Action::Object(target, action) => object(action).after(&target.title()),
+            Action::Node(target, action) => node(action).with_subject(&format!("node {}", target.name)),
+            Action::Object(target, action) => object(action).with_subject(&target.title()),
             Action::Refused(request) => refused(request),
             Action::Summary(_, facts) => summary(facts),
             Action::Released(event) => Event { kind: event.kind.clone().into(), ..line("", &event.text) },
@@ -81,17 +62,18 @@ impl From<&Act> for Event {
     }
 }
 
+/// Returns an event that has only its kind and its text.
 pub(super) fn line(kind: &'static str, text: impl Into<String>) -> Event {
     Event { kind: kind.into(), text: text.into(), ..Event::default() }
 }
 
 impl Event {
-    fn after(self, subject: &str) -> Self {
+    fn with_subject(self, subject: &str) -> Self {
         Event { text: format!("{subject} {}", self.text), ..self }
     }
 
-    /// The event of a child belongs to its parent, and the text names the child. For a launch of a dispatched schedule,
-    /// the text names the schedule too.
+    /// Appends the name of the job if it is a child, because the event of a child belongs to its parent. For a launch
+    /// of a periodic job that was itself dispatched, the name includes that of the dispatched job.
     fn with_child(self, JobTarget { key, parent }: &JobTarget) -> Self {
         let Some(parent) = parent else { return self };
         let parent = &parent_by_name(parent).unwrap_or_else(|| parent.clone());
@@ -101,6 +83,7 @@ impl Event {
 }
 
 impl ClusterObject {
+    /// Returns the object's kind and name, as in `ACL policy web`.
     pub(super) fn title(&self) -> String {
         match self.kind {
             _ if self.name.is_empty() => self.kind.noun().to_owned(),
@@ -145,6 +128,27 @@ fn cluster(action: &ClusterAction, at: Stamp) -> Event {
         }
         ClusterAction::Reconciled => line("reconciled", "job summaries reconciled"),
         ClusterAction::EvalsDeleted => line("deleted", "evaluations deleted"),
+    }
+}
+
+/// Returns the event of an action on a job. If the job is a child, the text names it.
+fn job_with_child(target: &JobTarget, action: &JobAction) -> Event {
+    let about_run = || job(action).with_subject(&line("run", "run").with_child(target).text);
+    let launched = |how: &str| line("launched", how).with_subject(&job(action).with_child(target).text);
+    match action {
+        JobAction::RunEnded { .. } => about_run(),
+        JobAction::Changed(..) | JobAction::Revived | JobAction::Registered(_) | JobAction::RegisteredOrUpdated(_)
+            if target.parent.is_some() =>
+        {
+            about_run()
+        }
+        JobAction::LaunchForced => launched("by force"),
+        JobAction::LaunchedLate { seconds } => {
+            let delay = time_span(seconds.saturating_mul(1_000_000_000));
+            launched(&format!("late, {delay} after it was last due"))
+        }
+        JobAction::LaunchedAgain => launched("to repeat a launch that a snapshot restore had undone"),
+        _ => job(action).with_child(target),
     }
 }
 
@@ -246,7 +250,7 @@ fn run(ending: &RunEnding, nanos: Option<i64>, cause: Option<&StopCause>) -> Eve
     }
 }
 
-/// What follows "was killed".
+/// Returns the phrase that follows "was killed".
 fn stop_cause(cause: &StopCause) -> String {
     match cause {
         StopCause::Drain(node) => format!(" by the drain of node {}", node.name),
@@ -285,7 +289,7 @@ fn alloc(action: &AllocAction) -> Event {
     match action {
         AllocAction::Placed { name, node, trigger, replaces } => {
             let name = if name.is_empty() { String::new() } else { format!(" as {name}") };
-            let trigger = trigger.as_ref().map(|word| format!(" because of {}", cause(word.as_str())));
+            let trigger = trigger.as_ref().map(|word| format!(" because of {}", trigger_words(word.as_str())));
             let replaces = if replaces.is_empty() { String::new() } else { format!(", replaces {}", short(replaces)) };
             line("placed", format!("placed on {node}{name}{}{replaces}", trigger.unwrap_or_default()))
         }
@@ -325,7 +329,7 @@ fn eval(EvalAction { trigger, status, unplaced, error, restored, answer, waits_u
     if let Some(change) = restored {
         return status_rollback(change);
     }
-    let made = trigger.as_ref().map(|trigger| format!("made because of {}: ", cause(trigger.as_str())));
+    let made = trigger.as_ref().map(|trigger| format!("made because of {}: ", trigger_words(trigger.as_str())));
     let mut text = made.unwrap_or_default() + status.as_str() + &colon(error.as_deref());
     if let Some(time) = waits_until {
         text += &format!(", and waits until {}", TimeStyle::Full.of(*time));
@@ -365,8 +369,8 @@ fn scheduler_answer(SchedulerAnswer { request, placed, stopped, reason }: &Sched
     format!("{stopped}placed {placed} after {request}{}", colon(reason.as_deref()))
 }
 
-/// What made a server evaluate a job.
-fn cause(trigger: &str) -> &str {
+/// Returns the phrase for the trigger of an evaluation.
+fn trigger_words(trigger: &str) -> &str {
     match trigger {
         "job-register" => "a request to schedule the job",
         "job-deregister" => "the stop of the job",
@@ -383,21 +387,23 @@ fn cause(trigger: &str) -> &str {
 }
 
 fn deployment(id: &str, action: &DeploymentAction) -> Event {
-    let said = |kind, what: &str| line(kind, format!("deployment {id} {what}"));
+    let about_deployment = |kind, what: &str| line(kind, format!("deployment {id} {what}"));
     match action {
-        DeploymentAction::Started { version } => said("deployment", &format!("started for version {version}")),
+        DeploymentAction::Started { version } => {
+            about_deployment("deployment", &format!("started for version {version}"))
+        }
         DeploymentAction::Ended { status, description } => {
             let prefixes = ["Failed due to ", "Cancelled due to ", "Cancelled because "];
             let reason = prefixes.iter().find_map(|prefix| description.strip_prefix(prefix));
-            said("deployment", &format!("{}{}", status.as_str(), colon(reason)))
+            about_deployment("deployment", &format!("{}{}", status.as_str(), colon(reason)))
         }
-        DeploymentAction::Restored(change) => status_rollback(change).after(&format!("deployment {id}")),
-        DeploymentAction::Removed(how) => removal(*how).after(&format!("deployment {id}")),
-        DeploymentAction::Paused => said("deployment", "paused"),
-        DeploymentAction::Resumed => said("deployment", "resumed"),
-        DeploymentAction::MarkedFailed => said("deployment", "marked as failed"),
-        DeploymentAction::Promoted => said("promoted", "promoted"),
-        DeploymentAction::AutoPromoted => said("promoted", "promoted automatically"),
+        DeploymentAction::Restored(change) => status_rollback(change).with_subject(&format!("deployment {id}")),
+        DeploymentAction::Removed(how) => removal(*how).with_subject(&format!("deployment {id}")),
+        DeploymentAction::Paused => about_deployment("deployment", "paused"),
+        DeploymentAction::Resumed => about_deployment("deployment", "resumed"),
+        DeploymentAction::MarkedFailed => about_deployment("deployment", "marked as failed"),
+        DeploymentAction::Promoted => about_deployment("promoted", "promoted"),
+        DeploymentAction::AutoPromoted => about_deployment("promoted", "promoted automatically"),
         DeploymentAction::Health { healthy, unhealthy } => line(
             "health",
             format!("{healthy} allocations of deployment {id} marked as healthy, {unhealthy} as unhealthy"),
@@ -487,11 +493,13 @@ fn object(action: &ObjectAction) -> Event {
 }
 
 fn grants(Grants { policies, roles }: &Grants) -> String {
-    let list = |one: &str, many: &str, names: &[String]| {
-        (!names.is_empty()).then(|| format!("{} {}", if names.len() == 1 { one } else { many }, first_few(names)))
-    };
-    let lists = [list("policy", "policies", policies), list("role", "roles", roles)];
-    lists.into_iter().flatten().collect::<Vec<_>>().join(" and ")
+    let mut lists = Vec::new();
+    for (singular, plural, names) in [("policy", "policies", policies), ("role", "roles", roles)] {
+        if !names.is_empty() {
+            lists.push(format!("{} {}", if names.len() == 1 { singular } else { plural }, first_few(names)));
+        }
+    }
+    lists.join(" and ")
 }
 
 fn refused(request: &RefusedRequest) -> Event {

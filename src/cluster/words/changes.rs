@@ -1,4 +1,4 @@
-//! The words for what changed in a job, on a node, or in a policy or the like.
+//! Describes what changed in a job, on a node, or in a policy or a similar object, with one phrase for each change.
 
 use std::collections::HashSet;
 
@@ -9,7 +9,7 @@ use crate::cluster::acts::node_changes::{DriverState, NodeChange, NodeField, Nod
 use crate::cluster::acts::object_changes::ObjectChange;
 use crate::cluster::model::derived::INHERITED_BY_TASKS;
 
-/// One block with many changes must leave room for the other blocks.
+/// If not all phrases fit, each block gets at most this many, so that it leaves room for the other blocks.
 const SETTINGS_PER_BLOCK: usize = 3;
 
 /// Returns a phrase for each changed field. If there are many, the last phrase counts the rest.
@@ -17,7 +17,8 @@ pub(crate) fn job_changes(changes: &[JobChange]) -> Vec<String> {
     first_job_changes(changes, 12)
 }
 
-/// Nomad copies some blocks from a job to its groups, and from a group to its tasks.
+/// Returns true for a block that Nomad copies from a job to its groups, or from a group to its tasks. Its change would
+/// otherwise be listed once for each copy.
 fn is_inherited(change: &JobChange) -> bool {
     match change {
         JobChange::Block { block, .. } => *block == ChangedBlock::Update,
@@ -30,37 +31,38 @@ fn is_inherited(change: &JobChange) -> bool {
 pub(crate) fn first_job_changes(changes: &[JobChange], shown: usize) -> Vec<String> {
     let mut blocks = Vec::new();
     let mut seen = HashSet::new();
-    let mut unnamed = 0_usize;
+    let mut unlisted = 0_usize;
     for change in changes {
-        let mut own = job_change(change);
+        let mut block = job_change(change);
         if is_inherited(change) {
-            own.retain(|phrase| seen.insert(phrase.clone()));
+            block.retain(|phrase| seen.insert(phrase.clone()));
         }
-        blocks.push(own);
-        unnamed = unnamed.saturating_add(match change {
+        blocks.push(block);
+        unlisted = unlisted.saturating_add(match change {
             JobChange::Others(count) => *count,
             _ => change.settings().map_or(0, |settings| settings.unlisted),
         });
     }
     let total: usize = blocks.iter().map(Vec::len).sum();
     let per_block = if total <= shown { shown } else { SETTINGS_PER_BLOCK };
-    let mut phrases: Vec<_> = blocks.into_iter().flat_map(|own| own.into_iter().take(per_block)).take(shown).collect();
-    unnamed = unnamed.saturating_add(total - phrases.len());
-    match unnamed {
+    let mut phrases: Vec<_> =
+        blocks.into_iter().flat_map(|block| block.into_iter().take(per_block)).take(shown).collect();
+    unlisted = unlisted.saturating_add(total - phrases.len());
+    match unlisted {
         0 => {}
-        _ if phrases.is_empty() => phrases.push(counted(unnamed, "field")),
-        _ => phrases.push(format!("and {}", counted(unnamed, "more field"))),
+        _ if phrases.is_empty() => phrases.push(counted(unlisted, "field")),
+        _ => phrases.push(format!("and {}", counted(unlisted, "more field"))),
     }
     phrases
 }
 
 fn job_change(change: &JobChange) -> Vec<String> {
-    let at = |within: &Option<String>| within.as_ref().map(|name| format!("{name} ")).unwrap_or_default();
+    let prefix = |within: &Option<String>| within.as_ref().map(|name| format!("{name} ")).unwrap_or_default();
     let phrase = match change {
         JobChange::Block { within, settings, .. } | JobChange::Field { within, settings, .. }
             if !settings.is_empty() =>
         {
-            return settings.listed.iter().map(|setting| at(within) + &setting_change(setting)).collect();
+            return settings.listed.iter().map(|setting| prefix(within) + &setting_change(setting)).collect();
         }
         JobChange::Count { group, from, to } => format!("{group} {from} → {to}"),
         JobChange::Group { name, is_added } => format!("group {name} {}", added(*is_added)),
@@ -70,11 +72,11 @@ fn job_change(change: &JobChange) -> Vec<String> {
                 Some(values) => [&*values.from, &*values.to],
                 None => [from, to].map(|value| value.as_deref().unwrap_or_default()),
             };
-            format!("{}{} {}", at(within), job_field(*field), from_to(from, short_image(from, to)))
+            format!("{}{} {}", prefix(within), job_field(*field), from_to(from, short_image(from, to)))
         }
-        JobChange::Block { within, block, .. } => at(within) + job_block(*block),
+        JobChange::Block { within, block, .. } => prefix(within) + job_block(*block),
         JobChange::Key { within, map, key, revealed: Some(values), .. } => {
-            format!("{}{} {key} {}", at(within), job_map(*map), from_to(&values.from, &values.to))
+            format!("{}{} {key} {}", prefix(within), job_map(*map), from_to(&values.from, &values.to))
         }
         JobChange::Key { within, map, key, how, .. } => {
             let map = job_map(*map);
@@ -83,9 +85,9 @@ fn job_change(change: &JobChange) -> Vec<String> {
                 MapKeyChange::Removed => "removed",
                 MapKeyChange::Changed => "changed",
             };
-            format!("{}{map} {key} {how}", at(within))
+            format!("{}{map} {key} {how}", prefix(within))
         }
-        JobChange::Field { within, name, .. } => at(within) + name,
+        JobChange::Field { within, name, .. } => prefix(within) + name,
         JobChange::Submitter => "the same job came from another token, which makes a new version".to_owned(),
         JobChange::Derived => "settings that Nomad derives changed".to_owned(),
         JobChange::Others(_) => return Vec::new(),
@@ -134,15 +136,17 @@ pub(super) fn job_block(block: ChangedBlock) -> &'static str {
     }
 }
 
-/// `redis:7.2 → 7.4`: the part that is the same is said once.
+/// Returns only the tag of the new image if its repository is the same, as in `redis:7.2 → 7.4`.
 fn short_image<'n>(old: &str, new: &'n str) -> &'n str {
     match (old.rsplit_once(':'), new.rsplit_once(':')) {
-        (Some((a, _)), Some((b, tag))) if a == b && !tag.contains('/') => tag,
+        (Some((old_repository, _)), Some((repository, tag))) if old_repository == repository && !tag.contains('/') => {
+            tag
+        }
         _ => new,
     }
 }
 
-/// A phrase each.
+/// Returns a phrase for each change.
 pub(crate) fn node_changes(changes: &[NodeChange]) -> Vec<String> {
     let phrase = |change: &NodeChange| match change {
         NodeChange::Value { field, from, to } => format!("{} {}", node_field(field), node_value(from, to)),

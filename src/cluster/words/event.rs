@@ -1,4 +1,4 @@
-//! The rendered form of an act, as outputs and the library's users have it.
+//! An event is the rendered form of an act. Outputs print events, and the library returns them to its users.
 
 use std::borrow::Cow;
 
@@ -28,27 +28,28 @@ pub(crate) mod kind {
 pub struct Event {
     pub index: Index,
     pub term: Term,
-    /// That of the latest entry before it which has one, if its own has none.
+    /// The time of the entry, or of the latest entry before it that has a time.
     #[serde(flatten)]
     pub time: Option<EntryTime>,
-    /// `registered`, `scaled`, `purged` and so on.
+    /// The kind of event, such as `registered`, `scaled` or `purged`.
     pub kind: Cow<'static, str>,
-    /// The token's name or accessor, a workload, `unknown token`, `server` or `client`; empty if the entry does not say.
+    /// The token's name or accessor, a workload, `unknown token`, `server` or `client`; empty if the entry does not
+    /// say.
     pub by: String,
-    /// Of the token; empty without one.
+    /// The accessor of the sender's token. It is empty without a token.
     pub accessor: String,
-    /// Empty for what has no namespace.
+    /// This is empty if the event's object has no namespace.
     pub namespace: String,
-    /// For what happened to a child as a whole, its parent.
+    /// The ID of the job. For an event on a child job itself, this is the parent, and `object` is the child.
     pub job: String,
-    /// The ID or name of the child, allocation, evaluation, deployment, node, token or the like that it is about.
+    /// The ID or name of the child, allocation, evaluation, deployment, node, token or other object of the event.
     pub object: String,
     pub text: String,
     pub scope: Scope,
 }
 
 impl Event {
-    /// With its job, for a reader who sees nothing else of it.
+    /// Returns the text with the job before it, for a reader who sees no other field of the event.
     pub fn sentence(&self) -> String {
         match self.namespace.as_str() {
             _ if self.job.is_empty() => self.text.clone(),
@@ -59,7 +60,7 @@ impl Event {
 }
 
 impl Act {
-    /// Migrates an event whose act is not at hand.
+    /// Converts an event back into an act, where the original act was not kept.
     pub(crate) fn of_event(event: Event) -> Self {
         let Event { index, term, time, kind, by, accessor, namespace, job, object, text, scope } = event;
         let target = Target { namespace, job, object, ..Target::default() };
@@ -69,10 +70,11 @@ impl Act {
 }
 
 impl Namesakes {
+    /// Collects the names and accessors of the tokens that sent these events.
     pub fn among(events: &[Event]) -> Self {
         let mut namesakes = Namesakes::default();
-        for e in events.iter().filter(|event| !event.accessor.is_empty()) {
-            namesakes.add(&e.by, &e.accessor);
+        for event in events.iter().filter(|event| !event.accessor.is_empty()) {
+            namesakes.add(&event.by, &event.accessor);
         }
         namesakes
     }

@@ -31,7 +31,7 @@ pub(crate) use tense::Tense;
 
 use crate::types::{Index, Term};
 
-/// `1 restart`, `11 restarts`.
+/// Returns the number with its noun, as in `1 restart` or `11 restarts`.
 pub fn counted(number: impl ToString, noun: &str) -> String {
     let number = number.to_string();
     format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
@@ -49,7 +49,7 @@ pub fn entry_in_term(index: Index, term: Term) -> String {
     if term > Term(0) { format!("entry {index} (term {term})") } else { format!("entry {index}") }
 }
 
-/// `a, b and c`.
+/// Joins the items as in `a, b and c`.
 pub(crate) fn joined<S: std::borrow::Borrow<str>>(items: &[S]) -> String {
     joined_by(items, "and")
 }
@@ -64,7 +64,8 @@ pub(crate) fn joined_by<S: std::borrow::Borrow<str>>(items: &[S], conjunction: &
 /// Returns the clause as the start of a sentence.
 pub(crate) fn capitalized(clause: &str) -> String {
     let mut letters = clause.chars();
-    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
+    let Some(first) = letters.next() else { return String::new() };
+    format!("{}{}", first.to_ascii_uppercase(), letters.as_str())
 }
 
 /// Returns the job's name, with its namespace unless that is `default`.
@@ -72,11 +73,11 @@ pub(crate) fn short_job_name(job: &crate::types::JobKey) -> String {
     if &*job.namespace == "default" { job.id.to_string() } else { job.to_string() }
 }
 
-/// Follows the message that a backup or a snapshot does not have some name.
+/// This text follows the message that a backup or a snapshot does not have some name.
 pub(crate) const BACKUP_LACKS_THE_PAST: &str =
     "; a backup lacks what was purged before it was taken, but a server's log may still have it";
 
-/// `a, b, c and 4 more`.
+/// Joins at most eight items, and counts the rest.
 pub(crate) fn first_few(items: &[String]) -> String {
     first_of(items, 8)
 }
@@ -94,18 +95,19 @@ pub fn first_of(items: &[String], shown: usize) -> String {
 #[doc(hidden)]
 pub fn abridged(mut lines: Vec<String>, omission: impl FnOnce(usize) -> String) -> Vec<String> {
     const SHOWN_AT_EACH_END: usize = 5;
-    if let omitted @ 3.. = lines.len().saturating_sub(2 * SHOWN_AT_EACH_END) {
+    let omitted = lines.len().saturating_sub(2 * SHOWN_AT_EACH_END);
+    if omitted >= 3 {
         lines.splice(SHOWN_AT_EACH_END..SHOWN_AT_EACH_END + omitted, [omission(omitted)]);
     }
     lines
 }
 
-/// `: reason`, or nothing.
+/// Returns the reason after a colon, or an empty text if there is no reason.
 pub(crate) fn colon(reason: Option<&str>) -> String {
     reason.filter(|reason| !reason.is_empty()).map(|reason| format!(": {reason}")).unwrap_or_default()
 }
 
-/// `8 s`, `12 min`, `3 h`, `5 days`. Every unit is rounded down.
+/// Formats a duration as `8 s`, `12 min`, `3 h` or `5 days`. Every unit is rounded down.
 pub(crate) fn time_span(nanos: i64) -> String {
     let seconds = nanos / 1_000_000_000;
     match seconds {

@@ -1,6 +1,7 @@
 //! Gives each variant of an enum one name, for JSON, ledgers and metrics alike.
 
-/// Declares a public enum. The visibility is that of `ALL` and `name`.
+/// Declares a public enum that is serialized by the names of its variants. `$vis` is the visibility of `ALL` and
+/// `name`.
 macro_rules! named_enum {
     ($(#[$about:meta])* $vis:vis $Enum:ident { $($(#[$note:meta])* $Variant:ident = $name:literal,)* }) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -15,7 +16,7 @@ macro_rules! named_enum {
             }
 
             pub(crate) fn named(name: &str) -> Option<Self> {
-                Self::ALL.iter().copied().find(|known| known.name() == name)
+                Self::ALL.iter().copied().find(|variant| variant.name() == name)
             }
         }
 

@@ -1,4 +1,4 @@
-//! The words for an operation.
+//! Describes an operation, which is a group of acts that come from one decision, such as a wave of drains.
 
 use super::changes::{job_block, job_field, job_map, node_field};
 use super::{counted, time_span, times};
@@ -30,12 +30,13 @@ impl Clause {
 }
 
 impl Operation {
-    /// A clause in the past tense, with the sender if it is known: `autoscaler drained 20 nodes of pool compute`.
+    /// Returns a clause in the past tense, with the sender if it is known: `autoscaler drained 20 nodes of pool
+    /// compute`.
     pub(crate) fn words(&self) -> String {
         self.words_by(self.sender.as_ref().map(|sender| &*sender.name))
     }
 
-    /// The clause, with the sender's accessor if another token has the same name.
+    /// Returns the clause of [`Operation::words`], with the sender's accessor if another token has the same name.
     pub(crate) fn words_among(&self, namesakes: &Namesakes) -> String {
         self.words_by(self.distinct_sender(namesakes).as_deref())
     }
@@ -45,7 +46,7 @@ impl Operation {
         Some(namesakes.distinct(&sender.name, sender.accessor.as_deref().unwrap_or_default()))
     }
 
-    /// The line that stands for all acts of the operation. `names` are those of its first objects.
+    /// Returns the line that replaces all acts of the operation. `names` are the names of its first objects.
     pub(crate) fn summary(&self, names: &[String], namesakes: &Namesakes) -> String {
         let names = match self.objects.saturating_sub(names.len()) {
             _ if names.is_empty() => String::new(),
@@ -56,7 +57,8 @@ impl Operation {
         format!("{}{names} (until {time}entry {})", self.words_among(namesakes), self.last.index)
     }
 
-    /// What follows the text of one of its acts. `is_repeated` leaves out what the operation was.
+    /// Returns the remark that follows the text of one of the operation's acts. If `is_repeated` is true, the remark
+    /// does not describe the operation again.
     pub(crate) fn remark(&self, is_repeated: bool, namesakes: &Namesakes) -> String {
         if is_repeated {
             format!(" (part of the operation from entry {})", self.id())
@@ -65,7 +67,7 @@ impl Operation {
         }
     }
 
-    /// The clause with this name for the sender, or in the passive voice without one.
+    /// Returns the clause with this name for the sender, or in the passive voice without a sender.
     fn words_by(&self, sender: Option<&str>) -> String {
         let [jobs, nodes, runs] = ["job", "node", "run"].map(|noun| counted(self.objects, noun));
         let Clause { verb, object, is_plural, rest } = match &self.kind {
@@ -90,14 +92,14 @@ impl Operation {
                 // Only a client that was restarted can report another version of its system.
                 let was_restarted = values.first().is_some_and(|value| value.system_rank().is_some());
                 let verb = if was_restarted { "came back" } else { "registered again" };
-                return format!("{nodes} {verb}{}", with_first(values));
+                return format!("{nodes} {verb}{}", with_first_value(values));
             }
             OperationKind::NodeReplacement { pool, values } => {
                 let drains = sender.map(|sender| format!(", where {sender} drained nodes")).unwrap_or_default();
                 return format!(
                     "{}{} joined pool {pool}{drains}",
                     counted(self.objects, "new node"),
-                    with_first(values)
+                    with_first_value(values)
                 );
             }
         };
@@ -157,15 +159,15 @@ fn stops(ways: &[StopMethod], jobs: String) -> Clause {
         StopMethod::Purged => "purged",
         StopMethod::ScaledToZero => "scaled down",
     });
-    let verb = match verbs.into_iter().collect::<Vec<_>>()[..] {
+    let verb = match verbs.collect::<Vec<_>>()[..] {
         [first, second, third] => format!("{first}, {second} or {third}"),
         ref verbs => verbs.join(" or "),
     };
     Clause::plural(&verb, jobs, String::new())
 }
 
-/// ` with nomad.version 1.12.0`.
-fn with_first(values: &[NodeSetting]) -> String {
+/// Returns a phrase for the first of the values, such as ` with nomad.version 1.12.0`.
+fn with_first_value(values: &[NodeSetting]) -> String {
     let with = |NodeSetting { field, value }: &NodeSetting| match field {
         NodeField::Attribute(key) => format!(" with {key} {value}"),
         _ => format!(" with {} {value}", node_field(field)),

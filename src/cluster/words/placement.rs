@@ -1,4 +1,4 @@
-//! The words for why the scheduler found no node.
+//! Describes why the scheduler found no node for a task group.
 
 use std::fmt;
 
@@ -10,11 +10,12 @@ impl Obstacle {
         self.with_nodes(tense, |nodes| Some(counted(nodes, "node")))
     }
 
-    /// The part that does not change with the size of the cluster.
+    /// Returns the words without the numbers of nodes, so that they do not change with the size of the cluster.
     pub(crate) fn without_counts(&self, tense: Tense) -> String {
         self.with_nodes(tense, |_| None)
     }
 
+    /// Describes the obstacle. `count` returns the words for a number of nodes, or `None` to leave the number out.
     fn with_nodes(&self, tense: Tense, count: impl Fn(i64) -> Option<String>) -> String {
         let on = |nodes: &i64| count(*nodes).map(|nodes| format!(" on {nodes}")).unwrap_or_default();
         let excludes = |nodes: &i64| {

@@ -1,4 +1,5 @@
-//! The words for the repeats that one line stands for, and the lengths that such a line may join.
+//! Describes the repeats of an act that a history folds into one line, and decides which durations are alike enough
+//! for that.
 
 use super::time_span;
 use crate::cluster::acts::Stamp;
@@ -33,6 +34,7 @@ impl InstanceKind {
     }
 }
 
+/// The acts that one line of a history covers.
 #[derive(Default)]
 pub(crate) struct RepeatCount {
     /// The count includes the first act.
@@ -45,7 +47,7 @@ pub(crate) struct RepeatCount {
     pub last: Stamp,
 }
 
-/// Returns what follows the sentence of the first act.
+/// Returns the text that follows the sentence of the first act, such as ` (3 times in 5 min, the last at entry 90)`.
 pub(crate) fn repeats(count: &RepeatCount, first: Stamp) -> String {
     let mut text = format!("{} times", count.times);
     if let Some((first, last)) = first.time.zip(count.last.time)

@@ -1,4 +1,4 @@
-//! The words for a changed setting of a job, such as `check "alive" path / → /healthz`.
+//! Describes a changed setting of a job, as in `check "alive" path / → /healthz`.
 
 use super::first_of;
 use crate::cluster::acts::job_settings::{InputChange, SettingChange, SettingEdit, SettingStep};
@@ -6,13 +6,13 @@ use crate::cluster::model::derived::is_default_check_name;
 use crate::cluster::model::fields::blocks::{has_public_keys, is_tag_list, name_in_job_file};
 use crate::cluster::model::templates::InputKind;
 
-const NAMED_INPUTS: usize = 6;
+const MAX_NAMED_INPUTS: usize = 6;
 
 pub(super) fn setting_change(SettingChange { path, how, inputs, revealed }: &SettingChange) -> String {
     // The innermost label of a block identifies it, so the steps before it are left out.
     let is_block = |step: &SettingStep| !is_tag_list(&step.field) && !has_public_keys(&step.field);
     let start = path.iter().rposition(|step| is_block(step) && label(step).is_some()).unwrap_or(0);
-    let name = path.iter().skip(start).map(step).collect::<Vec<_>>().join(" ");
+    let name = path.iter().skip(start).map(step_words).collect::<Vec<_>>().join(" ");
     let edit = match (revealed, how) {
         (Some(values), _) => from_to(&values.from, &values.to),
         (None, SettingEdit::Value { from, to }) => from_to(from, to),
@@ -35,7 +35,7 @@ pub(super) fn from_to(from: &str, to: &str) -> String {
 
 fn input_names(inputs: &[InputChange], is_added: bool) -> Option<String> {
     let names: Vec<_> = inputs.iter().filter(|input| input.is_added == is_added).map(input_name).collect();
-    (!names.is_empty()).then(|| first_of(&names, NAMED_INPUTS))
+    (!names.is_empty()).then(|| first_of(&names, MAX_NAMED_INPUTS))
 }
 
 fn input_name(input: &InputChange) -> String {
@@ -51,7 +51,7 @@ fn input_name(input: &InputChange) -> String {
     format!("{kind} {}", input.name)
 }
 
-fn step(step: &SettingStep) -> String {
+fn step_words(step: &SettingStep) -> String {
     let field = name_in_job_file(&step.field);
     match label(step) {
         Some(label) if is_tag_list(&step.field) => format!("{} \"{label}\"", field.trim_end_matches('s')),
@@ -60,6 +60,7 @@ fn step(step: &SettingStep) -> String {
     }
 }
 
+/// Returns the label of a step, unless it is the name that Nomad gives a check by default.
 fn label(step: &SettingStep) -> Option<&str> {
     step.item.as_deref().filter(|label| !is_default_check_name(label))
 }

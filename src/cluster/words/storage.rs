@@ -1,10 +1,10 @@
-//! The words for the claims of CSI volumes and the health of plugins.
+//! Describes the claims of CSI volumes and the health of CSI plugins.
 
 use super::colon;
 use crate::cluster::acts::storage::{ClaimState, PluginHealth, PluginRole};
 use crate::cluster::acts::{JobPart, NodeTarget, short};
 
-/// What follows "volume orders".
+/// Returns the text that follows the volume's name, such as `claimed for allocation 1a2b3c4d`.
 pub(super) fn claim(state: ClaimState, alloc: &JobPart, node: Option<&NodeTarget>) -> String {
     let node = node.map(|node| format!(" on {}", node.name)).unwrap_or_default();
     let holder = format!("for allocation {}{node}", short(&alloc.id));
@@ -18,7 +18,7 @@ pub(super) fn claim(state: ClaimState, alloc: &JobPart, node: Option<&NodeTarget
     }
 }
 
-/// What follows "CSI plugin ebs".
+/// Returns the text that follows the plugin's name, such as `healthy as a controller on alder`.
 pub(super) fn plugin_health(node: &NodeTarget, role: PluginRole, health: &PluginHealth) -> String {
     let role = match role {
         PluginRole::Controller => "controller",

@@ -1,4 +1,4 @@
-//! The sentences of job restarts and shortfalls.
+//! Describes job restarts and shortfalls. A shortfall is a period in which too few allocations of a job ran.
 
 use super::acts::line;
 use super::{Event, counted, time_span};
@@ -23,17 +23,20 @@ fn restarted(restart: &RestartSummary) -> String {
         change.verb.is_interruption() || matches!(change.verb, RunVerb::Resumed | RunVerb::TakenOver)
     };
     let mut outcome: Vec<String> = restart.changes.iter().filter(is_intervention).map(run_change).collect();
-    outcome.extend(match restart.status.as_deref() {
-        _ if restart.changes.last().is_some_and(|last| last.verb.is_interruption()) => None,
-        Some("complete") if !restart.is_driven => None,
-        Some(status) => Some(status.to_owned()),
-        None => Some("ending unknown".to_owned()),
-    });
+    let is_interrupted = restart.changes.last().is_some_and(|last| last.verb.is_interruption());
+    if !is_interrupted {
+        match restart.status.as_deref() {
+            Some("complete") if !restart.is_driven => {}
+            Some(status) => outcome.push(status.to_owned()),
+            None => outcome.push("ending unknown".to_owned()),
+        }
+    }
     let outcome: String = outcome.iter().map(|change| format!("; {change}")).collect();
     format!("{what}{}{}{outcome}", pace(restart), lowest_count(restart))
 }
 
-/// If only parts of a restart were seen, no count is certain to be the lowest, except for 0.
+/// Describes the lowest count of running allocations. If only parts of the restart were seen, no count is certain to be
+/// the lowest, except for 0.
 fn lowest_count(restart: &RestartSummary) -> String {
     let group = restart.group.as_ref().map(|group| format!(" {group}")).unwrap_or_default();
     match restart.lowest_seen() {
@@ -45,7 +48,8 @@ fn lowest_count(restart: &RestartSummary) -> String {
     }
 }
 
-/// The size of a batch is only how many allocations were asked at once. More can be down if batches overlap.
+/// Describes the batch size. That is only how many allocations were asked to restart at once, so more can be down if
+/// batches overlap.
 fn pace(restart: &RestartSummary) -> String {
     let Some(size) = restart.batch_size else { return String::new() };
     let down = restart.lowest_seen().and_then(|least| u64::try_from(least.wanted.saturating_sub(least.running)).ok());
@@ -60,7 +64,7 @@ fn pace(restart: &RestartSummary) -> String {
     }
 }
 
-/// `paused by alice`.
+/// Describes a change of a restart's status, as in `paused by alice`.
 pub(crate) fn run_change(change: &RunChange) -> String {
     let verb = match change.verb {
         RunVerb::Started => "started",
@@ -88,21 +92,21 @@ fn shortfall(shortfall: &ShortfallSummary) -> Event {
     } = shortfall;
     let down_to = if *has_varied || *times > 1 { "down to " } else { "" };
     let often = if *times > 1 { format!(" in all, {times} times") } else { String::new() };
-    let named = |before: &str| group.iter().map(|group| format!("{before}{group}")).collect::<String>();
+    let group_after = |prefix: &str| group.as_ref().map(|group| format!("{prefix}{group}")).unwrap_or_default();
     let state = match cause {
         _ if *unknown > 0 => "known to work",
         Some(ShortfallCause::FailedChecks(_)) => "working",
         _ if *counts_working => "with all tasks running",
         _ => "running",
     };
-    let running = format!("{down_to}{running} of {wanted}{} {state}", named(" "));
+    let running = format!("{down_to}{running} of {wanted}{} {state}", group_after(" "));
     let at_least = if *is_partial { "at least " } else { "" };
     let lasted = |nanos: &Option<i64>| {
         nanos.map_or("an unknown time".to_owned(), |nanos| at_least.to_owned() + &time_span(nanos))
     };
     let what = match outcome {
-        ShortfallOutcome::Began if *unknown > 0 => format!("too few allocations{} known to work", named(" of ")),
-        ShortfallOutcome::Began => format!("too few allocations{} running", named(" of ")),
+        ShortfallOutcome::Began if *unknown > 0 => format!("too few allocations{} known to work", group_after(" of ")),
+        ShortfallOutcome::Began => format!("too few allocations{} running", group_after(" of ")),
         ShortfallOutcome::Lasted { nanos } => format!("{running} for {}{often}", lasted(nanos)),
         ShortfallOutcome::Open(horizon) if !down_to.is_empty() => {
             let end = match horizon {

@@ -1,4 +1,4 @@
-//! The words for what happened to a task.
+//! Describes what happened to a task: its failures, waits, restarts and kills.
 
 use super::colon;
 use crate::cluster::acts::issue::{BadExit, FailedTask, TaskEventFacts, TaskIssue};
@@ -6,7 +6,7 @@ use crate::cluster::acts::tasks::RestartReason;
 use crate::cluster::acts::{ReportedIssue, TaskMessage, TaskRestart, VariableWrite};
 
 impl TaskIssue {
-    /// What follows "task main".
+    /// Returns the text that follows the task's name, such as `ended with exit code 1`.
     pub(crate) fn words(&self) -> String {
         issue(self)
     }
@@ -61,7 +61,11 @@ fn issue(issue: &TaskIssue) -> String {
 }
 
 pub(super) fn task_event(TaskEventFacts { kind, exit, message }: &TaskEventFacts) -> String {
-    kind.to_lowercase() + &exit.map_or_else(|| colon(message.as_deref()), |exit| format!(", {}", bad_exit(exit)))
+    let detail = match exit {
+        Some(exit) => format!(", {}", bad_exit(*exit)),
+        None => colon(message.as_deref()),
+    };
+    kind.to_lowercase() + &detail
 }
 
 pub(super) fn failed_task(FailedTask { task, event }: &FailedTask) -> String {

@@ -1,4 +1,4 @@
-//! What still holds is said in the present tense, and what has ended in the past.
+//! Chooses the form of a verb. Sentences use the present tense for what is still true, and the past for what has ended.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tense {
@@ -22,7 +22,7 @@ impl Tense {
         self.pick("has", "had")
     }
 
-    /// `has` or `have`, after a number.
+    /// Returns the form of "to have" that follows this number of things.
     pub fn have(self, number: usize) -> &'static str {
         self.pick(if number == 1 { "has" } else { "have" }, "had")
     }

@@ -1,4 +1,4 @@
-//! Times as people read them. Data, such as JSON and ledgers, is always in UTC.
+//! Formats times for people, in the time zone that the user has set. Data, such as JSON and ledgers, is always in UTC.
 
 use std::sync::OnceLock;
 
@@ -9,15 +9,16 @@ use jiff::{Timestamp, Zoned};
 
 use crate::replay::clock::{self, EntryTime};
 
-static FOR_PROGRAMS: OnceLock<()> = OnceLock::new();
+/// This is set once [`keep_utc`] has been called.
+static KEEPS_UTC: OnceLock<()> = OnceLock::new();
 
-/// Keeps the times within sentences in UTC, whatever zone the user has set: a program reads the output.
+/// Keeps the times within sentences in UTC, whatever zone the user has set. Call it if a program reads the output.
 pub fn keep_utc() {
-    FOR_PROGRAMS.get_or_init(|| ());
+    KEEPS_UTC.get_or_init(|| ());
 }
 
 fn zone() -> TimeZone {
-    if FOR_PROGRAMS.get().is_some() { TimeZone::UTC } else { clock::zone() }
+    if KEEPS_UTC.get().is_some() { TimeZone::UTC } else { clock::zone() }
 }
 
 fn zoned(time: Timestamp) -> Zoned {
@@ -57,17 +58,18 @@ impl TimeStyle {
     }
 }
 
-/// [`TimeStyle::Full`], after `about ` if the entry has no time of its own.
+/// Formats the time of an entry as [`TimeStyle::Full`], after `about ` if the entry has no time of its own.
 pub fn of_entry(at: EntryTime) -> String {
     format!("{}{}", if at.time_from.is_some() { "about " } else { "" }, TimeStyle::Full.of(at.time))
 }
 
-/// [`TimeStyle::Full`] for a sentence that is stored.
+/// Formats a time like [`TimeStyle::Full`], but always in UTC, for a sentence that is stored.
 pub(crate) fn in_utc(time: Timestamp) -> String {
     time.strftime("%F %T UTC").to_string()
 }
 
-/// The time for a reader who knows the date and zone of `known`: it has only those that differ.
+/// Formats a time for a reader who has just seen the time `known`. The date and the zone are left out if they are the
+/// same.
 pub fn beside(time: Timestamp, known: Option<Timestamp>) -> String {
     let style = match known {
         Some(known) if offset_seconds(known) != offset_seconds(time) => TimeStyle::Full,
@@ -78,12 +80,12 @@ pub fn beside(time: Timestamp, known: Option<Timestamp>) -> String {
     style.of(time)
 }
 
-/// `2026-11-30 15:30:00 to 15:40:00 CET`.
+/// Formats a period, as in `2026-11-30 15:30:00 to 15:40:00 CET`.
 pub fn span(from: Timestamp, to: Timestamp) -> String {
     clock::span_words(from, to, &zone())
 }
 
-/// RFC 3339 for tables, with `digits` after the second, or with as many as it needs.
+/// Formats a time as RFC 3339 for tables. The seconds get `digits` decimal places, or else as many as they need.
 pub fn rfc3339(time: Timestamp, digits: Option<u8>) -> String {
     let printer = DateTimePrinter::new().precision(digits);
     match zone().to_offset(time) {
@@ -92,7 +94,7 @@ pub fn rfc3339(time: Timestamp, digits: Option<u8>) -> String {
     }
 }
 
-/// How far the zone is ahead of UTC at that time.
+/// Returns how far the zone is ahead of UTC at that time.
 pub(crate) fn offset_seconds(time: Timestamp) -> i64 {
     zone().to_offset(time).seconds().into()
 }

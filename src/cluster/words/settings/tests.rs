@@ -1,3 +1,5 @@
+//! Tests the phrases for the changed settings of a job, and that they leave out its secrets.
+
 use serde_json::{Value, json};
 
 use crate::cluster::acts::job_changes::{JobChange, changes, changes_with};
@@ -5,13 +7,13 @@ use crate::cluster::acts::revealed_values::SecretValues;
 use crate::cluster::words::{first_job_changes, job_changes};
 use crate::rows::Row;
 
-fn of_task(before: &Value, after: &Value) -> Vec<JobChange> {
+fn task_changes(before: &Value, after: &Value) -> Vec<JobChange> {
     let job = |task: &Value| Row::from(json!({"TaskGroups": [{"Name": "web", "Count": 1, "Tasks": [task]}]}));
     changes(&job(before), &job(after))
 }
 
 fn described(before: &Value, after: &Value) -> String {
-    job_changes(&of_task(before, after)).join(", ")
+    job_changes(&task_changes(before, after)).join(", ")
 }
 
 #[test]
@@ -51,7 +53,7 @@ fn no_secret_and_no_copy_of_one_is_stored() {
     };
     let [old, new, empty] = [task("oldsesame"), task("newsesame"), json!({})];
     for (before, after) in [(&old, &new), (&empty, &new), (&old, &empty)] {
-        let stored = json!(of_task(before, after)).to_string();
+        let stored = json!(task_changes(before, after)).to_string();
         assert!(stored.contains("labels") && !stored.contains("sesame"), "{stored}");
     }
 }
@@ -63,7 +65,7 @@ fn a_long_value_keeps_its_difference_and_a_long_list_is_cut() {
     let expected = "artifact source …ir/dir/dir/dir/dir/v1 → …ir/dir/dir/dir/dir/v2";
     assert_eq!(described(&artifact(1), &artifact(2)), expected);
     let keys: Value = (10..40).map(|n| (format!("k{n}"), "text")).collect();
-    let changes = of_task(&json!({}), &json!({"Config": keys}));
+    let changes = task_changes(&json!({}), &json!({"Config": keys}));
     assert_eq!(first_job_changes(&changes, 1), ["config k10 added", "and 29 more fields"]);
 }
 
@@ -144,7 +146,7 @@ fn an_added_template_shows_its_text_on_request() {
 }
 
 #[test]
-fn the_order_of_derived_constraints_is_no_change() {
+fn reordering_derived_constraints_is_not_a_change() {
     let task = |plugins: [&str; 2]| {
         let attributes = plugins.map(|name| format!("${{attr.plugins.secrets.{name}.version}}"));
         let rules = attributes.map(|attribute| json!({"LTarget": attribute, "Operand": "is_set"}));
