@@ -14,6 +14,7 @@ use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName, TableRow};
 use crate::types::JobKey;
 
+/// A set of tables, with one bit for each.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TableSet(u64);
 
@@ -55,6 +56,7 @@ pub(crate) struct Traced<T> {
     pub gaps: TableSet,
 }
 
+/// A view of a state whose lookups record the tables in which the evidence may lack rows.
 pub(crate) struct KnownState<'s> {
     state: &'s State,
     gaps: Cell<TableSet>,
@@ -92,8 +94,11 @@ impl<'s> KnownState<'s> {
         self.state.coverage().is_some()
     }
 
+    /// Returns true if the state is whole, or if the table's rows have all their fields and `has_rows` accepts it.
     fn has(&self, table: TableName, has_rows: impl FnOnce(&TableCoverage) -> bool) -> bool {
-        self.state.coverage().map(|coverage| coverage.of(table)).is_none_or(|own| !own.stubs && has_rows(own))
+        let Some(coverage) = self.state.coverage() else { return true };
+        let table_coverage = coverage.of(table);
+        !table_coverage.stubs && has_rows(table_coverage)
     }
 
     /// Returns true if the evidence has every row of the table, with all its fields.
@@ -111,39 +116,42 @@ impl<'s> KnownState<'s> {
         self.has(table, |coverage| coverage.covers_job(job))
     }
 
-    fn note_unless(&self, is_known: bool, table: TableName) {
+    fn note_gap_unless(&self, is_known: bool, table: TableName) {
         if !is_known {
             self.gaps.set(self.gaps.get() | TableSet::of(&[table]));
         }
     }
 
-    /// Says that the caller's result depends on every row of the table.
+    /// Records that the caller's result depends on every row of the table.
     pub fn depend_on(&self, table: TableName) {
-        self.note_unless(self.has_all(table), table);
+        self.note_gap_unless(self.has_all(table), table);
     }
 
-    /// Says that the caller's result depends on every row of the table that belongs to this job.
+    /// Records that the caller's result depends on every row of the table that belongs to this job.
     pub fn depend_on_job(&self, table: TableName, key: &JobKey) {
-        self.note_unless(self.has_all_of(table, key), table);
+        self.note_gap_unless(self.has_all_of(table, key), table);
     }
 
-    /// Says that the caller's result depends on each job that matters to it, and whose details were not read.
+    /// Records a gap if the details of a job were not read, and `matters` accepts that job.
     pub fn depend_on_unread(&self, matters: impl Fn(&Job) -> bool) {
-        let unread = self.state.coverage().into_iter().flat_map(|coverage| &coverage.of(TableName::Allocs).unread_jobs);
-        self.note_unless(!unread.filter_map(|key| self.state.job(key)).any(|job| matters(job)), TableName::Jobs);
+        let Some(coverage) = self.state.coverage() else { return };
+        let mut unread = coverage.of(TableName::Allocs).unread_jobs.iter().filter_map(|key| self.state.job(key));
+        self.note_gap_unless(!unread.any(|job| matters(job)), TableName::Jobs);
     }
 
+    /// Returns the result of a lookup by key, and records a gap if the evidence may merely lack the row.
     fn by_key<T>(&self, table: TableName, key: &JobKey, row: Option<T>) -> Option<T> {
-        self.note_unless(row.is_some() || self.has_all_of(table, key), table);
+        self.note_gap_unless(row.is_some() || self.has_all_of(table, key), table);
         row
     }
 
-    /// An ID comes from another row of the same job, so it is enough that whole namespaces or jobs are covered.
+    /// Returns the result of a lookup by ID, and records a gap if the evidence may merely lack the row. An ID comes
+    /// from another row of the same job, so it is enough that whole namespaces or jobs are covered.
     fn by_id<T>(&self, table: TableName, id: &Id, row: Option<T>) -> Option<T> {
-        let has_owners = |own: &TableCoverage| {
-            matches!(own.rows, CoveredRows::All | CoveredRows::Namespaces(_)) || !own.whole_jobs.is_empty()
+        let covers_whole_jobs = |coverage: &TableCoverage| {
+            matches!(coverage.rows, CoveredRows::All | CoveredRows::Namespaces(_)) || !coverage.whole_jobs.is_empty()
         };
-        self.note_unless(row.is_some() || id.is_empty() || self.has(table, has_owners), table);
+        self.note_gap_unless(row.is_some() || id.is_empty() || self.has(table, covers_whole_jobs), table);
         row
     }
 

@@ -1,4 +1,7 @@
-//! Says what an answer could not check, as one line and as data.
+//! Describes what an answer from partial evidence could not check, both as one line of text and as data.
+//!
+//! Evidence such as a debug bundle can lack whole tables, some namespaces, or the details of some jobs. A topic is a
+//! group of checks, with the tables that it needs (`topics.rs`).
 
 use std::collections::BTreeSet;
 
@@ -48,7 +51,8 @@ impl<'q> QuestionScope<'q> {
 #[derive(Clone, Debug, Serialize)]
 pub struct CoverageLimits {
     pub source: PartialSource,
-    /// False if the evidence lacks what the question itself needs, and not only what a cause or another object needs.
+    /// This is false if the evidence lacks what the question itself needs, and not only what a cause or another object
+    /// needs.
     pub answered: bool,
     /// The tables that the checks need, and that are not whole.
     tables: Vec<CoverageRow>,
@@ -86,7 +90,7 @@ pub struct CoverageLimits {
 }
 
 impl CoverageLimits {
-    /// Returns `None` for a whole state.
+    /// Returns the limits of an audit, or `None` if the state is whole.
     pub fn of_audit(state: &State, scope: QuestionScope<'_>) -> Option<Self> {
         let topics = match scope {
             QuestionScope::Job(key) if state.job(key).is_some_and(|job| job.is_parent()) => &[&topics::CHILD_COUNTS],
@@ -96,26 +100,38 @@ impl CoverageLimits {
         CoverageLimits::new(state, topics, scope)
     }
 
-    /// Returns `None` for a whole state.
+    /// Returns the limits of an answer that checks these topics, or `None` if the state is whole.
     pub(crate) fn new(state: &State, topics: &[&CheckTopic], scope: QuestionScope<'_>) -> Option<Self> {
         let coverage = state.coverage()?;
         let topics: Vec<_> = topics.iter().copied().filter(|topic| topic.applies(state, scope.job())).collect();
         let needed: BTreeSet<_> = topics.iter().flat_map(|topic| topic.needs).copied().collect();
         let gaps = TopicGaps::of(coverage, &topics, scope);
         let namespaces = NamespaceGap::of(state, coverage, &needed, scope);
-        let changed = needed.iter().flat_map(|table| &coverage.of(*table).changed_jobs);
-        let changed = changed.filter(|job| scope.includes(job) && needed.contains(&TableName::Allocs)).count();
-        let torn = (changed > 0).then(|| {
-            let jobs = counted(changed, "job");
-            format!("was taken while {jobs} changed, so the counts of those allocations were not checked")
-        });
+        let changed_jobs = needed.iter().flat_map(|table| &coverage.of(*table).changed_jobs);
+        let changed = if needed.contains(&TableName::Allocs) {
+            changed_jobs.filter(|job| scope.includes(job)).count()
+        } else {
+            0
+        };
         let unread: BTreeSet<_> = needed.iter().flat_map(|table| &coverage.of(*table).unread_jobs).collect();
         let unread: Vec<_> = unread.into_iter().filter(|job| scope.includes(job)).map(ToString::to_string).collect();
-        let of_unread = (!unread.is_empty()).then(|| format!("lacks the details of {}", first_few(&unread)));
-        let of_namespaces = namespaces.as_ref().map(|gap| gap.clause(coverage.source));
-        let clauses = [gaps.clause(coverage), of_namespaces, of_unread, torn];
+        let mut clauses = Vec::new();
+        if let Some(clause) = gaps.clause(coverage) {
+            clauses.push(clause);
+        }
+        if let Some(gap) = &namespaces {
+            clauses.push(gap.clause(coverage.source));
+        }
+        if !unread.is_empty() {
+            clauses.push(format!("lacks the details of {}", first_few(&unread)));
+        }
+        if changed > 0 {
+            let jobs = counted(changed, "job");
+            clauses
+                .push(format!("was taken while {jobs} changed, so the counts of those allocations were not checked"));
+        }
         let mut text = String::new();
-        for clause in clauses.into_iter().flatten() {
+        for clause in clauses {
             text +=
                 &if text.is_empty() { format!("This {} {clause}.", coverage.source) } else { format!(" It {clause}.") };
         }
@@ -132,30 +148,13 @@ impl CoverageLimits {
         if let Some(advice) = rights_in_words(&missing_rights) {
             text = with_sentence(text, &format!("To see more, {advice}."));
         }
-        if let Some(job) = scope.job().and_then(|key| state.job(key))
-            && job.job_type() == JobType::System
-            && !job.stop
-            && topics::lacks_only_nodes(job, Some(coverage))
-        {
-            let running = state.allocs_of(&job.key).filter(|alloc| alloc.client_status() == ClientStatus::Running);
-            let running = counted(running.count(), "running allocation");
-            text = with_sentence(format!("The job has {running}, and how many nodes should run it is unknown."), &text);
-        }
-        if let (Some(regions), None) = (&coverage.regions, scope.job()) {
-            text = with_sentence(text, &format!("{}.", capitalized(&regions_in_words(regions))));
-        }
-        if let Some(servers) = &coverage.servers {
-            text = with_sentence(format!("{}.", capitalized(servers)), &text);
-        }
-        if let Some(stale) = coverage.stale {
-            text = with_sentence(format!("{}.", capitalized(&stale_read_in_words(stale))), &text);
-        }
+        text = with_cluster_remarks(text, state, coverage, scope);
         let lacks_namespace = namespaces.as_ref().is_some_and(NamespaceGap::hides_answer);
-        let is_asked_job_torn = changed > 0 && matches!(scope, QuestionScope::Job(_));
+        let has_asked_job_changed = changed > 0 && matches!(scope, QuestionScope::Job(_));
         let answered = gaps.topics.is_empty()
             && unread.is_empty()
             && !lacks_namespace
-            && !is_asked_job_torn
+            && !has_asked_job_changed
             && coverage.stale.is_none();
         Some(CoverageLimits {
             source: coverage.source,
@@ -176,14 +175,14 @@ impl CoverageLimits {
         })
     }
 
-    /// Keeps the short text to what every job needs, and to one sentence about those of the `topics` that are unchecked.
+    /// Limits the short text to what every job needs, and one sentence that names the unchecked ones among `topics`.
     pub(crate) fn shorten(&mut self, state: &State, topics: &[&CheckTopic], scope: QuestionScope<'_>) {
         let Some(basic) = CoverageLimits::new(state, topics::OF_EVERY_JOB, scope) else { return };
         let topics = topics.iter().filter(|topic| self.is_unchecked(topic) && !basic.is_unchecked(topic));
         let names: Vec<_> = topics.clone().map(|topic| topic.words).collect();
         let tables = topics.flat_map(|topic| topic.needs);
         let rights = tables.filter_map(|table| state.coverage()?.of(*table).missing_right.clone()).collect();
-        let advice = rights_in_words(&rights).map(|advice| format!("; {advice}")).unwrap_or_default();
+        let advice = rights_advice(&rights);
         self.short_text = if names.is_empty() {
             basic.text
         } else {
@@ -211,7 +210,31 @@ impl CoverageLimits {
     }
 }
 
-/// The row leaves out the unread jobs that the question is not about.
+/// Adds the sentences about the cluster itself: a stale read, its servers, its other regions, and a system job whose
+/// nodes are unknown.
+fn with_cluster_remarks(mut text: String, state: &State, coverage: &StateCoverage, scope: QuestionScope<'_>) -> String {
+    if let Some(job) = scope.job().and_then(|key| state.job(key))
+        && job.job_type() == JobType::System
+        && !job.stop
+        && topics::lacks_only_nodes(job, Some(coverage))
+    {
+        let running = state.allocs_of(&job.key).filter(|alloc| alloc.client_status() == ClientStatus::Running);
+        let running = counted(running.count(), "running allocation");
+        text = with_sentence(format!("The job has {running}, and how many nodes should run it is unknown."), &text);
+    }
+    if let (Some(regions), None) = (&coverage.regions, scope.job()) {
+        text = with_sentence(text, &format!("{}.", capitalized(&regions_in_words(regions))));
+    }
+    if let Some(servers) = &coverage.servers {
+        text = with_sentence(format!("{}.", capitalized(servers)), &text);
+    }
+    if let Some(stale) = coverage.stale {
+        text = with_sentence(format!("{}.", capitalized(&stale_read_in_words(stale))), &text);
+    }
+    text
+}
+
+/// Returns the coverage of a table that is not whole. It leaves out the unread jobs that the question is not about.
 fn row_unless_whole(coverage: &StateCoverage, table: TableName, scope: QuestionScope<'_>) -> Option<CoverageRow> {
     let mut row = coverage.row(table);
     row.coverage.unread_jobs.retain(|job| scope.includes(job));
@@ -236,6 +259,11 @@ fn rights_in_words(rights: &BTreeSet<String>) -> Option<String> {
     (!names.is_empty()).then(|| format!("the token needs the {noun} {}", joined(&names)))
 }
 
+/// Returns a semicolon and the clause about the missing rights, or an empty text if none is missing.
+fn rights_advice(rights: &BTreeSet<String>) -> String {
+    rights_in_words(rights).map(|advice| format!("; {advice}")).unwrap_or_default()
+}
+
 pub(crate) fn stale_read_in_words(stale: StaleRead) -> String {
     let age = match stale.age_seconds {
         Some(seconds) => format!("{} old", time_span(i64::from(seconds) * 1_000_000_000)),
@@ -244,7 +272,7 @@ pub(crate) fn stale_read_in_words(stale: StaleRead) -> String {
     format!("the cluster has no leader, so it can change nothing, and this answer is from a stale read that is {age}")
 }
 
-/// The topics that cannot be checked, and the tables that are to blame.
+/// The topics that cannot be checked, and the tables whose lack prevents that.
 struct TopicGaps<'t> {
     topics: Vec<&'t CheckTopic>,
     tables: Vec<TableName>,
@@ -268,7 +296,8 @@ impl<'t> TopicGaps<'t> {
         gaps
     }
 
-    /// `lacks nodes and variables, so they were not checked. That also leaves out system jobs`.
+    /// Returns a clause such as `lacks nodes and variables, so they were not checked. That also leaves out system
+    /// jobs`.
     fn clause(&self, coverage: &StateCoverage) -> Option<String> {
         let lack = lack_in_words(coverage, &self.tables, topics::noun)?;
         let is_named = |topic: &&&CheckTopic| self.tables.iter().any(|table| topics::noun(*table) == topic.words);
@@ -301,21 +330,24 @@ impl<'c> NamespaceGap<'c> {
             CoveredRows::Namespaces(covered) => Some(covered.clone()),
             _ => None,
         });
-        let covered = limits.reduce(|one, other| &one & &other)?;
+        let covered = limits.reduce(|left, right| &left & &right)?;
         let mut others = match scope.namespace() {
             Some(asked) if covered.contains(asked) => return None,
             Some(asked) => BTreeSet::from([asked.to_owned()]),
             None => {
-                // A question to a running cluster is about the jobs that the token may list.
-                let listed = state.rows(TableName::Namespaces).filter(|_| coverage.source != PartialSource::Live);
-                let listed = listed.map(|(key, _)| key.id.to_string());
-                listed.chain(state.jobs().map(|job| job.key.namespace.to_string())).collect()
+                let mut namespaces: BTreeSet<_> = state.jobs().map(|job| job.key.namespace.to_string()).collect();
+                // A question to a running cluster is only about the jobs that the token may list.
+                if coverage.source != PartialSource::Live {
+                    namespaces.extend(state.rows(TableName::Namespaces).map(|(key, _)| key.id.to_string()));
+                }
+                namespaces
             }
         };
         others.retain(|namespace| !covered.contains(namespace));
         Some(NamespaceGap { covered, others, list: coverage.of(TableName::Namespaces) })
     }
 
+    /// Returns true if a namespace that the question is about is left out, or may be.
     fn hides_answer(&self) -> bool {
         !self.others.is_empty() || self.list.is_missing()
     }
@@ -347,15 +379,18 @@ pub(crate) fn namespaces_in_words(names: &BTreeSet<String>) -> String {
     const SHOWN: usize = 6;
     let more = format!("{} more", names.len().saturating_sub(SHOWN));
     let mut shown: Vec<_> = names.iter().take(SHOWN).map(String::as_str).collect();
-    shown.extend((names.len() > SHOWN).then_some(&*more));
+    if names.len() > SHOWN {
+        shown.push(&more);
+    }
     format!("the {} {}", if names.len() == 1 { "namespace" } else { "namespaces" }, joined(&shown))
 }
 
-/// Returns a clause that says which of these tables are not whole, by their names in `state`.
+/// Returns a clause that says which of these tables are not whole. It uses the names that the command `state` has for
+/// them.
 pub fn tables_in_words(coverage: &StateCoverage, tables: &[TableName]) -> Option<String> {
     let lack = lack_in_words(coverage, tables, TableName::name)?;
     let rights = tables.iter().filter_map(|table| coverage.of(*table).missing_right.clone());
-    let advice = rights_in_words(&rights.collect()).map(|advice| format!("; {advice}")).unwrap_or_default();
+    let advice = rights_advice(&rights.collect());
     Some(format!("this {} {lack}{advice}", coverage.source))
 }
 
@@ -370,18 +405,18 @@ pub fn main_lack_in_words(coverage: &StateCoverage) -> Option<String> {
     Some(format!("this {} {}", coverage.source, lack_in_words(coverage, &tables, topics::noun)?))
 }
 
-/// Returns the error for a name that the evidence does not have. It is a wrong name only if the `tables` that could hold
-/// it are whole.
-pub(crate) fn of_unknown_name(complaint: String, tables: &[TableName], coverage: &StateCoverage) -> Error {
+/// Returns the error for a name that the evidence does not have. It is a wrong name only if the `tables` that could
+/// hold it are whole.
+pub(crate) fn of_unknown_name(message: String, tables: &[TableName], coverage: &StateCoverage) -> Error {
     let lacking: Vec<_> = tables.iter().copied().filter(|table| !coverage.of(*table).has_all_rows()).collect();
     match lack_in_words(coverage, &lacking, topics::noun) {
         Some(lack) => {
-            let separator = if complaint.ends_with('?') { " Also," } else { ";" };
+            let separator = if message.ends_with('?') { " Also," } else { ";" };
             let rights = lacking.iter().filter_map(|table| coverage.of(*table).missing_right.clone());
-            let advice = rights_in_words(&rights.collect()).map(|advice| format!("; {advice}")).unwrap_or_default();
-            Error::OutOfEvidence(format!("{complaint}{separator} this {} {lack}{advice}", coverage.source))
+            let advice = rights_advice(&rights.collect());
+            Error::OutOfEvidence(format!("{message}{separator} this {} {lack}{advice}", coverage.source))
         }
-        None => Error::Usage(complaint),
+        None => Error::Usage(message),
     }
 }
 
@@ -395,7 +430,8 @@ pub fn has_rows(state: &State, tables: &[TableName], scope: QuestionScope<'_>) -
         && NamespaceGap::of(state, coverage, &needed, scope).is_none_or(|gap| !gap.hides_answer())
 }
 
-/// `lacks nodes, and has only some of the jobs`. It returns `None` if the tables have all their rows and fields.
+/// Returns a clause such as `lacks nodes, and has only some of the jobs`, or `None` if the tables have all their rows
+/// and fields.
 fn lack_in_words(
     coverage: &StateCoverage,
     tables: &[TableName],
@@ -413,7 +449,7 @@ fn lack_in_words(
             TableCoverage { stubs: true, .. } => "has only some fields of the".to_owned(),
             _ => continue,
         };
-        match clauses.iter_mut().find(|(known, _)| *known == verb) {
+        match clauses.iter_mut().find(|(earlier_verb, _)| *earlier_verb == verb) {
             Some((_, nouns)) => nouns.push(noun(*table)),
             None => clauses.push((verb, vec![noun(*table)])),
         }

@@ -1,8 +1,9 @@
 //! Keeps answers within what partial evidence shows.
 //!
-//! A printed state, a debug bundle or a live answer lacks some tables, and may have only a part of others. A row that it lacks can
-//! still exist in the cluster. `known` lets a caller read such a state and learn whether its result rests on an unknown
-//! row. `topics` says which tables each kind of check needs, and `limits` tells the user what was not checked.
+//! A printed state, a debug bundle or the answer of a running cluster lacks some tables, and may have only a part of
+//! others. A row that it lacks can still exist in the cluster. `known` lets a caller read such a state and learn
+//! whether its result rests on an unknown row. `topics` says which tables each kind of check needs, and `limits` tells
+//! the user what was not checked.
 
 mod known;
 mod limits;

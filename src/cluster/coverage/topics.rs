@@ -1,4 +1,5 @@
-//! What `audit` and `doctor` check, and the tables that each part needs.
+//! Divides the checks of `audit` and `doctor` into topics, and lists the tables that each topic needs. An answer from
+//! partial evidence names the topics that it could not check.
 
 use crate::evidence::coverage::{PartialSource, StateCoverage, TableCoverage};
 use crate::fsm::row::{Job, is_on_every_node};
@@ -10,12 +11,12 @@ use crate::types::JobKey;
 pub(crate) struct CheckTopic {
     /// JSON has this name, so it must stay.
     pub name: &'static str,
-    /// A plural noun.
+    /// The plural noun for the topic in a sentence.
     pub words: &'static str,
     pub needs: &'static [TableName],
-    /// The lists of Nomad's API have all fields that these checks read.
+    /// The stubs that Nomad's API returns in lists have all the fields that these checks read.
     pub takes_stubs: bool,
-    /// The table whose rows have the problems, if jobs do not.
+    /// The table whose rows these checks are about, if they are not about jobs.
     objects: Option<TableName>,
 }
 
@@ -41,12 +42,13 @@ impl CheckTopic {
         table.lacks_rows(job) || (table.stubs && !self.takes_stubs)
     }
 
-    /// Returns true if the evidence has all that these checks need to judge a job. `None` stands for a whole state.
+    /// Returns true if the evidence has all that these checks need to judge a job. `coverage` is `None` for a whole
+    /// state.
     pub fn can_judge(&self, job: &JobKey, coverage: Option<&StateCoverage>) -> bool {
         let Some(coverage) = coverage else { return true };
         self.needs.iter().map(|table| coverage.of(*table)).all(|table| {
-            let is_torn = self.needs.contains(&Allocs) && table.changed_jobs.contains(job);
-            !self.cannot_use(table, Some(job)) && table.covers_job(job) && !is_torn
+            let has_changed_while_read = self.needs.contains(&Allocs) && table.changed_jobs.contains(job);
+            !self.cannot_use(table, Some(job)) && table.covers_job(job) && !has_changed_while_read
         })
     }
 }
@@ -101,7 +103,7 @@ pub(crate) fn can_judge_health(job: &Job, coverage: Option<&StateCoverage>) -> b
 /// Returns true if a running cluster has given the allocations of a system or sysbatch job, but not the nodes. The job
 /// is then taken to belong where Nomad has placed it, and it may be missing elsewhere.
 pub(crate) fn lacks_only_nodes(job: &Job, coverage: Option<&StateCoverage>) -> bool {
-    coverage.is_some_and(|own| own.source == PartialSource::Live)
+    coverage.is_some_and(|coverage| coverage.source == PartialSource::Live)
         && JOBS.can_judge(&job.key, coverage)
         && !can_judge_health(job, coverage)
 }
