@@ -2,32 +2,8 @@
 //!
 //! `INSTA_UPDATE=always cargo test --test suite -- --include-ignored outputs::` rewrites them.
 
-use std::fmt::Write;
-use std::process::{Command, Stdio};
-
-use crate::support::cases;
 use crate::support::commands::run_to;
-
-/// Runs command lines in `fixtures/`. `OUT` stands for a scratch folder, and `| head` keeps the first 30 lines.
-fn transcript(lines: &[&str]) -> String {
-    let scratch = tempfile::tempdir().unwrap();
-    let out = scratch.path().to_str().unwrap();
-    let mut text = String::new();
-    for line in lines {
-        let (words, most) = line.strip_suffix(" | head").map_or((*line, usize::MAX), |words| (words, 30));
-        let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
-        command.args(shlex::split(words).unwrap().iter().map(|word| word.replace("OUT", out)));
-        for setting in ["NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "COLUMNS"] {
-            command.env_remove(setting);
-        }
-        let ran = command.current_dir(cases::fixtures()).stdin(Stdio::null()).output().unwrap();
-        writeln!(text, "$ raftscope {line}").unwrap();
-        String::from_utf8_lossy(&ran.stdout).lines().take(most).for_each(|line| writeln!(text, "{line}").unwrap());
-        String::from_utf8_lossy(&ran.stderr).lines().for_each(|line| writeln!(text, "[stderr] {line}").unwrap());
-        writeln!(text, "[exit {}]\n", ran.status.code().unwrap()).unwrap();
-    }
-    text.replace(out, "OUT").replace(env!("CARGO_PKG_VERSION"), "VERSION")
-}
+use crate::support::transcript::{snapshot, transcript};
 
 macro_rules! outputs {
     ($($(#[$attribute:meta])* $command:ident: $lines:expr,)*) => {
@@ -37,9 +13,7 @@ macro_rules! outputs {
             #[test]
             $(#[$attribute])*
             fn $command() {
-                insta::with_settings!({omit_expression => true, prepend_module_to_snapshot => false}, {
-                    insta::assert_snapshot!(stringify!($command), transcript(&$lines));
-                });
+                snapshot!(transcript(&$lines));
             }
         )*
     };
@@ -123,14 +97,14 @@ outputs! {
         "compare oracles/real-2.0.5/s1 oracles/real-2.0.5/s2.tar.gz oracles/real-2.0.5/s3.tar.gz",
         "compare reports/peers-recovery/recovered.tar.gz reports/peers-recovery/old-peer.tar.gz",
     ],
-    report: ["report -o OUT/report.html oracles/hidden_behind_sibling"],
+    report: ["report -o TMP/report.html oracles/hidden_behind_sibling"],
     #[cfg(feature = "parquet")]
-    export: ["export -o OUT/fleet oracles/real-2.0.5/s1"],
-    ui: ["ui 1609 horizontal_hey", "ui --help | head"],
-    record: ["record -h | head", "record horizontal_hey OUT/ledger.db"],
-    rules: ["rules | head"],
-    completions: ["completions fish | head"],
-    man: ["man | head"],
+    export: ["export -o TMP/fleet oracles/real-2.0.5/s1"],
+    ui: ["ui 1609 horizontal_hey", "ui --help | head -30"],
+    record: ["record -h | head -30", "record horizontal_hey TMP/ledger.db"],
+    rules: ["rules | head -30"],
+    completions: ["completions fish | head -30"],
+    man: ["man | head -30"],
     help: ["--help", "doctor --help", "spec -h"],
 }
 

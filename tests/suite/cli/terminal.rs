@@ -1,6 +1,6 @@
 //! On a terminal: tables that fit, colours that say nothing alone, a pager for what is long, and names that do nothing.
 
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use raftscope::render::table::{Heading, Table};
 use raftscope::render::{Cell, Format, Style, Tone};
@@ -8,22 +8,12 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::report::page::log_of;
 use crate::support::commands::{fixture, run};
+use crate::support::run::on_terminal;
+use crate::support::transcript::{snapshot, terminal_transcript};
 
 /// What a terminal of that size shows of a command line.
 pub(crate) fn shown(columns: u32, rows: u32, settings: &[(&str, &str)], arguments: &[&str]) -> String {
-    let quoted: Vec<String> = arguments.iter().map(|word| format!("'{}'", word.replace('\'', "'\\''"))).collect();
-    // A busy machine would show a progress bar between the output.
-    let program = format!("'{}' --progress never", env!("CARGO_BIN_EXE_raftscope"));
-    let line = format!("stty cols {columns} rows {rows}; exec {program} {}", quoted.join(" "));
-    let mut command = Command::new("script");
-    command.args(["-qec", &line, "/dev/null"]).stdin(Stdio::null());
-    for setting in ["NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "COLUMNS", "PAGER", "RAFTSCOPE_PAGER", "LESS"] {
-        command.env_remove(setting);
-    }
-    command.env("TERM", "xterm-256color").env("SHELL", "/bin/sh").env("PAGER", "cat").envs(settings.iter().copied());
-    let output = command.output().expect("script is missing");
-    assert!(output.stderr.is_empty(), "no terminal: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap().replace("\r\n", "\n")
+    on_terminal(columns, rows, settings, arguments).stdout
 }
 
 /// The text without escape codes.
@@ -314,4 +304,10 @@ fn a_spare_column_comes_back_for_an_error() {
     drop(table);
     let text = String::from_utf8(out).unwrap();
     assert!(text.ends_with("bad\n") && !text.contains("eval"), "{text}");
+}
+
+#[test]
+#[ignore = "runs in CI; needs script from util-linux"]
+fn why_at_80_columns() {
+    snapshot!(terminal_transcript(80, 24, &["why 1609 horizontal_hey"]));
 }

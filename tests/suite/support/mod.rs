@@ -32,6 +32,7 @@ pub mod story;
 pub mod suggestions;
 pub mod synth;
 pub mod table_judge;
+pub mod transcript;
 pub mod typed_log;
 
 pub use sampling::full;

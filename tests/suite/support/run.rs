@@ -1,7 +1,7 @@
 //! Running the program as a user does, and looking at what it left behind.
 
 use std::collections::BTreeMap;
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use serde_json::Value;
 
 /// What one run of the program gave.
 pub struct Output {
-    /// The command line, for messages.
+    /// The command line, for messages and snapshots.
     pub line: String,
     /// The exit code; -1 where a signal ended it.
     pub code: i32,
@@ -73,19 +73,61 @@ pub fn run_with_variables(
     variables: &[(&str, &str)],
     arguments: impl IntoIterator<Item = impl AsRef<OsStr>>,
 ) -> Output {
+    let mut command = isolated_command(program);
+    command.args(arguments).envs(variables.iter().copied());
+    output_of(&mut command)
+}
+
+/// Runs the program in `folder`, so that its arguments can be relative paths.
+#[track_caller]
+pub fn raftscope_in(folder: &Path, arguments: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Output {
+    output_of(isolated_command(env!("CARGO_BIN_EXE_raftscope")).current_dir(folder).args(arguments))
+}
+
+/// Splits a command line into words, as a shell does.
+#[track_caller]
+pub fn split(line: &str) -> Vec<String> {
+    shlex::split(line).unwrap_or_else(|| panic!("a quote is not closed: {line}"))
+}
+
+/// Runs the program in `fixtures/` on a terminal of this size, with `script` from util-linux. The result's `stdout` has
+/// all that the terminal showed, including standard error.
+#[track_caller]
+pub fn on_terminal(columns: u32, rows: u32, variables: &[(&str, &str)], arguments: &[impl AsRef<str>]) -> Output {
+    let words = shlex::try_join(arguments.iter().map(AsRef::as_ref)).unwrap();
+    let program = shlex::try_quote(env!("CARGO_BIN_EXE_raftscope")).unwrap();
+    // A busy machine would show a progress bar between the lines of output.
+    let script = format!("stty cols {columns} rows {rows}; exec {program} --progress never {words}");
+    let mut command = isolated_command("script");
+    command.args(["-qec", &script, "/dev/null"]).current_dir(super::cases::fixtures());
+    command.env_remove("RAFTSCOPE_PAGER").env_remove("LESS");
+    command.env("TERM", "xterm-256color").env("SHELL", "/bin/sh").env("PAGER", "cat").envs(variables.iter().copied());
+    let output = output_of(&mut command);
+    assert!(output.stderr.is_empty(), "script gave no terminal: {}", output.stderr);
+    assert!(!output.stdout.contains("panicked at"), "{words}\n{}", output.stdout);
+    Output { line: format!("raftscope {words}"), stdout: output.stdout.replace("\r\n", "\n"), ..output }
+}
+
+/// Prepares a command without standard input, the user's settings or variables that lead to the user's clusters.
+pub fn isolated_command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
-    command.args(arguments).stdin(Stdio::null());
+    command.stdin(Stdio::null());
     for setting in ["NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "COLUMNS", "RAFTSCOPE_TZ"] {
         command.env_remove(setting);
     }
-    let is_of_cluster =
-        |name: &OsString| ["NOMAD_", "CONSUL_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix));
-    for setting in std::env::vars_os().map(|(name, _)| name).filter(is_of_cluster) {
-        command.env_remove(setting);
+    for (name, _) in std::env::vars_os() {
+        if ["NOMAD_", "CONSUL_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+            command.env_remove(name);
+        }
     }
-    command.envs(variables.iter().copied());
-    let line = format!("{command:?}");
-    let output = command.output().unwrap();
+    command
+}
+
+/// Runs a command to its end. Fails if it cannot start, or if it panics.
+#[track_caller]
+pub fn output_of(command: &mut Command) -> Output {
+    let line = command_line(command);
+    let output = command.output().unwrap_or_else(|error| panic!("cannot run {line}: {error}"));
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let output = Output {
         code: output.status.code().unwrap_or(-1),
@@ -95,6 +137,17 @@ pub fn run_with_variables(
     };
     assert!(!output.stderr.contains("panicked at"), "{}\n{}", output.line, output.stderr);
     output
+}
+
+/// Returns a command as a user would type it.
+fn command_line(command: &Command) -> String {
+    let mut line = Path::new(command.get_program()).file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    for argument in command.get_args() {
+        // The quotes must not depend on where the repository is.
+        let argument = super::transcript::portable(&argument.to_string_lossy());
+        line += &format!(" {}", raftscope::shell::quote(&argument));
+    }
+    line
 }
 
 /// Sends a child what Ctrl-C sends.

@@ -1,0 +1,107 @@
+//! Snapshots of what the program prints.
+//!
+//! ```text
+//! snapshot!(transcript(&["audit horizontal_hey", "logs horizontal_hey | head -5"]));
+//! snapshot!(terminal_transcript(80, 24, &["doctor night-1/server.tar.gz"]));
+//! snapshot!(output); // an `Output` with its command line and exit code, or any text
+//! ```
+//!
+//! All snapshots are files, because `INSTA_UPDATE=always` cannot rewrite inline ones.
+//!
+//! Where the program wraps or pads text, the layout depends on the length of the paths in it. Pass relative paths to
+//! such commands, as `transcript` and `raftscope_in` allow.
+
+use std::fmt::{self, Display};
+use std::sync::LazyLock;
+
+use regex_lite::Regex;
+
+use super::cases;
+use super::run::{Output, on_terminal, raftscope_in, split};
+
+/// Compares an `Output` or a text with `snapshots/MODULE/NAME.snap` beside the test's file. The name is that of the
+/// test, unless it is given as the first argument.
+macro_rules! snapshot {
+    ($value:expr $(,)?) => {
+        $crate::support::transcript::snapshot!(insta::internals::AutoName, $value)
+    };
+    ($name:expr, $value:expr $(,)?) => {{
+        let text = $crate::support::transcript::portable(&$value.to_string());
+        let _settings = $crate::support::transcript::settings(module_path!()).bind_to_scope();
+        insta::assert_snapshot!($name, text);
+    }};
+}
+pub(crate) use snapshot;
+
+/// Returns insta's settings for the tests of a module.
+pub fn settings(module_path: &str) -> insta::Settings {
+    let module = module_path.rsplit("::").next().unwrap();
+    let mut settings = insta::Settings::clone_current();
+    settings.set_snapshot_path(format!("snapshots/{module}"));
+    settings.set_prepend_module_to_snapshot(false);
+    settings.set_omit_expression(true);
+    settings
+}
+
+/// Removes the path of `fixtures/`, and replaces temporary folders with `TMP` and our version with `VERSION`.
+pub fn portable(text: &str) -> String {
+    static TEMPORARY_FOLDER: LazyLock<Regex> = LazyLock::new(|| {
+        let system = std::env::temp_dir();
+        let system = regex_lite::escape(system.to_str().unwrap().trim_end_matches('/'));
+        let target = regex_lite::escape(env!("CARGO_TARGET_TMPDIR"));
+        Regex::new(&format!(r"(?:{target}|{system})/\.tmp[0-9A-Za-z]{{6}}")).unwrap()
+    });
+    static VERSION: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(&format!(r"\b{}\b", regex_lite::escape(env!("CARGO_PKG_VERSION")))).unwrap());
+
+    let text = text.replace(&format!("{}/", cases::fixtures().display()), "");
+    let text = TEMPORARY_FOLDER.replace_all(&text, "TMP");
+    VERSION.replace_all(&text, "VERSION").into_owned()
+}
+
+/// Shows the command line, standard output, standard error and the exit code.
+impl Display for Output {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "$ {}", self.line)?;
+        for line in self.stdout.lines() {
+            writeln!(f, "{line}")?;
+        }
+        for line in self.stderr.lines() {
+            writeln!(f, "[stderr] {line}")?;
+        }
+        writeln!(f, "[exit {}]\n", self.code)
+    }
+}
+
+/// Runs command lines in `fixtures/`, and returns what they printed.
+///
+/// `TMP/` stands for a temporary folder that the lines share. A line that ends with `| head -N` keeps the first N lines
+/// of standard output.
+#[track_caller]
+pub fn transcript(lines: &[&str]) -> String {
+    transcribe(lines, |arguments| raftscope_in(&cases::fixtures(), arguments))
+}
+
+/// Returns a [`transcript`] as a terminal of this size shows it, without colours. It needs `script` from util-linux.
+#[track_caller]
+pub fn terminal_transcript(columns: u32, rows: u32, lines: &[&str]) -> String {
+    transcribe(lines, |arguments| on_terminal(columns, rows, &[("NO_COLOR", "1")], arguments))
+}
+
+fn transcribe(lines: &[&str], execute: impl Fn(&[String]) -> Output) -> String {
+    let folder = tempfile::tempdir().unwrap();
+    let temporary = format!("{}/", folder.path().display());
+    let mut text = String::new();
+    for line in lines {
+        let (command, max_lines) = match line.rsplit_once(" | head -") {
+            Some((command, count)) => (command, count.parse().unwrap()),
+            None => (*line, usize::MAX),
+        };
+        let arguments: Vec<String> = split(command).iter().map(|word| word.replace("TMP/", &temporary)).collect();
+        let mut output = execute(&arguments);
+        output.line = format!("raftscope {line}");
+        output.stdout = output.stdout.split_inclusive('\n').take(max_lines).collect();
+        text += &output.to_string();
+    }
+    text
+}
