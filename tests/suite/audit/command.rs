@@ -2,11 +2,12 @@
 
 use crate::support::commands;
 
-use crate::support::commands::{check_sarif, check_schema, copy_tree, fixture, refused, run_to};
+use crate::support::commands::{check_sarif, check_schema, copy_tree, fixture, run_line, run_to};
 use crate::support::findings::all;
 use crate::support::synth::bolt::{Db, Layout, Transaction};
 use crate::support::synth::history::{Entry, History, Plot};
 use crate::support::synth::{envelope, put};
+use crate::support::transcript::{refusals, snapshot, transcript_to};
 use serde_json::{Value, json};
 
 fn negatives(report: &Value) -> Vec<Value> {
@@ -46,42 +47,33 @@ fn faults_now_and_ever_decide_the_code() {
     run_to(0, &["audit", &healed]);
     run_to(1, &["audit", "--fail-on", "ever", &healed]);
     run_to(1, &["audit", &wrong]);
-    let before = run_to(0, &["audit", "--last-index", "1608", &wrong]).stdout;
-    assert!(before.starts_with("Every count is right."), "{before}");
+    snapshot!(run_line(0, "audit --last-index 1608 horizontal_hey"));
 }
 
+/// Only the first answer advises an upgrade.
 #[test]
 fn a_healed_fault_has_its_cause_and_whether_it_can_come_back() {
-    let old = run_to(0, &["audit", &fixture("oracles/real-1.0.4/s2")]).stdout;
-    let line = old.lines().find(|line| line.starts_with("healed: render_report: Running was -5")).unwrap();
-    assert!(line.contains("Entry 15 registered the child"), "{line}");
-    let again = "Upgrade to Nomad 1.0.6 or newer: until then, a launch can break a count again.";
-    assert!(old.contains(again), "{old}");
-    let new = run_to(0, &["audit", &fixture("oracles/real-2.0.5/s1")]).stdout;
-    assert!(new.starts_with("healed: ") && !new.contains(again), "{new}");
+    snapshot!(transcript_to(0, &["audit oracles/real-1.0.4/s2", "audit oracles/real-2.0.5/s1"]));
 }
 
 #[test]
 fn a_job_whose_namesake_has_children_is_told_when_to_run_the_command() {
-    let namesakes = run_to(1, &["audit", "--until", "35", &fixture("oracles/reconcile_namesakes")]).stdout;
-    assert!(namesakes.contains("no job named stock_sync has a pending or running child"), "{namesakes}");
+    snapshot!(run_line(1, "audit --until 35 oracles/reconcile_namesakes"));
 }
 
 #[test]
 fn a_quiet_audit_of_a_healthy_server_prints_nothing() {
     let quiet = run_to(0, &["audit", "--quiet", &fixture("oracles/healthy")]);
     assert_eq!((quiet.stdout.as_str(), quiet.stderr.as_str()), ("", ""));
-    assert!(run_to(1, &["audit", "--quiet", &fixture("horizontal_hey")]).stdout.starts_with("✗ horizontal_hey"));
     run_to(0, &["audit", "--quiet", "--json", &fixture("oracles/healthy")]).json();
-    let allowed = run_to(0, &["audit", "--quiet", "--allow-incomplete", &fixture("oracles/unknown_types")]);
-    let warning = "warning: the evidence is incomplete: a fault could hide where it cannot be read\n";
-    assert_eq!((allowed.stdout.as_str(), allowed.stderr.as_str()), ("", warning));
+    let allowed = run_line(0, "audit --quiet --allow-incomplete oracles/unknown_types");
+    assert_eq!(allowed.stdout, "");
+    snapshot!(format!("{allowed}{}", run_line(1, "audit --quiet horizontal_hey").head(1)));
 }
 
 #[test]
 fn a_healthy_log_ends_with_0_and_names_nothing() {
-    let ran = run_to(0, &["audit", &fixture("oracles/healthy")]);
-    assert!(ran.stdout.starts_with("Every count is right. "), "{}", ran.stdout);
+    snapshot!(run_line(0, "audit oracles/healthy"));
     let report = run_to(0, &["audit", "--json", &fixture("oracles/healthy")]).json();
     check_schema("audit", &report);
     assert_eq!((&report["verdict"], all(&report)), (&json!("clean"), vec![]));
@@ -133,8 +125,7 @@ fn missing_evidence_has_a_code_of_its_own() {
     // What cannot be read is no finding about Nomad's state.
     let unsure = run_to(3, &["audit", "--json", &fixture("oracles/unknown_types")]).json();
     assert_eq!((&unsure["verdict"], &unsure["complete"]), (&json!("inconclusive"), &json!(false)));
-    let allowed = run_to(0, &["audit", "--allow-incomplete", &fixture("oracles/unknown_types")]);
-    assert!(allowed.stderr.contains("warning: "), "{}", allowed.stderr);
+    snapshot!(run_line(0, "audit --allow-incomplete oracles/unknown_types").messages());
 }
 
 #[test]
@@ -174,7 +165,7 @@ fn a_fault_that_the_ledger_knows_is_no_new_one() {
     let known = run(0, &[]);
     check_schema("audit", &known);
     assert_eq!((&known["faults"][0]["known"], &known["wrong_now"]), (&json!(true), &json!(1)));
-    refused(&["audit", "--fail-on", "new", &hey], &["--db"]);
+    snapshot!(refusals(&["audit --fail-on new horizontal_hey"]));
 }
 
 #[test]
@@ -195,14 +186,13 @@ fn sarif_is_what_the_published_schema_asks_for() {
     let sarif = run_to(1, &["audit", "--format", "sarif", &hey]).json();
     let result = &sarif["runs"][0]["results"][0];
     assert_eq!((&sarif["version"], &result["ruleId"]), (&json!("2.1.0"), &json!("wrong_count")));
-    assert!(result["message"]["text"].as_str().unwrap().starts_with("horizontal_hey: Running is -18, should be 0\n"));
+    snapshot!(result["message"]["text"].as_str().unwrap());
     let location = &result["locations"][0];
     let uri = location["physicalLocation"]["artifactLocation"]["uri"].as_str().unwrap();
     assert!(uri.ends_with("horizontal_hey/raft.db"), "{uri}");
     let names: Vec<_> = location["logicalLocations"].as_array().unwrap().iter().map(|l| l["name"].clone()).collect();
     assert_eq!(names, [json!("default"), json!("horizontal_hey"), json!("index 1609")]);
     assert_eq!(result.get("baselineState"), None);
-    refused(&["audit", "--format", "sarif", "--jq", ".", &hey], &["--format json"]);
 }
 
 /// The fingerprints in a SARIF log.
@@ -278,11 +268,12 @@ fn junit_is_well_formed_whatever_a_job_is_called() {
 
 #[test]
 fn mistakes_are_told_what_to_type_instead() {
-    let hey = fixture("horizontal_hey");
-    refused(&["audit", "--fail-on", "evr", &hey], &["`ever`"]);
-    refused(&["audit", "--rules", "1.0", &hey], &["1.6.2"]);
-    refused(&["audit", "--al", &hey], &["`--all`"]);
-    refused(&["audti", &hey], &["`audit`"]);
+    snapshot!(refusals(&[
+        "audit --fail-on evr horizontal_hey",
+        "audit --rules 1.0 horizontal_hey",
+        "audit --al horizontal_hey",
+        "audit --format sarif --jq . horizontal_hey"
+    ]));
 }
 
 #[test]
@@ -313,7 +304,8 @@ fn whoever_sent_the_guilty_entry_is_named_where_the_log_knows_the_token() {
     assert_eq!(negatives(&ran.json())[0]["cause"]["by"], json!(accessor));
     assert_eq!(guilty("SECRET-AUTH-0029").get("by"), None);
     let text = commands::run(&["audit", "--patch", &patch, &case]).stdout;
-    assert!(text.replace("\n  ", " ").contains("ACL token \"ci\""), "{text}");
+    assert!(!text.contains(&secret), "{text}");
+    snapshot!(text);
 }
 
 /// A healthy log of 120 entries, put right or wrong by `edit`.
@@ -347,17 +339,18 @@ fn where_a_fault_could_hide_the_verdict_is_inconclusive() {
             }),
         ),
     ];
+    let mut warnings = String::new();
     for (kind, (_dir, log)) in &unsure {
         let report = run_to(3, &["audit", "--json", log]).json();
         check_schema("audit", &report);
         assert_eq!((&report["verdict"], &report["complete"]), (&json!("inconclusive"), &json!(false)), "{kind}");
         assert!(all(&report).iter().any(|f| f["kind"] == *kind), "{kind}: {report}");
-        let allowed = run_to(0, &["audit", "--allow-incomplete", log]);
-        assert!(allowed.stderr.contains("incomplete"), "{}", allowed.stderr);
+        warnings += &format!("{kind}:\n{}", run_to(0, &["audit", "--allow-incomplete", log]).stderr);
         run_to(0, &["audit", "--exit-zero", log]);
         // It can hide outside the window as well.
         run_to(3, &["audit", "--since", "100", log]);
     }
+    snapshot!(warnings);
 }
 
 #[test]

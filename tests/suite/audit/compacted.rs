@@ -6,9 +6,11 @@ use std::path::Path;
 use rusqlite::Connection;
 use serde_json::{Value, json};
 
-use super::production::{report, text};
+use super::production::report;
+use crate::report::page::passages_with;
 use crate::support::archives::unpack_into;
-use crate::support::commands::{fixture, run_to};
+use crate::support::commands::{fixture, run_line, run_to};
+use crate::support::transcript::snapshot;
 
 fn purge(name: &str) -> String {
     fixture(&format!("compacted/purge/{name}"))
@@ -53,9 +55,8 @@ fn every_command_has_the_reconstructed_counts() {
         json!([63, counts, {}, true])
     );
     assert_eq!(json(&["why", "--json", "63", &log])["counters"][0]["after"], counts);
-    let listed = run_to(0, &["logs", "--filter", "parent=etl", &log]).stdout;
-    assert!(listed.lines().any(|line| line.contains(" 63 ") && line.contains("first negative")), "{listed}");
-    assert!(text(1, &["doctor", &log]).contains("entry 61 purged"));
+    snapshot!(run_line(0, "logs --filter parent=etl --since 61 --until 63 compacted/purge/raft.tar.xz"));
+    snapshot!(run_line(1, "doctor compacted/purge/raft.tar.xz"));
 }
 
 #[test]
@@ -63,7 +64,7 @@ fn a_fault_that_is_older_than_the_log_blames_no_entry() {
     let audit = report(1, &["prod/export", &fixture("compacted/eight-parents/cut.tar.xz")]);
     let cause = &audit["faults"][0]["causes"][0];
     assert_eq!(json!([cause["rule"], cause["index"]]), json!(["base", 58]));
-    assert!(cause["explanation"].as_str().unwrap().contains("--backup"));
+    snapshot!(cause["explanation"].as_str().unwrap());
 }
 
 #[test]
@@ -77,7 +78,7 @@ fn a_fault_that_healed_before_the_snapshot_fails_only_on_request() {
 fn a_log_without_snapshots_names_the_cause_but_no_count() {
     let folder = tempfile::tempdir().unwrap();
     let log = printed(&fixture("horizontal_hey"), "1620..1700", folder.path());
-    assert!(run_to(3, &["audit", &log]).stderr.contains("snapshots folder"));
+    snapshot!(run_to(3, &["audit", &log]));
     let fault = &report(1, &["--allow-incomplete", &log])["faults"][0];
     assert_eq!(fault["causes"][0]["entries"], json!([1668]));
     // The child of entry 1609 had already arrived as "running", so 1668 must not pass for the start.
@@ -112,8 +113,7 @@ fn the_nightly_audit_counts_on_from_the_ledger() {
     for (night, exit) in [("night-1.tar.xz", 1), ("night-2.tar.xz", 1), ("night-2.tar.xz", 0)] {
         run_to(exit, &["audit", "--quiet", "--db", &ledger, "--fail-on", "new", &purge(night)]);
     }
-    let verdict = run_to(1, &["audit", &ledger]).stdout;
-    assert!(verdict.contains("Some entries could not be replayed"), "{verdict}");
+    snapshot!(run_to(1, &["audit", &ledger]).last_paragraph());
     let conn = Connection::open(ledger).unwrap();
     let sql = "SELECT running FROM v_children WHERE parent = 'etl' AND from_idx <= ?1 AND coalesce(until_idx > ?1, 1)";
     let running = [70, 71, 91].map(|index| conn.query_row(sql, [index], |row| row.get::<_, i64>(0)).unwrap());
@@ -145,8 +145,7 @@ fn a_quiet_audit_warns_of_an_error_that_changed_in_a_gap() {
     run_to(1, &["audit", "--db", &ledger, "--until", "64", &purge("night-1.tar.xz")]);
     // No recording has a second cause between two copies, so the stored error stands in for one.
     Connection::open(&ledger).unwrap().execute("UPDATE finding SET final_value = -5 WHERE kind = 'drift'", []).unwrap();
-    let warnings = run_to(0, &["audit", "--quiet", "--db", &ledger, "--fail-on", "new", &purge("raft.tar.xz")]).stderr;
-    assert!(warnings.contains("Running changed from 5 too low to 1 too low"), "{warnings}");
+    snapshot!(run_to(0, &["audit", "--quiet", "--db", &ledger, "--fail-on", "new", &purge("raft.tar.xz")]));
 }
 
 #[test]
@@ -167,13 +166,7 @@ fn a_stored_fault_gains_its_cause_and_keeps_its_id() {
 
 #[test]
 fn a_listing_notes_an_earlier_negative_count_and_shows_the_reconcile() {
-    let listed = run_to(0, &["logs", "--filter", "parent=etl", "--since", "64", &purge("healed.tar.xz")]);
-    assert!(listed.stderr.contains("went negative at entry 63"), "{}", listed.stderr);
-    assert!(
-        listed.stdout.lines().any(|line| line.contains("Reconcile") && line.contains("(context)")),
-        "{}",
-        listed.stdout
-    );
+    snapshot!(run_line(0, "logs --filter parent=etl --since 64 --until 72 compacted/purge/healed.tar.xz"));
 }
 
 #[test]
@@ -189,8 +182,5 @@ fn a_range_of_a_ledger_can_begin_among_reconstructed_entries() {
 
 #[test]
 fn a_report_says_that_its_counts_were_reconstructed() {
-    let folder = tempfile::tempdir().unwrap();
-    let page = path_in(folder.path(), "report.html");
-    run_to(0, &["report", "-o", &page, &purge("raft.tar.xz")]);
-    assert!(fs::read_to_string(page).unwrap().contains("counts were reconstructed"));
+    snapshot!(passages_with(&run_line(0, "report -o - compacted/purge/raft.tar.xz").stdout, "reconstructed"));
 }

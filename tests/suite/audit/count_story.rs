@@ -1,18 +1,10 @@
 //! `logs` and `why` tell how a count went wrong, and a command that cannot answer names one that can.
 
-use crate::support::commands::{fixture, refused, run_to};
+use crate::support::commands::{fixture, run_line, run_to};
+use crate::support::transcript::snapshot;
 
 fn two_namespaces() -> String {
     fixture("reports/counts-hard-to-follow/raft.tar.xz")
-}
-
-/// Returns the term, the index, the command, the job and the counts of each row of context.
-fn context_rows(log: &str) -> Vec<String> {
-    let table = run_to(0, &["logs", "--filter", "parent=etl", log]).stdout;
-    let header = table.lines().next().unwrap();
-    let columns = header.find("Term").unwrap()..header.find("Dead").unwrap() + "Dead".len();
-    let rows = table.lines().filter(|line| line.contains("(context)"));
-    rows.map(|line| Vec::from_iter(line[columns.clone()].split_whitespace()).join(" ")).collect()
 }
 
 /// Runs the last command that an error suggests.
@@ -24,42 +16,32 @@ fn follow_advice(error: &str, code: i32) -> String {
 #[test]
 fn only_the_table_has_the_resets_of_a_parent() {
     let log = fixture("reports/parent-counts-skip-restore/raft.tar.xz");
-    assert_eq!(
-        context_rows(&log),
-        [
-            "2 21 JobDeregister etl (context)",
-            "2 22 JobRegister etl (context) 0 0 0",
-            "2 33 snapshot restore etl (context) 0 -1 1"
-        ]
-    );
+    snapshot!(run_to(0, &["logs", "--filter", "parent=etl", &log]));
     let rows = run_to(0, &["logs", "--format", "ndjson", "--filter", "parent=etl", &log]).ndjson();
     assert_eq!(Vec::from_iter(rows.iter().map(|row| &row["Index"])), [16, 17, 18, 19, 20, 24, 25, 28, 29, 30, 31, 32]);
 }
 
 #[test]
 fn resets_before_the_oldest_snapshot_are_context_too() {
-    let rows = context_rows(&fixture("compacted/purge/raft.tar.xz"));
-    assert_eq!(rows, ["2 61 JobDeregister etl (context)", "2 62 JobRegister etl (context) 0 0 0"]);
+    snapshot!(run_line(0, "logs --filter parent=etl --since 55 compacted/purge/raft.tar.xz"));
 }
 
+/// Entry 124 leads to the wrong count, and entry 125 breaks it. Entry 150 only shows it, and must not be blamed.
 #[test]
 fn why_names_the_broken_count_with_its_namespace() {
-    let why = |entry| run_to(0, &["why", entry, &two_namespaces()]).stdout;
-    assert!(why("124").contains("led to a wrong count of prod/etl at entry 125: Running is 0, should be 3"));
-    assert!(why("125").contains("broke a count of prod/etl: Running is 0, should be 3"));
-    let symptom = why("150");
-    assert!(symptom.contains("prod/etl now counts") && !symptom.contains("broke"), "{symptom}");
+    let why = |entry| run_to(0, &["why", entry, &two_namespaces()]).paragraphs(1).to_string();
+    snapshot!(["124", "125", "150"].map(why).concat());
 }
 
 #[test]
 fn a_number_after_the_last_index_can_begin_an_id() {
-    assert!(run_to(0, &["why", "4089", &two_namespaces()]).stderr.contains("allocation 4089e847"));
+    snapshot!(run_to(0, &["why", "4089", &two_namespaces()]).messages());
 }
 
 #[test]
 fn an_ambiguous_name_gets_names_that_work() {
-    refused(&["audit", "prod/etl", &two_namespaces()], &["error: several jobs", "prod/etl@default", "etl@prod"]);
-    assert!(run_to(1, &["audit", "prod/etl@default", &two_namespaces()]).stdout.contains("Running is -1"));
+    snapshot!(run_to(2, &["audit", "prod/etl", &two_namespaces()]).expect_refusal());
+    snapshot!(run_to(1, &["audit", "prod/etl@default", &two_namespaces()]).head(1));
 }
 
 #[test]
@@ -81,7 +63,7 @@ fn a_printed_log_beside_a_state_gets_the_command_for_the_state() {
         std::fs::write(&path, run_to(0, &[command, "--json", &fixture("compacted/purge/raft.tar.xz")]).stdout).unwrap();
         path
     });
-    assert!(follow_advice(&run_to(3, &["audit", &log, &state]).stderr, 1).contains("Running is -1"));
+    snapshot!(follow_advice(&run_to(3, &["audit", &log, &state]).stderr, 1));
 }
 
 #[test]

@@ -3,10 +3,12 @@
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::production::{report, text};
-use crate::support::commands::{fixture, run_to};
+use super::production::report;
+use crate::report::page::passages_with;
+use crate::support::commands::{fixture, run_line, run_to};
 use crate::support::parts::RecordedLog;
 use crate::support::run::raftscope;
+use crate::support::transcript::{snapshot, transcript_to};
 
 fn path(folder: &TempDir) -> &str {
     folder.path().to_str().unwrap()
@@ -62,17 +64,11 @@ fn an_entry_that_cannot_be_decoded_is_a_hole() {
 #[test]
 fn a_quiet_audit_warns_of_what_it_was_allowed_to_miss() {
     let log = RecordedLog::open("compacted/eight-parents/whole.tar.xz").part(|index| index <= 20 && index != 10, &[]);
-    let tally = "10 entries were only counted, and 1 is missing";
-    let answer = text(3, &["audit", path(&log)]);
-    assert!(
-        answer.starts_with("Problems in the log") && answer.contains("No wrong count was found. 9 entries"),
-        "{answer}"
-    );
-    assert!(answer.contains(tally), "{answer}");
-    for format in ["table", "json", "csv"] {
-        let quiet = run_to(0, &["audit", "--quiet", "--allow-incomplete", "--format", format, path(&log)]);
-        assert!(quiet.stderr.contains(tally), "{format}: {}", quiet.stderr);
-    }
+    snapshot!(run_to(3, &["audit", path(&log)]));
+    let [table, json, csv] = ["table", "json", "csv"].map(|format| {
+        run_to(0, &["audit", "--quiet", "--allow-incomplete", "--format", format, path(&log)]).messages()
+    });
+    snapshot!(format!("{table}{json}{csv}"));
 }
 
 #[test]
@@ -81,14 +77,14 @@ fn a_count_from_before_a_hole_does_not_pass_for_the_last() {
     let log = recorded.part(|index| !(55..=70).contains(&index), &[]);
     let fault = &report(1, &["prod/export", path(&log)])["faults"][0];
     assert_eq!(json!([fault["wrong_now"], fault["counters"]]), json!([true, {}]));
-    assert!(text(1, &["audit", "--until", "140", path(&log)]).contains("counted wrong after entry 140, unless"));
+    snapshot!(run_to(1, &["audit", "--until", "140", path(&log)]).last_paragraph());
 }
 
+/// The last state is that of entry 69, so the fault of entry 108 must have no duration.
 #[test]
 fn doctor_gives_no_length_to_a_fault_that_began_after_its_last_state() {
     let log = RecordedLog::open("compacted/eight-parents/whole.tar.xz").part(|index| index != 70, &[]);
-    let answer = text(1, &["doctor", path(&log)]);
-    assert!(answer.contains("entry 108") && !answer.contains("for less than a second"), "{answer}");
+    snapshot!(run_to(1, &["doctor", path(&log)]));
 }
 
 #[test]
@@ -136,7 +132,7 @@ fn a_reconcile_with_an_unknown_result_is_no_repair() {
     let lone = RecordedLog::open(name).part(|index| index < 40, &[]);
     let fault = &report(0, &["--allow-incomplete", path(&lone)])["faults"][0];
     assert_eq!(json!([fault["wrong_now"], fault["until"], fault["unknown_from"]]), json!([false, null, 28]));
-    assert!(text(0, &["audit", "--allow-incomplete", path(&lone)]).contains("1 earlier fault may have healed."));
+    snapshot!(run_to(0, &["audit", "--allow-incomplete", path(&lone)]));
     let longer = RecordedLog::open(name).part(|_| true, &[]);
     assert_eq!(report(1, &["--allow-incomplete", path(&longer)])["faults"][0]["since"]["index"], 44);
 }
@@ -158,12 +154,12 @@ fn a_child_whose_evaluation_a_filter_deleted_is_not_taken_for_dead() {
 
 #[test]
 fn a_negative_count_is_named_even_if_its_child_is_unknown() {
-    let log = fixture("compacted/negative-by-a-collected-child.tar.xz");
-    assert!(text(1, &["doctor", &log]).contains("Entry 32 (term 2) took Running to -1; the log does not show which"));
-    assert!(text(0, &["why", "32", &log]).contains("took a count of import below zero: Running is -1"));
-    assert!(
-        text(0, &["logs", "--filter", "parent=import", &log]).contains("32 AllocClientUpdate import/(unknown child)")
-    );
+    let log = "compacted/negative-by-a-collected-child.tar.xz";
+    snapshot!(run_line(1, &format!("doctor {log}")));
+    snapshot!(transcript_to(
+        0,
+        &[&format!("why 32 {log}"), &format!("logs --filter parent=import --filter index=32 {log}")]
+    ));
 }
 
 #[test]
@@ -175,7 +171,7 @@ fn state_prints_the_reconstructed_counts_and_nothing_else() {
     let quiet =
         run_to(0, &["state", "--quiet", "--allow-incomplete", "--last-index", "63", "--format", "ndjson", "etl", &log]);
     assert_eq!(quiet.ndjson(), [json!({"table": "JobSummaries", "row": row})]);
-    assert!(quiet.stderr.contains("only the reconstructed Children"), "{}", quiet.stderr);
+    snapshot!(quiet.messages());
 
     let lone = purge().part(|_| true, &[]);
     assert_eq!(run_to(3, &["state", "--last-index", "63", "etl", path(&lone)]).json(), printed.json());
@@ -198,8 +194,7 @@ fn state_fails_if_the_counts_answer_nothing() {
 #[test]
 fn the_investigation_by_hand_works_before_a_hole() {
     let log = purge().part(|index| index != 67, &[69, 70]);
-    let listed = raftscope(["logs", "--filter", "parent=etl", path(&log)]).stdout;
-    assert!(listed.lines().any(|row| row.contains(" 63 ") && row.contains("running → dead")), "{listed}");
+    snapshot!(raftscope(["logs", "--filter", "parent=etl", path(&log)]).grep(" 63 "));
 
     let ledger = log.path().join("ledger.db");
     let ledger = ledger.to_str().unwrap();
@@ -213,16 +208,11 @@ fn the_investigation_by_hand_works_before_a_hole() {
     assert_eq!(until, 67);
 }
 
+/// The second log is whole, so it must get no warning.
 #[test]
 fn find_warns_that_an_earlier_entry_may_match() {
-    let negative = ".JobSummaries[] | (.Children.Running // 0) < 0";
-    let found = run_to(0, &["find", negative, &fixture("compacted/purge/raft.tar.xz")]);
-    assert!(
-        found.stderr.contains("warning: some entries up to index 69")
-            && found.stderr.contains("an earlier entry may match; to search them, give an older backup with --backup")
-    );
-    let whole = run_to(0, &["find", negative, &fixture("compacted/eight-parents/whole.tar.xz")]);
-    assert!(!whole.stderr.contains("may match"), "{}", whole.stderr);
+    let find = |log| run_line(0, &format!("find '.JobSummaries[] | (.Children.Running // 0) < 0' {log}")).to_string();
+    snapshot!(["compacted/purge/raft.tar.xz", "compacted/eight-parents/whole.tar.xz"].map(find).concat());
 }
 
 #[test]
@@ -231,8 +221,7 @@ fn the_chart_shades_unknown_counts() {
     let page = log.path().join("report.html");
     raftscope(["report", "-o", page.to_str().unwrap(), path(&log)]);
     let page = std::fs::read_to_string(page).unwrap();
-    assert!(page.contains("the counts are unknown from entry 25 to 60"));
-    assert!(page.contains("the counts are unknown from entry 64 to 66"));
+    snapshot!(["25 to 60", "64 to 66"].map(|entries| passages_with(&page, entries)).concat());
 }
 
 /// `etl` of `prod` is wrong since entry 33, and its count goes below zero at the entries 52 and 73.
@@ -240,6 +229,7 @@ fn random() -> RecordedLog {
     RecordedLog::open("compacted/parts/random.tar.xz")
 }
 
+/// `doctor` must offer the command only as a hint, and not as a repair.
 #[test]
 fn a_repair_is_not_checked_on_the_state_from_before_a_hole() {
     let log = random().part(|index| index != 12 && index <= 172, &[]);
@@ -247,14 +237,12 @@ fn a_repair_is_not_checked_on_the_state_from_before_a_hole() {
     let ledger = ledger.to_str().unwrap();
     let audit = report(1, &["--db", ledger, path(&log)]);
     assert!(audit["faults"].as_array().unwrap().iter().all(|fault| fault["remedy"].is_null()), "{audit}");
-    assert!(audit["hint"].as_str().unwrap().contains("because the replay ended at entry 11"), "{audit}");
+    let mut answers = format!("{}\n\n", audit["hint"].as_str().unwrap());
     for evidence in [path(&log), ledger] {
-        let answer = text(1, &["doctor", evidence]);
-        assert!(answer.contains("Hint: `nomad system reconcile summaries` may repair this"), "{answer}");
-        assert!(!answer.contains("Repair: nomad system reconcile"), "{answer}");
+        answers += &run_to(1, &["doctor", evidence]).grep("nomad system reconcile").to_string();
     }
-    let preview = text(1, &["audit", "--preview-reconcile", path(&log)]);
-    assert!(preview.contains("the last state is that of entry 11, which is 161 entries old"), "{preview}");
+    answers += &run_to(1, &["audit", "--preview-reconcile", path(&log)]).paragraphs(1).to_string();
+    snapshot!(answers);
 }
 
 #[test]
@@ -272,16 +260,17 @@ fn state_prints_an_older_state_only_if_counts_cannot_answer() {
     let state = |options: &[&str]| run_to(3, &[&["state", path(&log)], options].concat());
     let counts = state(&["--last-index", "52"]);
     assert!(counts.json()["Jobs"].is_null() && counts.stdout.contains(r#""Running":-1"#), "{}", counts.stdout);
-    assert!(counts.stderr.contains("that of entry 11, which is 41 entries old"), "{}", counts.stderr);
+    let mut messages = counts.messages().to_string();
     for options in [
         &["--last-index", "52", "--tables", "Jobs"][..],
         &["--last-index", "52", "--jq", ".Jobs[]"],
         &["--last-index", "52", "--jq", ".JobSummaries[].Summary"],
         &[],
     ] {
-        let older = state(options);
-        assert!(older.stderr.contains("the replay ends at index 11") && !older.stderr.contains("reconstructed"));
+        messages += &state(options).messages().to_string();
     }
+    // Only the first answer may speak of reconstructed counts. The others have the state of entry 11.
+    snapshot!(messages);
 }
 
 #[test]

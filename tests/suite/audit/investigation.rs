@@ -1,8 +1,9 @@
 //! The investigation that the tool is modelled on (hashicorp/nomad#10145), asked as a user asks, and the same fault on a
 //! real cluster.
 
-use crate::support::commands::fixture;
+use crate::support::commands::{fixture, run_line};
 use crate::support::run::{Output, raftscope};
+use crate::support::transcript::snapshot;
 use raftscope::audit::{Audit, words};
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::fsm::Fsm;
@@ -46,23 +47,10 @@ fn audit_names_the_first_negative_count_its_entry_and_the_leader_change_before_i
     assert_eq!(negative["cause"]["status"], "running");
 }
 
+/// The answer names entry 1609 and its child only once.
 #[test]
 fn the_table_of_an_audit_names_them_too() {
-    let table = raftscope(["audit", &fixture("horizontal_hey")]).expect_code(1).stdout;
-    let first = "✗ horizontal_hey: Running is -18, should be 0\n  since about 2021-01-18 03:35:18 UTC, entry 1609 (term 3, JobRegister)\n";
-    assert!(table.starts_with(first), "{table}");
-    assert_eq!(["1609", "periodic-1610940918"].map(|name| table.matches(name).count()), [1, 1], "{table}");
-    for words in [
-        "This entry registered the child periodic-1610940918 with status \"running\" already set.",
-        "That took Running to -1: the child arrived as running and became pending.",
-        "17 later entries did the same.",
-        "nomad#10145",
-        "the last one was at entry 1561.",
-        "upgrade to Nomad 1.0.6 or newer, then run `nomad system reconcile summaries`",
-        "1 job is counted wrong now. 3,045 entries, replayed as Nomad 1.0.5. That version was inferred from the log; if you ran 1.0.0 to 1.0.3, give yours with --rules.",
-    ] {
-        assert!(table.replace("\n  ", " ").contains(words), "no {words:?} in\n{table}");
-    }
+    snapshot!(run_line(1, "audit horizontal_hey"));
 }
 
 #[test]
@@ -155,7 +143,7 @@ fn last_index_counts_from_the_end_as_nomad_documents() {
 fn a_last_index_past_the_end_is_the_end_with_a_note() {
     let state = raftscope(["state", "--last-index", "99999", &fixture("horizontal_hey")]).expect_code(0);
     assert_eq!(children(&state, "horizontal_hey"), json!([1, -18, 29]));
-    assert!(state.stderr.contains("3045"), "{}", state.stderr);
+    snapshot!(state.messages());
 }
 
 #[test]
@@ -174,6 +162,5 @@ fn the_words_for_one_guilty_entry_do_not_depend_on_stored_sentences() {
     let mut fault = results.audited.faults.remove(0);
     fault.causes[0].explanation.clear();
     let paragraph = words::of_all_with([&fault], &results.children).remove(0).1.explanation.remove(0);
-    assert!(paragraph.starts_with("This entry registered the child dispatch-"), "{paragraph}");
-    assert!(paragraph.contains("counted. That took Running to -1: the child arrived as running and became pending."));
+    snapshot!(paragraph);
 }

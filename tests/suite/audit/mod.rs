@@ -9,6 +9,7 @@ mod findings;
 mod following;
 mod holes;
 mod investigation;
+mod kinds;
 #[cfg(target_os = "linux")]
 mod lost_output;
 #[cfg(unix)]

@@ -7,12 +7,14 @@ use rusqlite::Connection;
 use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
-use super::production::{report, text};
+use super::production::report;
 use crate::ledger::file::released;
 use crate::ledger::queries::rows;
+use crate::report::page::passages_with;
 use crate::support::cases;
-use crate::support::commands::{check_schema, fixture, run, run_to};
+use crate::support::commands::{check_schema, fixture, run, run_line, run_to};
 use crate::support::findings::all;
+use crate::support::transcript::{snapshot, transcript_to};
 
 const ETL: &str = "reports/status-behind-a-negative-count/raft.tar.xz";
 const SUMMARIES: &str = "reports/status-behind-a-negative-count/summaries.json";
@@ -40,17 +42,15 @@ fn negative_of(job: &str, log: &str) -> Value {
 fn every_output_names_the_child_and_both_statuses() {
     let dir = tempdir().unwrap();
     let (log, db) = (fixture(ETL), ledger_of(ETL, &dir));
-    for output in [
-        text(1, &["audit", &log]),
-        text(1, &["doctor", "etl", &log]),
-        text(1, &["doctor", "etl", &db]),
-        text(0, &["report", "-o", "-", &log]),
-        text(0, &["report", "--format", "markdown", &log]),
-    ] {
-        assert!(output.contains("c0c9ab41 went from running to dead"), "{output}");
-    }
-    let listed = text(0, &["logs", "--filter", "parent=etl", "--filter", "index=48", &log]);
-    assert!(listed.contains("c0c9ab41 running → dead"), "{listed}");
+    let outputs = [
+        run_to(1, &["audit", &log]).paragraphs(2),
+        run_to(1, &["doctor", "etl", &log]).grep("c0c9ab41"),
+        run_to(1, &["doctor", "etl", &db]).grep("c0c9ab41"),
+        run_to(0, &["report", "--format", "markdown", &log]).grep("c0c9ab41"),
+        run_to(0, &["logs", "--filter", "parent=etl", "--filter", "index=48", &log]),
+    ];
+    snapshot!(outputs.map(|output| output.to_string()).concat());
+    snapshot!(passages_with(&run_to(0, &["report", "-o", "-", &log]).stdout, "Entry 48"));
     let sql = "SELECT idx, term, substr(child, -8), status_before, status_after FROM v_negative WHERE parent = 'etl'";
     assert_eq!(rows(&Connection::open(db).unwrap(), sql), "48|2|c0c9ab41|running|dead\n");
 }
@@ -74,10 +74,8 @@ fn children_can_end_together_be_stopped_while_pending_or_be_purged() {
 fn a_ledger_keeps_the_children_and_the_senders_when_a_later_copy_lacks_their_entries() {
     let dir = tempdir().unwrap();
     let db = ledger_of(PARENTS, &dir);
-    let audit = text(1, &["audit", "--db", &db, "culled", &fixture(BACKUP)]);
-    for output in [audit, text(1, &["doctor", "culled", &db])] {
-        assert!(output.contains("went from running to purged") && output.contains("pipeline"), "{output}");
-    }
+    snapshot!(run_to(1, &["audit", "--db", &db, "culled", &fixture(BACKUP)]).paragraphs(2));
+    snapshot!(run_to(1, &["doctor", "culled", &db]));
 }
 
 #[test]
@@ -85,30 +83,26 @@ fn a_ledger_keeps_the_children_and_the_senders_when_a_later_copy_lacks_their_ent
 fn a_ledger_of_an_earlier_release_gets_the_new_explanation_as_it_grows() {
     let (_dir, db) = released(13, "real-2.0.5-s1-until-180");
     run_to(1, &["audit", "--until", "200", "--db", &db, &fixture("oracles/real-2.0.5/s1")]);
-    let doctor = text(1, &["doctor", "etl", &db]);
-    assert!(doctor.contains("had children, and entry 162") && doctor.contains("Repair: nomad system"), "{doctor}");
+    snapshot!(run_to(1, &["doctor", "etl", &db]));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn all_adds_the_entries_that_took_a_counter_below_zero_again() {
-    let audit = text(1, &["audit", "--all", "--until", "1620", &fixture("horizontal_hey")]);
-    assert!(audit.contains("again: horizontal_hey: Entry 1614 (term 3) took Running to -1"), "{audit}");
+    snapshot!(run_line(1, "audit --all --until 1620 horizontal_hey").tail(6));
 }
 
 #[test]
 fn a_count_below_zero_is_wrong_without_a_recount() {
-    for command in ["audit", "doctor"] {
-        let output = text(1, &[command, &fixture(SUMMARIES)]);
-        assert!(output.contains("etl: Running is -3, should be at least 0"), "{output}");
-    }
+    let mut answers =
+        transcript_to(1, &[&format!("audit {SUMMARIES} | grep etl"), &format!("doctor {SUMMARIES} | grep etl")]);
     let dir = tempdir().unwrap();
     for counter in ["Queued", "Running", "Failed"] {
         let mut print: Value = serde_json::from_slice(&fs::read(fixture(SUMMARIES)).unwrap()).unwrap();
         print["JobSummaries"][0]["Summary"]["api"][counter] = json!(-1);
-        let output = text(1, &["audit", "billing-api", &saved(&print, &dir)]);
-        assert!(output.contains(&format!("{counter} in group api is -1, should be at least 0")), "{output}");
+        answers += &run_to(1, &["audit", "billing-api", &saved(&print, &dir)]).head(1).stdout;
     }
+    snapshot!(answers);
 }
 
 #[test]
@@ -125,7 +119,7 @@ fn extreme_counts_do_not_overflow() {
         let path = saved(&print, &dir);
         for command in [&["audit", "etl"][..], &["doctor"], &["report", "-o", "-"]] {
             let output = run(&[command, &[&path]].concat());
-            assert!(output.stdout.contains(&format!("Running is {extreme}")), "{}: {}", output.line, output.stderr);
+            assert!(output.stdout.contains(&extreme.to_string()), "{}: {}", output.line, output.stderr);
         }
     }
 }
@@ -139,8 +133,8 @@ fn a_total_that_is_low_after_a_purge_is_harmless_on_any_evidence() {
             let audit = report(0, &["--fail-on", when, "done", &path]);
             assert_eq!(json!([audit["wrong_now"], audit["faults"][0]["findings"][0]["kind"]]), json!([1, "drift"]));
         }
-        let audit = text(0, &["audit", "done", &path]);
-        assert!(audit.contains("harmless") && !audit.contains("subtracts"), "{audit}");
+        // It must not warn that Nomad subtracts a child later.
+        snapshot!(run_to(0, &["audit", "done", &path]).paragraphs(3));
         // This job is not below zero either, but it will be when its old child ends.
         report(1, &["latent", &path]);
     }
@@ -155,16 +149,14 @@ fn a_total_that_is_low_after_a_purge_is_harmless_on_any_evidence() {
 fn doctor_gives_each_act_its_sender_and_has_the_repair_of_the_audit() {
     let dir = tempdir().unwrap();
     let fault = &report(1, &[&fixture(ETL)])["faults"][0];
-    assert!(fault["causes"][0]["explanation"].as_str().unwrap().contains("44 was sent with the ACL token \"ci\""));
-    for path in [fixture(ETL), ledger_of(ETL, &dir)] {
+    let [of_log, of_ledger] = [fixture(ETL), ledger_of(ETL, &dir)].map(|path| {
         let answer = run_to(1, &["doctor", "--json", "etl", &path]).json();
         check_schema("doctor", &answer);
-        assert_eq!(
-            answer["problems"][0]["cause"]["text"],
-            "entry 42, sent by alice, purged the job while it had children, and entry 44, sent by ci, registered the job again"
-        );
         assert_eq!(answer["problems"][0]["repair"]["command"], fault["remedy"]["command"]);
-    }
+        answer["problems"][0]["cause"]["text"].as_str().unwrap().to_owned()
+    });
+    assert_eq!(of_ledger, of_log);
+    snapshot!(format!("audit: {}\ndoctor: {of_log}", fault["causes"][0]["explanation"].as_str().unwrap()));
 }
 
 #[test]
@@ -172,28 +164,26 @@ fn without_a_log_doctor_has_the_likely_reason_of_the_audit() {
     let fault = &report(1, &["culled", &fixture(BACKUP)])["faults"][0];
     let problem = &run_to(1, &["doctor", "--json", "culled", &fixture(BACKUP)]).json()["problems"][0];
     assert_eq!(problem["explanation"], fault["causes"][0]["explanation"]);
-    assert!(text(1, &["doctor", "together", &fixture(BACKUP)]).contains("3 children are older than the job"));
+    snapshot!(run_line(1, &format!("doctor together {BACKUP}")));
 }
 
+/// Neither answer may say that its cause was perhaps never committed.
 #[test]
 fn the_only_voter_and_the_entries_after_the_range_leave_no_doubt_of_a_commit() {
-    let (one_voter, three_voters) = (fixture(ETL), fixture("oracles/real-2.0.5/s1"));
-    for arguments in [&["audit", &one_voter][..], &["audit", "--until", "162", &three_voters]] {
-        let audit = text(1, arguments);
-        assert!(audit.contains("To repair") && !audit.contains("never committed"), "{audit}");
-    }
+    snapshot!(transcript_to(1, &[&format!("audit {ETL}"), "audit --until 162 oracles/real-2.0.5/s1"]));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_verdict_counts_the_runs_after_a_dispatch_and_after_a_purge() {
+    let mut verdicts = String::new();
     for (log, job) in [("reports/runs-under-way/raft.tar.xz", "resize"), (PARENTS, "busy")] {
         let dir = tempdir().unwrap();
         for path in [fixture(log), ledger_of(log, &dir)] {
-            let verdict = text(0, &["doctor", job, &path]);
-            assert!(verdict.contains(": 2 runs under way"), "{verdict}");
+            verdicts += &run_to(0, &["doctor", job, &path]).to_string();
         }
     }
+    snapshot!(verdicts);
 }
 
 /// In this history, the purge at entry 48 leaves Pending too low. Entry 123 counts a child twice, which only raises it.

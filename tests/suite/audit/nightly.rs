@@ -1,9 +1,11 @@
 //! A quiet nightly run speaks when it has something to say, and keeps its exit code.
 
 use jiff::{SignedDuration, Timestamp};
+use regex_lite::Regex;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::support::transcript::snapshot;
 use crate::support::typed_log::{TypedLog, barrier, cluster_id, command, launch, launch_as_running, parent, purge};
 
 /// A log that grows, and the ledger of its nightly runs.
@@ -30,9 +32,14 @@ impl Nights {
     fn audit(&self, code: i32) -> String {
         let ledger = self.folder.path().join("ledger.db");
         let line = format!("audit --quiet --fail-on new --db {}", ledger.display());
-        let ran = TypedLog::new(self.entries.clone()).run(code, &line);
+        let ran = TypedLog::new(self.entries.clone()).run_line(code, &line);
         ran.stdout + &ran.stderr
     }
+}
+
+/// Replaces the times in a text, because these logs end relative to the clock.
+fn without_times(text: &str) -> String {
+    Regex::new(r"(\d{4}-\d\d-\d\d[ T])?\d\d:\d\d:\d\d(\.\d+)?").unwrap().replace_all(text, "TIME").into_owned()
 }
 
 fn reconcile() -> Value {
@@ -44,8 +51,7 @@ fn a_log_that_has_stood_still_for_an_hour_gets_a_warning() {
     let mut nights = Nights::new();
     nights.grow([], 120);
     assert_eq!(nights.audit(0), "");
-    let said = nights.audit(0);
-    assert!(said.contains("the log has not grown since the last run") && said.contains("with entry 3"), "{said}");
+    snapshot!(without_times(&nights.audit(0)));
 
     nights.grow([], 90);
     assert_eq!(nights.audit(0), "");
@@ -61,8 +67,7 @@ fn a_fault_that_came_and_went_is_mentioned_once() {
     assert_eq!(nights.audit(0), "");
 
     nights.grow([launch_as_running("cron", 200), reconcile()], 0);
-    let said = nights.audit(0);
-    assert_eq!(said.matches("cron: Running was -1").count(), 1, "{said}");
+    snapshot!(without_times(&nights.audit(0)));
     nights.grow([], 0);
     assert_eq!(nights.audit(0), "");
 }

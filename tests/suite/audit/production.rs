@@ -2,12 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::support::commands::{check_schema, fixture, run_to};
-
-/// The output, with wrapped lines joined.
-pub(super) fn text(code: i32, args: &[&str]) -> String {
-    run_to(code, args).stdout.split_whitespace().collect::<Vec<_>>().join(" ")
-}
+use crate::report::page::{headline, passages_with};
+use crate::support::commands::{check_schema, fixture, run_line, run_to};
+use crate::support::transcript::snapshot;
 
 pub(super) fn report(code: i32, args: &[&str]) -> Value {
     let report = run_to(code, &[&["audit", "--json"], args].concat()).json();
@@ -17,13 +14,10 @@ pub(super) fn report(code: i32, args: &[&str]) -> Value {
 
 #[test]
 fn text_and_page_name_the_cause_and_the_first_negative_count() {
-    let path = fixture("oracles/hidden_behind_sibling");
-    let negative = "(term 3, JobRegister); Running first went negative at about 2021-01-18 05:45:44 UTC, entry";
-    assert!(text(1, &["audit", &path]).contains(&format!("entry 17 {negative} 38 (term 3,")));
-    assert!(
-        text(0, &["report", "-o", "-", &path])
-            .contains(&format!("17</a> {negative} <a href=\"#entry-38\">38</a> (term 3,"))
-    );
+    snapshot!(run_line(1, "audit oracles/hidden_behind_sibling"));
+    let page = run_line(0, "report -o - oracles/hidden_behind_sibling").stdout;
+    assert!(page.contains("<a href=\"#entry-17\">17</a>") && page.contains("<a href=\"#entry-38\">38</a>"));
+    snapshot!(passages_with(&page, "05:45:44"));
 }
 
 #[test]
@@ -39,7 +33,7 @@ fn collected_allocations_explain_wrong_group_counts() {
         json!([2882, 5810, 1401, 1922, 5808, 5808])
     );
     assert!(collected.iter().all(|cause| cause["proof"]["symptom"] == "gone" && cause["by"].is_null()));
-    assert!(collected[0]["explanation"].as_str().unwrap().contains("2 stopped allocations that were still pending"));
+    snapshot!(collected[0]["explanation"].as_str().unwrap());
 }
 
 #[test]
@@ -53,15 +47,9 @@ fn a_restore_ends_and_brings_back_faults_without_a_gap_or_an_election() {
         json!(["back", "restore", null])
     );
     assert_eq!(undone["until"], back["since"]);
-    let page = text(0, &["report", "-o", "-", &path]);
-    assert!(page.contains("No leader election."));
-    for output in [page, text(1, &["audit", &path])] {
-        for words in
-            ["01:40:26 UTC, the snapshot restore at index 30", "brought back a wrong count", "restore ended it"]
-        {
-            assert!(output.contains(words), "{words}");
-        }
-    }
+    snapshot!(run_to(1, &["audit", &path]));
+    let page = run_to(0, &["report", "-o", "-", &path]).stdout;
+    snapshot!(["01:40:26 UTC", "brought back", "election"].map(|subject| passages_with(&page, subject)).concat());
 }
 
 #[test]
@@ -73,14 +61,12 @@ fn an_audit_of_nothing_is_no_all_clear_in_any_format() {
     {
         let report = report(3, &args);
         assert_eq!(json!([report["verdict"], report["nothing_checked"]]), json!(["inconclusive", reason]));
-        for (command, words) in [
-            (["audit", "--format", "table"], "Nothing was checked."),
-            (["audit", "--format", "junit"], r#"tests="1" failures="0" errors="1""#),
-            (["audit", "--format", "sarif"], r#""executionSuccessful":false"#),
-            (["report", "-o", "-"], "?</span> Nothing was checked"),
-        ] {
-            assert!(text(3, &[command, args].concat()).contains(words), "{command:?} {args:?}");
-        }
+        snapshot!(run_to(3, &[&["audit"], &args[..]].concat()));
+        let junit = run_to(3, &[["audit", "--format", "junit"], args].concat()).stdout;
+        assert!(junit.contains(r#"tests="1" failures="0" errors="1""#), "{junit}");
+        let sarif = run_to(3, &[["audit", "--format", "sarif"], args].concat()).json();
+        assert_eq!(sarif["runs"][0]["invocations"][0]["executionSuccessful"], false);
+        snapshot!(headline(&run_to(3, &[["report", "-o", "-"], args].concat()).stdout));
     }
 }
 
@@ -88,18 +74,15 @@ fn an_audit_of_nothing_is_no_all_clear_in_any_format() {
 #[ignore = "runs in CI"]
 fn a_filter_does_not_clear_the_jobs_that_it_hides() {
     let args = ["audit", "--filter", "parent=invoice_mailer", &fixture("horizontal_hey")];
-    assert!(
-        text(0, &args).starts_with("No wrong count matches the filter. 1 job outside the filter is counted wrong.")
-    );
-    let junit = text(0, &[&args[..], &["--format", "junit"]].concat());
+    snapshot!(run_to(0, &args));
+    let junit = run_to(0, &[&args[..], &["--format", "junit"]].concat()).stdout;
     assert!(junit.contains(r#"name="invoice_mailer""#) && !junit.contains(r#"name="horizontal_hey""#), "{junit}");
 }
 
 #[test]
 fn the_audit_names_enterprise_entries_and_the_releases_that_fit() {
     let path = fixture("reports/enterprise-entry/logs.ndjson");
-    let text = text(3, &["audit", &path]);
-    assert!(text.contains("a Nomad Enterprise entry (type 71)") && text.contains(" to 1.7.7 fit)"), "{text}");
+    snapshot!(run_to(3, &["audit", &path]));
     assert_eq!(report(3, &[&path])["versions"][0]["newest"], "1.7.7");
 }
 

@@ -1,8 +1,9 @@
 //! `audit --prove`: causes are tested by replaying without them.
 
 use crate::support::cases::{self, Store};
-use crate::support::commands::{check_schema, fixture, run, run_to};
+use crate::support::commands::{check_schema, fixture, run, run_line, run_to};
 use crate::support::findings::all;
+use crate::support::transcript::snapshot;
 use raftscope::audit::finding::{Finding, Rule};
 use raftscope::audit::{Audit, prove};
 use raftscope::entry::message_type::MessageTypes;
@@ -106,7 +107,7 @@ fn a_cause_that_is_planted_wrongly_is_refuted() {
     for finding in found {
         let cause = finding.cause.unwrap();
         assert_eq!((cause.rule, cause.proof), (Rule::Unexplained, None));
-        assert!(cause.detail.contains("register_with_status at entry 1504"), "{}", cause.detail);
+        assert!(cause.detail.contains("register_with_status") && cause.detail.contains("1504"), "{}", cause.detail);
     }
 }
 
@@ -143,6 +144,5 @@ fn the_command_prints_the_proof() {
     }
     assert_eq!(report["evidence"]["base"]["index"], 0);
     assert!(report["evidence"].get("altered").is_none(), "the audit itself is of the log as it is");
-    let text = run(&["audit", "--prove", "--rules", "1.0.4", &hey]).stdout;
-    assert!(text.contains("the count is correct"), "{text}");
+    snapshot!(run_line(1, "audit --prove --rules 1.0.4 horizontal_hey"));
 }

@@ -7,10 +7,12 @@ use rusqlite::Connection;
 use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
-use super::production::{report, text};
+use super::production::report;
 use crate::ledger::queries::rows;
 use crate::support::commands::{fixture, run_to};
 use crate::support::findings::all;
+use crate::support::run::raftscope_in;
+use crate::support::transcript::snapshot;
 
 const COMPACTED: &str = "reports/negative-without-child/raft.tar.xz";
 const TURNED: &str = "reports/error-changes-its-sign/raft.tar.xz";
@@ -65,7 +67,8 @@ fn the_latest_older_copy_adds_its_findings_in_any_order() {
     let oldest = dir.path().join("oldest.json").display().to_string();
     fs::write(&oldest, run_to(0, &["logs", "--json", "--unsafe-show-secrets", "--until", "30", &older]).stdout)
         .unwrap();
-    assert!(!text(1, &["audit", "--db", &db, &newer, &oldest]).contains("first went negative"));
+    // The oldest copy ends before entry 31, so this answer cannot name the first negative count.
+    snapshot!(run_to(1, &["audit", "--db", &db, &newer, &oldest]).paragraphs(1));
     assert_eq!(facts(&report(1, &["--db", &db, &newer, &oldest, &older])), facts(&report(1, &[&newer, &older])));
     assert!(first_negative(&db, "etl").starts_with("31|"));
 }
@@ -75,6 +78,7 @@ fn the_latest_older_copy_adds_its_findings_in_any_order() {
 fn a_ledger_keeps_what_an_older_path_has_shown() {
     let [older, newer] = older_and_newer();
     let without_ledger = report(1, &[&newer, &older]);
+    let mut answers = Vec::new();
     for earlier_run in [&[][..], &[&*newer], &[&newer, &older], &["--until", "20", &older]] {
         let dir = tempdir().unwrap();
         let db = ledger_in(&dir);
@@ -86,12 +90,14 @@ fn a_ledger_keeps_what_an_older_path_has_shown() {
         assert_eq!(stored["faults"][0]["causes"][0]["index"], 29);
         assert_eq!(facts(&answer), facts(&without_ledger), "{earlier_run:?}");
         assert!(stored["faults"][0]["since"]["time"].as_str().unwrap().contains("20:01:33"), "{stored}");
-        assert!(text(1, &["doctor", &db]).contains("entry 29 purged"), "{earlier_run:?}");
         assert_eq!(facts(&stored), facts(&answer));
         assert_eq!(first_negative(&db, "etl"), "31|AllocClientUpdateRequestType|196783d4|running|dead\n");
-        let words = text(1, &["audit", "--all", &db]);
-        assert!(words.contains("come from an older copy") && words.contains("at least 2 more times"), "{words}");
+        let doctor = raftscope_in(dir.path(), ["doctor", "ledger.db"]).expect_code(1).grep("entry 29");
+        let audit = raftscope_in(dir.path(), ["audit", "--all", "ledger.db"]).expect_code(1);
+        answers.push(format!("{doctor}{audit}"));
     }
+    answers.dedup();
+    snapshot!(answers.concat());
 }
 
 #[test]

@@ -4,7 +4,8 @@ use std::fs;
 
 use tempfile::{TempDir, tempdir};
 
-use crate::support::commands::{fixture, refused, run_to};
+use crate::support::commands::{fixture, run_line, run_to};
+use crate::support::transcript::{refusals, snapshot};
 
 /// The jobs etl and tick are counted wrong.
 const ETL: &str = "reports/status-behind-a-negative-count/raft.tar.xz";
@@ -34,27 +35,29 @@ fn a_limit_keeps_the_totals_and_the_failure() {
     }
     let rows = audit(&["--limit", "1", "--format", "ndjson"]).ndjson();
     assert_eq!(Vec::from_iter(rows.iter().map(|row| &row["parent"])), ["tick"]);
-    assert!(audit(&["--limit", "1"]).stderr.contains("1 fault is not listed"));
+    snapshot!(audit(&["--limit", "1"]).messages());
 }
 
 #[test]
 fn a_baseline_names_the_new_count_and_does_not_list_its_job() {
     let log = fixture(ETL);
     let (_dir, file) = baseline_of(&["etl", &log]);
-    let text = run_to(1, &["audit", "--baseline", &file, &log]).stdout;
-    assert!(text.starts_with("In the baseline: etl\nNew since the baseline: Running of tick (drift)"), "{text}");
+    snapshot!(run_to(1, &["audit", "--baseline", &file, &log]));
 }
 
+/// Only the first two audits may have a note about the baseline.
 #[test]
 #[ignore = "runs in CI"]
 fn a_line_is_stale_only_if_the_audit_has_checked_it() {
     let log = fixture(HEALED);
     let (_dir, file) = baseline_of(&[&log]);
-    let notes = |options: &[&str]| run_to(0, &[&["audit", "--baseline", &file], options, &[&log]].concat()).stderr;
-    assert!(notes(&[]).contains("Running of prod/etl") && notes(&["prod/etl"]).contains("no longer match"));
-    for options in [["--until", "100"], ["--namespace", "default"], ["--filter", "term=2"], ["--fail-on", "ever"]] {
-        assert!(!notes(&options).contains("baseline"), "{options:?}");
-    }
+    let notes =
+        |options: &str| run_line(0, &format!("audit --baseline {file} {options} {HEALED}")).messages().to_string();
+    snapshot!(
+        ["--fail-on now", "prod/etl", "--until 100", "--namespace default", "--filter term=2", "--fail-on ever"]
+            .map(notes)
+            .concat()
+    );
 }
 
 #[test]
@@ -73,19 +76,16 @@ fn a_namespace_narrows_the_verdict() {
     let log = fixture(HEALED);
     let audit = |code, namespace| run_to(code, &["audit", "--until", "200", "--namespace", namespace, &log]).stdout;
     assert_eq!(audit(1, "prod"), audit(1, "*"));
-    assert!(audit(0, "default").contains("1 job outside the filter is counted wrong"));
-    refused(&["audit", "--namespace", "prd", &log], &["prd"]);
+    snapshot!(audit(0, "default"));
+    snapshot!(refusals(&[&format!("audit --namespace prd {HEALED}")]));
 }
 
 #[test]
 fn a_note_says_what_a_status_has_matched() {
-    assert!(
-        run_to(0, &["audit", "--filter", "status=running", &fixture(ETL)]).stderr.contains("note: status= matches")
-    );
+    snapshot!(run_line(0, &format!("audit --filter status=running {ETL}")));
 }
 
 #[test]
 fn a_quiet_audit_that_fails_names_an_ignored_option() {
-    let output = run_to(1, &["audit", "-q", "--prove", &fixture("reports/purged-parents/backup.snap")]);
-    assert!(output.stderr.contains("--prove has no effect"), "{}", output.stderr);
+    snapshot!(run_line(1, "audit -q --prove reports/purged-parents/backup.snap").messages());
 }

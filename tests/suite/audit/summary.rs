@@ -2,8 +2,9 @@
 
 use serde_json::json;
 
-use super::production::{report, text};
-use crate::support::commands::fixture;
+use super::production::report;
+use crate::support::commands::{fixture, run_line};
+use crate::support::transcript::snapshot;
 
 #[test]
 fn a_total_is_split_into_what_exists_and_what_is_gone() {
@@ -17,14 +18,11 @@ fn a_total_is_split_into_what_exists_and_what_is_gone() {
 
 #[test]
 fn a_parent_counts_its_collected_children_since_the_last_reconcile() {
-    let audit = text(0, &["audit", "convert", &fixture("reports/run-restarted-by-hand/raft.tar.xz")]);
-    assert!(audit.contains("Dead 3 total: 0 still listed, 3 removed by garbage collection"), "{audit}");
-    assert!(audit.contains("last ran at entry 32"), "{audit}");
+    snapshot!(run_line(0, "audit convert reports/run-restarted-by-hand/raft.tar.xz"));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_wrong_count_has_its_true_value() {
-    let audit = text(1, &["audit", "horizontal_hey", &fixture("horizontal_hey")]);
-    assert!(audit.contains("Running -18 current, but should be 0"), "{audit}");
+    snapshot!(run_line(1, "audit job:horizontal_hey horizontal_hey").tail(10));
 }

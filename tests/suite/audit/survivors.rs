@@ -4,12 +4,15 @@ use raftscope::audit::finding::{Cause, Rule};
 use raftscope::audit::mechanism::Mechanism;
 use serde_json::{Value, json};
 
-use super::production::{report, text};
+use super::production::report;
 use crate::compare::separations::entries_of;
+use crate::report::page::passages_with;
 use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, run_to};
+use crate::support::printed::assert_has;
 use crate::support::synth::bolt::Layout;
 use crate::support::synth::write_entries;
+use crate::support::transcript::snapshot;
 
 fn case(name: &str) -> String {
     fixture(&format!("reports/purge-keeps-allocation/{name}"))
@@ -39,12 +42,13 @@ fn the_purge_and_its_sender_are_the_proven_cause() {
 #[ignore = "runs in CI"]
 fn every_output_has_the_explanation() {
     let (log, dir) = (case("raft.tar.gz"), tempfile::tempdir().unwrap());
-    let words = "allocation 2fcbedf0 survived the purge of the job at entry";
+    let explanation = only_cause(&report(1, &[&log]))["explanation"].as_str().unwrap().to_owned();
+    // The formats escape the quotes around the sender in their own ways.
+    let first_sentence = explanation.split(". ").next().unwrap();
     for format in ["table", "ndjson", "csv", "sarif", "junit"] {
-        assert!(text(1, &["audit", "--format", format, &log]).contains(words), "{format}");
+        assert_has(&run_to(1, &["audit", "--format", format, &log]).stdout, first_sentence);
     }
-    let page = text(0, &["report", "-o", "-", &log]);
-    assert!(page.contains("allocation 2fcbedf0 survived") && page.contains("An allocation survived a purge"));
+    snapshot!(passages_with(&run_to(0, &["report", "-o", "-", &log]).stdout, "survived"));
 
     let ledger = dir.path().join("ledger.db");
     run_to(1, &["audit", "--db", ledger.to_str().unwrap(), &log]);
@@ -62,9 +66,7 @@ fn the_cause_stays_when_one_of_several_survivors_is_replaced() {
     assert_eq!(report["faults"][0]["groups"], json!({"g": {"Running": {"now": 1, "should_be": 3, "worst": 0}}}));
     let cause = only_cause(&report);
     assert_eq!(json!([cause["entries"], cause["namespace"], cause["proof"]["symptom"]]), json!([[29], "shop", "gone"]));
-    assert!(
-        cause["explanation"].as_str().unwrap().starts_with("The allocations 54647cdb, 58a91b68, e639ace4 survived")
-    );
+    snapshot!(cause["explanation"].as_str().unwrap());
 }
 
 #[test]
@@ -88,7 +90,7 @@ fn a_backup_only_suggests_the_purge() {
     let report = report(1, &[&case("backup.snap")]);
     let cause = only_cause(&report);
     assert_eq!(cause["rule"], "base");
-    assert!(cause["explanation"].as_str().unwrap().contains("A likely reason is that allocation 2fcbedf0 survived"));
+    snapshot!(cause["explanation"].as_str().unwrap());
 }
 
 #[test]

@@ -5,9 +5,11 @@ use std::path::Path;
 
 use serde_json::json;
 
-use super::production::{report, text};
-use crate::support::commands::{copy_tree, fixture, refused, run_to};
+use super::production::report;
+use crate::support::commands::{copy_tree, fixture, run_line, run_to};
+use crate::support::run::raftscope_in;
 use crate::support::synth::server::{Backend, StandInServer};
+use crate::support::transcript::{snapshot, transcript_to};
 use crate::support::typed_log::{TypedLog, parent, purge};
 
 fn recorded(name: &str) -> String {
@@ -30,15 +32,19 @@ fn typed_log(folder: &Path, namespace: &str, status: &str, enforces_index: bool)
     write(folder, "log.json", &json!([entry(1, json!({"Job": parent})), entry(2, launch)]).to_string())
 }
 
+/// No format may say that every count is right.
 #[test]
 fn every_format_calls_the_queued_of_a_removed_group_stale() {
     let log = recorded("queued-of-a-removed-group");
-    for format in ["table", "json", "ndjson", "csv", "sarif", "junit"] {
-        let output = run_to(0, &["audit", "--format", format, &log]);
-        let said = if ["ndjson", "csv"].contains(&format) { output.stderr } else { output.stdout };
-        assert!(said.contains("stale") && said.contains("search") && !said.contains("Every count"), "{format}: {said}");
+    let mut answers = run_to(0, &["audit", &log]).to_string();
+    for format in ["ndjson", "csv"] {
+        answers += &run_to(0, &["audit", "--format", format, &log]).messages().to_string();
     }
-    assert!(text(0, &["audit", "shop", &log]).contains("stale: the job no longer has the group search"));
+    for line in ["audit --jq .checked", "audit --format sarif --pretty", "audit --format junit", "audit shop"] {
+        answers +=
+            &run_line(0, &format!("{line} reports/queued-of-a-removed-group/raft.tar.xz")).grep("search").to_string();
+    }
+    snapshot!(answers);
 }
 
 #[test]
@@ -55,19 +61,16 @@ fn a_log_of_refused_entries_gets_no_all_clear() {
     let folder = tempfile::tempdir().unwrap();
     let log = typed_log(folder.path(), "prod", "", false);
     let ledger = write(folder.path(), "ledger.db", "");
-    let said = text(3, &["audit", "--rules", "1.0.4", "--db", &ledger, &log]);
-    assert!(said.starts_with("No job was checked") && said.contains("refused 2 entries"), "{said}");
-    assert!(said.contains("add --ignore-gaps"), "{said}");
+    snapshot!(run_to(3, &["audit", "--rules", "1.0.4", "--db", &ledger, &log]));
     run_to(3, &["audit", &ledger]);
-    let excused = run_to(0, &["audit", "--rules", "1.0.4", "--quiet", "--allow-incomplete", &log]);
-    assert!(excused.stderr.contains("every job in it was refused"), "{}", excused.stderr);
+    snapshot!(run_to(0, &["audit", "--rules", "1.0.4", "--quiet", "--allow-incomplete", &log]));
 }
 
 #[test]
 fn a_refusal_is_no_doubt_if_another_job_has_existed() {
     let mut refused = parent("other");
     refused["Body"]["Job"]["Namespace"] = "unknown".into();
-    TypedLog::new([parent("cron"), refused, purge("cron")]).run(0, "audit");
+    TypedLog::new([parent("cron"), refused, purge("cron")]).run_line(0, "audit");
 }
 
 #[test]
@@ -75,28 +78,26 @@ fn no_option_excuses_an_empty_log_but_one_excuses_an_empty_range() {
     let folder = tempfile::tempdir().unwrap();
     StandInServer::new(folder.path(), Backend::Bolt);
     let empty = folder.path().to_str().unwrap();
-    for command in [&["audit", empty][..], &[empty]] {
-        let said = text(3, &[command, &["--quiet", "--allow-incomplete"]].concat());
-        assert!(said.contains("Nothing was checked"), "{said}");
-    }
+    snapshot!(transcript_to(
+        3,
+        &[&format!("audit --quiet --allow-incomplete {empty}"), &format!("{empty} --quiet --allow-incomplete")]
+    ));
     for command in [&["doctor"][..], &["state"], &["timeline"], &["history"], &["restarts"], &["find", "true"]] {
         run_to(3, &[command, &["--allow-incomplete", empty]].concat());
     }
     run_to(3, &["report", "-o", "-", "--allow-incomplete", empty]);
     let log = TypedLog::new([parent("cron")]);
-    log.run(0, "timeline --since 2030-01-01T00:00:00Z");
-    log.run(3, "audit --since 2030-01-01T00:00:00Z");
-    log.run(0, "audit --since 2030-01-01T00:00:00Z --allow-incomplete");
+    log.run_line(0, "timeline --since 2030-01-01T00:00:00Z");
+    log.run_line(3, "audit --since 2030-01-01T00:00:00Z");
+    log.run_line(0, "audit --since 2030-01-01T00:00:00Z --allow-incomplete");
 }
 
 #[test]
 fn missing_keys_in_json_do_not_pass_for_an_old_version() {
     let folder = tempfile::tempdir().unwrap();
-    let output = run_to(1, &["audit", &typed_log(folder.path(), "default", "running", false)]);
-    assert!(output.stdout.contains("Running is -1") && output.stdout.contains("--rules"), "{}", output.stdout);
+    snapshot!(run_to(1, &["audit", &typed_log(folder.path(), "default", "running", false)]));
     let log = typed_log(folder.path(), "default", "", true);
-    let said = text(3, &["audit", &log]);
-    assert!(said.starts_with("No wrong count was found") && said.contains("--rules"), "{said}");
+    snapshot!(run_to(3, &["audit", &log]));
     for version in ["1.11.3", "2.0.5"] {
         run_to(0, &["audit", "--rules", version, &log]);
     }
@@ -110,17 +111,14 @@ fn a_baseline_accepts_its_counter_on_both_sides_of_zero_and_no_other() {
     for (counter, code) in [("Running", 0), ("Pending", 1)] {
         let line = json!({"kind": "negative", "namespace": "default", "parent": "etl", "counter": counter});
         let baseline = write(folder.path(), "b.json", &json!({"schema_version": 1, "findings": [line]}).to_string());
-        let output = run_to(code, &["audit", "--baseline", &baseline, &log]);
-        assert_eq!(output.stderr.contains("no longer matches"), code == 1, "{}", output.stderr);
+        // Only the line for Pending may be called stale.
+        snapshot!(run_to(code, &["audit", "--baseline", &baseline, &log]).paragraphs(1));
     }
 }
 
 #[test]
 fn the_log_in_use_wins_over_a_longer_one_of_another_cluster() {
-    let archive = fixture("reports/older-cluster-called-newest/data.tar.xz");
-    let output = run_to(0, &["audit", "--quiet", "--exit-zero", &archive]);
-    assert!(output.stdout.contains("etl: Running is -1"), "{}", output.stdout);
-    assert!(output.stderr.contains("another cluster") && output.stderr.contains("raft.old"), "{}", output.stderr);
+    snapshot!(run_line(0, "audit --quiet --exit-zero reports/older-cluster-called-newest/data.tar.xz").paragraphs(1));
 }
 
 #[test]
@@ -128,12 +126,7 @@ fn the_latest_backup_wins_over_a_higher_index_of_another_cluster() {
     let folder = tempfile::tempdir().unwrap();
     fs::copy(fixture("compacted/purge/older.snap"), folder.path().join("old.snap")).unwrap();
     fs::copy(fixture("reports/count-dated-by-the-read/backup.snap"), folder.path().join("new.snap")).unwrap();
-    let output = run_to(1, &["audit", "--quiet", folder.path().to_str().unwrap()]);
-    assert!(
-        output.stderr.contains("another cluster") && output.stdout.contains("snapshot at entry 38"),
-        "{}",
-        output.stderr
-    );
+    snapshot!(run_to(1, &["audit", "--quiet", folder.path().to_str().unwrap()]).paragraphs(1));
 }
 
 #[test]
@@ -148,33 +141,26 @@ fn a_limit_that_hides_the_log_is_named() {
         archive.append_data(&mut header, number.to_string(), &[][..]).unwrap();
     }
     archive.finish().unwrap();
-    refused(&["audit", path.to_str().unwrap()], &["20000 files"]);
+    snapshot!(raftscope_in(folder.path(), ["audit", "many.tar"]).expect_refusal());
 }
 
 #[test]
 fn the_time_of_a_backup_is_only_a_bound() {
-    let said = text(1, &["audit", &fixture("reports/count-dated-by-the-read/backup.snap")]);
-    assert!(said.contains("entry 38 or earlier (no later than 2027-01-01 12:16:38 UTC)"), "{said}");
+    snapshot!(run_line(1, "audit reports/count-dated-by-the-read/backup.snap").paragraphs(1));
 }
 
+/// The eight faults must have one explanation and one repair.
 #[test]
 fn faults_in_a_state_share_their_explanation_and_repair() {
     let folder = tempfile::tempdir().unwrap();
     let state = write(folder.path(), "state.json", &run_to(0, &["state", &recorded("counts-hard-to-follow")]).stdout);
-    let said = text(1, &["audit", &state]);
-    assert_eq!(
-        [said.matches('✗').count(), said.matches("already wrong").count(), said.matches("To repair").count()],
-        [8, 1, 1],
-        "{said}"
-    );
-    assert!(said.contains("prod/etl: Running is -3, should be 0; Dead"), "{said}");
+    snapshot!(run_to(1, &["audit", &state]));
 }
 
 #[test]
 fn a_queued_that_a_reconcile_has_set_is_not_called_right() {
     let log = fixture("oracles/real-1.0.4/s2");
-    let said = text(0, &["audit", &log]);
-    assert!(said.contains("Every checked count is right") && said.contains("Queued is unknown in"), "{said}");
+    snapshot!(run_to(0, &["audit", &log]).last_paragraph());
     assert_eq!(report(0, &["web", &log])["checked"]["unknown_queued"], 1);
 }
 
@@ -189,14 +175,13 @@ fn the_latest_snapshot_in_a_folder_wins_and_few_others_are_named() {
     for number in 0..7 {
         copy_tree(fixture(OLD_SNAPSHOT).as_ref(), &folder.path().join(format!("old{number}")));
     }
-    let output = run_to(0, &["audit", folder.path().to_str().unwrap()]);
-    assert!(output.stdout.contains("snapshot at entry 30"), "{}", output.stdout);
-    assert!(output.stderr.contains("another cluster") && output.stderr.contains(" and 2 more;"), "{}", output.stderr);
+    snapshot!(run_to(0, &["audit", folder.path().to_str().unwrap()]));
 }
 
 #[test]
 fn a_lagging_follower_is_not_taken_for_a_rebuilt_cluster() {
-    for (delay_millis, is_rebuilt) in [(300, false), (86_400_000, true)] {
+    let mut answers = String::new();
+    for (delay_millis, chosen_index) in [(300, 40), (86_400_000, 30)] {
         let folder = tempfile::tempdir().unwrap();
         let [ahead, behind] = ["a/snapshot", "b/snapshot"].map(|name| folder.path().join(name));
         copy_tree(fixture(NEW_SNAPSHOT).as_ref(), &ahead);
@@ -205,10 +190,12 @@ fn a_lagging_follower_is_not_taken_for_a_rebuilt_cluster() {
         meta["Index"] = json!(40);
         meta["ID"] = json!(format!("2-40-{}", 1_770_090_304_114_u64 - delay_millis));
         write(&ahead, "meta.json", &meta.to_string());
-        let output = run_to(0, &["audit", folder.path().to_str().unwrap()]);
-        assert_eq!(output.stderr.contains("another cluster"), is_rebuilt, "{}", output.stderr);
-        assert_eq!(output.stdout.contains("snapshot at entry 30"), is_rebuilt, "{}", output.stdout);
+        let path = folder.path().to_str().unwrap();
+        assert_eq!(report(0, &[path])["evidence"]["base"]["index"], chosen_index);
+        answers += &run_to(0, &["audit", path]).to_string();
     }
+    // Only the second answer may speak of another cluster.
+    snapshot!(answers);
 }
 
 #[test]
@@ -220,8 +207,7 @@ fn a_guess_names_the_versions_that_give_a_child_another_status() {
     entries.push(json!({"Index": 3, "Term": 2, "CommandType": "JobDeregisterRequestType", "Body": stop}));
     fs::write(&log, json!(entries).to_string()).unwrap();
     run_to(0, &["audit", "--rules", "1.0.3", &log]);
-    let said = text(1, &["audit", &log]);
-    assert!(said.contains("is a guess; if you ran 0.12.1 to"), "{said}");
+    snapshot!(run_to(1, &["audit", &log]).last_paragraph());
     let writer = &run_to(0, &["info", "--json", &log]).json()["writer"];
     assert!(writer["at_least"] == "0.12.1" && writer["before"].is_null(), "{writer}");
 }
@@ -230,16 +216,15 @@ fn a_guess_names_the_versions_that_give_a_child_another_status() {
 fn a_ledger_remembers_that_its_version_was_a_guess() {
     let folder = tempfile::tempdir().unwrap();
     let log = typed_log(folder.path(), "default", "", true);
-    for (rules, code) in [("auto", 3), ("2.0.5", 0)] {
+    let answers = [("auto", 3), ("2.0.5", 0)].map(|(rules, code)| {
         let ledger = write(folder.path(), &format!("{rules}.db"), "");
         run_to(code, &["audit", "--rules", rules, "--db", &ledger, &log]);
-        let said = text(code, &["audit", &ledger]);
-        assert_eq!(said.contains("guessed version"), code == 3, "{said}");
-    }
+        run_to(code, &["audit", &ledger]).to_string()
+    });
+    snapshot!(answers.concat());
 }
 
 #[test]
 fn a_gap_without_bounds_is_listed_with_its_entry() {
-    let said = text(3, &["audit", "--salvage", &fixture("post-mortem/torn.tar.xz")]);
-    assert!(said.contains("entry 563: carved entries"), "{said}");
+    snapshot!(run_line(3, "audit --salvage post-mortem/torn.tar.xz"));
 }

@@ -2,16 +2,15 @@
 
 use serde_json::{Value, json};
 
-use crate::support::commands::{fixture, run_to};
+use crate::support::commands::{run_line, run_to};
 use crate::support::parts::RecordedLog;
-use crate::support::printed::assert_has;
+use crate::support::transcript::snapshot;
 use crate::support::typed_log::{RULES, TypedLog, at, barrier, command, launch, launch_as_running, parent, purge};
 
 #[test]
 fn why_distinguishes_the_entry_that_broke_a_count_from_one_that_made_it_worse() {
     let log = TypedLog::new([parent("cron"), launch_as_running("cron", 2), launch_as_running("cron", 3)]);
-    assert_has(&log.run(0, "why 2").stdout, "this entry broke a count of cron: Running is -1, should be 0");
-    assert_has(&log.run(0, "why 3").stdout, "this entry added to the error in Running of cron");
+    snapshot!(["why 2", "why 3"].map(|line| log.run_line(0, line).paragraphs(1).to_string()).concat());
 }
 
 #[test]
@@ -24,53 +23,29 @@ fn a_negative_count_names_ten_children_and_counts_the_others() {
         parent("cron"),
         command("JobBatchDeregister", json!({"Jobs": Value::from_iter(jobs)})),
     ]);
-    assert_has(
-        &TypedLog::new(entries).run(1, "audit").stdout,
-        "Entry 16 (term 2) took Pending to -12: the children periodic-11, periodic-12, periodic-13, periodic-14, \
-         periodic-15, periodic-16, periodic-17, periodic-18, periodic-19 and periodic-20 went from pending to purged; \
-         it also subtracted 2 others.",
-    );
+    snapshot!(TypedLog::new(entries).run_line(1, "audit"));
 }
 
 #[test]
 fn a_long_list_of_ranges_is_shortened() {
     let launches = (5..=40).step_by(5).map(|index| at(index, launch("cron", index)));
-    assert_has(
-        &TypedLog::new([parent("cron")].into_iter().chain(launches)).run(3, "audit").stdout,
-        "No wrong count was found. 1 entry, replayed as Nomad 1.0.4. 8 entries were only counted, and 31 are missing. \
-         The replay ended at entry 1. Some entries are missing or unreadable, so a fault could hide there. Note: for \
-         entries 5, 10, 15, 20, 25, 30 and 2 more, only the counts of children were reconstructed,",
-    );
+    snapshot!(TypedLog::new([parent("cron")].into_iter().chain(launches)).run_line(3, "audit"));
 }
 
 #[test]
 fn the_verdict_on_a_purged_job_does_not_deny_the_other_jobs() {
-    assert_eq!(
-        TypedLog::new([parent("cron"), parent("other"), purge("cron")]).run(0, "audit cron").stdout,
-        "No job was checked, because no matching job exists now. 3 entries, replayed as Nomad 1.0.4.\n"
-    );
+    snapshot!(TypedLog::new([parent("cron"), parent("other"), purge("cron")]).run_line(0, "audit cron"));
 }
 
 #[test]
 fn the_preview_of_a_reconcile_precedes_the_faults() {
     let log = TypedLog::new([parent("cron"), launch_as_running("cron", 2)]);
-    assert_has(
-        &log.run(1, "audit --preview-reconcile").stdout,
-        "`nomad system reconcile summaries` would change these counts: cron: from Pending 1, Running -1, Dead 0 to \
-         Pending 1, Running 0, Dead 0 ✗ cron: Running is -1, should be 0 since 2026-01-01 00:02:00 UTC, entry 2 \
-         (term 2, JobRegister) This entry registered the child periodic-2 with status \"running\" already set. Nomad \
-         then subtracted a running child that it had never counted. That took Running to -1: the child arrived as \
-         running and became pending.",
-    );
+    snapshot!(log.run_line(1, "audit --preview-reconcile"));
 }
 
 #[test]
 fn a_summary_need_not_count_the_allocation_of_a_purged_job_with_the_same_id() {
-    let log = fixture("reports/purge-keeps-allocation/raft.tar.gz");
-    assert_has(
-        &run_to(0, &["audit", "--until", "21", "edge", &log]).stdout,
-        "Starting 0 current Running 0 current Failed 0 total Complete 0 total Lost 0 total Unknown 0 current",
-    );
+    snapshot!(run_line(0, "audit --until 21 edge reports/purge-keeps-allocation/raft.tar.gz"));
 }
 
 #[test]
@@ -83,8 +58,8 @@ fn the_last_election_is_not_named_if_a_gap_hides_it() {
         let server = log.with_empty_snapshot(9, term_after_gap);
         run_to(1, &["audit", RULES, server.path().to_str().unwrap()]).stdout
     };
-    assert_has(&audit(3), "It usually follows a leader election; the last one was at entry 3.");
-    assert_has(&audit(4), "write such entries. To repair:");
+    snapshot!("the_last_election_is_named_if_the_term_is_the_same", audit(3));
+    snapshot!(audit(4));
 }
 
 #[test]

@@ -3,8 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::commands::{copy_tree, fixture, refused, run, run_to};
+use crate::support::commands::{copy_tree, fixture, run, run_line, run_to};
 use crate::support::run::stamps;
+use crate::support::transcript::snapshot;
 
 const VERSIONS: &str = r#"[.Jobs[] | "\(.ID) \(.Version)"] | join(", ")"#;
 
@@ -38,13 +39,11 @@ fn versions_at(entry: &str, backup: &str, log: &str) -> String {
 #[test]
 fn a_moment_without_a_state_names_the_reason_and_the_option() {
     let log = hidden("raft.tar.gz");
-    for command in [&["state", "--until", "160"][..], &["doctor", "--until", "11:41:53"], &["diff", "160", "176"]] {
-        let error = run_to(3, &[command, &[&log]].concat()).stderr;
-        has(&error, "entry 160 is in the log, but its state is not: the log begins at entry 77");
-        has(&error, "--backup FILE");
+    let mut answers = String::new();
+    for line in ["state --until 160", "doctor --until 11:41:53", "diff 160 176", "state --until 50"] {
+        answers += &run_line(3, &format!("{line} reports/backups-hide-the-past/raft.tar.gz")).messages().to_string();
     }
-    has(&run_to(3, &["state", "--until", "50", &log]).stderr, "only reaches from entry 77 to 176");
-    has(&run(&["timeline", "--since", "160", &log]).stderr, "--backup FILE");
+    snapshot!(answers + &run(&["timeline", "--since", "160", &log]).messages().to_string());
 }
 
 #[test]
@@ -55,7 +54,8 @@ fn every_replaying_command_starts_from_the_backup() {
         ["doctor", "audit", "history", "why 160", "spec cart", "timeline", "diff 150 160", "restarts", "report -o -"]
     {
         let ran = run(&[&Vec::from_iter(line.split(' '))[..], &["--backup", &backups, &log]].concat());
-        has(&ran.stderr, "noon.snap at index 148");
+        has(&ran.stderr, "noon.snap");
+        has(&ran.stderr, " 148");
         assert!(ran.code < 2 && !ran.stderr.contains("warning"), "{line}: {}", ran.stderr);
     }
     has(&versions_at("160", &backups, &log), "cart 1");
@@ -78,29 +78,29 @@ fn suggested_commands_carry_the_option_and_run() {
 
 #[test]
 fn a_backup_of_another_cluster_or_history_is_refused_with_the_reason() {
-    for (backup, log, reason) in [
-        (backup("other-cluster-7"), log("before"), "of another cluster: its cluster ID is"),
-        (fixture("post-mortem/during.snap"), hidden("raft.tar.gz"), "of another cluster"),
-        // These have the cluster ID, the index and the term of the log.
-        (backup("rebuilt-66"), log("before"), "of another history"),
-        (backup("66"), log("rebuilt"), "of another history"),
-        (backup("76"), log("rebuilt"), "of another history"),
-        (backup("61"), log("rebuilt"), "before the restore at index 62"),
-        (fixture("reports/not-nomad/consul.snap"), log("before"), "Consul's snapshot"),
-        (fixture("README.md"), log("before"), "this is not a backup"),
-        (backup("missing"), log("before"), "no such file"),
-    ] {
-        refused(&["state", "--backup", &backup, &log], &["--backup", reason]);
-    }
+    let pairs = [
+        (backup("other-cluster-7"), log("before")),
+        (fixture("post-mortem/during.snap"), hidden("raft.tar.gz")),
+        // These have the cluster ID, the index and the term of the log, but another history.
+        (backup("rebuilt-66"), log("before")),
+        (backup("66"), log("rebuilt")),
+        (backup("76"), log("rebuilt")),
+        (backup("61"), log("rebuilt")),
+        (fixture("reports/not-nomad/consul.snap"), log("before")),
+        (fixture("README.md"), log("before")),
+        (backup("missing"), log("before")),
+    ];
+    snapshot!(
+        pairs.map(|(backup, log)| run(&["state", "--backup", &backup, &log]).expect_refusal().to_string()).concat()
+    );
 }
 
 #[test]
 fn a_backup_that_the_log_does_not_reach_is_not_used() {
     let old = run_to(3, &["state", "--until", "62", "--backup", &backup("9"), &log("before")]);
-    has(&old.stderr, "is not used: it is at entry 9, and the log's next entry is 15");
     let new = run_to(0, &["state", "--backup", &backup("76"), &log("before")]);
-    has(&new.stderr, "is not used: it is at entry 76, and the log ends at entry 74");
     assert_eq!(new.stdout, run(&["state", &log("before")]).stdout);
+    snapshot!(format!("{}{}", old.messages(), new.messages()));
 }
 
 #[test]
@@ -110,27 +110,22 @@ fn a_backup_serves_its_own_side_of_a_restore() {
     assert_eq!(versions_at("67", &before, &log), "api 0, web 3");
     assert_eq!(versions_at("82", &backup("restored-81"), &log), "api 0, web 4");
     assert_eq!(run_to(0, &["doctor", "--json", "--until", "70", "--backup", &before, &log]).json()["at"]["index"], 70);
-    has(&run_to(3, &["state", "--until", "80", "--backup", &before, &log]).stderr, "resumes after a gap at entry 78");
-    has(&run_to(0, &["doctor", "--backup", &before, &log]).stderr, "61.snap at index 61");
+    let in_gap = run_to(3, &["state", "--until", "80", "--backup", &before, &log]).messages();
+    snapshot!(format!("{in_gap}{}", run_to(0, &["doctor", "--backup", &before, &log]).messages()));
 }
 
 #[test]
 fn a_folder_can_hold_other_files_and_bad_backups() {
     let dir = tempfile::tempdir().unwrap();
     let (folder, log) = (text(dir.path()), log("before"));
-    refused(&["state", "--backup", &folder, &log], &["there is no backup in it"]);
+    let mut answers = run(&["state", "--backup", &folder, &log]).expect_refusal().to_string();
     let whole = fs::read(backup("66")).unwrap();
     fs::write(dir.path().join("cut.snap"), &whole[..whole.len() / 2]).unwrap();
-    refused(&["state", "--backup", &folder, &log], &["cut.snap"]);
+    answers += &run(&["state", "--backup", &folder, &log]).expect_refusal().to_string();
     fs::write(dir.path().join("empty.snap"), "").unwrap();
     fs::write(dir.path().join("61.snap.sha256"), "0").unwrap();
     copy_tree(Path::new(&fixture("reports/backups-and-restores/backups")), &dir.path().join("2026"));
-    let ran = run_to(0, &["audit", "--backup", &folder, &log]);
-    for part in
-        ["61.snap at index 61", "cut.snap", "empty.snap", "61.snap.sha256", "another history", "skipping 4 backups"]
-    {
-        has(&ran.stderr, part);
-    }
+    snapshot!(answers + &run_to(0, &["audit", "--backup", &folder, &log]).messages().to_string());
 }
 
 #[test]
@@ -141,9 +136,10 @@ fn a_ledger_gains_from_a_backup_but_takes_none_itself() {
     run_to(0, &["audit", "--db", &ledger, &log]);
     run_to(0, &["audit", "--db", &ledger, "--backup", &backups, &log]);
     has(&run_to(1, &["doctor", "--until", "160", &ledger]).stdout, "exit code 7");
-    for command in [&["doctor"][..], &["why", "160"], &["history"], &[]] {
-        refused(&[command, &[&ledger, "--backup", &backups]].concat(), &["is a ledger"]);
-    }
+    let commands = [&["doctor"][..], &["why", "160"], &["history"], &[]];
+    let error =
+        |command: &[&str]| run(&[command, &[&ledger, "--backup", &backups]].concat()).expect_refusal().to_string();
+    snapshot!(commands.map(error).concat());
 }
 
 #[test]

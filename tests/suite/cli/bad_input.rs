@@ -9,6 +9,7 @@ use crate::support::run::{Output, raftscope};
 use crate::support::synth::bolt::{Db, Layout, Transaction};
 use crate::support::synth::history::{Entry, History, LogType, Plot};
 use crate::support::synth::{envelope, put};
+use crate::support::transcript::snapshot;
 use tempfile::{TempDir, tempdir};
 
 const COMMANDS: [&str; 6] = ["info", "logs", "timeline", "state", "audit", "doctor"];
@@ -21,40 +22,42 @@ fn with_file(name: &str, content: &[u8]) -> (TempDir, PathBuf) {
     (dir, path)
 }
 
-fn refuses(path: &Path, words: &[&str]) {
+/// Returns the error of each command for a snapshot, with equal ones only once. Each must be one line that names the file.
+#[track_caller]
+fn errors(path: &Path) -> String {
+    let mut errors = Vec::new();
     for command in COMMANDS {
-        let output = raftscope([command, path.to_str().unwrap()]).expect_code(2);
-        assert_eq!(output.stdout, "", "{}", output.line);
-        let lines: Vec<_> = output.stderr.lines().collect();
-        assert_eq!(lines.len(), 1, "{}\n{}", output.line, output.stderr);
-        for word in words.iter().chain([&path.file_name().unwrap().to_str().unwrap()]) {
-            assert!(lines[0].contains(word), "{}: no {word:?} in {}", output.line, lines[0]);
-        }
+        let output = raftscope([command, path.to_str().unwrap()]).expect_refusal();
+        assert_eq!(output.stderr.lines().count(), 1, "{}\n{}", output.line, output.stderr);
+        assert!(output.stderr.contains(path.file_name().unwrap().to_str().unwrap()), "{}", output.stderr);
+        errors.push(output.stderr);
     }
+    errors.dedup();
+    errors.concat()
 }
 
 #[test]
 fn a_path_that_is_not_there() {
-    refuses(Path::new("/no/such/raft"), &["/no/such/raft"]);
+    snapshot!(errors(Path::new("/no/such/raft")));
 }
 
 #[test]
 fn a_directory_without_a_log() {
     let dir = tempdir().unwrap();
     fs::create_dir(dir.path().join("client")).unwrap();
-    refuses(dir.path(), &["raft.db"]);
+    snapshot!(errors(dir.path()));
 }
 
 #[test]
 fn an_empty_file() {
     let (_dir, path) = with_file("raft.db", b"");
-    refuses(&path, &["empty"]);
+    snapshot!(errors(&path));
 }
 
 #[test]
 fn a_text_file() {
     let (_dir, path) = with_file("notes.txt", b"Running is -1 since Tuesday\n".repeat(500).as_slice());
-    refuses(&path, &[]);
+    snapshot!(errors(&path));
 }
 
 #[test]
@@ -67,7 +70,7 @@ fn random_bytes() {
     .take(100_000)
     .collect();
     let (_dir, path) = with_file("raft.db", &bytes);
-    refuses(&path, &[]);
+    snapshot!(errors(&path));
 }
 
 #[test]
@@ -79,7 +82,7 @@ fn a_bolt_file_of_another_program() {
     transaction.put("allocations", b"key", b"value".to_vec());
     db.commit(transaction).unwrap();
     drop(db);
-    refuses(&path, &["allocations"]);
+    snapshot!(errors(&path));
 }
 
 /// A log of `count` entries as a file's bytes, and the entries.
@@ -110,7 +113,7 @@ fn a_log_behind_a_damaged_meta_page_is_not_taken_for_an_empty_one() {
     let mut bytes = whole.clone();
     bytes[page * 4096 + 16] ^= 1;
     let (_dir, path) = with_file("raft.db", &bytes);
-    refuses(&path, &["meta page", "no entries", "--salvage"]);
+    snapshot!(errors(&path));
     let salvaged = raftscope(["logs", "--salvage", path.to_str().unwrap(), "--format", "ndjson"]);
     assert_eq!(indexes(&salvaged).len(), 50);
 }

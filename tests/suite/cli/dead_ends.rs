@@ -1,16 +1,8 @@
 //! A guessed command line about a log fails with the command that works.
 
-use std::path::Path;
-use std::process::Command;
-
 use crate::support::commands::fixture;
-
-/// Returns the exit code and the messages.
-fn run_in(dir: impl AsRef<Path>, line: &str) -> (i32, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
-    let output = command.args(line.split(' ')).current_dir(dir).env_remove("NOMAD_ADDR").output().unwrap();
-    (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
-}
+use crate::support::run::{raftscope_in, split};
+use crate::support::transcript::snapshot;
 
 #[test]
 #[ignore = "runs in CI"]
@@ -33,24 +25,22 @@ fn the_advice_works_with_and_without_a_path() {
         ("restart invoice_mailer", "restarts invoice_mailer"),
     ] {
         for (dir, path) in [("oracles/healed_by_reconcile", ""), ("oracles", " healed_by_reconcile")] {
-            let (code, message) = run_in(fixture(dir), &format!("{typed}{path}"));
-            assert!(code == 2 && message.contains(&format!("run `raftscope {working}{path}`")), "{typed}: {message}");
+            let error = raftscope_in(fixture(dir).as_ref(), split(&format!("{typed}{path}"))).expect_code(2).stderr;
+            assert!(error.contains(&format!("`raftscope {working}{path}`")), "{typed}: {error}");
         }
-        assert!(run_in(fixture("oracles/healed_by_reconcile"), working).0 < 2, "{working}");
+        assert!(raftscope_in(fixture("oracles/healed_by_reconcile").as_ref(), split(working)).code < 2, "{working}");
     }
 }
 
 #[test]
 fn the_advice_shows_what_is_missing() {
     let empty = tempfile::tempdir().unwrap();
-    for (typed, advice) in [
-        ("state 1609", "`raftscope state --until 1609 PATH`"),
-        ("spec --last-index 1609", "`raftscope spec --until 1609 JOB PATH`"),
-        ("spec --last-index", "`--until INDEX`"),
-        ("restart web", "`nomad-restart web`"),
-        ("job restart --namespace shop web", "`nomad-restart JOB`"),
-    ] {
-        let (code, message) = run_in(&empty, typed);
-        assert!(code == 2 && message.contains(advice), "{typed}: {message}");
-    }
+    let lines = [
+        "state 1609",
+        "spec --last-index 1609",
+        "spec --last-index",
+        "restart web",
+        "job restart --namespace shop web",
+    ];
+    snapshot!(lines.map(|line| raftscope_in(empty.path(), split(line)).expect_code(2).to_string()).concat());
 }

@@ -8,6 +8,7 @@ use std::process::Command;
 use crate::support::commands::{fixture, run_to};
 use crate::support::declared;
 use crate::support::run::{raftscope, run_with_variables};
+use crate::support::transcript::snapshot;
 
 /// Returns the commands at the top of a help text. Each must follow a comment that fits a narrow terminal.
 fn examples(help: &str) -> Vec<String> {
@@ -93,7 +94,8 @@ fn help_begins_with_three_worked_examples_that_work() {
     assert_eq!(lines.remove(1), "raftscope doctor --live");
     let dir = scene("help");
     let told: Vec<(i32, String)> = lines.iter().map(|line| run_in(dir.path(), line)).collect();
-    assert!(told[0].0 == 1 && told[0].1.contains("web: Running is -18, should be 0"), "{told:?}");
+    assert_eq!(told[0].0, 1, "{told:?}");
+    snapshot!(told[0].1.lines().next().unwrap());
     assert!(told[1].0 == 0 && told[1].1.contains("periodic-1610940918"), "{}", told[1].1);
 }
 

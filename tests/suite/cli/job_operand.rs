@@ -2,15 +2,15 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
-use crate::support::commands::{fixture, refused, run_to};
+use crate::support::commands::{fixture, run_to};
+use crate::support::run::{raftscope_in, split};
+use crate::support::transcript::{refusals, snapshot};
 
-/// Runs the program in `dir`, and returns its exit code, its output and its messages.
-fn run_in(dir: &Path, args: &[&str]) -> (i32, String, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_raftscope")).args(args).current_dir(dir).output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    (output.status.code().unwrap(), text(output.stdout), text(output.stderr))
+/// Runs the program in `dir`, and returns its exit code, its output and its messages, so that two runs can be compared.
+fn result_in(dir: &Path, args: &[&str]) -> (i32, String, String) {
+    let output = raftscope_in(dir, args);
+    (output.code, output.stdout, output.stderr)
 }
 
 #[test]
@@ -24,12 +24,12 @@ fn the_operand_selects_what_a_filter_by_job_selects() {
         &["diff", "1", "-1"],
         &["diff", "--rules", "1.0.3", "--rules", "2.0.5"],
     ] {
-        let run = |selection: &[&str]| run_in(Path::new(&log), &[command, selection].concat());
-        let (code, rows, messages) = run(&["web", &log]);
-        let filtered = run(&["--filter", "job=web", "--filter", "namespace=default", &log]);
+        let answer = |selection: &[&str]| result_in(Path::new(&log), &[command, selection].concat());
+        let (code, rows, messages) = answer(&["web", &log]);
+        let filtered = answer(&["--filter", "job=web", "--filter", "namespace=default", &log]);
         assert_eq!((code, &rows), (filtered.0, &filtered.1), "{command:?}: {messages}");
-        assert_ne!(rows, run(&[&log]).1, "{command:?}");
-        assert_eq!(rows, run(&["web"]).1, "{command:?}");
+        assert_ne!(rows, answer(&[&log]).1, "{command:?}");
+        assert_eq!(rows, answer(&["web"]).1, "{command:?}");
     }
 }
 
@@ -58,14 +58,14 @@ fn two_backups_are_compared_for_a_job_that_only_one_of_them_has() {
 fn a_job_can_follow_the_path_or_be_written_as_in_a_url() {
     let log = fixture("oracles/real-2.0.5/s1");
     for command in ["doctor", "history", "why", "spec", "timeline", "audit"] {
-        let run = |operands: [&str; 2]| run_in(Path::new("."), &[command, operands[0], operands[1]]);
-        let usual = run(["prod/etl", &log]);
+        let answer = |operands: [&str; 2]| result_in(Path::new("."), &[command, operands[0], operands[1]]);
+        let usual = answer(["prod/etl", &log]);
         assert_ne!(usual.0, 2, "{command}: {}", usual.2);
-        assert_eq!(run([&log, "prod/etl"]), usual, "{command}");
-        assert_eq!(run(["etl@prod", &log]), usual, "{command}");
-        assert_eq!(run(["job:etl@prod", &log]), usual, "{command}");
+        assert_eq!(answer([&log, "prod/etl"]), usual, "{command}");
+        assert_eq!(answer(["etl@prod", &log]), usual, "{command}");
+        assert_eq!(answer(["job:etl@prod", &log]), usual, "{command}");
     }
-    refused(&["history", "-q", "etl@default", &log], &["nothing in this log"]);
+    snapshot!(refusals(&["history -q etl@default oracles/real-2.0.5/s1"]));
 }
 
 #[test]
@@ -76,24 +76,20 @@ fn a_path_wins_over_a_job_of_the_same_name() {
     fs::copy(&log, dir.path().join("raft.db")).unwrap();
     fs::create_dir(dir.path().join("web")).unwrap();
     fs::copy(fixture("oracles/healthy/raft.db"), dir.path().join("web/raft.db")).unwrap();
-    let run = |args: &[&str]| run_in(dir.path(), args);
-    assert_eq!(run(&["logs", "web"]), run(&["logs", "./web"]));
-    assert_eq!(run(&["logs", "job:web"]), run(&["logs", "web", "."]));
-    assert_ne!(run(&["logs", "web"]), run(&["logs", "web", "."]));
-    assert_eq!(run(&["audit", "web", "raft.db"]).0, run(&["audit", "./web", "raft.db"]).0);
-    assert_eq!(run(&["audit", "job:web", "raft.db"]).0, run(&["audit", "--filter", "job=web", "raft.db"]).0);
+    let answer = |args: &[&str]| result_in(dir.path(), args);
+    assert_eq!(answer(&["logs", "web"]), answer(&["logs", "./web"]));
+    assert_eq!(answer(&["logs", "job:web"]), answer(&["logs", "web", "."]));
+    assert_ne!(answer(&["logs", "web"]), answer(&["logs", "web", "."]));
+    assert_eq!(answer(&["audit", "web", "raft.db"]).0, answer(&["audit", "./web", "raft.db"]).0);
+    assert_eq!(answer(&["audit", "job:web", "raft.db"]).0, answer(&["audit", "--filter", "job=web", "raft.db"]).0);
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_mistyped_path_is_not_taken_for_the_beginning_of_a_job() {
     let log = fixture("horizontal_hey");
-    for args in
-        [&["audit", "invoice", &log][..], &["audit", &log, "invoice"], &["audit", "invoice"], &["state", "invoice"]]
-    {
-        let (code, _, messages) = run_in(Path::new(&log), args);
-        assert!(code == 2 && messages.contains("invoice: no such file or directory"), "{args:?}: {messages}");
-    }
+    let lines = ["audit invoice .", "audit . invoice", "audit invoice", "state invoice"];
+    snapshot!(lines.map(|line| raftscope_in(log.as_ref(), split(line)).expect_code(2).to_string()).concat());
 }
 
 #[test]

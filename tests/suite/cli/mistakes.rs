@@ -3,8 +3,9 @@
 use std::fs;
 use std::process::Command;
 
-use crate::support::commands::{fixture, refused, run_to};
-use crate::support::run::Output;
+use crate::support::commands::{fixture, run_line, run_to};
+use crate::support::run::{Output, isolated_command, output_of, raftscope_in, split};
+use crate::support::transcript::{refusals, snapshot};
 
 fn hey() -> String {
     fixture("horizontal_hey")
@@ -15,33 +16,33 @@ fn said(ran: &Output) -> Vec<&str> {
     ran.stderr.lines().filter(|line| !line.starts_with("note: replaying as Nomad ")).collect()
 }
 
-/// One line on stderr that holds `words`; the code and what is printed are another matter.
+/// Returns the messages of a command line for a snapshot, and fails unless there is exactly one.
 #[track_caller]
-fn one_message(ran: &Output, words: &[&str]) {
-    let [line] = said(ran)[..] else { panic!("{}: {:?}", ran.line, ran.stderr) };
-    for word in words {
-        assert!(line.contains(word), "{}: {word:?} is not in {:?}", ran.line, ran.stderr);
-    }
+fn one_message(code: i32, line: &str) -> String {
+    let output = run_line(code, line);
+    assert_eq!(said(&output).len(), 1, "{line}: {:?}", output.stderr);
+    output.messages().to_string()
 }
 
 #[test]
 fn a_slip_in_a_command() {
-    refused(&["audti", &hey()], &["there is no command `audti`", "did you mean `audit`?"]);
-    refused(&["timelien", &hey()], &["did you mean `timeline`?"]);
-    refused(
-        &["logs", "--fliter", "parent=x", &hey()],
-        &["raftscope logs has no option `--fliter`", "did you mean `--filter`?"],
-    );
-    refused(&["logs", "--format", "jsno", &hey()], &["--format cannot be `jsno`", "did you mean `json`?"]);
+    snapshot!(refusals(&[
+        "audti horizontal_hey",
+        "timelien horizontal_hey",
+        "logs --fliter parent=x horizontal_hey",
+        "logs --format jsno horizontal_hey"
+    ]));
 }
 
 #[test]
 fn a_slip_in_a_filter() {
-    refused(&["logs", "--filter", "parnet=x", &hey()], &["no key `parnet`", "did you mean `parent`?"]);
-    refused(&["logs", "--filter", "type=JobRegistr", &hey()], &["no type `JobRegistr`", "did you mean `JobRegister`?"]);
-    refused(&["logs", "--filter", "parent", &hey()], &["write KEY=VALUE or KEY!=VALUE"]);
-    refused(&["logs", "--filter", "index=5-9", &hey()], &["write 5, 5..9, 5.., ..9 or ~10"]);
-    refused(&["state", "--tables", "JobSumaries", &hey()], &["no table `JobSumaries`", "did you mean `JobSummaries`?"]);
+    snapshot!(refusals(&[
+        "logs --filter parnet=x horizontal_hey",
+        "logs --filter type=JobRegistr horizontal_hey",
+        "logs --filter parent horizontal_hey",
+        "logs --filter index=5-9 horizontal_hey",
+        "state --tables JobSumaries horizontal_hey"
+    ]));
 }
 
 #[test]
@@ -51,9 +52,11 @@ fn a_filter_forgives_whitespace_and_explains_commas() {
     for filter in ["parent = horizontal_hey", "parent=horizontal_hey\r", "parent=horizontal_hey@default"] {
         assert_eq!(listed(filter), listed("parent=horizontal_hey"), "{filter:?}");
     }
-    for filter in ["parent=horizontal_hey,type=JobRegister", "type=JobRegister,term=2", "status=dead,job=web"] {
-        refused(&["logs", "--filter", filter, &hey()], &["repeat --filter"]);
-    }
+    snapshot!(refusals(&[
+        "logs --filter parent=horizontal_hey,type=JobRegister horizontal_hey",
+        "logs --filter type=JobRegister,term=2 horizontal_hey",
+        "logs --filter status=dead,job=web horizontal_hey"
+    ]));
 }
 
 #[test]
@@ -66,12 +69,14 @@ fn a_name_with_whitespace_around_it_is_found_as_it_is() {
 #[ignore = "runs in CI"]
 fn a_slip_in_the_name_of_a_job() {
     // An audit of a job that does not exist must not pass for a clean one.
-    for command in ["logs", "timeline", "audit", "state", "restarts"] {
-        let wanted = ["--filter parent=horizontal_hye: not found", "did you mean `horizontal_hey`?"];
-        refused(&[command, "--filter", "parent=horizontal_hye", &hey()], &wanted);
-    }
-    refused(&["timeline", "--filter", "job=nothing_like_it", &hey()], &["--filter job=nothing_like_it: not found"]);
-    refused(&["find", ".Jobs[]", "--filter", "alloc=00000000", &hey()], &["--filter alloc=00000000: not found"]);
+    let commands = ["logs", "timeline", "audit", "state", "restarts"];
+    let errors =
+        commands.map(|command| refusals(&[&format!("{command} --filter parent=horizontal_hye horizontal_hey")]));
+    let without_suggestion = refusals(&[
+        "timeline --filter job=nothing_like_it horizontal_hey",
+        "find .Jobs[] --filter alloc=00000000 horizontal_hey",
+    ]);
+    snapshot!(errors.concat() + &without_suggestion);
     // One that exists and has no rows is an answer.
     let ran = run_to(0, &["audit", "--filter", "parent=invoice_mailer", &hey()]);
     assert_eq!(said(&ran), [""; 0]);
@@ -81,19 +86,18 @@ fn a_slip_in_the_name_of_a_job() {
 
 #[test]
 fn a_slip_in_a_version() {
-    refused(&["audit", "--rules", "1.0.x", &hey()], &["--rules: \"1.0.x\" is no Nomad version", "1.6.2"]);
-    refused(&["rules", "1.0.4", "latest"], &["\"latest\" is no Nomad version", "1.6.2"]);
+    snapshot!(refusals(&["audit --rules 1.0.x horizontal_hey", "rules 1.0.4 latest"]));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn an_index_out_of_range() {
-    let ran = run_to(3, &["state", "--last-index", "-4000", &hey()]);
-    one_message(&ran, &["from entry 1 to 3045"]);
-    let ran = run_to(0, &["state", "--last-index", "4000", "--tables", "Jobs", "--jq", ".Jobs | length > 0", &hey()]);
-    one_message(&ran, &["there is no entry 4000", "3045, is used"]);
-    refused(&["diff", "1", "sixteen", &hey()], &["invalid index or time \"sixteen\"", "try 1609"]);
-    refused(&["logs", "--since", "9", "--last-index", "5", &hey()], &["--since 9 is after --until 5", "swap them"]);
+    let answers = [
+        one_message(3, "state --last-index -4000 horizontal_hey"),
+        one_message(0, "state --last-index 4000 --tables Jobs --jq '.Jobs | length > 0' horizontal_hey"),
+        refusals(&["diff 1 sixteen horizontal_hey", "logs --since 9 --last-index 5 horizontal_hey"]),
+    ];
+    snapshot!(answers.concat());
 }
 
 #[test]
@@ -101,69 +105,52 @@ fn the_wrong_directory() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir_all(dir.path().join("client/allocs")).unwrap();
     let path = dir.path().to_str().unwrap();
-    refused(
-        &["audit", path],
-        &[
-            path,
-            "no raft log in this directory",
-            "give a Nomad data dir, its server/raft dir, a raft.db or a log in JSON",
-        ],
-    );
-    refused(&["audit", "/no/such/place"], &["/no/such/place", "no such file or directory", "give a Nomad data dir"]);
+    snapshot!(refusals(&[&format!("audit {path}"), "audit /no/such/place"]));
 }
 
 #[test]
 fn a_file_instead_of_a_directory() {
-    let notes = fixture("README.md");
-    refused(&["audit", &notes], &[&notes, "this is a text file", "give a Nomad data dir"]);
-    refused(&["diff", "5", &hey()], &["is a file, not an index"]);
-    refused(&["export", "-o", &notes, &hey()], &["this is a file", "name a folder"]);
+    snapshot!(refusals(&["audit README.md", "diff 5 horizontal_hey", "export -o README.md horizontal_hey"]));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn two_paths_where_one_is_wanted() {
-    refused(&["info", &hey(), &fixture("oracles/healthy")], &["info takes one PATH", "run it once for each"]);
-    refused(&["timeline", &hey(), &fixture("oracles/healthy")], &["timeline takes one PATH", "run it once for each"]);
-    refused(&["audit", "1609", &hey()], &["--until 1609"]);
-    refused(&["state", "1609", &hey()], &["--until 1609"]);
-    refused(&["logs", "parent=report", &hey()], &["--filter parent=report"]);
+    snapshot!(refusals(&[
+        "info horizontal_hey oracles/healthy",
+        "timeline horizontal_hey oracles/healthy",
+        "audit 1609 horizontal_hey",
+        "state 1609 horizontal_hey",
+        "logs parent=report horizontal_hey"
+    ]));
 }
 
 #[test]
 fn advice_names_only_options_that_the_command_has() {
-    for (command, operand) in [("ui", "web"), ("ui", "job=web"), ("info", "1609"), ("info", "job=web")] {
-        let ran = run_to(2, &[command, operand, &hey()]);
-        one_message(&ran, &[operand, "is not a file or directory"]);
-        assert!(!ran.stderr.contains("--"), "{}", ran.stderr);
-    }
+    let errors = refusals(&[
+        "ui web horizontal_hey",
+        "ui job=web horizontal_hey",
+        "info 1609 horizontal_hey",
+        "info job=web horizontal_hey",
+    ]);
+    assert!(!errors.contains("--"), "{errors}");
+    snapshot!(errors);
 }
 
 #[test]
 fn a_backup_is_asked_about_the_past() {
-    let backup = fixture("reports/two-backups/tuesday.snap");
-    for (command, option, moment) in
-        [("doctor", "--until", "11:05"), ("history", "--since", "10m"), ("state", "--until", "5")]
-    {
-        one_message(&run_to(3, &[command, "-q", option, moment, &backup]), &["only one moment, at index 38"]);
-    }
+    let message = |code, line| one_message(code, &format!("{line} -q reports/two-backups/tuesday.snap"));
+    let moments = ["doctor --until 11:05", "history --since 10m", "state --until 5"].map(|line| message(3, line));
     // The backup still has evaluations of the purged job `billing`, which a filter finds.
-    for command in [&["doctor", "billing"][..], &["spec", "billing"], &["state", "--filter", "job=billing-v1"]] {
-        one_message(
-            &run_to(2, &[command, &["-q", &backup]].concat()),
-            &["billing", "a server's log may still have it"],
-        );
-    }
+    let jobs = ["doctor billing", "spec billing", "state --filter job=billing-v1"].map(|line| message(2, line));
+    snapshot!(moments.concat() + &jobs.concat());
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_unix_time_needs_an_at_sign() {
-    one_message(
-        &run_to(0, &["logs", "--until", "1610940919", "--format=csv", "--limit", "1", &hey()]),
-        &["write @1610940919"],
-    );
-    one_message(&run_to(2, &["logs", "--since", "1610940919", &hey()]), &["write @1610940919"]);
+    let until = one_message(0, "logs --until 1610940919 --format=csv --limit 1 horizontal_hey");
+    snapshot!(until + &one_message(2, "logs --since 1610940919 horizontal_hey"));
     let last = |moment| run_to(0, &["logs", "--until", moment, "--jq", ".[-1].Index", &hey()]).stdout;
     assert_eq!(last("@1610940919"), last("2021-01-18T03:35:19Z"));
 }
@@ -171,15 +158,14 @@ fn a_unix_time_needs_an_at_sign() {
 #[test]
 fn a_file_that_cannot_be_read_gets_its_true_reason() {
     let dir = tempfile::tempdir().unwrap();
-    let file = |name: &str, bytes: &[u8]| {
+    let error = |name: &str, bytes: &[u8]| {
         fs::write(dir.path().join(name), bytes).unwrap();
-        dir.path().join(name).to_str().unwrap().to_owned()
+        raftscope_in(dir.path(), ["doctor", name]).expect_refusal().to_string()
     };
-    refused(&["doctor", &file("denied.snap", b"Permission denied")], &["management token", "snapshot-save"]);
-    refused(&["doctor", &fixture("ledgers/schema-10-horizontal_hey.db.xz")], &["uncompressed", "`doctor`"]);
+    let mut errors = error("denied.snap", b"Permission denied");
+    errors += &refusals(&["doctor ledgers/schema-10-horizontal_hey.db.xz"]);
     // A frame with a window of 2 GiB, as `zstd --long=31` writes it, and one raw block.
-    let zstd = file("raft.db.zst", b"\x28\xb5\x2f\xfd\x00\xa8\x19\x00\x00log");
-    refused(&["doctor", &zstd], &["more than 1024 MiB of memory", "unpack it first"]);
+    errors += &error("raft.db.zst", b"\x28\xb5\x2f\xfd\x00\xa8\x19\x00\x00log");
 
     let mut zip = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
     zip.start_file("raft.db", zip::write::SimpleFileOptions::default()).unwrap();
@@ -189,7 +175,7 @@ fn a_file_that_cannot_be_read_gets_its_true_reason() {
     let central = bytes.windows(4).position(|window| window == b"PK\x01\x02").unwrap();
     bytes[8] = 14;
     bytes[central + 10] = 14;
-    refused(&["doctor", &file("raft.zip", &bytes)], &["other than deflate", "unpack it first"]);
+    snapshot!(errors + &error("raft.zip", &bytes));
 }
 
 #[test]
@@ -206,19 +192,16 @@ fn a_report_takes_its_format_from_the_name_of_its_file() {
 
 #[test]
 fn the_namespace_of_a_variable_is_not_shown_as_a_job() {
-    let history = run_to(0, &["history", "--since", "68", "--until", "68", &fixture("night-1/server.tar.gz")]).stdout;
-    let words = history.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(words.contains(" 68 variable nomad/jobs/payments created (namespace prod) ci"), "{history}");
+    snapshot!(run_line(0, "history --since 68 --until 68 night-1/server.tar.gz"));
 }
 
 #[test]
 fn an_error_in_jq() {
-    refused(
-        &["logs", "--jq", ".[] | slect(.Index)", &hey()],
-        &["--jq: column 7", "no filter `slect`", "did you mean `select`?"],
-    );
-    refused(&["logs", "--jq", ".[] | select(.Index ==", &hey()], &["--jq: column", "expected", "found the end"]);
-    refused(&["find", ".Jbos[]", &hey()], &["`Jbos`", "did you mean `Jobs`?"]);
+    snapshot!(refusals(&[
+        "logs --jq '.[] | slect(.Index)' horizontal_hey",
+        "logs --jq '.[] | select(.Index ==' horizontal_hey",
+        "find .Jbos[] horizontal_hey"
+    ]));
 }
 
 /// The program as a user who may not read everything.
@@ -231,9 +214,9 @@ fn without_power() -> Command {
         capabilities.and_then(|hex| u64::from_str_radix(hex.trim(), 16).ok()).is_some_and(|set| set & 0b110 != 0)
     });
     if !unlimited {
-        return Command::new(program);
+        return isolated_command(program);
     }
-    let mut command = Command::new("setpriv");
+    let mut command = isolated_command("setpriv");
     command.args(["--bounding-set", "-dac_override,-dac_read_search", "--inh-caps", "-dac_override,-dac_read_search"]);
     command.arg(program);
     command
@@ -241,7 +224,7 @@ fn without_power() -> Command {
 
 #[cfg(unix)]
 #[test]
-#[ignore = "needs setpriv if run as root"]
+#[ignore = "runs in CI; needs setpriv if run as root"]
 fn a_servers_directory_without_permission() {
     use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().unwrap();
@@ -249,6 +232,7 @@ fn a_servers_directory_without_permission() {
     fs::create_dir_all(&raft).unwrap();
     fs::copy(fixture("oracles/healthy/raft.db"), raft.join("raft.db")).unwrap();
     let mode = |path: &std::path::Path, mode: u32| fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+    let mut errors = String::new();
     // As Nomad leaves them: the data dir closed to others; or the file alone.
     for (closed, given) in [
         (dir.path().to_path_buf(), dir.path().to_path_buf()),
@@ -258,58 +242,43 @@ fn a_servers_directory_without_permission() {
         (raft.join("raft.db"), raft.clone()),
         (raft.join("raft.db"), raft.join("raft.db")),
     ] {
-        let mut command = without_power();
         let before = fs::metadata(&closed).unwrap().permissions().mode();
         mode(&closed, 0);
-        let output = command.arg("audit").arg(&given).output();
+        let output = output_of(without_power().arg("audit").arg(&given));
         mode(&closed, before);
-        let output = output.unwrap();
-        let told = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(2), "{}: {told}", closed.display());
-        assert_eq!(told.lines().count(), 1, "{}: {told}", closed.display());
-        for word in ["permission denied", "run as a user who may read it, or give a copy"] {
-            assert!(told.contains(word), "{} closed, {} given: {told}", closed.display(), given.display());
-        }
+        errors += &format!("{} is closed, and {} is given:\n", closed.display(), given.display());
+        errors += &output.expect_refusal().stderr;
     }
+    snapshot!(errors);
 }
 
 #[cfg(unix)]
 #[test]
-#[ignore = "needs setpriv if run as root"]
+#[ignore = "runs in CI; needs setpriv if run as root"]
 fn snapshots_without_permission() {
     use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().unwrap();
     let snapshots = dir.path().join("snapshots");
     fs::create_dir(&snapshots).unwrap();
     fs::copy(fixture("oracles/healthy/raft.db"), dir.path().join("raft.db")).unwrap();
-    let mut command = without_power();
     fs::set_permissions(&snapshots, fs::Permissions::from_mode(0o000)).unwrap();
-    let output = command.arg("audit").arg(dir.path()).output();
+    let output = output_of(without_power().arg("audit").arg(dir.path()));
     fs::set_permissions(&snapshots, fs::Permissions::from_mode(0o700)).unwrap();
-    let output = output.unwrap();
-    let told = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(3), "{told}");
-    assert!(told.contains("snapshots: permission denied; its snapshots are not read"), "{told}");
+    snapshot!(output.expect_code(3).stderr);
 }
 
 #[cfg(unix)]
 #[test]
+#[ignore = "runs in CI; needs setpriv if run as root"]
 fn a_path_in_a_closed_directory_is_not_called_missing() {
     use std::os::unix::fs::PermissionsExt;
-    if !without_power().arg("--version").output().is_ok_and(|output| output.status.success()) {
-        eprintln!("skipped: root needs setpriv to give up its permissions");
-        return;
-    }
     let dir = tempfile::tempdir().unwrap();
     let closed = dir.path().join("closed");
     fs::create_dir(&closed).unwrap();
     fs::copy(fixture("oracles/healthy/raft.db"), dir.path().join("raft.db")).unwrap();
     fs::set_permissions(&closed, fs::Permissions::from_mode(0o000)).unwrap();
     let outputs = ["audit closed/raft", "doctor closed/raft", "audit closed/raft raft.db"]
-        .map(|line| without_power().args(line.split(' ')).current_dir(dir.path()).output().unwrap());
+        .map(|line| output_of(without_power().args(split(line)).current_dir(dir.path())));
     fs::set_permissions(&closed, fs::Permissions::from_mode(0o700)).unwrap();
-    for output in outputs {
-        let error = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(2) && error.contains("closed/raft: permission denied"), "{error}");
-    }
+    snapshot!(outputs.map(|output| output.expect_code(2).stderr).concat());
 }

@@ -1,5 +1,7 @@
 //! Tests what all commands share: operands, errors, help, and output to a terminal or a pipe.
 
+#[cfg(target_os = "linux")]
+mod at_80_columns;
 mod backups;
 mod bad_input;
 mod dead_ends;

@@ -6,7 +6,8 @@ use regex_lite::Regex;
 use serde_json::json;
 use tempfile::NamedTempFile;
 
-use crate::support::commands::{fixture, refused, run, run_to};
+use crate::support::commands::{fixture, run, run_to};
+use crate::support::transcript::snapshot;
 
 const BERLIN: &str = "Europe/Berlin";
 
@@ -24,7 +25,7 @@ fn log_at(times: &[&str]) -> NamedTempFile {
 #[track_caller]
 fn entry_at(moment: &str, zone: &str, log: &NamedTempFile) -> u64 {
     let output = run_to(0, &["logs", "--tz", zone, "--until", moment, "--jq", ".[-1].Index", path(log)]);
-    assert!(!output.stderr.contains("after the evidence"), "{moment}: {}", output.stderr);
+    assert!(!output.stderr.contains("warning: "), "{moment}: {}", output.stderr);
     output.json().as_u64().unwrap()
 }
 
@@ -129,9 +130,8 @@ fn times_from_sentences_and_other_programs_are_read() {
     ] {
         assert_eq!(entry_at(text, BERLIN, &log), 2, "{text}");
     }
-    for text in ["Dec 32 19:19", "12-25", "entry 2 to 3", "no entry 2", "now+15m", "now-1M", "19:19 to 19:20"] {
-        refused(&["logs", "--until", text, path(&log)], &["invalid"]);
-    }
+    let invalid = ["Dec 32 19:19", "12-25", "entry 2 to 3", "no entry 2", "now+15m", "now-1M", "19:19 to 19:20"];
+    snapshot!(invalid.map(|text| run(&["logs", "--until", text, path(&log)]).expect_refusal().stderr).concat());
 }
 
 #[test]
@@ -140,9 +140,8 @@ fn an_abbreviation_has_the_meaning_of_the_chosen_zone() {
     for (zone, entry) in [("Asia/Kolkata", 1), ("Asia/Jerusalem", 2), ("Europe/Dublin", 3)] {
         assert_eq!(entry_at("2026-07-01 12:00:00 IST", zone, &log), entry, "{zone}");
     }
-    for zone in ["UTC", BERLIN] {
-        refused(&["logs", "--tz", zone, "--until", "12:00 IST", path(&log)], &["time zone", "--tz"]);
-    }
+    let error = |zone| run(&["logs", "--tz", zone, "--until", "12:00 IST", path(&log)]).expect_refusal().to_string();
+    snapshot!(["UTC", BERLIN].map(error).concat());
 }
 
 #[test]
@@ -150,12 +149,14 @@ fn an_abbreviation_has_the_meaning_of_the_chosen_zone() {
 fn a_time_in_the_repeated_hour_is_refused_only_if_the_log_has_it_twice() {
     let times = ["2026-10-25T00:30:00Z", "2026-10-25T01:00:00Z", "2026-10-25T01:30:00Z", "2026-10-25T02:00:00Z"];
     let (both, winter) = (log_at(&times), log_at(&times[1..]));
+    let mut errors = String::new();
     for time in ["02:30", "2026-10-25 02:30:00", "Oct 25 02:30", "today 2:30"] {
         assert_eq!(entry_at(&format!("{time} CEST"), BERLIN, &both), 1, "{time}");
         assert_eq!(entry_at(&format!("{time} CET"), BERLIN, &both), 3, "{time}");
         assert_eq!(entry_at(time, BERLIN, &winter), 2, "{time}");
-        refused(&["logs", "--tz", BERLIN, "--until", time, path(&both)], &["02:30:00 CEST", "02:30:00 CET"]);
+        errors += &run(&["logs", "--tz", BERLIN, "--until", time, path(&both)]).expect_refusal().stderr;
     }
+    snapshot!(errors);
 }
 
 #[test]

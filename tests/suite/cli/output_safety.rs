@@ -6,7 +6,8 @@ use raftscope::render::csv::CsvRows;
 use raftscope::shell::quote;
 use serde_json::json;
 
-use crate::support::commands::{fixture, refused, run_to};
+use crate::support::commands::{fixture, run_to};
+use crate::support::transcript::{refusals, snapshot};
 
 #[test]
 fn csv_text_is_neither_a_formula_nor_an_escape_sequence() {
@@ -36,10 +37,11 @@ fn csv_numbers_and_nested_json_keep_their_values() {
 fn suggested_commands_are_quoted() {
     assert_eq!(quote("server/raft-1.db"), "server/raft-1.db");
     assert_eq!(quote("a\x1b'b"), r"$'a\033\047b'");
-    let log = "fixtures/oracles/healthy";
-    refused(&["logs", "job=a;b $(c)", log], &[&format!("--filter job='a;b $(c)' {log}")]);
-    refused(&["logs", "job=web*", log], &[&format!("--filter job='web*' {log}")]);
-    refused(&["logs", "10 minutes ago", log], &[&format!("--since '10 minutes ago' {log}")]);
+    snapshot!(refusals(&[
+        "logs 'job=a;b $(c)' oracles/healthy",
+        "logs 'job=web*' oracles/healthy",
+        "logs '10 minutes ago' oracles/healthy"
+    ]));
 }
 
 #[test]

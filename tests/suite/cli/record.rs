@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use tempfile::TempDir;
 
 use crate::follow::program::Following;
 use crate::support::commands::{copy_tree, fixture, run_to};
+use crate::support::run::{raftscope_in, split};
+use crate::support::transcript::snapshot;
 
 /// A folder with a server's log in `log`.
 fn scene(log: &str) -> TempDir {
@@ -18,10 +19,9 @@ fn scene(log: &str) -> TempDir {
 }
 
 /// Returns the exit code and all that the command printed.
-fn run_in(dir: &TempDir, line: &str) -> (Option<i32>, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
-    let output = command.args(line.split(' ')).current_dir(dir.path()).output().unwrap();
-    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+fn result_in(dir: &TempDir, line: &str) -> (i32, String) {
+    let output = raftscope_in(dir.path(), split(line));
+    (output.code, output.stdout + &output.stderr)
 }
 
 /// Everything below a folder. Only files have contents.
@@ -63,30 +63,31 @@ fn record_prints_and_saves_what_audit_follow_db_does() {
 #[ignore = "runs in CI"]
 fn mistaken_operands_are_explained_and_change_no_file() {
     let dir = scene("raft");
-    assert_eq!(run_in(&dir, "audit --exit-zero --db ledger.db raft").0, Some(0));
+    assert_eq!(result_in(&dir, "audit --exit-zero --db ledger.db raft").0, 0);
     fs::write(dir.path().join("notes.txt"), "not a ledger").unwrap();
     let before = contents(dir.path());
-    for (line, explanation) in [
-        ("record", "<LEDGER> and <PATH> are missing"),
-        ("record new.db", "<PATH> is missing"),
-        ("record raft", "raft is a directory; the ledger file comes first"),
-        ("record raft ledger.db", "raft is a directory; the ledger file comes first"),
-        ("record raft new.db", "raft is a directory"),
-        ("record new/ raft", "new/ is a directory"),
-        ("record raft/raft.db ledger.db", "has the name of a raft log"),
-        ("record raft/snapshots/raft.db raft", "has the name of a raft log"),
-        ("record notes.txt raft", "notes.txt exists and is not a ledger"),
-        ("record - raft", "- is not a regular file"),
-        ("record mistyped/raft ledger.db", "ledger.db is a ledger, but PATH is"),
-        ("record new.db mistyped", "mistyped: no such file or directory"),
-        ("record new.db -", "cannot follow a pipe"),
-        ("record new.db raft raft", "follows one server"),
-        ("record --format csv new.db raft", "it can be table, ndjson"),
+    let mut errors = String::new();
+    for line in [
+        "record",
+        "record new.db",
+        "record raft",
+        "record raft ledger.db",
+        "record raft new.db",
+        "record new/ raft",
+        "record raft/raft.db ledger.db",
+        "record raft/snapshots/raft.db raft",
+        "record notes.txt raft",
+        "record - raft",
+        "record mistyped/raft ledger.db",
+        "record new.db mistyped",
+        "record new.db -",
+        "record new.db raft raft",
+        "record --format csv new.db raft",
     ] {
-        let (code, text) = run_in(&dir, line);
-        assert!(code == Some(2) && text.contains(explanation), "{line}: {text}");
+        errors += &raftscope_in(dir.path(), split(line)).expect_code(2).to_string();
         assert!(contents(dir.path()) == before, "{line}");
     }
+    snapshot!(errors);
 }
 
 #[test]
@@ -94,10 +95,10 @@ fn mistaken_operands_are_explained_and_change_no_file() {
 fn a_log_named_record_is_still_a_path() {
     let dir = scene("record");
     for line in ["record", "-q record --until 200 --json", "info record", "history etl record"] {
-        let (code, text) = run_in(&dir, line);
-        assert!(matches!(code, Some(0 | 1)), "{line}: {text}");
-        let (expected_code, expected) = run_in(&dir, &line.replace("record", "./record"));
+        let (code, text) = result_in(&dir, line);
+        assert!(matches!(code, 0 | 1), "{line}: {text}");
+        let (expected_code, expected) = result_in(&dir, &line.replace("record", "./record"));
         assert_eq!((code, text), (expected_code, expected.replace("./record", "record")), "{line}");
     }
-    assert!(run_in(&dir, "record new.db").1.contains("<PATH> is missing"));
+    snapshot!(raftscope_in(dir.path(), ["record", "new.db"]).expect_code(2));
 }

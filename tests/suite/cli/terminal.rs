@@ -9,7 +9,7 @@ use unicode_width::UnicodeWidthStr;
 use crate::report::page::log_of;
 use crate::support::commands::{fixture, run};
 use crate::support::run::on_terminal;
-use crate::support::transcript::{snapshot, terminal_transcript};
+use crate::support::transcript::snapshot;
 
 /// What a terminal of that size shows of a command line.
 pub(crate) fn shown(columns: u32, rows: u32, settings: &[(&str, &str)], arguments: &[&str]) -> String {
@@ -245,33 +245,20 @@ fn the_incidents_of_a_hundred_nodes_fit_one_screen() {
 }
 
 #[test]
-#[ignore = "needs script from util-linux"]
+#[ignore = "runs in CI; needs script from util-linux"]
 fn a_small_screen_uses_its_free_lines_and_says_where_the_rest_is() {
-    let text = plain(&shown(80, 24, &[], &["doctor", "--until", "18:19:30", &fixture("post-mortem/acl.tar.xz")]));
+    let text = plain(&shown(80, 24, &[], &["doctor", "--until", "18:19:30", "post-mortem/acl.tar.xz"]));
     assert!(text.lines().map(|line| line.width().div_ceil(80).max(1)).sum::<usize>() < 24, "{text}");
-    for words in ["shop/cart is crash-looping", "Repair: nomad node eligibility", "see `doctor NAME`"] {
-        assert!(text.contains(words), "{text}");
-    }
+    snapshot!(text);
 }
 
 #[test]
 #[ignore = "needs script from util-linux"]
 fn each_error_keeps_its_headline_on_a_small_screen() {
-    let text = plain(&shown(80, 24, &[], &["doctor", &fixture("incidents/fleet-operations/raft.tar.zst")]));
+    let text = plain(&shown(80, 24, &[], &["doctor", "incidents/fleet-operations/raft.tar.zst"]));
     assert!(text.lines().count() < 24 && text.lines().all(|line| line.width() <= 80), "{text}");
-    let starts = [
-        "autoscaler drained",
-        "6 jobs in pool edge",
-        "prod/reco-ranker",
-        "30 jobs failed",
-        "12 jobs fail",
-        "dev/old-demo",
-        "dev/big-experiment",
-        "dev/frank-test",
-    ];
-    for start in starts {
-        assert!(text.contains(&format!("✗ {start}")), "{start}: {text}");
-    }
+    assert_eq!(text.lines().filter(|line| line.starts_with('✗')).count(), 8, "{text}");
+    snapshot!(text);
 }
 
 #[test]
@@ -283,9 +270,8 @@ fn logs_keep_the_term_the_index_the_status_and_the_counts_at_80_columns() {
     assert_eq!(cells[..3], ["3", "1609", "JobRegister"]);
     assert!(cells[3].ends_with("-1610940918"), "{row}");
     assert_eq!(cells[4..], ["\"running\"", "1", "-1", "12", "✗"]);
-    let mut lines = text.lines().filter(|line| !line.starts_with("note: "));
-    assert_eq!(lines.next(), Some("A count of horizontal_hey goes negative at entry 1609, marked ✗."));
-    let table = Vec::from_iter(lines.skip(1));
+    // The snapshot of `logs` at 80 columns has the sentence before the table.
+    let table: Vec<&str> = text.lines().filter(|line| !line.starts_with("note: ")).skip(2).collect();
     assert_eq!(table.len(), 1 + 146, "the heading and one line for each entry, but no day without times");
     assert!(table.iter().all(|line| line.width() <= 80 && !line.contains("horizontal_hey")), "{text}");
 }
@@ -304,10 +290,4 @@ fn a_spare_column_comes_back_for_an_error() {
     drop(table);
     let text = String::from_utf8(out).unwrap();
     assert!(text.ends_with("bad\n") && !text.contains("eval"), "{text}");
-}
-
-#[test]
-#[ignore = "runs in CI; needs script from util-linux"]
-fn why_at_80_columns() {
-    snapshot!(terminal_transcript(80, 24, &["why 1609 horizontal_hey"]));
 }

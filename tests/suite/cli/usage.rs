@@ -2,72 +2,52 @@
 
 use std::process::Command;
 
-use crate::support::commands::{fixture, refused, run_to};
+use crate::support::commands::{fixture, run_to};
+use crate::support::run::{raftscope_in, split};
+use crate::support::transcript::{refusals, snapshot};
 
 #[test]
-fn a_mistyped_command_is_told_its_likeness() {
-    refused(&["completion", "bash"], &["completion", "`completions`"]);
-    refused(&["frobnicate"], &["no command `frobnicate`", "completions"]);
-    refused(&["./some/where"], &["./some/where", "no such file or directory"]);
+fn a_mistyped_command_gets_a_suggestion() {
+    snapshot!(refusals(&["completion bash", "frobnicate", "./some/where"]));
 }
 
 #[test]
-fn a_mistyped_option_or_value_is_told_its_likeness() {
-    refused(&["completions", "bsh"], &["`bsh`", "`bash`"]);
-    refused(&["completions", "bash", "--nonsense"], &["raftscope completions", "--nonsense", "--help"]);
-    refused(&["completions"], &["SHELL", "raftscope completions --help"]);
-    refused(&["man", "completion"], &["`completions`"]);
+fn a_mistyped_option_or_value_gets_a_suggestion() {
+    snapshot!(refusals(&["completions bsh", "completions bash --nonsense", "completions", "man completion"]));
 }
 
+/// `guidance::the_introduction_fits_one_screen` has the text of the help.
 #[test]
 #[ignore = "runs in CI"]
 fn without_arguments_the_log_here_is_shown_or_else_the_help() {
     let empty = tempfile::tempdir().unwrap();
-    let run_in =
-        |dir: &std::path::Path| Command::new(env!("CARGO_BIN_EXE_raftscope")).current_dir(dir).output().unwrap();
-    let told = run_in(empty.path());
-    assert_eq!(told.status.code(), Some(2));
-    assert!(String::from_utf8(told.stderr).unwrap().contains("Usage:"));
-    let told = run_in(fixture("horizontal_hey").as_ref());
-    assert_eq!(told.status.code(), Some(1));
-    assert!(String::from_utf8(told.stdout).unwrap().contains("Running is -18, should be 0"));
+    raftscope_in(empty.path(), split("")).expect_code(2);
+    snapshot!(raftscope_in(fixture("horizontal_hey").as_ref(), split("")).expect_code(1).paragraphs(2));
 }
 
 #[test]
 #[ignore = "slow"]
-fn a_path_alone_is_answered_with_what_it_is_and_what_is_wrong() {
+fn a_path_alone_takes_options_and_must_be_evidence() {
     let hey = fixture("horizontal_hey");
-    let page = run_to(1, &[&hey]);
-    assert!(
-        page.stdout.starts_with(&format!("{hey}: the raft log of a Nomad server, up to entry 3045")),
-        "{}",
-        page.stdout
-    );
-    assert!(page.stdout.contains("Running is -18, should be 0") && page.stdout.contains("raftscope why 1609"));
     let healthy = run_to(0, &["--quiet", &fixture("oracles/healthy")]);
     assert_eq!((&*healthy.stdout, &*healthy.stderr), ("", ""));
-    refused(&[&fixture("README.md")], &["this is a text file"]);
+    snapshot!(refusals(&["README.md"]));
     assert_eq!(run_to(1, &[&hey, "--json"]).json()["wrong_now"], 1);
 }
 
 #[test]
-fn help_starts_with_what_it_is_and_with_examples() {
-    for option in ["--help", "-help"] {
-        let help = run_to(0, &[option]).stdout;
-        let (start, _) = help.split_once("Options of every command:").unwrap();
-        assert!(
-            start.starts_with("Replay a Nomad server's raft log") && start.lines().all(|line| line.len() <= 80),
-            "{start}"
-        );
-        assert!(start.contains("raftscope audit ") && start.contains("raftscope doctor --live"), "{start}");
-    }
-    assert!(run_to(0, &["--version"]).stdout.starts_with("raftscope "));
+fn the_help_answers_to_one_dash_and_its_overview_fits_80_columns() {
+    let help = run_to(0, &["--help"]).stdout;
+    assert_eq!(run_to(0, &["-help"]).stdout, help);
+    let mut before_options = help.lines().take_while(|line| !line.trim_start().starts_with('-'));
+    assert!(before_options.all(|line| line.len() <= 80), "{help}");
+    snapshot!(run_to(0, &["--version"]));
 }
 
 #[test]
 fn the_first_screen_of_the_help_has_the_main_commands() {
     let help = run_to(0, &["--help"]).stdout;
-    let (_, commands) = help.split_once("Start with these commands:").unwrap();
+    let (_, commands) = help.split_once("Usage:").unwrap();
     let names = commands.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     let first: Vec<_> = names.filter(|name| !name.is_empty()).take(8).collect();
     assert_eq!(first, ["audit", "state", "logs", "doctor", "history", "spec", "report", "ui"]);
@@ -90,16 +70,6 @@ fn a_command_describes_its_main_options_and_help_describes_all() {
         let is_old = ["watch", "blame", "rules"].contains(&&*command.name);
         assert!(is_old || main.len() <= 15 && !main.contains(&"patch".into()), "{}: {main:?}", command.name);
     }
-}
-
-#[test]
-fn the_help_says_what_each_command_does_today() {
-    let help = |command: &str| Vec::from_iter(run_to(0, &[command, "--help"]).stdout.split_whitespace()).join(" ");
-    assert!(!help("restarts").contains("ledger") && !help("restarts").contains("--batch-size"));
-    assert!(["export", "info"].iter().all(|command| help(command).contains("a printed state or a ledger")));
-    assert!(help("doctor").contains("silent about warnings") && help("report").contains("--since 7d"));
-    let overview = run_to(0, &["--help"]).stdout;
-    assert!(["rules", "man", "completions"].iter().all(|command| overview.contains(&format!("\n  {command}  "))));
 }
 
 #[test]

@@ -7,8 +7,9 @@ use serde_json::{Value, json};
 use tempfile::tempdir;
 
 use super::servers::{compare, told, write};
-use crate::support::commands::{fixture, run_to};
+use crate::support::commands::{fixture, run_line, run_to};
 use crate::support::synth::history::{Entry, LogType};
+use crate::support::transcript::snapshot;
 
 fn server(name: &str) -> String {
     fixture(&format!("reports/servers-merged/{name}.tar.gz"))
@@ -40,14 +41,17 @@ fn compare_altered(names: [&str; 2], alter: impl Fn(&mut Vec<Entry>, bool)) -> V
     compare(1, &[&a, &b])
 }
 
-fn detail(document: &Value, number: usize) -> &str {
-    document["differences"][number]["detail"].as_str().unwrap()
+/// Returns the sentence about each difference, one on each line.
+pub(super) fn details(document: &Value) -> String {
+    let differences = document["differences"].as_array().unwrap();
+    differences.iter().map(|difference| format!("{}\n", difference["detail"].as_str().unwrap())).collect()
 }
 
 fn remove_times(entries: &mut [Entry]) {
     entries.iter_mut().for_each(|entry| entry.appended_at = None);
 }
 
+/// The answer must not call anything corrupted.
 #[test]
 fn joined_servers_are_reported_once_with_their_own_jobs() {
     let (alder, birch) = (server("alder"), server("birch"));
@@ -55,12 +59,7 @@ fn joined_servers_are_reported_once_with_their_own_jobs() {
     assert_eq!(document["verdict"], "differ");
     let expected = [("different_clusters".into(), 6, 11), ("state".into(), 33, 33), ("state".into(), 33, 33)];
     assert_eq!(told(&document), expected);
-    for words in ["began as two clusters", "cluster ID 083f19fc-", "cluster ID 79ddfa40-", "got entry 12 from"] {
-        assert!(detail(&document, 0).contains(words), "{document}");
-    }
-    assert_eq!(detail(&document, 1), format!("at entry 33, only {alder} has the job default/billing"));
-    assert_eq!(detail(&document, 2), format!("at entry 33, only {birch} has the job default/trial"));
-    assert!(!run_to(1, &["compare", &alder, &birch]).stdout.to_lowercase().contains("corrupt"));
+    snapshot!(run_line(1, "compare reports/servers-merged/alder.tar.gz reports/servers-merged/birch.tar.gz"));
 }
 
 #[test]
@@ -70,10 +69,7 @@ fn snapshots_show_the_separation_of_three_servers_whose_logs_are_equal() {
     assert_eq!(document["shared"]["equal"], document["shared"]["entries"]);
     let groups = &document["differences"][0]["groups"];
     assert_eq!((&groups[0]["servers"], &groups[1]["servers"]), (&json!([oak, ash]), &json!([elm])));
-    assert!(detail(&document, 0).contains("from the snapshot at entry 43"), "{document}");
-    assert_eq!(detail(&document, 1), format!("at entry 48, only {oak} and {ash} have the job default/orders"));
-    assert_eq!(detail(&document, 2), format!("at entry 48, only {elm} has the job default/draft"));
-    assert!(detail(&document, 3).starts_with("job default/both: TaskGroups.0.Count is 1 on"), "{document}");
+    snapshot!(details(&document));
     assert_eq!(compare(0, &[&oak, &ash])["verdict"], "same");
 }
 
@@ -86,7 +82,8 @@ fn new_clusters_are_not_taken_for_one_because_their_default_settings_are_equal()
             }
         });
         assert_eq!((&document["verdict"], told(&document).len()), (&json!("different_clusters"), 1));
-        assert!(!detail(&document, 0).contains("joined"), "{document}");
+        // It must not say that the servers were joined.
+        snapshot!(details(&document));
     }
 }
 
@@ -97,20 +94,20 @@ fn without_cluster_ids_and_times_the_first_entries_show_the_separation() {
         entries[5].data = entries[4].data.clone();
     });
     assert_eq!(told(&document)[0], ("different_clusters".into(), 7, 11));
-    assert!(detail(&document, 0).contains("was bootstrapped with 127.0.0.1:"), "{document}");
+    snapshot!(details(&document));
 }
 
 #[test]
 fn without_the_beginning_of_the_logs_only_times_show_the_separation() {
     let document = compare_altered(["alder", "birch"], |entries, _| drop(entries.drain(..7)));
     assert_eq!(told(&document), [("different_clusters".into(), 8, 11)]);
-    assert!(detail(&document, 0).starts_with("the servers ran as two clusters"), "{document}");
+    snapshot!(details(&document));
 
     let document = compare_altered(["alder", "birch"], |entries, _| {
         entries.drain(..7);
         remove_times(entries);
     });
-    assert!(detail(&document, 0).ends_with("either a copy is damaged, or the servers ran as separate clusters"));
+    snapshot!(details(&document));
 }
 
 #[test]
@@ -119,7 +116,7 @@ fn damage_after_the_servers_were_joined_is_still_found() {
         *entries[29].data.last_mut().unwrap() ^= u8::from(is_second);
     });
     assert_eq!(told(&document)[..2], [("different_clusters".into(), 6, 11), ("corruption".into(), 30, 30)]);
-    assert!(detail(&document, 1).ends_with("one of the copies is corrupted"), "{document}");
+    snapshot!(details(&document));
 }
 
 #[test]
@@ -136,7 +133,6 @@ fn a_damaged_cluster_id_is_not_a_second_cluster() {
 #[test]
 fn an_audit_of_joined_servers_warns_once_that_it_covers_only_one() {
     let notes = run_to(0, &["audit", &server("alder"), &server("birch")]).stderr;
-    let warnings: Vec<&str> = notes.lines().filter(|line| line.starts_with("warning: ")).collect();
-    let [warning] = warnings[..] else { panic!("{notes}") };
-    assert!(warning.contains("began as two clusters") && warning.contains("this audit covers only"), "{warning}");
+    assert_eq!(notes.lines().filter(|line| line.starts_with("warning: ")).count(), 1, "{notes}");
+    snapshot!(notes);
 }

@@ -2,12 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use super::separations::details;
 use crate::support::cases;
-use crate::support::commands::{check_schema, fixture, refused, run, run_to};
+use crate::support::commands::{check_schema, fixture, run, run_to};
 use crate::support::synth::bolt::Layout;
 use crate::support::synth::history::{Entry, History, LogType, Plot};
 use crate::support::synth::msgpack::Encode;
 use crate::support::synth::write_entries;
+use crate::support::transcript::{refusals, snapshot};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
@@ -74,8 +76,7 @@ fn the_servers_of_a_real_cluster_are_the_same_where_they_overlap() {
     assert_eq!(document["servers"][1]["missing"], compacted);
     assert_eq!(document["most_up_to_date"]["servers"], json!(paths));
     assert_eq!(document["committed"], json!({"proven_to": 303, "by": "majority", "majority_to": 303}));
-    let table = run_to(0, &[&["compare"], &paths[..]].concat()).stdout;
-    assert!(table.starts_with("The logs are the same where they overlap.\n"), "{table}");
+    snapshot!(run_to(0, &[&["compare"], &paths[..]].concat()).head(1).stdout);
 
     let (paths, _unpacked) = servers("oracles/real-1.0.4");
     let paths: Vec<&str> = paths.iter().map(String::as_str).collect();
@@ -207,9 +208,7 @@ fn what_raft_logs_printed_is_compared_by_term_and_type_and_is_no_vote() {
 
 #[test]
 fn each_server_is_given_once() {
-    let healthy = fixture("oracles/healthy");
-    refused(&["compare", &healthy], &["two or more"]);
-    refused(&["compare", &healthy, &healthy], &["twice"]);
+    snapshot!(refusals(&["compare oracles/healthy", "compare oracles/healthy oracles/healthy"]));
 }
 
 #[test]
@@ -222,21 +221,13 @@ fn servers_that_load_another_state_since_an_upgrade_differ_although_their_logs_a
     let (replays, keeps) = (replays.to_str().unwrap(), fixture("oracles/compacted_old_rules"));
     let document = compare(1, &["--rules", "1.0.5", replays, &keeps]);
     assert_eq!(document["verdict"], "differ");
-    let difference = document["differences"].as_array().unwrap().iter().find(|d| d["kind"] == "state").unwrap();
-    let detail = difference["detail"].as_str().unwrap();
-    for words in
-        ["job default/stock_sync: Children.Pending is", "An upgrade explains this", "its result under Nomad 1.0.3"]
-    {
-        assert!(detail.contains(words), "{detail}");
-    }
-    let table = run_to(1, &["compare", "--rules", "1.0.5", replays, &keeps]).stdout;
-    assert!(table.starts_with("The logs are the same where they overlap, but the servers would load"), "{table}");
+    assert_eq!(told(&document)[0].0, "state");
+    snapshot!(run_to(1, &["compare", "--rules", "1.0.5", replays, &keeps]).paragraphs(1).stdout + &details(&document));
     assert_eq!(told(&document)[0].2, 160);
     // With the old version, both come to the same.
     run_to(0, &["compare", "--rules", "1.0.3", replays, &keeps]);
     // Nothing in the log shows an upgrade.
-    let notes = run_to(0, &["compare", replays, &keeps]).stderr;
-    assert!(notes.contains("the states agree under Nomad 1.0.3, but would differ under 1.0.18"), "{notes}");
+    snapshot!(run_to(0, &["compare", replays, &keeps]).messages());
 }
 
 /// A server's folder: this log, and a snapshot of the state that a Nomad version makes of it up to entry `index`.
@@ -270,14 +261,6 @@ fn an_upgrade_that_refuses_an_old_scaling_entry_is_named_with_the_entry() {
     let keeps = with_snapshot(dir.path(), &log, "2.0.0", 3);
     let document = compare(1, &["--rules", "2.0.5", &log, &keeps]);
     assert_eq!(told(&document), [("state".into(), 3, 3)]);
-    let detail = document["differences"][0]["detail"].as_str().unwrap();
-    for words in [
-        "job default/shop: ",
-        "Version is 1 on",
-        "will replay entry 3 (JobRegister) as Nomad 2.0.5",
-        "at entry 3 holds its result under Nomad 2.0.0",
-    ] {
-        assert!(detail.contains(words), "{detail}");
-    }
+    snapshot!(details(&document));
     run_to(0, &["compare", "--rules", "2.0.0", &log, &keeps]);
 }

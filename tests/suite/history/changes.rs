@@ -1,90 +1,82 @@
 //! Tests that a change is named with its values, and that a request is not taken for its result.
 
-use crate::support::commands::{fixture, run, run_to};
+use crate::history::command::listing;
+use crate::support::cases::fixtures;
+use crate::support::commands::{Output, fixture, run, run_line, run_to};
 use crate::support::memo::Memo;
+use crate::support::run::{raftscope_in, split};
+use crate::support::transcript::{snapshot, transcript};
 
 const FIRST_WEEK: &str = "incidents/first-week/raft.tar.xz";
 
+/// Runs a command line on a recording and on its ledger.
 #[track_caller]
-fn assert_says(arguments: &[&str], path: &str, phrases: &[&str]) {
-    let output = run(&[arguments, &[path]].concat()).stdout;
-    for phrase in phrases {
-        assert!(output.contains(phrase), "{phrase:?} is not in:\n{output}");
-    }
-}
-
-#[track_caller]
-fn assert_log_and_ledger_say(arguments: &[&str], recording: &str, phrases: &[&str]) {
+fn on_log_and_ledger(line: &str, recording: &str) -> [Output; 2] {
     static LEDGERS: Memo<Vec<u8>> = Memo::new();
     let dir = tempfile::tempdir().unwrap();
-    let (log, ledger) = (fixture(recording), dir.path().join("ledger.db").display().to_string());
+    let ledger = dir.path().join("ledger.db").display().to_string();
     let bytes = LEDGERS.get(recording, || {
-        run_to(0, &["audit", "--exit-zero", "--db", &ledger, &log]);
+        run_to(0, &["audit", "--exit-zero", "--db", &ledger, &fixture(recording)]);
         std::fs::read(&ledger).unwrap()
     });
     std::fs::write(&ledger, bytes).unwrap();
-    assert_says(arguments, &log, phrases);
-    assert_says(arguments, &ledger, phrases);
+    [recording, &ledger].map(|path| raftscope_in(&fixtures(), split(&format!("{line} {path}"))))
+}
+
+/// Returns the history of a job, and fails unless its ledger has the same table.
+#[track_caller]
+fn history_in_log_and_ledger(job: &str, recording: &str) -> Output {
+    let [of_log, of_ledger] = on_log_and_ledger(&format!("history {job}"), recording);
+    // The first line says where the log or the ledger begins.
+    assert_eq!(of_ledger.stdout.split_once('\n').unwrap().1, of_log.stdout.split_once('\n').unwrap().1);
+    of_log
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn an_update_is_named_with_its_old_and_new_value() {
-    let change = [r#"service "cart" check path / → /healthz"#];
-    assert_log_and_ledger_say(&["history", "cart"], FIRST_WEEK, &change);
-    assert_log_and_ledger_say(&["doctor", "cart"], FIRST_WEEK, &change);
-    assert_says(&["why", "163"], &fixture(FIRST_WEEK), &change);
+    let mut outputs = vec![history_in_log_and_ledger("cart", FIRST_WEEK)];
+    outputs.extend(on_log_and_ledger("doctor cart", FIRST_WEEK));
+    outputs.push(run_line(0, &format!("why 163 {FIRST_WEEK}")));
+    snapshot!(outputs.into_iter().map(|output| output.grep("/healthz").to_string()).collect::<String>());
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_cause_begins_with_the_change_that_bears_on_the_failure() {
-    let causes = ["checkout to version 1: service \"checkout\" check path", "reports to version 1: config mount"];
-    assert_says(&["doctor", "--all"], &fixture("incidents/docker-deploys/later.tar.xz"), &causes);
+    snapshot!(transcript(&["doctor --all incidents/docker-deploys/later.tar.xz | grep updated"]));
 }
 
 #[test]
 fn an_operation_of_reverts_is_called_a_revert() {
-    assert_says(&["history", "--since", "285", "--until", "340"], &fixture(FIRST_WEEK), &["reverted 12 jobs"]);
+    snapshot!(run_line(0, &format!("history --since 285 --until 340 {FIRST_WEEK}")));
 }
 
 #[test]
 fn overlapping_restarts_are_not_one_at_a_time() {
-    let line = "which took less than a second; requested in batches of 1, but 3 were down together; down to 0 of 3";
-    assert_says(&["history", "web"], &fixture(FIRST_WEEK), &[line]);
+    snapshot!(listing(&format!("web {FIRST_WEEK}")));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_forced_reschedule_that_placed_nothing_says_why() {
-    let lines = [
-        "allocation 1008903d was marked for a forced reschedule",
-        "placed nothing after the request to reschedule: Nomad does not replace the allocations of a failed deployment",
-    ];
-    assert_log_and_ledger_say(&["history", "shop"], "reports/not-replaced-after-failed-deployment/raft.tar.xz", &lines);
+    snapshot!(history_in_log_and_ledger("shop", "reports/not-replaced-after-failed-deployment/raft.tar.xz"));
 }
 
 #[test]
 fn the_same_file_runs_again_only_for_another_token() {
-    let lines = [
-        "the same job came from another token, which makes a new version",
-        "placed allocation bca2d57f after the same job was submitted",
-        "placed nothing after the same job was submitted: version 1 has already run",
-    ];
-    assert_log_and_ledger_say(&["history", "migrate"], "reports/same-file-other-token/raft.tar.xz", &lines);
+    snapshot!(history_in_log_and_ledger("migrate", "reports/same-file-other-token/raft.tar.xz"));
 }
 
 #[test]
 fn a_lost_run_that_succeeds_is_listed() {
-    let lines = ["was lost with its node", "exit code 0, although its node had been lost"];
-    assert_log_and_ledger_say(&["history", "invoice"], "reports/lost-run-succeeded-twice/raft.tar.xz", &lines);
+    snapshot!(history_in_log_and_ledger("invoice", "reports/lost-run-succeeded-twice/raft.tar.xz"));
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_forced_drain_is_not_one_without_a_deadline() {
-    let log = fixture("incidents/late-arrival/raft.tar.xz");
-    assert_says(&["doctor", "--all", "dmz-058"], &log, &["was draining (forced)"]);
+    snapshot!(transcript(&["doctor --all dmz-058 incidents/late-arrival/raft.tar.xz | grep dmz-058"]));
 }
 
 #[test]
@@ -98,10 +90,6 @@ fn real_updates_are_described_as_their_authors_would() {
 
 #[test]
 fn a_deploy_is_blamed_for_a_secret_block_or_the_file_of_a_payload() {
-    let phrases = [
-        "nomad job revert secret-path 0",
-        "nomad job revert secret-value-2 1",
-        "payload was updated to version 1: dispatch_payload file",
-    ];
-    assert_says(&["doctor", "--json"], &fixture("reports/unlisted-job-fields/raft.tar.xz"), &phrases);
+    let fields = r#".problems[] | "\(.object): \(.cause.text); \(.repair.command)""#;
+    snapshot!(run(&["doctor", "-r", "--jq", fields, &fixture("reports/unlisted-job-fields/raft.tar.xz")]).stdout);
 }

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, HashSet};
 
 use serde_json::Value;
 
-use crate::support::commands::{check_schema, fixture, refused, run_to};
+use crate::support::commands::{check_schema, fixture, run_line, run_to};
+use crate::support::transcript::{refusals, snapshot, transcript};
 
 /// Something that was done: the entry and its time, the ID or name of what it was done to, and the sender.
 type Act = (u64, String, String, String);
@@ -176,28 +177,46 @@ fn every_act_of_a_real_cluster_is_one_line() {
 
 /// Index, job, text and sender of each line.
 pub fn lines(args: &[&str]) -> Vec<String> {
-    let line = |row: &Value| {
-        let words = [row["index"].to_string(), text(row, "job"), text(row, "text"), text(row, "by")];
-        words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" | ")
-    };
-    history(args).iter().map(line).collect()
+    history(args).iter().map(line_of).collect()
+}
+
+fn line_of(event: &Value) -> String {
+    let words = [event["index"].to_string(), text(event, "job"), text(event, "text"), text(event, "by")];
+    words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" | ")
+}
+
+/// Returns the [`lines`] of `history ARGUMENTS` for a snapshot. Unlike the table, they are neither padded nor folded.
+#[track_caller]
+pub fn listing(arguments: &str) -> String {
+    listing_where(arguments, |_| true)
+}
+
+/// Returns the part of a [`listing`] that is about these entries, and fails if one of them has no line.
+#[track_caller]
+pub fn listing_at(indexes: &[u64], arguments: &str) -> String {
+    let listing = listing_where(arguments, |event| indexes.iter().any(|index| event["index"] == *index));
+    for index in indexes {
+        assert!(listing.contains(&format!("\n{index} | ")), "entry {index} is not in {listing}");
+    }
+    listing
+}
+
+/// Returns the part of a [`listing`] whose events, in JSON, satisfy `is_wanted`.
+#[track_caller]
+pub fn listing_where(arguments: &str, is_wanted: impl Fn(&Value) -> bool) -> String {
+    let mut listing = format!("history {arguments}\n");
+    for event in run_line(0, &format!("history --format ndjson -q {arguments}")).ndjson() {
+        if is_wanted(&event) {
+            listing += &(line_of(&event) + "\n");
+        }
+    }
+    listing + "\n"
 }
 
 #[test]
 fn an_update_is_told_in_the_words_of_an_audit_log() {
     let path = fixture("oracles/real-2.0.5/s1");
-    let all = lines(&[&path]);
-    for line in [
-        "15 | web | registered: front ×4 | Bootstrap Token",
-        "22 | ACL token ci created | Bootstrap Token",
-        "112 | new leader elected, term 3 | server",
-        "156 | etl | purged | Bootstrap Token",
-        "210 | web | updated: front 4 → 6 | Bootstrap Token",
-        "239 | web | scaled: front 6 → 3 | Bootstrap Token",
-        "254 | node client1 began draining | Bootstrap Token",
-    ] {
-        assert!(all.iter().any(|told| told == line), "{line}: {all:#?}");
-    }
+    snapshot!(listing_at(&[15, 22, 112, 156, 210, 239, 254], "oracles/real-2.0.5/s1"));
     check_schema("history", &run_to(0, &["history", "--all", "--json", &path]).json());
 }
 
@@ -206,50 +225,33 @@ fn an_update_is_told_in_the_words_of_an_audit_log() {
 fn anything_at_hand_names_what_is_asked_for() {
     let path = fixture("oracles/real-2.0.5/s1");
     assert_eq!(lines(&["prod/etl", &path]), lines(&["etl", "--namespace", "prod", &path]));
-    let purged = lines(&["etl", &path]);
-    assert!(purged.contains(&"156 | etl | purged | Bootstrap Token".to_owned()), "{purged:#?}");
-    let alloc = lines(&["34b015a4", &path]);
-    assert!(alloc.iter().any(|line| line.contains("replaces 04e64880")), "{alloc:#?}");
-    assert!(lines(&["client1", &path]).iter().any(|line| line.contains("began draining")));
     let token = lines(&["Bootstrap Token", &path]);
-    assert_eq!(token[0], "8 | ACL token Bootstrap Token created");
     assert_eq!(token[1..], lines(&["--by", "Bootstrap Token", &path]));
-    assert_eq!(lines(&["ci", &path]), ["22 | ACL token ci created | Bootstrap Token"]);
-    refused(&["history", "render_report", &path], &["render_report@default", "render_report@prod"]);
-    refused(&["history", "scan_host5", &path], &["did you mean `scan_hosts`"]);
-    refused(&["history", "--by", "web", &path], &["web"]);
+    let listings = [
+        listing_at(&[156], "etl oracles/real-2.0.5/s1"),
+        listing("34b015a4 oracles/real-2.0.5/s1"),
+        listing_at(&[254], "client1 oracles/real-2.0.5/s1"),
+        listing("ci oracles/real-2.0.5/s1"),
+        format!("The first line of the token: {}", token[0]),
+    ];
+    snapshot!(listings.concat());
+    snapshot!(refusals(&[
+        "history render_report oracles/real-2.0.5/s1",
+        "history scan_host5 oracles/real-2.0.5/s1",
+        "history --by web oracles/real-2.0.5/s1"
+    ]));
 }
 
 #[test]
 #[ignore = "slow"]
 fn the_life_of_a_job_has_its_restarts_and_shortfalls() {
-    let web = lines(&["web", &fixture("oracles/real-2.0.5/s1")]);
-    assert_eq!(
-        web,
-        [
-            "15 | web | registered: front ×4 | Bootstrap Token",
-            "33 | web | deployment 836b3c48 successful | server",
-            "80 | web | restarted in place, 2 at a time; at least 2 of 4 running (not necessarily serving)",
-            "85 | web | 4 allocations replaced, 2 at a time; at least 2 of 4 running (not necessarily serving)",
-            "210 | web | updated: front 4 → 6 | Bootstrap Token",
-            "220 | web | deployment e0156426 successful | server",
-            "239 | web | scaled: front 6 → 3 | Bootstrap Token",
-            "252 | web | deployment 7ede955c successful | server",
-            "254 | web | 2 of 3 running for 7 s, during the drain of node client1 | Bootstrap Token",
-            "260 | web | lost allocation a2df6adc to the drain of node client1 | server",
-            "261 | web | evaluation d42cdfba complete; front not placed: no node is available | server",
-        ]
-    );
-    let busy = lines(&["svc-a", &fixture("history/real-1.10.5/raft.db.xz")]);
-    for line in [
-        "1817 | svc-a | 1 of 2 running for 3 s, during the drain of node c2",
-        "4187 | svc-a | reverted to version 7 by the failed deployment 1c12a538 | server",
-        "5692 | svc-a | restarted in place, 2 at a time; at least 1 of 3 running (not necessarily serving)",
-    ] {
-        assert!(busy.iter().any(|told| told == line), "{line}: {busy:#?}");
-    }
     let older = lines(&["web", &fixture("oracles/real-2.0.5/s2.tar.gz")]);
-    assert!(older[0].contains("submitted, before the log begins | Bootstrap Token"), "{older:#?}");
+    let listings = [
+        listing("web oracles/real-2.0.5/s1"),
+        listing_at(&[1817, 4187, 5692], "svc-a history/real-1.10.5/raft.db.xz"),
+        format!("The first line of a compacted log: {}", older[0]),
+    ];
+    snapshot!(listings.concat());
 }
 
 #[test]
@@ -261,8 +263,9 @@ fn a_ledger_keeps_the_history() {
     let web = lines(&["web", &db]);
     assert_eq!(web, lines(&["web", &log]));
     assert_eq!(lines(&["prod/etl", &db]), lines(&["prod/etl", &log]));
-    let by = lines(&["--by", "Bootstrap Token", &db]);
-    assert!(by.contains(&"156 | etl | purged | Bootstrap Token".to_owned()), "{by:#?}");
-    refused(&["history", "--by", "Bootstrap Tokn", &db], &["did you mean `Bootstrap Token`"]);
-    assert!(run_to(0, &["history", &db]).stdout.starts_with("2026-11-30, the ledger begins at 14:04:33 UTC\n"));
+    snapshot!(listing_at(&[156], &format!("--by 'Bootstrap Token' {db}")));
+    snapshot!(
+        transcript(&[&format!("history {db} | head -1")])
+            + &refusals(&[&format!("history --by 'Bootstrap Tokn' {db}")])
+    );
 }

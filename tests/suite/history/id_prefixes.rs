@@ -4,8 +4,10 @@ use jiff::ToSpan;
 use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
+use crate::support::cases::parse_ndjson;
 use crate::support::commands::run_to;
 use crate::support::story::{JobSpec, Story, batch, service};
+use crate::support::transcript::snapshot;
 
 const PREFIXES: [&str; 4] = ["2027-01", "feature/login", "nightly/periodic-7", "a/b/dispatch-c"];
 
@@ -39,19 +41,16 @@ impl StoryLedger {
         StoryLedger { path, _dir: dir }
     }
 
-    fn ask(&self, arguments: &[&str]) -> String {
+    fn answer(&self, arguments: &[&str]) -> String {
         run_to(0, &[arguments, &[&self.path]].concat()).stdout
     }
 }
 
 #[test]
 fn history_lists_a_dispatch_under_its_parent() {
-    for prefix in PREFIXES {
-        let (story, child) = with_running_child(prefix);
-        let history = story.ask(&["history", "--all", "build"]).expect_code(0).stdout;
-        assert!(history.contains(&format!("dispatched {}", without_parent(&child))), "{history}");
-        assert!(history.contains("placed"), "{history}");
-    }
+    let histories =
+        PREFIXES.map(|prefix| with_running_child(prefix).0.ask(&["history", "--all", "build"]).expect_code(0).stdout);
+    snapshot!(histories.join("\n"));
 }
 
 #[test]
@@ -61,19 +60,19 @@ fn the_name_that_history_prints_finds_the_child() {
         let (story, child) = with_running_child(prefix);
         let ledger = StoryLedger::of(&story);
         let expected = story.ask(&["history", &child]).expect_code(0).stdout;
-        assert!(expected.contains("dispatched"), "{expected}");
+        assert!(expected.contains(without_parent(&child)), "{expected}");
         assert_eq!(story.ask(&["history", without_parent(&child)]).stdout, expected);
-        let expected = expected.replace("the log begins", "the ledger begins");
-        assert_eq!(ledger.ask(&["history", &child]), expected);
-        assert_eq!(ledger.ask(&["history", without_parent(&child)]), expected);
+        // The first line says where the log or the ledger begins.
+        let table = |answer: &str| answer.split_once('\n').unwrap().1.to_owned();
+        assert_eq!(table(&ledger.answer(&["history", &child])), table(&expected));
+        assert_eq!(table(&ledger.answer(&["history", without_parent(&child)])), table(&expected));
     }
 }
 
 #[test]
 fn a_mistyped_name_with_a_slash_gets_a_suggestion() {
     let mut story = Story::new();
-    let error = story.submit(&service("team/frontend")).ask(&["history", "team/frontned"]).expect_code(2).stderr;
-    assert!(error.contains("team/frontend"), "{error}");
+    snapshot!(story.submit(&service("team/frontend")).ask(&["history", "team/frontned"]).expect_code(2));
 }
 
 #[test]
@@ -85,12 +84,13 @@ fn a_filter_for_the_parent_selects_the_child() {
         assert_eq!(state["Allocs"][0]["JobID"], child);
         let entries = |filter: &str| story.ask(&["logs", "--json", "--filter", filter]).expect_code(0).json();
         assert_eq!(entries("parent=build"), entries(&format!("job={child}")));
-        let arguments = ["history", "--all", "--filter", "parent=build"];
-        let history = story.ask(&arguments).expect_code(0).stdout;
+        let arguments = ["history", "--all", "--filter", "parent=build", "--format", "ndjson"];
+        let of_log = story.ask(&arguments).expect_code(0).ndjson();
         // The act of an allocation has only the ID of its job, and this prefix lets that ID name two parents.
-        assert!(history.contains("placed") || prefix.contains("/dispatch-"), "{history}");
-        for text in [history, StoryLedger::of(&story).ask(&arguments)] {
-            assert!(text.contains(&format!("dispatched {}", without_parent(&child))), "{text}");
+        assert!(of_log.iter().any(|event| event["kind"] == "placed") || prefix.contains("/dispatch-"), "{of_log:?}");
+        for events in [of_log, parse_ndjson(&StoryLedger::of(&story).answer(&arguments))] {
+            let dispatch = events.iter().find(|event| event["kind"] == "dispatched").unwrap();
+            assert!(dispatch["text"].as_str().unwrap().contains(without_parent(&child)), "{dispatch}");
         }
     }
 }
@@ -102,10 +102,8 @@ fn a_ledger_knows_the_burst_that_a_child_belongs_to() {
     story.submit(&build());
     let children = Vec::from_iter(PREFIXES.iter().cycle().take(40).map(|prefix| story.dispatch("build", prefix)));
     let ledger = StoryLedger::of(&story);
-    for child in &children[20..24] {
-        let history = ledger.ask(&["history", child]);
-        assert!(history.contains("(part of "), "{history}");
-    }
+    let histories: Vec<String> = children[20..24].iter().map(|child| ledger.answer(&["history", child])).collect();
+    snapshot!(histories.join("\n"));
 }
 
 #[test]
@@ -140,8 +138,7 @@ fn doctor_names_the_overdue_run_that_holds_the_capacity() {
     let alloc = story.place(&later, "birch");
     story.complete_evals(&later).start(alloc).wait(30.minutes());
     story.submit(&service("web").memory(2000)).find_no_memory("web").wait(10.minutes());
-    let text = story.ask(&["doctor"]).expect_code(1).stdout;
-    assert!(text.contains(&format!("(the first is {})", without_parent(&slow))), "{text}");
+    snapshot!(story.ask(&["doctor"]).expect_code(1).grep(without_parent(&slow)));
 }
 
 #[test]
@@ -154,6 +151,6 @@ fn a_review_counts_the_runs_of_the_parent() {
         let alloc = story.place(&child, "ash");
         story.complete_evals(&child).start(alloc).wait(1.minute()).succeed(alloc);
     }
-    let review = StoryLedger::of(&story).ask(&["report", "--format", "markdown"]);
+    let review = StoryLedger::of(&story).answer(&["report", "--format", "markdown"]);
     assert!(review.contains("| build | 4 |") && !review.contains("build/dispatch"), "{review}");
 }

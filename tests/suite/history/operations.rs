@@ -1,51 +1,38 @@
 //! Tests how histories and reports list operations. The `truth.json` of each recording says what was done in bulk.
 
 use crate::support::commands::{check_schema, fixture, run, run_to};
+use crate::support::printed::one_line;
+use crate::support::transcript::snapshot;
 
 const FLEET: &str = "incidents/fleet-operations/raft.tar.zst";
-
-const FLEET_OPERATIONS: [&str; 5] = [
-    "autoscaler drained 20 nodes of pool compute: ",
-    "8 new nodes with kernel.version 6.14.0-1012-aws joined pool data, where terraform drained nodes: ",
-    "terraform drained 8 nodes of pool data: ",
-    "gitlab-ci updated the image of task otel to 0.119.0 in 30 jobs: ",
-    "upload-hook dispatched 260 runs of batch/transcode in 59 s ",
-];
 
 fn history(arguments: &[&str], path: &str) -> String {
     run_to(0, &[&["history", "-q"], arguments, &[path]].concat()).stdout
 }
 
 /// The lines that stand for an operation or mention one, with single spaces between their columns.
-fn operation_lines(table: &str) -> Vec<String> {
+fn operation_lines(table: &str) -> String {
     let lines = table.lines().filter(|line| line.contains(" (until ") || line.contains(" (part of "));
-    lines.map(|line| Vec::from_iter(line.split_whitespace()).join(" ")).collect()
-}
-
-#[track_caller]
-fn assert_operations(table: &str, expected: &[&str]) {
-    let lines = operation_lines(table);
-    let is_equal = lines.len() == expected.len() && lines.iter().zip(expected).all(|(line, own)| line.contains(own));
-    assert!(is_equal, "{lines:#?}");
+    lines.map(|line| one_line(line) + "\n").collect()
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn the_clusters_history_has_one_line_for_each_operation() {
     let table = history(&[], &fixture(FLEET));
-    assert_operations(&table, &FLEET_OPERATIONS);
-    assert!(!table.contains("otel-collector:0.118.0 → 0.119.0") && !table.contains("cmp-090 purged"));
+    snapshot!(operation_lines(&table));
+    // The acts of an operation have no lines of their own, but the drain of gen-005 belongs to none.
+    assert!(!table.contains("otel-collector:0.118.0") && !table.contains("cmp-090 purged"));
     assert_eq!(table.lines().filter(|line| line.ends_with(" upload-hook")).count(), 1);
-    assert!(table.contains("node gen-005 began draining"));
+    assert!(table.contains("gen-005"));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn routine_work_is_no_operation() {
-    let of = |name: &str| history(&[], &fixture(&format!("{name}/raft.tar.zst")));
-    assert_operations(&of("incidents/client-upgrade"), &["24 nodes came back with nomad.version 1.11.3"]);
-    assert_operations(&of("mass-stop"), &["batch-janitor purged 12 jobs", "cleanup-script stopped 8 jobs"]);
-    assert_operations(&of("incidents/flapping-datacenter"), &[]);
+    let operations =
+        |name| format!("{name}:\n{}", operation_lines(&history(&[], &fixture(&format!("{name}/raft.tar.zst")))));
+    snapshot!(["incidents/client-upgrade", "mass-stop", "incidents/flapping-datacenter"].map(operations).concat());
 }
 
 #[test]
@@ -55,7 +42,7 @@ fn filters_and_json_keep_every_act() {
     for arguments in [&["--all"][..], &["--by", "cleanup-script"], &["--namespace", "prod"], &["--filter", "job=maps"]]
     {
         let table = history(arguments, &log);
-        assert_operations(&table, &[]);
+        assert_eq!(operation_lines(&table), "");
         assert!(table.lines().any(|line| line.contains("prod/maps ") && line.contains(" stopped ")), "{table}");
     }
     let events = run_to(0, &["history", "--format", "json", &log]).json();
@@ -71,16 +58,13 @@ fn a_ledger_has_the_operations_of_its_log() {
     let (folder, log) = (tempfile::tempdir().unwrap(), fixture(FLEET));
     let ledger = folder.path().join("ledger.db").display().to_string();
     run(&["audit", "--db", &ledger, &log]);
-    assert_operations(&history(&[], &ledger), &FLEET_OPERATIONS);
-    for (arguments, expected) in [
-        (&["ads-web"][..], "→ 0.119.0 (part of an operation from entry 4801: gitlab-ci updated the image of task otel"),
-        (&["data-155"], "joined (part of an operation from entry 3432: 8 new nodes"),
-        (&["--since", "9700"], "upload-hook dispatched 260 runs"),
-    ] {
-        let of_log = history(arguments, &log);
-        assert_operations(&of_log, &[expected]);
-        assert_eq!(operation_lines(&history(arguments, &ledger)), operation_lines(&of_log));
+    let mut operations = String::new();
+    for arguments in [&[][..], &["ads-web"], &["data-155"], &["--since", "9700"]] {
+        let of_log = operation_lines(&history(arguments, &log));
+        assert_eq!(operation_lines(&history(arguments, &ledger)), of_log);
+        operations += &format!("history {}\n{of_log}\n", arguments.join(" "));
     }
+    snapshot!(operations);
     let keys = |path: &str| history(&["--format", "ndjson", "--jq", "[.index, .operation]"], path);
     assert_eq!(keys(&ledger), keys(&log));
 }

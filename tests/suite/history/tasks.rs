@@ -2,10 +2,11 @@
 
 use serde_json::Value;
 
-use crate::history::command::history;
+use crate::history::command::{history, listing};
 use crate::support::commands::{fixture, run, run_to};
 use crate::support::memo::Memo;
 use crate::support::restart_log::RestartLog;
+use crate::support::transcript::{snapshot, transcript_to};
 
 const WHOLE: &str = "reports/task-outcomes/1.11.3.tar.xz";
 /// All of its task events are in entries that are older than its snapshot.
@@ -22,10 +23,25 @@ fn events_of(name: &str, case: &str) -> Vec<Value> {
     HISTORIES.get(&format!("{name} {case}"), || history(&[name, &fixture(case)]))
 }
 
-/// The texts of the events of one kind in a history.
-fn texts(name: &str, kind: &str, case: &str) -> Vec<String> {
-    let events = events_of(name, case);
-    events.iter().filter(|event| event["kind"].as_str().unwrap().starts_with(kind)).map(text).collect()
+/// Returns a heading, and under it the kind and the text of each event whose kind begins with `kind`.
+fn texts(name: &str, kind: &str, case: &str) -> String {
+    let mut texts = format!("{name} in {case}:\n");
+    for event in events_of(name, case) {
+        let own_kind = event["kind"].as_str().unwrap();
+        if own_kind.starts_with(kind) {
+            texts += &format!("  {own_kind}: {}\n", text(&event));
+        }
+    }
+    texts
+}
+
+/// Fails unless `why` on the job's only allocation has the text of the first event of this kind.
+#[track_caller]
+fn assert_why_repeats(job: &str, kind: &str, case: &str) {
+    let table = why(job, case);
+    let events = events_of(job, case);
+    let first = events.iter().find(|event| event["kind"].as_str().unwrap().starts_with(kind)).unwrap();
+    assert!(table.contains(&text(first)), "{first} is not in\n{table}");
 }
 
 /// The table of `why` for the only allocation of a job.
@@ -35,46 +51,31 @@ fn why(job: &str, case: &str) -> String {
     run_to(0, &["why", placed["object"].as_str().unwrap(), &fixture(case)]).stdout
 }
 
-#[track_caller]
-fn assert_all(texts: &[String], count: usize, part: &str) {
-    assert!(texts.len() == count && texts.iter().all(|text| text.contains(part)), "{count} of {part}: {texts:#?}");
-}
-
 #[test]
 #[ignore = "slow"]
 fn each_restart_has_the_reason_of_the_client() {
-    let expected = [
-        ("shop", 3, "restarts because a template changed, after rotator wrote variable nomad/jobs/shop at entry"),
-        ("probed", 2, "restarts because a health check failed: check \"ready\" unhealthy"),
-        ("crasher", 4, "ended with exit code 7; it restarts"),
-        ("retried", 1, "ended with exit code 5; it restarts"),
-    ];
+    let mut restarts = String::new();
     for case in [WHOLE, COMPACTED] {
-        for (job, count, reason) in expected {
-            assert_all(&texts(job, "task_restart", case), count, reason);
-            assert!(why(job, case).contains(reason), "{job} in {case}");
+        for job in ["shop", "probed", "crasher", "retried"] {
+            restarts += &texts(job, "task_restart", case);
+            assert_why_repeats(job, "task_restart", case);
         }
-        assert_eq!(why("asked", case).matches("restarts because somebody asked for it").count(), 1);
     }
-    assert_eq!(why("shop", WHOLE).matches("a template changed").count(), 3);
+    snapshot!(restarts);
+    // Each restart has one line.
+    snapshot!([why("asked", WHOLE), why("asked", COMPACTED), why("shop", WHOLE)].join("\n"));
 }
 
 #[test]
 fn a_table_folds_the_restarts_of_all_allocations() {
     let mut log = RestartLog::new("web", 2, 1);
-    let mut last = 0;
     for _ in 0..3 {
         log.tick(600.0);
         log.restart(0, "Vault: new Vault token acquired");
         log.restart(1, "Vault: new Vault token acquired");
-        last = log.report(&[0, 1]);
+        log.report(&[0, 1]);
     }
-    let table = run_to(0, &["history", "web", &log.path()]).stdout;
-    let line = format!("the task got a new token (6 times in 20 min, in 2 allocations, the last at entry {last})");
-    assert!(table.contains(&line) && table.matches("new token").count() == 1, "{table}");
-    let crashes = run_to(0, &["history", "crasher", &fixture(COMPACTED)]).stdout;
-    assert_eq!(crashes.matches("exit code 7").count(), 2, "{crashes}");
-    assert!(crashes.contains("it restarts (4 times") && crashes.contains("it is not restarted again"), "{crashes}");
+    snapshot!(transcript_to(0, &[&format!("history web {}", log.path()), &format!("history crasher {COMPACTED}")]));
 }
 
 #[test]
@@ -87,16 +88,18 @@ fn a_restart_names_no_write_that_came_before_the_previous_restart() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_failed_deployment_has_the_reason_of_the_client() {
+    let mut reasons = String::new();
     for case in [WHOLE, COMPACTED] {
         let events = events_of("sick", case);
         let failed = events.iter().find(|event| event["kind"] == "deployment").unwrap();
         for name in ["sick", failed["object"].as_str().unwrap()] {
-            assert_all(&texts(name, "task_unhealthy", case), 1, "by healthy_deadline of 8s");
+            reasons += &texts(name, "task_unhealthy", case);
         }
-        assert!(why("sick", case).contains("by healthy_deadline of 8s"));
+        assert_why_repeats("sick", "task_unhealthy", case);
     }
+    snapshot!(reasons);
 }
 
 #[test]
@@ -104,64 +107,54 @@ fn a_failed_deployment_has_the_reason_of_the_client() {
 fn batch_work_succeeds_fails_or_is_killed() {
     let expected = [
         // The client stops a sidecar of `good`, and the follower of the leader task of `led`.
-        ("good", "run_succeeded", "exit code 0"),
-        ("led", "run_succeeded", "exit code 0"),
-        ("retried", "run_succeeded", "exit code 0"),
-        ("bad", "run_failed", "task app ended with exit code 4"),
+        ("good", "run_succeeded"),
+        ("led", "run_succeeded"),
+        ("retried", "run_succeeded"),
+        ("bad", "run_failed"),
         // Its task exits with 0 when it is interrupted.
-        ("halted", "run_stopped", "by the stop of its job"),
-        ("evicted", "run_stopped", "by preemption, to make room for allocation"),
-        ("drained", "run_stopped", "s by the drain of node alder"),
+        ("halted", "run_stopped"),
+        ("evicted", "run_stopped"),
+        ("drained", "run_stopped"),
     ];
+    let mut endings = String::new();
     for case in [WHOLE, COMPACTED] {
-        for (job, kind, words) in expected {
-            assert_all(&texts(job, "run_", case), 1, words);
-            assert_all(&texts(job, kind, case), 1, words);
-            assert!(why(job, case).contains(words), "{job} in {case}");
+        for (job, kind) in expected {
+            endings += &texts(job, "run_", case);
+            assert_why_repeats(job, kind, case);
         }
-        assert!(texts("shop", "run_", case).is_empty());
+        // A service has no runs.
+        endings += &texts("shop", "run_", case);
     }
+    snapshot!(endings);
 }
 
+/// The allocation belongs to the second run, so `why` must lack the first.
 #[test]
 fn a_killed_run_is_in_the_answers_for_its_parent_and_its_allocation() {
-    let runs = texts("export", "run_", WHOLE);
-    assert_all(&runs, 2, "was killed after");
-    assert!(runs[0].ends_with("by the stop of its job") && runs[1].ends_with("by the drain of node alder"), "{runs:?}");
-    let why = run_to(0, &["why", "78b33e07", &fixture(WHOLE)]).stdout;
-    assert!(why.contains(&runs[1]) && !why.contains(&runs[0]), "{why}");
-    assert!(why.find("is being stopped").unwrap() < why.find("78b33e07 complete").unwrap(), "{why}");
+    snapshot!(texts("export", "run_", WHOLE) + &transcript_to(0, &[&format!("why 78b33e07 {WHOLE}")]));
 }
 
+/// The signal for the first remaining restart of `shop` has dropped out of the list, so it must have no reason.
+/// No row shows that `rotator` changed the template.
 #[test]
 fn a_backup_says_no_more_than_its_rows_prove() {
-    let events = |job| history(&[job, &fixture(BACKUP)]).iter().map(text).collect::<Vec<_>>().join("\n");
-    assert!(events("drained").ends_with("was killed after 61 s by a drain or a request to stop the allocation"));
-    assert!(events("good").contains("succeeded"));
-    assert_eq!(events("renew").matches("exit code 3").count(), 3);
-    // The exit before the first remaining restart was requested, but the signal has dropped out of the list.
-    let shop = events("shop");
-    assert!(shop.contains("the event with the reason is gone") && !shop.contains("signal 2"), "{shop}");
-    assert!(shop.contains("because a template changed") && !shop.contains("rotator"), "{shop}");
+    snapshot!(["drained", "good", "renew", "shop"].map(|job| listing(&format!("{job} {BACKUP}"))).concat());
 }
 
+/// `halted` has ended and so must not be said to run, and nobody stopped `good`.
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn an_allocation_that_ignores_its_stop_still_runs() {
     for case in [WHOLE, COMPACTED] {
-        let stubborn = why("stubborn", case);
-        assert!(stubborn.contains("task app is being stopped: Sent interrupt. Waiting 29s before force killing"));
-        assert!(stubborn.lines().last().unwrap().contains("was told to stop, but still runs"), "{stubborn}");
-        assert!(!why("halted", case).contains("still runs") && !why("good", case).contains("is being stopped"));
+        snapshot!(["stubborn", "halted", "good"].map(|job| why(job, case)).join("\n"));
     }
 }
 
 #[test]
 fn a_parent_has_the_launches_of_its_dispatched_schedules() {
-    for case in [WHOLE, COMPACTED] {
-        assert_all(&texts("renew", "launched", case), 3, "launched dispatch-");
-        assert_all(&texts("renew", "run_failed", case), 3, "exit code 3");
-    }
+    snapshot!(
+        [WHOLE, COMPACTED].map(|case| texts("renew", "launched", case) + &texts("renew", "run_failed", case)).concat()
+    );
 }
 
 #[test]
@@ -181,6 +174,7 @@ fn a_ledger_has_the_same_histories() {
 fn the_message_of_a_kill_loses_the_secrets_of_its_job() {
     let message = "trap '' INT TERM; while :; do sleep 5; done at https://me:hunter2@host";
     let patch = format!("152: .Alloc[0].TaskStates.app.Events[-1].DisplayMessage = \"{message}\"");
-    let why = run(&["why", "e9d3cafc", "--patch", &patch, &fixture(WHOLE)]).stdout;
-    assert!(why.contains("is being stopped: [args#1] at https://[Credential#2]@host"), "{why}");
+    let why = run(&["why", "e9d3cafc", "--patch", &patch, &fixture(WHOLE)]);
+    assert!(!why.stdout.contains("hunter2") && !why.stdout.contains("trap"), "{}", why.stdout);
+    snapshot!(why.grep("@host").stdout);
 }

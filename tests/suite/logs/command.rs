@@ -2,7 +2,9 @@
 
 use crate::support::commands;
 
-use crate::support::commands::{check_schema, fixture, refused, run_to};
+use crate::support::commands::{check_schema, fixture, run_line, run_to};
+use crate::support::run::raftscope_in;
+use crate::support::transcript::{refusals, snapshot, transcript_to};
 use serde_json::{Value, json};
 
 #[test]
@@ -61,12 +63,11 @@ fn what_cannot_be_decoded_is_listed_and_ends_with_3() {
     assert_eq!(at(12)["CommandType"], "78");
     assert_eq!(at(13)["CommandType"], "72");
     assert_eq!(at(13)["IgnoreUnknownTypeFlag"], true);
-    assert!(at(17)["Error"].as_str().unwrap().contains("no byte"));
-    assert!(at(19)["Error"].as_str().unwrap().contains("ends early"));
+    snapshot!([17, 19].map(|index| at(index)["Error"].as_str().unwrap()).join("\n"));
     assert!(at(19).get("Body").is_none());
     // Left out by a filter that would have had to read it: told, and no success.
     let filtered = run_to(3, &["logs", "--filter", "job=nightly_rollup", &fixture("oracles/unknown_types")]);
-    assert!(filtered.stderr.contains("cannot be decoded") && filtered.stderr.contains("19"), "{}", filtered.stderr);
+    snapshot!(filtered.messages());
     // A filter that needs no body is not unsure.
     run_to(0, &["logs", "--filter", "type=EvalUpdate", &fixture("oracles/unknown_types")]);
 }
@@ -78,7 +79,7 @@ fn a_message_type_can_be_named() {
     let rows = run_to(0, &args).ndjson();
     assert_eq!(rows.len(), 1);
     assert_eq!(rows[0]["CommandType"], "QuotaUsage");
-    refused(&["logs", "--message-type", "78", &case], &["--message-type", "NUMBER=NAME"]);
+    snapshot!(refusals(&["logs --message-type 78 oracles/unknown_types"]));
 }
 
 #[test]
@@ -101,9 +102,10 @@ fn ranges_mean_what_nomad_documents() {
     assert_eq!(indexes(&["--filter", "index=3..4", "--limit", "1"], 0), [3]);
     assert_eq!(indexes(&["--limit", "0"], 0), [0_u64; 0]);
     assert_eq!(indexes(&["--last-index", "-99999"], 3), [0_u64; 0]);
-    refused(&["logs", "--since", "9", "--last-index", "5", &case], &["swap them"]);
-    let past = run_to(0, &["logs", "--last-index", "99999", &case]);
-    assert!(past.stderr.starts_with("note: "), "{}", past.stderr);
+    snapshot!(
+        refusals(&["logs --since 9 --last-index 5 oracles/last_index"])
+            + &transcript_to(0, &["logs --last-index 99999 oracles/last_index >/dev/null"])
+    );
     assert_eq!(run_to(0, &["logs", "--quiet", "--last-index", "99999", &case]).stderr, "");
 }
 
@@ -146,23 +148,24 @@ fn secrets_are_markers_unless_they_are_asked_for() {
 #[test]
 #[ignore = "runs in CI"]
 fn mistakes_are_told_what_to_type_instead() {
-    let hey = fixture("horizontal_hey");
-    refused(&["log", &hey], &["`logs`"]);
-    refused(&["logs", "--fitler", "x=y", &hey], &["`--filter`"]);
-    refused(&["logs", "--types", &hey], &["info"]);
-    refused(&["logs", "--filter", "parnet=x", &hey], &["`parent`"]);
-    refused(&["logs", "--filter", "type=JobRegistr", &hey], &["`JobRegister`"]);
-    refused(&["logs", "--format", "jsn", &hey], &["`json`"]);
-    refused(&["logs", "--format", "table", "--jq", ".", &hey], &["--jq needs JSON"]);
-    refused(&["logs", "--jq", ".[] | lenght", &hey], &["column 7", "`length`"]);
-    refused(&["logs", "-r", &hey], &["--jq"]);
-    refused(&["logs", &hey, &hey], &["one PATH"]);
-    refused(&["logs", "1609", &hey], &["--filter index=1609"]);
-    refused(&["logs", "--last-index", &hey, &hey], &["a file, not an index"]);
-    refused(&["logs", "--since", "tomorrow", &hey], &["tomorrow", "15:30"]);
-    refused(&["logs", "--json", "--format", "csv", &hey], &["--json", "--format"]);
-    refused(&["logs", "-lst-index=5", &hey], &["`--last-index`"]);
-    refused(&["logs", "--limit", "x", &hey], &["--limit"]);
+    let mistakes = [
+        "log",
+        "logs --fitler x=y",
+        "logs --types",
+        "logs --format jsn",
+        "logs --format table --jq .",
+        "logs --jq '.[] | lenght'",
+        "logs -r",
+        "logs oracles/healthy",
+        "logs 1609",
+        "logs --last-index horizontal_hey",
+        "logs --since tomorrow",
+        "logs --json --format csv",
+        "logs -lst-index=5",
+        "logs --limit x",
+        "logs --rules 1.0.4",
+    ];
+    snapshot!(mistakes.map(|mistake| refusals(&[&format!("{mistake} horizontal_hey")])).concat());
 }
 
 #[test]
@@ -172,13 +175,13 @@ fn what_holds_no_log_gets_one_line() {
     std::fs::write(path("empty"), "").unwrap();
     std::fs::write(path("text.db"), "this is no database\n").unwrap();
     std::fs::create_dir(path("sub")).unwrap();
-    for command in ["info", "logs"] {
-        refused(&[command, &path("nothing")], &["nothing", "no such file"]);
-        refused(&[command, &path("sub")], &["sub", "no raft log"]);
-        refused(&[command, &path("empty")], &["empty", "the file is empty"]);
-        refused(&[command, &path("text.db")], &["text.db", "text file"]);
-        refused(&[command, &fixture("oracles/wal_and_stale_db/wal/wal-meta.db")], &["wal-meta.db"]);
-    }
+    let wal_meta = fixture("oracles/wal_and_stale_db/wal/wal-meta.db");
+    let [of_info, of_logs] = ["info", "logs"].map(|command| {
+        let error = |name| raftscope_in(dir.path(), [command, name]).expect_refusal().stderr;
+        ["./nothing", "sub", "empty", "text.db", &wal_meta].map(error).concat()
+    });
+    assert_eq!(of_info, of_logs);
+    snapshot!(of_logs);
 }
 
 #[test]
@@ -224,8 +227,7 @@ fn info_tells_what_a_log_is() {
     );
     let types = run_to(0, &["info", "--types", "--format", "ndjson", &s2]).ndjson();
     assert_eq!(Value::from(types), info["types"]);
-    let table = run_to(0, &["info", "--types", &s2]).stdout;
-    assert!(table.contains("before 1.1.3") && table.contains("ReconcileJobSummaries"), "{table}");
+    snapshot!(run_line(0, "info --types oracles/real-1.0.4/s2"));
     let damaged = run_to(3, &["info", "--json", &fixture("oracles/unknown_types")]).json();
     check_schema("info", &damaged);
     assert_eq!(damaged["undecodable_first"], json!([17, 19, 20]));
@@ -266,7 +268,6 @@ fn entries_that_name_only_ids_are_resolved_through_the_state() {
             |more: &[&str]| commands::run(&[&["logs", "--format", "ndjson"], more, &[&fixture(case)]].concat()).stdout;
         assert!(rows(&["--resolve"]) == rows(&[]), "{case}");
     }
-    refused(&["logs", "--rules", "1.0.4", &hey], &["--resolve"]);
 }
 
 #[cfg(target_os = "linux")]

@@ -13,6 +13,7 @@ use crate::support::commands::{Output, run_to};
 use crate::support::printed::columns;
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::server::{Backend, StandInServer};
+use crate::support::transcript::snapshot;
 use crate::support::typed_log::{TypedLog, launch, parent, undecodable};
 
 /// Entry 16 dispatches a child of `etl`, which is purged at 21 and registered again at 22. The child ends at 24, and
@@ -55,28 +56,14 @@ fn logs(code: i32, options: &str, path: &Path) -> Output {
 fn a_log_without_a_snapshot_has_only_the_counts_that_it_proves() {
     let (folder, _) = server_with(14..=24);
     let listed = logs(0, "--filter parent=etl --since 21", folder.path());
-    assert_eq!(rows(&listed.stdout), [PURGE, REGISTRATION, FIRST_NEGATIVE]);
-    assert_eq!(
-        listed.stderr,
-        "note: for entries 14 to 24, only the counts of children were reconstructed, and only where the evidence \
-         proves them\n\
-         note: most counts are unknown, because there is no state to start from; give one with --backup FILE\n\
-         note: ✗ marks the first known negative count of etl, at entry 24\n"
-    );
+    snapshot!(listed);
 }
 
 #[test]
 fn a_negative_count_is_marked_after_a_hole_has_ended_the_replay() {
     let (folder, _) = server_with((1..=8).chain(10..=24));
     let listed = logs(0, "--filter parent=etl --since 21", folder.path());
-    assert_eq!(rows(&listed.stdout), [PURGE, REGISTRATION, FIRST_NEGATIVE]);
-    assert_eq!(
-        listed.stderr,
-        "note: for entries 10 to 24, only the counts of children were reconstructed, and only where the evidence \
-         proves them\n\
-         note: most counts are unknown after index 8, because entries are missing\n\
-         note: ✗ marks the first known negative count of etl, at entry 24\n"
-    );
+    snapshot!(listed);
 }
 
 #[test]
@@ -84,49 +71,37 @@ fn a_negative_count_is_not_marked_if_it_went_wrong_before_the_log() {
     let (folder, mut server) = server_with(23..=25);
     add_snapshot(&mut server, 24);
     let listed = logs(0, "--filter parent=etl --until 24", folder.path());
-    assert_eq!(rows(&listed.stdout), [FIRST_NEGATIVE.trim_end_matches(" ✗ first negative")]);
-    assert!(listed.stderr.contains("a count of etl was already negative at index 24, so no entry is marked"));
+    snapshot!(listed);
 }
 
 #[test]
 fn a_restore_has_a_row_with_or_without_its_snapshot() {
     let (folder, mut server) = server_with((14..=16).chain(31..=35));
     let listed = logs(0, "--filter parent=etl --since 31", folder.path());
-    assert_eq!(rows(&listed.stdout), ["33 snapshot restore etl (context)"]);
+    snapshot!(listed);
 
     add_snapshot(&mut server, 33);
     let listed = logs(0, "--filter parent=etl --since 31", folder.path());
-    assert_eq!(rows(&listed.stdout), ["33 snapshot restore etl (context) 0 -1 1"]);
-    assert!(
-        listed.stderr.contains("note: the counts are unknown up to the snapshot at index 33\n"),
-        "{}",
-        listed.stderr
-    );
+    snapshot!(listed);
 }
 
 #[test]
 fn a_restore_without_its_snapshot_is_not_taken_for_missing_entries() {
     let (folder, _) = server_with(1..=35);
-    let notes = logs(0, "--filter parent=etl", folder.path()).stderr;
-    assert!(notes.contains("unknown after index 32, because the restored snapshot is missing\n"), "{notes}");
+    snapshot!(logs(0, "--filter parent=etl", folder.path()).messages());
 }
 
 #[test]
 fn an_undecodable_entry_puts_the_later_counts_in_doubt() {
-    let listed = TypedLog::new([parent("cron"), undecodable(), launch("cron", 3)]).run(0, "logs --since 3 cron");
-    assert_eq!(rows(&listed.stdout), ["3 JobRegister cron/periodic-3 \"\" 1 0 0"]);
-    assert!(listed.stderr.contains("note: entry 2 cannot be replayed, so later counts may be wrong\n"));
+    let listed = TypedLog::new([parent("cron"), undecodable(), launch("cron", 3)]).run_line(0, "logs --since 3 cron");
+    snapshot!(listed);
 }
 
 #[test]
 fn a_listing_up_to_a_time_in_a_hole_is_incomplete() {
     let (folder, _) = server_with([20, 23]);
     let listed = logs(3, "--until 2027-01-01T12:11:55Z", folder.path());
-    assert_eq!(rows(&listed.stdout), ["20 AllocClientUpdate"]);
-    assert_eq!(
-        listed.stderr,
-        "warning: the answer is for entry 20, but 2027-01-01T12:11:55Z can be later: entries 21 to 22 are missing\n"
-    );
+    snapshot!(listed);
 }
 
 #[test]
@@ -134,19 +109,14 @@ fn committed_only_leaves_out_the_entries_without_proof() {
     let (folder, _) = server_with(1..=32);
     let listed = logs(0, "--committed-only --since 27", folder.path());
     assert_eq!(columns(&listed.stdout, "Index", "Command"), ["27", "28"]);
-    assert!(listed.stderr.contains("entries 29 to 32 (4) are left out: nothing proves that they were committed"));
+    snapshot!(listed.messages());
 }
 
 #[test]
 fn an_entry_of_an_unknown_job_passes_a_negated_filter_with_a_note() {
     let (folder, _) = server_with([15, 24]);
     let listed = logs(0, "--since 24 --filter job!=nightly", folder.path());
-    assert_eq!(rows(&listed.stdout), ["24 AllocClientUpdate"]);
-    assert_eq!(
-        listed.stderr,
-        "note: 1 entry cannot be attributed to all of its jobs; it is printed, but might not match the filter: \
-         index 24\n"
-    );
+    snapshot!(listed);
 }
 
 #[test]

@@ -50,7 +50,7 @@ mv uninstalled "$HOME/.cargo/bin/raftscope""#
     }
 
     /// Runs a line as a pipeline does: in a shell that stops at the first failure, in the checkout.
-    fn run(&self, line: &str, data: &str) -> Output {
+    fn run_in_shell(&self, line: &str, data: &str) -> Output {
         let path = format!("{0}/bin:{0}/.cargo/bin:{1}", self.dir.path().display(), std::env::var("PATH").unwrap());
         Command::new("sh")
             .args(["-euc", line])
@@ -67,7 +67,7 @@ mv uninstalled "$HOME/.cargo/bin/raftscope""#
 
     #[track_caller]
     fn run_to(&self, code: i32, line: &str, data: &str) -> String {
-        let ran = self.run(line, data);
+        let ran = self.run_in_shell(line, data);
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
         assert_eq!(ran.status.code(), Some(code), "{line}\n{}\n{}", text(&ran.stdout), text(&ran.stderr));
         text(&ran.stdout)
@@ -155,7 +155,7 @@ fn every_shell_example_runs() {
     assert!(examples.len() >= 3);
     let (runner, data) = (Runner::new(), data_dir("horizontal_hey"));
     for example in examples {
-        let ran = runner.run(&example, data.path().to_str().unwrap());
+        let ran = runner.run_in_shell(&example, data.path().to_str().unwrap());
         // What they are for: they fail by faults.
         let expected = i32::from(example.contains("audit.sh") || example.contains("--fail-on"));
         assert_eq!(ran.status.code(), Some(expected), "{example}\n{}", String::from_utf8_lossy(&ran.stderr));

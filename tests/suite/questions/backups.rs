@@ -5,8 +5,9 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::support::commands::{Output, check_schema, fixture, refused, run_to};
+use crate::support::commands::{Output, check_schema, fixture, run_line, run_to};
 use crate::support::run::{cost, stamps};
+use crate::support::transcript::{refusals, snapshot};
 
 fn backups() -> [String; 2] {
     ["monday", "tuesday"].map(|day| fixture(&format!("reports/two-backups/{day}.snap")))
@@ -38,21 +39,10 @@ fn log_of(path: &Path, jobs: impl IntoIterator<Item = Value>) -> String {
 #[test]
 fn diff_says_what_changed_between_two_backups() {
     let [monday, tuesday] = backups();
-    let printed = run_to(1, &["diff", &monday, &tuesday]).stdout;
-    let overview: Vec<_> = printed.split("\n\n").nth(1).unwrap().lines().collect();
-    let expected = [
-        "policy deployers is gone",
-        "token ci (",
-        "job default/billing is gone",
-        "job default/mailer is new",
-        "job default/web changed: TaskGroups.0.Count 1 → 3",
-        "variable default/app/db is gone",
-    ];
-    assert_eq!(overview.len(), expected.len(), "{printed}");
-    assert!(overview.iter().zip(expected).all(|(line, start)| line.starts_with(start)), "{printed}");
+    snapshot!(run_line(1, "diff reports/two-backups/monday.snap reports/two-backups/tuesday.snap").paragraphs(2));
     check_schema("diff", &run_to(1, &["diff", "--json", &monday, &tuesday]).json());
     assert_eq!(run_to(0, &["diff", "--json", &monday, &monday]).json(), json!([]));
-    refused(&["diff", &monday, "missing.snap"], &["missing.snap"]);
+    snapshot!(refusals(&["diff reports/two-backups/monday.snap missing.snap"]));
 }
 
 #[test]
@@ -102,10 +92,12 @@ fn spec_all_writes_nothing_if_one_file_exists() {
     spec_all(0, dir.path(), &["--json", "--namespace", "shop", &monday]);
     assert_eq!(files(dir.path()), ["shop/cart.json"]);
     let before = stamps(dir.path());
-    assert!(spec_all(2, dir.path(), &["--json", &monday]).stderr.contains("cart.json already exists"));
+    snapshot!(spec_all(2, dir.path(), &["--json", &monday]));
     assert_eq!(stamps(dir.path()), before);
-    refused(&["spec", "--all", &monday], &["--output"]);
-    refused(&["spec", "-o", "jobs", "web", &monday], &["--all"]);
+    snapshot!(refusals(&[
+        "spec --all reports/two-backups/monday.snap",
+        "spec -o TMP/jobs web reports/two-backups/monday.snap"
+    ]));
 }
 
 #[test]
@@ -122,12 +114,14 @@ fn spec_all_gives_every_id_a_file_of_its_own_and_skips_children() {
 
 #[test]
 fn a_piped_backup_gets_a_name_and_advice_on_the_next_command() {
-    const ADVICE: &str = "pipe the same input into it";
     let [monday, _] = backups();
     let piped = |arguments: &[&str]| cost(arguments, Some(Path::new(&monday))).output;
-    assert!(piped(&["doctor", "-"]).stderr.contains(ADVICE));
-    assert!(!run_to(1, &["doctor", &monday]).stderr.contains(ADVICE));
-    let front = piped(&["-"]);
-    assert!(front.stdout.starts_with("standard input: a snapshot") && front.stderr.contains(ADVICE));
-    assert!(piped(&["report", "--format", "markdown", "-"]).stdout.starts_with("# raftscope report on 20"));
+    let answers = [
+        piped(&["doctor", "-"]).messages(),
+        // A file needs no advice.
+        run_to(1, &["doctor", &monday]).messages(),
+        piped(&["-"]).head(1),
+        piped(&["report", "--format", "markdown", "-"]).head(1),
+    ];
+    snapshot!(answers.map(|answer| answer.to_string()).concat());
 }

@@ -2,8 +2,9 @@
 
 use crate::support::commands;
 
-use crate::support::commands::{check_schema, fixture, refused, run_to};
+use crate::support::commands::{check_schema, fixture, run_line, run_to};
 use crate::support::restart_log::RestartLog;
+use crate::support::transcript::{refusals, snapshot, transcript_to};
 use serde_json::{Value, json};
 
 fn hey(args: &[&str]) -> Vec<String> {
@@ -40,16 +41,6 @@ fn why_tells_what_the_guilty_entry_did() {
     assert_eq!(child["after"]["ParentID"], "horizontal_hey");
     let rows = on_hey(0, &["why", "1609", "--format", "ndjson"]).ndjson();
     assert_eq!(&rows, changes);
-    let text = on_hey(0, &["why", "1609"]).stdout;
-    for words in [
-        "horizontal_hey launched periodic-1610940918\n",
-        "entry 1609, term 3: JobRegister",
-        "status \"running\" already set",
-        "Running -1",
-        "Children.Running",
-    ] {
-        assert!(text.contains(words), "{words}: {text}");
-    }
 }
 
 #[test]
@@ -70,8 +61,7 @@ fn why_explains_every_kind_of_entry() {
         check_schema("why", &told);
         assert_eq!(told["outcome"], outcome, "{case}");
     }
-    refused(&["why", &fixture("oracles/healthy")], &["WHAT is missing"]);
-    refused(&["why"], &["WHAT is missing"]);
+    snapshot!(refusals(&["why oracles/healthy", "why"]));
 }
 
 #[test]
@@ -106,19 +96,14 @@ fn why_follows_an_allocation_from_the_request_to_its_replacement() {
     assert!(rows.iter().any(|row| row["index"] == alloc["CreateIndex"]));
     let of_others = rows.iter().filter(|row| row["job"] != "web" && row["job"] != "");
     assert_eq!(of_others.count(), 0, "{rows:#?}");
-    assert!(run_to(0, &["why", "web", &path]).stderr.contains("raftscope history default/web"));
+    snapshot!(run_to(0, &["why", "web", &path]).messages());
 }
 
 #[test]
 fn why_names_a_scaling_that_puts_an_old_job_back() {
-    let path = fixture("replay/corners/scale_reverts");
-    let told = run_to(0, &["why", "3", "--rules", "2.0.0", &path]).stdout;
-    assert!(told.starts_with("shop put back to version 0 by a scaling with an old copy (nomad#27832)"), "{told}");
-    // By the newest rules it is refused. Other requests are refused for other reasons.
-    let [reverted, others] =
-        [&path, &fixture("oracles/rejected_entries")].map(|path| run_to(0, &["history", path]).stdout);
-    assert!(reverted.contains("request refused: ") && reverted.contains("nomad#27832"), "{reverted}");
-    assert!(others.contains("request refused: ") && !others.contains("nomad#27832"), "{others}");
+    snapshot!(run_line(0, "why 3 --rules 2.0.0 replay/corners/scale_reverts").paragraphs(1));
+    // By the newest rules it is refused. Other requests are refused for other reasons, and must not cite the same bug.
+    snapshot!(transcript_to(0, &["history replay/corners/scale_reverts", "history oracles/rejected_entries"]));
 }
 
 /// Applies a JSON Patch.
@@ -181,16 +166,14 @@ fn a_diff_of_equal_states_is_empty_and_ends_with_0() {
     let rows =
         on_hey(1, &["diff", "1608", "1609", "--tables", "JobSummaries", "--filter", "job=horizontal_hey"]).stdout;
     assert!(rows.contains("Children.Running") && !rows.contains("ModifyIndex"), "{rows}");
-    let note = on_hey(1, &["diff", "1608", "1609"]).stderr;
-    assert!(note.contains("only indexes"), "{note}");
+    snapshot!(on_hey(1, &["diff", "1608", "1609"]).messages());
     let ops = on_hey(1, &["diff", "1608", "1609", "--tables", "JobSummaries", "--format", "ndjson"]).ndjson();
     let running = ops.iter().find(|op| op["path"].as_str().unwrap().ends_with("/Children/Running")).unwrap();
     assert_eq!(
         (&running["was"], &running["value"], &running["row"]),
         (&json!(0), &json!(-1), &json!("default/horizontal_hey"))
     );
-    refused(&["diff", "5", &fixture("oracles/healthy")], &["B"]);
-    refused(&["diff", "1", "2", "--last-index", "5", &fixture("oracles/healthy")], &["A and B are the range"]);
+    snapshot!(refusals(&["diff 5 oracles/healthy", "diff 1 2 --last-index 5 oracles/healthy"]));
 }
 
 #[test]
@@ -208,8 +191,7 @@ fn rule_books_part_where_the_recordings_do() {
     let pending = told["differences"].as_array().unwrap().iter().find(is_pending).unwrap();
     let last = |rows: &[Value]| rows.iter().rfind(|r| r["job"] == "horizontal_hey").unwrap()["children"].clone();
     assert_eq!((&pending["a"], &pending["b"]), (&last(&old)["Pending"], &last(&new)["Pending"]));
-    let table = run_to(1, &[&args[..], &[&path]].concat()).stdout;
-    assert!(table.contains("they first differ at entry"), "{table}");
+    snapshot!(run_to(1, &[&args[..], &[&path]].concat()).head(8));
     let same = run_to(0, &["diff", "--rules", "1.0.4", "--rules", "1.0.6", "--json", &path]).json();
     check_schema("diff-rules", &same);
     assert_eq!((&same["first"], &same["differences"]), (&Value::Null, &json!([])));
@@ -232,7 +214,7 @@ fn rule_books_that_leave_a_job_with_another_specification_part() {
     assert_eq!(of_job("/Version"), (json!(2), json!(1), json!(3)));
     // The counts alone agree.
     let same = [&args[..], &["--tables", "JobSummaries", &path]].concat();
-    assert!(run_to(0, &same).stdout.contains("the same state after every entry"));
+    snapshot!(run_to(0, &same));
 }
 
 #[test]
@@ -282,16 +264,22 @@ fn find_lists_every_value_that_an_expression_had() {
 
 #[test]
 #[ignore = "slow"]
-fn find_tells_when_nothing_is_found_and_what_no_expression_is() {
+fn find_can_match_no_entry_or_the_first_of_its_range() {
     let nothing = on_hey(1, &["find", ".Jobs[] | .ID == \"nobody\"", "--json"]);
     assert_eq!(nothing.json(), json!([]));
     run_to(3, &["find", ".Jobs[] | .ID == \"nobody\"", &fixture("oracles/unknown_types")]);
-    refused(&["find", ".jobs[] | .ID", &fixture("oracles/healthy")], &["`jobs`", "`Jobs`"]);
-    refused(&["find", ".Jobs[", &fixture("oracles/healthy")], &["find: "]);
-    refused(&["find", ".Jobs[] | .ID | tonumber", &fixture("oracles/healthy")], &["after entry"]);
-    refused(&["find"], &["EXPR is missing"]);
     let late = on_hey(0, &["find", ".Jobs[] | .ID == \"horizontal_hey\"", "--since", "2000", "--json"]).json();
     assert_eq!(late[0]["index"], 2000, "true already, so at the first entry that counts");
+}
+
+#[test]
+fn find_explains_a_wrong_expression() {
+    snapshot!(refusals(&[
+        "find '.jobs[] | .ID' oracles/healthy",
+        "find .Jobs[ oracles/healthy",
+        "find '.Jobs[] | .ID | tonumber' oracles/healthy",
+        "find"
+    ]));
 }
 
 #[test]
@@ -303,9 +291,7 @@ fn an_expression_may_call_itself_thousands_of_times() {
 #[test]
 #[ignore = "runs in CI"]
 fn endless_recursion_is_an_error_that_the_expression_cannot_catch() {
-    let output =
-        run_to(2, &["state", "--jq", "def f($x): try (1 + f([$x])) catch f(0); f(0)", &fixture("oracles/healthy")]);
-    assert!(output.stderr.contains("the recursion is too deep"), "{}", output.stderr);
+    snapshot!(run_line(2, "state --jq 'def f($x): try (1 + f([$x])) catch f(0); f(0)' oracles/healthy"));
 }
 
 #[test]
@@ -327,12 +313,6 @@ fn an_error_names_its_volume() {
             "AccessMode": "single-node-writer", "AttachmentMode": "file-system"});
         log.command("CSIVolumeClaimRequestType", claim);
     }
-    let told = run_to(0, &["why", "max claims reached", &log.path()]).stdout;
-    let second = &log.ids(&[1])[0];
-    assert!(
-        told.contains(&format!("allocation {second} cannot claim volume default/mails: volume max claims")),
-        "{told}"
-    );
-    assert_eq!(told.matches("mails").count(), 1, "{told}");
+    snapshot!(run_to(0, &["why", "max claims reached", &log.path()]));
     assert!(run_to(1, &["why", "no such words", &log.path()]).stdout.is_empty());
 }

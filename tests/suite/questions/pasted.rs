@@ -4,6 +4,7 @@ use raftscope::types::Index;
 use serde_json::{Value, json};
 
 use crate::support::commands::{fixture, run_to};
+use crate::support::transcript::snapshot;
 
 const PANIC: &str = "panic: failed to apply request: []byte{";
 
@@ -44,7 +45,7 @@ fn a_panic_leads_to_its_entry_and_is_not_repeated() {
         assert_eq!(index(&whole, path), 100);
         assert_eq!(index(&format!("{PANIC}0x4b, 0x87, 0xa9, 0x4"), path), 100);
         let told = run_to(0, &["why", &whole, path]);
-        assert!(told.stderr.contains("older than Nomad 1.10.0"), "{}", told.stderr);
+        snapshot!(told.stderr);
         let missed = run_to(1, &["why", &whole.replace("0x4b, 0x87", "0x4b, 0x88"), path]);
         let token = String::from_utf8_lossy(&data[15..51]);
         for text in [told.stdout, told.stderr, missed.stdout, missed.stderr] {
@@ -53,14 +54,14 @@ fn a_panic_leads_to_its_entry_and_is_not_repeated() {
     }
     let middle = format!("...{}", as_go_prints(&data[100..]));
     assert_eq!(index(&middle, &log), 100);
-    assert!(run_to(1, &["why", &middle, &ledger]).stderr.contains("no bodies"));
+    snapshot!(run_to(1, &["why", &middle, &ledger]).stderr);
 }
 
 #[test]
 fn a_short_beginning_lists_all_entries_that_fit() {
     let (log, beginning) = (report("csi-stuck-claim"), format!("{PANIC}0x23, "));
     assert_eq!(indexes(&beginning, &log), json!([45, 49]));
-    assert!(run_to(0, &["why", &beginning, &log]).stderr.contains("2 entries fit"));
+    snapshot!(run_to(0, &["why", &beginning, &log]));
 }
 
 #[test]
@@ -75,7 +76,7 @@ fn a_stack_trace_has_the_index_in_hexadecimal() {
     for path in [&log, &ledger_of(&log, &folder)] {
         assert_eq!(index("0x29", path), 41);
         assert_eq!(index(&trace(size), path), 41);
-        assert!(run_to(1, &["why", &trace(size + 1), path]).stderr.contains("nothing in this panic"));
+        snapshot!(run_to(1, &["why", &trace(size + 1), path]).stderr);
     }
 }
 

@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::support::commands::{fixture, planted_secrets, refused, run_to};
+use crate::support::commands::{fixture, planted_secrets, run_to};
+use crate::support::transcript::{refusals, snapshot};
 
 /// The registers of a log with nothing hidden, in order.
 fn registers(path: &str) -> Vec<Value> {
@@ -24,7 +25,7 @@ fn lean(value: &Value) -> Value {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_file_comes_back_byte_for_byte_until_the_job_is_changed_beside_it() {
     let path = fixture("oracles/real-2.0.5/s1");
     let registers = registers(&path);
@@ -47,12 +48,10 @@ fn a_file_comes_back_byte_for_byte_until_the_job_is_changed_beside_it() {
     let scaled = run_to(0, &["spec", "web", &path]);
     let job = &scaled.json()["Job"];
     assert_eq!((&job["ID"], &job["TaskGroups"][0]["Count"]), (&json!("web"), &json!(3)));
-    assert!(scaled.stderr.contains("nomad job run -json"), "{}", scaled.stderr);
     let stored = run_to(0, &["spec", "web", "--hcl", &path]);
     assert_eq!(stored.stdout, source(210));
-    assert!(stored.stderr.contains("warning: version 2 was changed after its file"), "{}", stored.stderr);
-    refused(&["spec", "web", "--version", "7", &path], &["no version 7"]);
-    refused(&["spec", "nightly_rolup", &path], &["`nightly_rollup`"]);
+    let errors = refusals(&["spec web --version 7 oracles/real-2.0.5/s1", "spec nightly_rolup oracles/real-2.0.5/s1"]);
+    snapshot!(format!("{}{}{errors}", scaled.messages(), stored.messages()));
 }
 
 #[test]
@@ -94,9 +93,7 @@ fn a_job_keeps_its_secrets_and_loses_those_of_its_submitter() {
     let shown: Vec<String> = planted_secrets().into_iter().filter(|secret| printed.stdout.contains(secret)).collect();
     assert!(shown.iter().any(|secret| secret.contains("ENV")), "{shown:?}");
     assert!(!shown.iter().any(|secret| ["AUTH", "VAR", "JWT"].iter().any(|kind| secret.contains(kind))), "{shown:?}");
-    for words in ["needs variables", "with any secrets in them"] {
-        assert!(printed.stderr.contains(words), "{}", printed.stderr);
-    }
+    snapshot!(printed.messages());
 }
 
 #[test]
@@ -124,7 +121,7 @@ fn a_ledger_gives_back_what_the_log_gives() {
     let audit = ["audit", "--exit-zero", "--db", &db];
     // A server whose log was compacted knows the rest.
     run_to(0, &[&audit[..], &[&log]].concat());
-    refused(&["spec", "web", &db], &["keeps no specifications", "audit --keep-specs --db"]);
+    snapshot!(refusals(&[&format!("spec web {db}")]));
     run_to(0, &[&audit[..], &["--keep-specs", &log]].concat());
     run_to(0, &[&audit[..], &["--keep-specs", &fixture("oracles/real-2.0.5/s2.tar.gz")]].concat());
     for args in [
@@ -141,7 +138,7 @@ fn a_ledger_gives_back_what_the_log_gives() {
         let (kept, read) = (of(&db), of(&log));
         assert_eq!((kept.stdout, kept.stderr), (read.stdout, read.stderr), "{args:?}");
     }
-    refused(&["spec", "web", "--version", "7", &db], &["no version 7"]);
+    snapshot!(refusals(&[&format!("spec web --version 7 {db}")]));
     #[cfg(unix)]
     {
         let mode = std::os::unix::fs::PermissionsExt::mode(&std::fs::metadata(&db).unwrap().permissions());

@@ -6,7 +6,8 @@ use raftscope::rows::LogBodies;
 use raftscope::types::JobKey;
 use serde_json::{Value, json};
 
-use crate::support::commands::{Output, fixture, refused, run_to};
+use crate::support::commands::{Output, fixture, run_to};
+use crate::support::transcript::{refusals, snapshot};
 
 fn spec(path: &str, args: &[&str]) -> Output {
     run_to(0, &[&["spec"], args, &[path]].concat())
@@ -17,7 +18,7 @@ fn group(printed: &Output) -> Value {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_file_that_would_give_another_job_is_replaced_by_json() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
@@ -35,34 +36,30 @@ fn a_file_that_would_give_another_job_is_replaced_by_json() {
         assert_eq!(group(&spec(path, &["rev", "--json"]))["Count"], 2);
     }
     assert_eq!(group(&spec(&log, &["rev", "--format", "json"]))["Count"], 2);
-    assert!(spec(&log, &["withfile", "--hcl"]).stderr.contains("warning: the file of version 0 calls file()"));
-    refused(&["spec", "rev", "--hcl", "--json", &log], &["--json"]);
+    snapshot!(format!(
+        "{}{}",
+        spec(&log, &["withfile", "--hcl"]).messages(),
+        refusals(&["spec rev --hcl --json reports/spec-not-runnable/raft.tar.gz"])
+    ));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_snapshot_is_enough_to_judge_a_file() {
     let (old, new) = (fixture("history/spec_flags/1.7.7.snap"), fixture("history/spec_flags/1.11.3.snap"));
-    for (path, job, reason) in [
-        (&new, "uuid", "calls uuidv4()"),
-        (&new, "heredoc-file", "calls file()"),
-        (&new, "resources", "`cpu` of task t of group g"),
-        (&new, "scaled", "version 8 was changed"),
-        (&new, "by-api", "version 1 was changed"),
-        (&new, "json-ns", "`namespace`"),
-        (&new, "vault-ns", "`vault_namespace`"),
-        (&new, "dynamic", "computes `group`"),
-        (&old, "counts", "`count` of group g"),
-        (&old, "consul-ns", "`namespace` of Consul"),
-    ] {
-        let printed = spec(path, &[job]);
-        assert_eq!(printed.json()["Job"]["ID"], job);
-        assert!(printed.stderr.contains(reason), "{job}: {}", printed.stderr);
+    let of_new = ["uuid", "heredoc-file", "resources", "scaled", "by-api", "json-ns", "vault-ns", "dynamic"];
+    let mut reasons = String::new();
+    for (path, jobs) in [(&new, &of_new[..]), (&old, &["counts", "consul-ns"])] {
+        for job in jobs {
+            let printed = spec(path, &[job]);
+            assert_eq!(printed.json()["Job"]["ID"], *job);
+            reasons += &format!("{job}:\n{}", printed.stderr);
+        }
     }
     for job in ["bare", "computed", "cores", "mesh", "ns-file", "rich", "same-counts", "scaling-min", "stopped"] {
         assert!(spec(&new, &[job]).stdout.contains(&format!("job \"{job}\" {{")), "{job}");
     }
-    assert!(spec(&old, &["region-flag"]).stderr.contains("names no region; run it in eu"));
+    snapshot!(format!("{reasons}region-flag:\n{}", spec(&old, &["region-flag"]).stderr));
 }
 
 #[test]
@@ -93,7 +90,7 @@ fn hostile_files_are_not_trusted() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn entries_before_the_base_give_what_an_earlier_copy_replays() {
     let (earlier, later) = (fixture("servers/production/run-3.tar.xz"), fixture("servers/production/run-4.tar.xz"));
     // Registered, reverted twice, and before a later version or a purge.
@@ -106,10 +103,10 @@ fn entries_before_the_base_give_what_an_earlier_copy_replays() {
     // Only the snapshot at 939 has this version, and entries 940 to 942 are gone.
     let unsure = run_to(3, &["spec", "job1", "--until", "1005", &later]);
     assert_eq!(unsure.stdout, spec(&earlier, &["job1", "--until", "1005"]).stdout);
-    refused(&["spec", "job7", "--until", "960", &later], &["no specification"]);
+    snapshot!(refusals(&["spec job7 --until 960 servers/production/run-4.tar.xz"]));
     let purged = spec(&later, &["job1", "--until", "1025"]);
     assert_eq!(purged.stdout, spec(&earlier, &["job1"]).stdout);
-    assert!(purged.stderr.contains("by entry 1021"), "{}", purged.stderr);
+    snapshot!(purged.messages());
 }
 
 #[test]
@@ -137,8 +134,8 @@ fn a_restore_hides_no_job_and_puts_old_versions_back() {
     let path = fixture("servers/production/after-restore.tar.xz");
     let late = spec(&path, &["late"]);
     assert_eq!(late.stdout, spec(&fixture("servers/production/before-restore.tar.xz"), &["late"]).stdout);
-    assert!(late.stderr.contains("removed by the snapshot restore at index 92"), "{}", late.stderr);
     assert_eq!(group(&spec(&path, &["default/web", "--json"]))["Count"], 3);
     assert_eq!(group(&spec(&path, &["default/web", "--json", "--until", "91"]))["Count"], 2);
-    assert!(!spec(&path, &["one"]).stderr.contains("removed"));
+    // The restore removed only `late`.
+    snapshot!(format!("{}{}", late.messages(), spec(&path, &["one"]).messages()));
 }

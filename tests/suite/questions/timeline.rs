@@ -1,6 +1,7 @@
 //! `timeline` on recorded logs: options, formats and exit codes. That its rows are right is held elsewhere.
 
-use crate::support::commands::{check_schema, fixture, refused, run_to};
+use crate::support::commands::{check_schema, fixture, run_to};
+use crate::support::transcript::{refusals, snapshot, transcript_to};
 use serde_json::{Value, json};
 
 const HEY: &[&str] = &["timeline", "--rules", "1.0.4", "--filter", "job=horizontal_hey"];
@@ -72,9 +73,7 @@ fn a_deleted_job_keeps_its_parent_for_the_filter() {
 fn unreadable_entries_make_the_answer_unsure() {
     let case = fixture("oracles/unknown_types");
     let unsure = run_to(3, &["timeline", &case]);
-    for words in ["decoded, at index 17, 19, 20:", "Enterprise, at index 12:", "do not know, at index 15:"] {
-        assert!(unsure.stderr.contains(words), "{}", unsure.stderr);
-    }
+    snapshot!(unsure.stderr);
     let allowed = run_to(0, &["timeline", "--allow-incomplete", "--quiet", &case]);
     assert_eq!((allowed.stdout, &*allowed.stderr), (unsure.stdout, ""));
 }
@@ -82,8 +81,9 @@ fn unreadable_entries_make_the_answer_unsure() {
 #[test]
 fn rules_are_versions() {
     let case = fixture("oracles/healthy");
-    refused(&["timeline", "--rules", "newest", &case], &["--rules", "1.6.2"]);
     run_to(0, &["timeline", "--rules", "auto", &case]);
-    let future = run_to(0, &["timeline", "--rules", "9.0.0", &case]);
-    assert!(future.stderr.contains("newer"), "{}", future.stderr);
+    snapshot!(
+        refusals(&["timeline --rules newest oracles/healthy"])
+            + &transcript_to(0, &["timeline --rules 9.0.0 oracles/healthy >/dev/null"])
+    );
 }

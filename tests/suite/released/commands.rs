@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Mutex;
 use std::thread;
 
@@ -14,7 +14,7 @@ use regex_lite::Regex;
 use serde_json::Value;
 
 use crate::support::commands::{Output, fixture, run_to};
-use crate::support::run::interrupt;
+use crate::support::run::{interrupt, isolated_command};
 use crate::support::scrape::scrape_until;
 
 const REFUSED: i32 = 2;
@@ -83,16 +83,15 @@ fn promises() -> Vec<Promise> {
 
 /// Runs a command from the project's root, with `scratch` as `$OUT`. One that waits for new entries gets Ctrl-C.
 /// If it serves metrics on `$PORT`, a scrape takes the place of its output.
-pub fn run_line(line: &str, scratch: &Path) -> Output {
+pub fn run_released_line(line: &str, scratch: &Path) -> Output {
     let address = line.contains("$PORT").then(|| TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap());
     let port = address.map(|address| address.port().to_string()).unwrap_or_default();
     let words = shlex::split(&line.replace("$PORT", &port)).unwrap();
     let stdout = scratch.join("stdout");
-    let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"))
+    let mut child = isolated_command(env!("CARGO_BIN_EXE_raftscope"))
         .args(words[1..].iter().map(|word| word.replace("$OUT", scratch.to_str().unwrap())))
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .env("NO_COLOR", "1")
-        .stdin(Stdio::null())
         .stdout(File::create(&stdout).unwrap())
         .stderr(Stdio::piped())
         .spawn()
@@ -165,7 +164,7 @@ impl Promise {
         for name in ["a.ndjson", "base.json"] {
             fs::write(scratch.path().join(name), read(name)).unwrap();
         }
-        let outputs: Vec<Output> = self.line.split(" ; ").map(|line| run_line(line, scratch.path())).collect();
+        let outputs: Vec<Output> = self.line.split(" ; ").map(|line| run_released_line(line, scratch.path())).collect();
         let (line, output) = (&self.line, outputs.last().unwrap());
         if output.code != self.exit {
             let message = output.stderr.lines().last().unwrap_or_default();

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::commands::run_line;
+use super::commands::run_released_line;
 use crate::support::commands::{Output, check_schema, fixture};
 
 struct Scratch(TempDir);
@@ -17,10 +17,10 @@ impl Scratch {
 
     /// `$LOG` is a real log in which `prod/etl` is counted wrong at entry 200, and heals later.
     #[track_caller]
-    fn run(&self, exit: i32, line: &str) -> Output {
+    fn answer(&self, exit: i32, line: &str) -> Output {
         let line =
             line.replace("$LOG", "fixtures/oracles/real-2.0.5/s1").replace("$BASE", "fixtures/released/base.json");
-        run_line(&format!("raftscope {line}"), self.0.path()).expect_code(exit)
+        run_released_line(&format!("raftscope {line}"), self.0.path()).expect_code(exit)
     }
 
     fn write(&self, name: &str, text: &str) {
@@ -33,8 +33,8 @@ impl Scratch {
 }
 
 #[track_caller]
-fn run(exit: i32, line: &str) -> Output {
-    Scratch::new().run(exit, line)
+fn answer_in_new_folder(exit: i32, line: &str) -> Output {
+    Scratch::new().answer(exit, line)
 }
 
 #[test]
@@ -49,7 +49,10 @@ fn a_severity_fails_from_its_level_up_even_if_the_fault_healed() {
     for (log, exits) in logs {
         for (severity, exit) in ["error", "warning", "note"].into_iter().zip(exits) {
             // The scheduled jobs of the first release pass these two options.
-            let junit = run(exit, &format!("audit --allow-incomplete --fail-on {severity} --format junit {log}"));
+            let junit = answer_in_new_folder(
+                exit,
+                &format!("audit --allow-incomplete --fail-on {severity} --format junit {log}"),
+            );
             assert_eq!(junit.stdout.contains("<failure"), exit == 1, "{}", junit.line);
         }
     }
@@ -66,9 +69,13 @@ fn from_index_and_times_with_an_at_sign_name_the_same_entries() {
         ("--since @2026-11-30T14:07:00Z", [194, 303]),
         ("--from-index 190 --last-index @2026-11-30T14:07:00Z", [190, 193]),
     ] {
-        assert_eq!(run(0, &format!("logs {range} -jq '[.[0, -1].Index]' $LOG")).json(), json!(ends), "{range}");
+        assert_eq!(
+            answer_in_new_folder(0, &format!("logs {range} -jq '[.[0, -1].Index]' $LOG")).json(),
+            json!(ends),
+            "{range}"
+        );
     }
-    let why = run(0, "why @2026-11-30T14:07:00Z --json $LOG").json();
+    let why = answer_in_new_folder(0, "why @2026-11-30T14:07:00Z --json $LOG").json();
     check_schema("why", &why);
     assert_eq!(why["appended_at"], "2026-11-30T14:06:59.723345858Z");
 }
@@ -76,25 +83,29 @@ fn from_index_and_times_with_an_at_sign_name_the_same_entries() {
 #[test]
 fn verbose_says_which_state_is_printed() {
     let detail = "detail: the state after entry 200, term 3";
-    assert!(run(0, "state -v --last-index 200 --tables Nodes $LOG").stderr.contains(detail));
-    assert!(!run(0, "state --last-index 200 --tables Nodes $LOG").stderr.contains(detail));
-    assert!(run(1, "diff --verbose 100 120 $LOG").stderr.contains("detail: from the state after entry 100 to"));
+    assert!(answer_in_new_folder(0, "state -v --last-index 200 --tables Nodes $LOG").stderr.contains(detail));
+    assert!(!answer_in_new_folder(0, "state --last-index 200 --tables Nodes $LOG").stderr.contains(detail));
+    assert!(
+        answer_in_new_folder(1, "diff --verbose 100 120 $LOG")
+            .stderr
+            .contains("detail: from the state after entry 100 to")
+    );
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_baseline_excuses_only_the_findings_that_it_lists() {
     let scratch = Scratch::new();
-    scratch.run(0, "audit --limit 0 --write-baseline $OUT/new.json $LOG");
+    scratch.answer(0, "audit --limit 0 --write-baseline $OUT/new.json $LOG");
     let written = scratch.read("new.json");
     assert_eq!(written, fs::read_to_string(fixture("released/base.json")).unwrap());
     scratch.write("other.json", &written.replace("Dead", "Pending"));
     for options in ["--last-index 200", "--fail-on note"] {
-        let excused = scratch.run(0, &format!("audit {options} --baseline $BASE $LOG"));
+        let excused = scratch.answer(0, &format!("audit {options} --baseline $BASE $LOG"));
         assert!(excused.stdout.contains("In the baseline: prod/etl") && !excused.stdout.contains("ledger"));
-        scratch.run(1, &format!("audit {options} --baseline $OUT/other.json $LOG"));
+        scratch.answer(1, &format!("audit {options} --baseline $OUT/other.json $LOG"));
     }
-    let sarif = run(0, "audit --last-index 200 --baseline $BASE --format sarif $LOG").json();
+    let sarif = answer_in_new_folder(0, "audit --last-index 200 --baseline $BASE --format sarif $LOG").json();
     assert_eq!(sarif["runs"][0]["results"][0]["baselineState"], "unchanged");
 }
 
@@ -103,7 +114,7 @@ fn a_file_named_by_mistake_is_neither_quoted_nor_replaced() {
     let scratch = Scratch::new();
     scratch.write("token", "\"hunter2\"");
     for option in ["--baseline", "--write-baseline", "--append"] {
-        let error = scratch.run(2, &format!("audit {option} $OUT/token $LOG")).stderr;
+        let error = scratch.answer(2, &format!("audit {option} $OUT/token $LOG")).stderr;
         assert!(error.contains("not a") && !error.contains("hunter2"), "{error}");
     }
     assert_eq!(scratch.read("token"), "\"hunter2\"");
@@ -111,14 +122,14 @@ fn a_file_named_by_mistake_is_neither_quoted_nor_replaced() {
 
 #[test]
 fn watch_prints_findings_until_it_is_interrupted() {
-    let findings = run(130, "watch --interval 20ms --baseline $BASE --format ndjson $LOG").ndjson();
+    let findings = answer_in_new_folder(130, "watch --interval 20ms --baseline $BASE --format ndjson $LOG").ndjson();
     assert_eq!(findings.iter().map(|finding| finding["known"] == true).collect::<Vec<_>>(), [true; 6]);
-    assert!(run(2, "watch --interval 1ms $LOG").stderr.contains("10ms or more"));
+    assert!(answer_in_new_folder(2, "watch --interval 1ms $LOG").stderr.contains("10ms or more"));
 }
 
 #[test]
 fn blame_names_the_entry_of_each_unit() {
-    let blame = |options: &str| run(0, &format!("blame etl --last-index 200 {options} $LOG")).json();
+    let blame = |options: &str| answer_in_new_folder(0, &format!("blame etl --last-index 200 {options} $LOG")).json();
     let document = blame("--json");
     check_schema("blame", &document);
     assert_eq!(document["children"], json!({"Pending": 0, "Running": 1, "Dead": 2}));
@@ -126,21 +137,25 @@ fn blame_names_the_entry_of_each_unit() {
     let signed = "--jq '[.units[] | .change * .index]'";
     assert_eq!(blame(signed), json!([-163, 170, -178, 185, 198, 163, 178]));
     assert_eq!(blame(&format!("{signed} --from-index 171 --filter status=running --limit 1")), json!([185]));
-    assert!(run(2, "blame etl --namespace default $LOG").stderr.contains("--namespace prod"));
+    assert!(answer_in_new_folder(2, "blame etl --namespace default $LOG").stderr.contains("--namespace prod"));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn an_appended_reconcile_does_what_the_preview_says() {
-    let report = run(1, "audit --preview-reconcile --json fixtures/horizontal_hey").json();
+    let report = answer_in_new_folder(1, "audit --preview-reconcile --json fixtures/horizontal_hey").json();
     check_schema("audit", &report);
     assert_eq!(["now", "then"].map(|when| report["preview"][0][when]["children"]["Running"].clone()), [-18, 0]);
-    let text = run(1, "audit --preview-reconcile --last-index 200 $LOG").stdout;
+    let text = answer_in_new_folder(1, "audit --preview-reconcile --last-index 200 $LOG").stdout;
     assert!(text.contains("prod/etl: from Pending 0, Running 1, Dead 2 to Pending 0, Running 3"), "{text}");
-    let repaired = run(0, "audit --append fixtures/released/a.ndjson --json fixtures/horizontal_hey");
+    let repaired = answer_in_new_folder(0, "audit --append fixtures/released/a.ndjson --json fixtures/horizontal_hey");
     assert_eq!(repaired.json()["faults"][0]["until"]["index"], 3046);
     assert!(repaired.stderr.contains("this history did not happen"));
-    assert!(run(2, "audit --append fixtures/released/a.ndjson --db $OUT/l.db $LOG").stderr.contains("--append"));
+    assert!(
+        answer_in_new_folder(2, "audit --append fixtures/released/a.ndjson --db $OUT/l.db $LOG")
+            .stderr
+            .contains("--append")
+    );
 }
 
 #[test]
@@ -149,23 +164,28 @@ fn a_log_with_its_own_tail_appended_has_the_same_timeline() {
     for log in ["$LOG", "fixtures/oracles/switch_batch_deregister_evals"] {
         let scratch = Scratch::new();
         for (name, range) in [("head", "--last-index 3"), ("tail", "--from-index 4")] {
-            scratch.write(name, &run(0, &format!("logs {range} --unsafe-show-secrets --format ndjson {log}")).stdout);
+            scratch.write(
+                name,
+                &answer_in_new_folder(0, &format!("logs {range} --unsafe-show-secrets --format ndjson {log}")).stdout,
+            );
         }
-        let timeline = |log: &str| scratch.run(0, &format!("timeline --rules 2.0.5 --json {log}")).json();
+        let timeline = |log: &str| scratch.answer(0, &format!("timeline --rules 2.0.5 --json {log}")).json();
         assert_eq!(timeline("--append $OUT/tail $OUT/head"), timeline(log));
-        assert!(scratch.run(2, "state --append $OUT/head $OUT/head").stderr.contains("but 4 comes next"));
+        assert!(scratch.answer(2, "state --append $OUT/head $OUT/head").stderr.contains("but 4 comes next"));
     }
 }
 
 #[test]
 fn the_first_finding_of_a_kind_counts_the_later_ones() {
-    let rows = run(0, "audit --format ndjson --jq 'select(.more) | [.kind, .index, .more]' $LOG").ndjson();
+    let rows =
+        answer_in_new_folder(0, "audit --format ndjson --jq 'select(.more) | [.kind, .index, .more]' $LOG").ndjson();
     assert_eq!(Value::from(rows), json!([["orphan", 156, 1], ["negative", 163, 1]]));
 }
 
 #[test]
 fn a_diff_of_rules_lists_the_jobs_that_differ() {
-    let document = run(1, "diff --rules 1.0.3 --rules 2.0.5 --json fixtures/oracles/old_double_pending").json();
+    let document =
+        answer_in_new_folder(1, "diff --rules 1.0.3 --rules 2.0.5 --json fixtures/oracles/old_double_pending").json();
     check_schema("diff-rules", &document);
     let [job] = document["jobs"].as_array().unwrap().as_slice() else { panic!("{document}") };
     assert_eq!(job["since"]["index"], 11);
@@ -174,10 +194,10 @@ fn a_diff_of_rules_lists_the_jobs_that_differ() {
 
 #[test]
 fn the_short_help_leaves_old_options_out() {
-    let (short, long) = (run(0, "audit --help").stdout, run(0, "help audit").stdout);
+    let (short, long) = (answer_in_new_folder(0, "audit --help").stdout, answer_in_new_folder(0, "help audit").stdout);
     for option in ["--preview-reconcile", "--append", "--from-index", "--verbose"] {
         assert!(!short.contains(option) && long.contains(option), "{option}");
     }
-    let commands = run(0, "-h").stdout;
+    let commands = answer_in_new_folder(0, "-h").stdout;
     assert!(!commands.contains("watch") && !commands.contains("blame"));
 }

@@ -1,6 +1,7 @@
 //! A report says what its kind of evidence can show.
 
 use crate::support::commands::{fixture, run_to};
+use crate::support::transcript::snapshot;
 
 #[test]
 fn a_report_on_a_printed_state_speaks_of_no_log() {
@@ -8,8 +9,8 @@ fn a_report_on_a_printed_state_speaks_of_no_log() {
     std::fs::write(&file, run_to(0, &["state", &fixture("reports/node-stays-dead/raft.tar.xz")]).stdout).unwrap();
     let report =
         run_to(0, &["report", "--allow-incomplete", "--format=markdown", file.path().to_str().unwrap()]).stdout;
-    assert!(report.contains("A printed state holds none of that") && report.contains("Fewest running"), "{report}");
     assert!(!report.contains("the log") && !report.contains("Nomad's log"), "{report}");
+    snapshot!(report);
 }
 
 #[test]

@@ -8,7 +8,8 @@ use raftscope::report::markdown::{ReportSource, post_mortem};
 use raftscope::report::postmortem::PostMortem;
 
 use crate::report::page::log_of;
-use crate::support::commands::{fixture, refused, run, run_to};
+use crate::support::commands::{fixture, run, run_line, run_to};
+use crate::support::transcript::{refusals, snapshot};
 
 const DRAIN: &str = "post-mortem/acl.tar.xz";
 
@@ -42,29 +43,7 @@ pub fn rows(markdown: &str) -> Vec<Vec<String>> {
 #[test]
 #[ignore = "runs in CI"]
 fn it_has_a_summary_the_impact_the_causes_a_timeline_and_what_is_unknown() {
-    let report = markdown(&["--tz", "Europe/Berlin", &fixture(DRAIN)]);
-    let summary = section(&report, "Summary");
-    for words in ["**2 incidents are open**", "\n1. shop/cart is down: 0 of 2 running (since 19:18:30).", "are in CET"]
-    {
-        assert!(summary.contains(words), "{words}: {summary}");
-    }
-    let cause = "**What came before:** `alice@example.com` started a drain of node worker-b";
-    assert!(section(&report, "Causes").contains(cause), "{report}");
-    let impact = rows(section(&report, "Impact by job"));
-    let of =
-        |job: &str| impact.iter().find(|row| row[0] == job).unwrap_or_else(|| panic!("{impact:#?}"))[1..6].join(" | ");
-    assert_eq!(of("shop/orders-db"), "0 of 1 | 2 min 17 s | 2 min 17 s | 19:18:30 | 19:20:47");
-    assert_eq!(of("shop/search"), "0 of 1 | 11 min 39 s | 11 min 39 s | 19:22:54 | still open");
-    let timeline = Vec::from_iter(rows(section(&report, "Timeline")).iter().map(|row| row[..4].join(" | ")));
-    let story = [
-        "19:18:29 | 171 | cause | alice@example.com: node worker-b began draining: kernel patch CHG-1234",
-        "19:18:30 | 181 | problem began | shop/cart: too few allocations working",
-        "19:18:32 | 192 | symptom | shop/cart: crash loop",
-        "19:20:46 | 266 | repair | alice@example.com: node worker-b made eligible",
-        "19:20:47 | 281 | problem ended | shop/orders-db: recovered",
-    ];
-    assert_eq!(Vec::from_iter(timeline.iter().filter(|row| story.contains(&row.as_str()))), story);
-    assert!(section(&report, "What is unknown").contains("the evidence names no sender"));
+    snapshot!(markdown(&["--tz", "Europe/Berlin", &fixture(DRAIN)]));
 }
 
 /// The report's figures against the state after each entry.
@@ -97,7 +76,7 @@ fn a_problem_that_resumes_keeps_its_impact_and_a_deadline_hides_no_prestart_task
     let report = markdown(&[&fixture("incidents/frozen-server/raft.tar.xz")]);
     let slow = rows(section(&report, "Impact by job")).into_iter().find(|row| row[0] == "slow").unwrap();
     assert_eq!(slow[1..3], ["0 of 1", "1 min 10 s"]);
-    assert!(report.contains("task main waits for the prestart task wait-db to finish"), "{report}");
+    snapshot!(report.lines().filter(|line| line.contains("wait-db")).collect::<Vec<_>>().join("\n"));
 }
 
 #[test]
@@ -124,17 +103,10 @@ fn a_ledger_gives_the_same_report_as_its_log() {
 #[ignore = "runs in CI"]
 fn it_says_what_a_backup_and_a_gap_leave_unknown() {
     let backup = markdown(&[&fixture("incidents/long-night/backup.snap")]);
-    let unknown = section(&backup, "What is unknown");
-    assert!(unknown.contains("Which problems had ended by entry") && unknown.contains("the latest possible time"));
-    let lengths = Vec::from_iter(rows(section(&backup, "Impact by job")).into_iter().map(|row| row[2].clone()));
-    assert!(lengths.iter().any(|length| length.starts_with("at least")));
-    assert!(
-        lengths.iter().all(|length| ["", "unknown"].contains(&&**length) || length.starts_with("at least")),
-        "{lengths:?}"
-    );
-    let incomplete = run_to(3, &["report", "--format", "markdown", &fixture("oracles/unknown_types")]).stdout;
-    assert!(incomplete.contains("**The evidence is incomplete.**") && !incomplete.contains("No incident is open"));
-    assert!(section(&incomplete, "What is unknown").contains("A problem could hide"), "{incomplete}");
+    // A backup gives only lower bounds for the lengths.
+    snapshot!([section(&backup, "Impact by job"), section(&backup, "What is unknown")].concat());
+    // Incomplete evidence must get no all-clear.
+    snapshot!(run_line(3, "report --format markdown oracles/unknown_types"));
 }
 
 #[test]
@@ -213,10 +185,13 @@ fn a_report_that_cuts_its_lists_says_so() {
     let at = problems[0].since;
     let mortem = PostMortem::new(DoctorReport::new(problems, &[], at, true, "log".as_ref()), 0, Vec::new(), None);
     let report = post_mortem(&mortem, &ReportSource { doubts: Vec::new(), is_filtered: false });
-    assert!(report.len() < 65_536 && report.contains("These are the first 10 of the 300 incidents"), "{report}");
-    for heading in ["Impact by job", "Causes", "Timeline"] {
-        assert!(section(&report, heading).contains("There is no room for"), "{heading}: {report}");
-    }
+    assert!(report.len() < 65_536, "{}", report.len());
+    // The lists are too long for a snapshot, so it has only the text around them.
+    let around_lists: Vec<&str> = report
+        .lines()
+        .filter(|line| !line.is_empty() && !line.contains("job-") && !line.starts_with(['-', '|']))
+        .collect();
+    snapshot!(around_lists.join("\n"));
 }
 
 #[test]
@@ -225,15 +200,10 @@ fn the_report_on_a_fleet_is_short_and_has_every_incident() {
     let report = markdown(&[&fixture("incidents/fleet-operations/raft.tar.zst")]);
     assert!(report.lines().count() <= 171, "{} lines: {report}", report.lines().count());
     let (summary, causes) = (section(&report, "Summary"), section(&report, "Causes"));
-    for words in [
-        "autoscaler drained 20 nodes of pool compute",
-        "6 jobs in pool edge",
-        "prod/reco-ranker",
-        "gitlab-ci updated the image of task otel",
-        "12 jobs fail: only on the 8 nodes",
-        "upload-hook dispatched 260 runs",
-    ] {
-        assert!(summary.contains(words) && causes.contains(words), "{words}: {report}");
+    let headings: Vec<&str> = causes.lines().filter(|line| line.starts_with("### ")).collect();
+    snapshot!(format!("{summary}\n{}", headings.join("\n")));
+    for subject in ["autoscaler", "edge", "prod/reco-ranker", "otel", "12 jobs", "upload-hook"] {
+        assert!(summary.contains(subject) && causes.contains(subject), "{subject}: {report}");
     }
     assert_eq!(causes.matches("\n### Incident ").count(), 6, "{causes}");
     assert!(causes.contains("\n- **Incident 6: dev/old-demo (open error):**") && !causes.contains("gen-005"));
@@ -271,9 +241,11 @@ fn only_an_earlier_report_is_overwritten() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/healthy"));
     let file = dir.path().join("report.md").display().to_string();
     (0..2).for_each(|_| assert_eq!(markdown(&["-o", &file, &log]), ""));
-    assert!(fs::read_to_string(&file).unwrap().contains("**No incident is open.**"));
+    assert_eq!(fs::read_to_string(&file).unwrap(), markdown(&[&log]));
     fs::write(&file, "# Our post-mortem\n").unwrap();
-    refused(&["report", "--format", "markdown", "-o", &file, &log], &["name another file"]);
-    refused(&["report", "--format", "html", &log], &["--output"]);
-    refused(&["report", &log], &["--output"]);
+    snapshot!(refusals(&[
+        &format!("report --format markdown -o {file} oracles/healthy"),
+        "report --format html oracles/healthy",
+        "report oracles/healthy"
+    ]));
 }

@@ -1,9 +1,13 @@
 //! A limit or a filter makes no sentence of `report`, `doctor` or the front page false, and no option is lost silently.
 
+use std::fs;
+
 use tempfile::TempDir;
 
 use crate::report::markdown::markdown;
 use crate::support::commands::{fixture, run, run_to};
+use crate::support::run::{raftscope_in, split};
+use crate::support::transcript::snapshot;
 
 /// The jobs etl and tick are counted wrong at the end of this log.
 const LOG: &str = "reports/status-behind-a-negative-count/raft.tar.xz";
@@ -46,21 +50,21 @@ fn a_limit_changes_no_title_and_no_total() {
 #[ignore = "runs in CI"]
 fn the_front_page_narrows_its_changes_and_counts_what_a_filter_hides() {
     let folder = TempDir::new().unwrap();
-    for path in [fixture(LOG), ledger_in(&folder)] {
-        let page = run_to(0, &[&path, "--filter", "index=3"]).stdout;
-        let hidden = if path == fixture(LOG) { "2 jobs outside the filter" } else { "Not listed: 2 open problems." };
-        assert!(page.contains(hidden) && !page.contains("No problem is open"), "{page}");
-        let page = run_to(1, &[&path, "--filter", "job=etl", "--since", "43"]).stdout;
-        let changes = between(&page, "Last changes:", "Next:");
-        assert!(changes.contains("etl") && !changes.contains("tick") && !changes.contains("purged"), "{page}");
-        assert_eq!(run_to(0, &["--quiet", &path, "--until", "10"]).stdout, "");
+    fs::copy(fixture(LOG), folder.path().join("raft.tar.xz")).unwrap();
+    ledger_in(&folder);
+    for path in ["raft.tar.xz", "ledger.db"] {
+        let page = |code, options| raftscope_in(folder.path(), split(&format!("{path} {options}"))).expect_code(code);
+        // The first page must give no all-clear. The changes on the second must lack `tick` and the purge at entry 42.
+        snapshot!(format!("{}{}", page(0, "--filter index=3"), page(1, "--filter job=etl --since 43")));
+        assert_eq!(page(0, "--quiet --until 10").stdout, "");
     }
 }
 
 #[test]
 fn a_filter_that_matches_no_count_leaves_the_evidence_complete() {
     let report = run_to(0, &["report", "--format", "markdown", "--filter", "node=*", &fixture(LOG)]).stdout;
-    assert!(!report.contains("incomplete") && !report.contains("missing or unreadable"), "{report}");
+    // It must not call the evidence incomplete, or entries missing.
+    snapshot!(report);
 }
 
 #[test]
@@ -68,19 +72,18 @@ fn a_filter_that_matches_no_count_leaves_the_evidence_complete() {
 fn an_option_without_effect_is_named() {
     let folder = TempDir::new().unwrap();
     let (log, ledger, backup) = (fixture(LOG), ledger_in(&folder), fixture(BACKUP));
-    for (line, path, code, options) in [
-        ("report --format=md --job=etl --all --prove", &log, 0, &["job", "all", "prove"][..]),
-        ("report --format=md --unsafe-show-secrets", &log, 0, &["unsafe-show-secrets"]),
-        ("report --format=md --filter=status=running", &ledger, 0, &["filter status="]),
-        ("report -o - --filter=status=running", &log, 0, &["filter status="]),
-        ("doctor --filter=term=2 --filter=type=JobRegister", &ledger, 0, &["filter term=", "filter type="]),
-        ("doctor --filter=term=1", &backup, 0, &["filter term="]),
-        ("doctor --metrics-limit=1", &log, 1, &["metrics-limit"]),
-        ("doctor --format=prometheus --all --unsafe-show-secrets", &log, 0, &["all", "unsafe-show-secrets"]),
+    let mut warnings = String::new();
+    for (line, path, code) in [
+        ("report --format=md --job=etl --all --prove", &log, 0),
+        ("report --format=md --unsafe-show-secrets", &log, 0),
+        ("report --format=md --filter=status=running", &ledger, 0),
+        ("report -o - --filter=status=running", &log, 0),
+        ("doctor --filter=term=2 --filter=type=JobRegister", &ledger, 0),
+        ("doctor --filter=term=1", &backup, 0),
+        ("doctor --metrics-limit=1", &log, 1),
+        ("doctor --format=prometheus --all --unsafe-show-secrets", &log, 0),
     ] {
-        let stderr = run_to(code, &Vec::from_iter(line.split(' ').chain([path.as_str()]))).stderr;
-        assert!(options.iter().all(|option| stderr.contains(&format!("warning: --{option}"))), "{line}: {stderr}");
+        warnings += &run_to(code, &line.split(' ').chain([path.as_str()]).collect::<Vec<_>>()).messages().to_string();
     }
-    let stderr = run_to(1, &[&log, "--limit=1", "--format=csv"]).stderr;
-    assert!(stderr.contains("warning: --limit") && stderr.contains("warning: --format csv"), "{stderr}");
+    snapshot!(warnings + &run_to(1, &[&log, "--limit=1", "--format=csv"]).messages().to_string());
 }

@@ -3,6 +3,7 @@
 use super::markdown::{markdown, rows, section};
 use crate::support::commands::{fixture, run_to};
 use crate::support::story::{Story, service};
+use crate::support::transcript::snapshot;
 
 const WEEK: &str = "incidents/first-week/raft.tar.xz";
 
@@ -16,15 +17,10 @@ fn timeline(report: &str) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn the_report_on_a_repaired_job_has_its_outage_and_no_other_job() {
     let report = markdown(&["api", &fixture(WEEK)]);
-    assert!(title(&report).starts_with("api had an outage of 3 min 11 s"), "{report}");
-    assert_eq!(
-        timeline(&report),
-        ["22 act", "154 came before", "155 problem began", "184 symptom", "347 repair", "358 problem ended"]
-    );
-    assert!(report.contains("covers 2026-12-27 11:01:57 to 11:09:08 UTC"), "{report}");
+    snapshot!(report);
     let page = run_to(0, &["report", "-o", "-", "api", &fixture(WEEK)]).stdout;
     assert!(page.contains(&format!("<title>{}</title>", title(&report))));
     for unwanted in ["cart", "leaves out", "Filtered"] {
@@ -38,27 +34,28 @@ fn a_purge_belongs_to_the_story_of_its_job_in_a_log_and_in_a_ledger() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture(WEEK));
     let ledger = dir.path().join("ledger.db").display().to_string();
     run_to(0, &["audit", "--db", &ledger, &log]);
-    for path in [&log, &ledger] {
+    let [of_log, of_ledger] = [&log, &ledger].map(|path| {
         let report = markdown(&["web", path]);
-        assert_eq!(title(&report), "web was purged by ines, and was started again after 1 min 26 s");
-        let row = &rows(section(&report, "Impact by job"))[0];
-        assert_eq!([&row[0], &row[1], &row[2], &row[6]], ["web", "0 of 3", "1 min 26 s", "purged"]);
         assert!(timeline(&report).ends_with(&["378 act", "394 act"].map(String::from)), "{report}");
-        assert!(title(&markdown(&["web", "--until", "390", path])).ends_with("has not been started again"));
-        assert_eq!(
-            title(&markdown(&["web", "--since", "403", path])),
-            "The evidence shows no incident of web in this period"
-        );
-    }
+        let parts = [
+            title(&report).to_owned(),
+            rows(section(&report, "Impact by job"))[0].join(" | "),
+            title(&markdown(&["web", "--until", "390", path])).to_owned(),
+            title(&markdown(&["web", "--since", "403", path])).to_owned(),
+        ];
+        parts.join("\n")
+    });
+    assert_eq!(of_ledger, of_log);
+    snapshot!(of_log);
     assert!(timeline(&markdown(&[&log])).contains(&"394 act".to_owned()));
 }
 
+/// The purge at entry 258 caused no problem.
 #[test]
 #[ignore = "runs in CI"]
 fn the_report_on_a_sender_has_the_acts_that_caused_no_problem() {
     let report = markdown(&["--by", "contractor", &fixture("night-1/server.tar.gz")]);
-    assert!(title(&report).starts_with("2 incidents followed acts of contractor"), "{report}");
-    assert!(report.contains("| 258 | act | contractor: data/etl purged |"), "{report}");
+    snapshot!(format!("{}\n{}", title(&report), section(&report, "Timeline")));
 }
 
 /// `doctor` names a problem after its most telling symptom, such as a deployment that failed minutes after the start.
@@ -71,16 +68,12 @@ fn no_row_has_a_failed_deployment_before_nomad_failed_it() {
     assert_eq!(Vec::from_iter(failures.map(|row| &row[1])), ["1019"], "{table:#?}");
 }
 
+/// The problem must begin only once in the timeline.
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_deployment_that_stalled_and_then_failed_lasts_until_its_repair() {
     let report = markdown(&["checkout", &fixture("incidents/docker-deploys/later.tar.xz")]);
-    assert!(
-        title(&report).ends_with("was degraded for 12 min 6 s")
-            && section(&report, "Impact by job").contains("| 11:05:06 | 11:17:13 |"),
-        "{report}"
-    );
-    assert_eq!(report.matches("problem began | shop/checkout: stalled deployment").count(), 1, "{report}");
+    snapshot!([title(&report), section(&report, "Impact by job"), section(&report, "Timeline")].join("\n"));
 }
 
 #[test]
@@ -91,5 +84,6 @@ fn the_report_on_a_namespace_folds_the_writes_of_unrelated_variables() {
         story.put_variable(&format!("cache/{number}"), "key");
     }
     let report = story.ask(&["report", "--format=markdown", "--namespace=default"]).expect_code(0).stdout;
-    assert!(report.matches("cache/").count() == 1 && report.contains("then 29 more acts"), "{report}");
+    assert_eq!(report.matches("cache/").count(), 1, "{report}");
+    snapshot!(section(&report, "Timeline"));
 }

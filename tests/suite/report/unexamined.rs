@@ -7,11 +7,12 @@ use jiff::ToSpan;
 use tempfile::TempDir;
 
 use super::markdown::{markdown, rows, section};
-use super::page::{page, text};
+use super::page::{headline, page, passages_with};
 use super::subjects::title;
 use crate::support::commands::{fixture, run, run_to};
 use crate::support::parts::RecordedLog;
 use crate::support::story::{Story, service};
+use crate::support::transcript::snapshot;
 
 /// The job api crashes from entry 39 to 61. The log begins at entry 28, and its oldest snapshot is at 77.
 const OUTAGE: &str = "reports/outage-before-snapshot/raft.tar.xz";
@@ -37,27 +38,27 @@ fn unexamined(report: &str) -> Vec<RangeInclusive<u64>> {
 
 #[track_caller]
 fn assert_lists_the_crashes(report: &str) {
-    let crashes = ["20:27:22", "39", "prod/api: task app ended with exit code 64"];
-    assert!(rows(section(report, LIST)).iter().any(|row| row[..3] == crashes), "{report}");
+    assert!(
+        rows(section(report, LIST))
+            .iter()
+            .any(|row| row[..2] == ["20:27:22", "39"] && row[2].contains("prod/api") && row[2].contains("64")),
+        "{report}"
+    );
     assert!(!report.contains("## Impact by job"), "{report}");
 }
 
 #[test]
 fn an_outage_before_the_snapshot_gets_no_all_clear_and_no_figures() {
     let report = markdown(&["api", &fixture(OUTAGE)]);
-    assert_eq!(title(&report), "prod/api had failures in the time before 20:28:54, which was not examined");
     assert_eq!(unexamined(&report), [28..=77]);
-    let summary = section(&report, "Summary");
-    assert!(summary.contains("`--backup`") && summary.contains("UTC, entries 78 to 80."), "{summary}");
     assert_lists_the_crashes(&report);
+    snapshot!(report);
 }
 
 #[test]
 fn the_page_has_the_warning_and_the_failures() {
-    let page = text(&page(0, &fixture(OUTAGE), &[]));
-    for words in ["? prod/api had failures", "(entries 28 to 77) was not examined", "--backup", "exit code 64"] {
-        assert!(page.contains(words), "{words}: {page}");
-    }
+    let page = page(0, &fixture(OUTAGE), &[]);
+    snapshot!([headline(&page), passages_with(&page, "28 to 77"), passages_with(&page, "code 64")].join("\n"));
 }
 
 /// Returns the report on a story whose log begins at `first`, and ends just after a snapshot without jobs.
@@ -73,8 +74,7 @@ fn a_wait_for_a_template_is_not_called_a_failure() {
     let alloc = story.submit(&service("web")).place("web", "ash");
     story.wait_for_variable(alloc, "nomad/jobs/web").wait(5.seconds()).start(alloc);
     let report = report_after_compaction(&mut story, first);
-    assert!(title(&report).starts_with("web waited for a template in the time before"), "{report}");
-    assert!(!report.contains("had failures"), "{report}");
+    snapshot!(report);
 }
 
 #[test]
@@ -83,51 +83,45 @@ fn only_the_list_mentions_a_job_whose_name_is_unknown() {
     let old = story.run(&service("old"));
     let first = story.next_index();
     let report = report_after_compaction(story.wait(1.second()).crash_and_restart(old), first);
-    assert!(title(&report).starts_with("failures occurred in the time before"), "{report}");
+    snapshot!(title(&report));
 
     let new = story.run(&service("new"));
     let report = report_after_compaction(story.crash_and_restart(new), first);
-    assert!(title(&report).starts_with("new had failures in the time before"), "{report}");
-    assert!(section(&report, LIST).contains("an unknown job: task"), "{report}");
+    snapshot!([title(&report), section(&report, LIST)].join("\n"));
 }
 
 #[test]
 fn a_period_after_the_snapshot_is_examined_in_full() {
     let report = markdown(&["api", "--since", "78", &fixture(OUTAGE)]);
-    assert_eq!(title(&report), "The evidence shows no incident of prod/api in this period");
-    assert!(!report.contains("not examined"), "{report}");
+    snapshot!(report);
 }
 
 #[test]
 fn a_backup_has_no_period_to_clear() {
     let log = RecordedLog::open(OUTAGE);
     let report = markdown(&["api", log.snapshots[&79].to_str().unwrap()]);
-    assert_eq!(title(&report), "prod/api has no open incident");
+    snapshot!(title(&report));
 }
 
 #[test]
 fn a_stop_before_the_snapshot_has_its_length_but_no_count() {
     let report = markdown(&["basket", &fixture(STOP)]);
-    let stop = "prod/basket was stopped by on-call, and was started again after 1 min 40 s";
-    assert!(title(&report).starts_with(stop) && title(&report).ends_with("was not examined"), "{report}");
-    let impact = section(&report, "Impact by job");
-    assert_eq!(rows(impact)[0][..3], ["prod/basket", "", "1 min 40 s"]);
-    assert!(impact.contains("can lack problems and stops"), "{impact}");
+    snapshot!([title(&report), section(&report, "Impact by job")].join("\n"));
 }
 
 #[test]
 fn a_stop_whose_end_can_be_in_a_hole_has_no_length() {
     let log = RecordedLog::open(STOP).part(|index| index != 48, &[89, 90]);
     let report = markdown(&["--allow-incomplete", "basket", path(&log)]);
-    assert!(title(&report).starts_with("prod/basket was stopped by on-call, for an unknown time"), "{report}");
+    snapshot!(title(&report));
     assert!(!report.contains("1 min 40 s"), "{report}");
 }
 
+/// The title must not say that no problem is open.
 #[test]
 fn a_mass_purge_before_the_snapshot_comes_before_the_timeline() {
     let report = markdown(&[&fixture("reports/mass-purge-before-snapshot/raft.tar.xz")]);
-    assert!(!title(&report).contains("No problem is open"), "{report}");
-    assert!(report.split_once("## Timeline").unwrap().0.contains("cleanup-script purged 5 jobs"), "{report}");
+    snapshot!(report.split_once("## Timeline").unwrap().0);
 }
 
 #[test]
@@ -167,10 +161,10 @@ fn a_gap_of_a_ledger_is_not_examined_until_a_log_fills_it() {
     let report = markdown(&["--allow-incomplete", "api", &ledger]);
     assert_eq!(unexamined(&report), [26..=77], "{report}");
     assert_lists_the_crashes(&report);
-    assert!(text(&page(3, &ledger, &[])).contains("(entries 26 to 77) was not examined"));
+    snapshot!(passages_with(&page(3, &ledger, &[]), "26 to 77"));
 
     run_to(0, &["audit", "--db", &ledger, &fixture(WHOLE_OUTAGE)]);
-    assert_eq!(title(&markdown(&["api", &ledger])), "prod/api was down for 1 min 21 s");
+    snapshot!(title(&markdown(&["api", &ledger])));
 }
 
 #[test]
@@ -178,10 +172,8 @@ fn a_gap_of_a_ledger_is_not_examined_until_a_log_fills_it() {
 fn a_table_of_impact_with_some_stops_says_that_it_lacks_others() {
     let impact = |args: &[&str]| section(&markdown(args), "Impact by job").to_owned();
     let log = fixture("reports/stop-before-snapshot/whole.tar.xz");
-    assert!(
-        impact(&["--filter", "job=bask*", &log]).contains("The other times in which a job was stopped are left out")
-    );
-    assert!(!impact(&["basket", &log]).contains("left out"));
+    // Only the first table lacks stops.
+    snapshot!(impact(&["--filter", "job=bask*", &log]) + &impact(&["basket", &log]));
 }
 
 /// Returns each `whole.tar.xz` of the fixtures with each other log in its folder.

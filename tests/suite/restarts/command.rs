@@ -2,8 +2,9 @@
 
 use std::io::{BufRead, BufReader, Read};
 
-use crate::support::commands::{check_schema, fixture, refused, run_to};
+use crate::support::commands::{check_schema, fixture, run_line, run_to};
 use crate::support::restart_log::RestartLog;
+use crate::support::transcript::{refusals, snapshot, transcript_to};
 use serde_json::{Value, json};
 
 fn case(name: &str) -> Value {
@@ -115,7 +116,7 @@ fn statuses<'d>(document: &'d Value, job: &str) -> Vec<&'d Value> {
 fn a_run_without_labels_has_a_sender_and_only_a_proven_ending() {
     let log = fixture("nomad_restart/unlabelled.tar.xz");
     let ran = run_to(0, &["restarts", "--json", &log]);
-    assert!(ran.stderr.contains("may not be serving yet"), "{}", ran.stderr);
+    snapshot!(ran.stderr);
     let found = ran.json();
     check_schema("restarts", &found);
     for (status, jobs) in [
@@ -218,7 +219,7 @@ fn a_log_that_ends_within_a_restart_says_so() {
     let restarts = cut.json()["restarts"].clone();
     assert_eq!((&restarts[0]["status"], &restarts[0]["cut_off"]), (&json!("complete"), &Value::Null));
     assert_eq!((&restarts[1]["status"], &restarts[1]["cut_off"]), (&json!("running"), &json!(true)));
-    assert!(cut.stderr.contains("web@85: the log ends at entry 95"), "{}", cut.stderr);
+    snapshot!(cut.messages());
 }
 
 #[test]
@@ -239,10 +240,8 @@ fn the_formats_say_the_same_and_the_table_fits_a_hundred_columns() {
         let table = run_to(0, &["restarts", &fixture(case)]).stdout;
         assert!(table.lines().count() > 1 && table.lines().all(|l| l.chars().count() <= 100), "{table}");
     }
-    let table = run_to(0, &["restarts", &real]).stdout;
-    assert!(table.contains("2+2, 3.0s") && table.contains("2/4") && table.contains("healthy"), "{table}");
-    let below = run_to(0, &["restarts", "--min-running", "3", &real]).stdout;
-    assert!(below.contains("3 for 0.6s") && !table.contains("Below"), "{below}{table}");
+    // Only the second table has a column for the threshold.
+    snapshot!(transcript_to(0, &["restarts oracles/real-2.0.5/s1", "restarts --min-running 3 oracles/real-2.0.5/s1"]));
 }
 
 #[test]
@@ -252,10 +251,11 @@ fn one_restart_is_told_step_by_step() {
     check_schema("restarts", &story);
     let indexes: Vec<u64> = story["steps"].as_array().unwrap().iter().map(|s| s["index"].as_u64().unwrap()).collect();
     assert_eq!(indexes, [20, 21, 23, 30, 31, 33, 35, 40, 41, 43, 45, 55]);
-    let table = run_to(0, &["restarts", "--id", "prod", &overlap]).stdout;
-    assert_eq!(table.lines().count(), 13);
-    refused(&["restarts", "--id", "web@1", &overlap], &["web@1", "prod/storefront@20"]);
-    refused(&["restarts", "--id", "web@8", &fixture("oracles/real-2.0.5/s1")], &["web@80", "web@85"]);
+    snapshot!(run_line(0, "restarts --id prod oracles/job_restart_overlap"));
+    snapshot!(refusals(&[
+        "restarts --id web@1 oracles/job_restart_overlap",
+        "restarts --id web@8 oracles/real-2.0.5/s1"
+    ]));
 }
 
 #[test]
@@ -272,7 +272,7 @@ fn filters_and_ranges_choose_restarts() {
     assert_eq!(ids(&["--filter", "namespace=prod"]), [""; 0]);
     assert_eq!(ids(&["--since", "100"]), ["web@85"]);
     assert_eq!(ids(&["--limit", "1"]), ["web@80"]);
-    refused(&["restarts", "--min-running", "200%", &real], &["--min-running", "50%"]);
+    snapshot!(refusals(&["restarts --min-running 200% oracles/real-2.0.5/s1"]));
 }
 
 const NAMED: [&str; 2] = ["--message-type", "47=JobRestartRequestType"];
@@ -344,14 +344,16 @@ fn the_table_of_restarts_is_a_part_of_the_state() {
 #[test]
 fn a_missing_or_malformed_id_of_an_entry_is_refused() {
     let path = fixture("oracles/job_restart_request");
-    for (id, word) in [("\"\"", "has no ID"), ("\"a716b4e0\"", "no UUID"), ("null", "has no ID")] {
+    let mut details = String::new();
+    for id in ["\"\"", "\"a716b4e0\"", "null"] {
         let patch = format!("14: .ID = {id}");
         let args = ["audit", "--exit-zero", "--json", "--patch", &patch, &path];
         let findings = run_to(0, &[&args[..], &NAMED].concat()).json()["findings"].clone();
         let refused = findings.as_array().unwrap().iter().find(|f| f["kind"] == "rejected_entry").unwrap().clone();
         assert_eq!(refused["index"], 14);
-        assert!(refused["detail"].as_str().unwrap().contains(word), "{refused}");
+        details += &format!("{id}: {}\n", refused["detail"].as_str().unwrap());
     }
+    snapshot!(details);
 }
 
 #[test]
@@ -416,7 +418,7 @@ fn a_restart_below_the_threshold_is_a_finding() {
     run_to(0, &["audit", "--min-running", "1", &overlap]);
     let sarif = run_to(1, &["audit", "--min-running", "3", "--format", "sarif", &overlap]).json();
     assert_eq!(sarif["runs"][0]["results"][0]["ruleId"], "restart_below_threshold");
-    refused(&["audit", "--min-running", "none", &overlap], &["--min-running"]);
+    snapshot!(refusals(&["audit --min-running none oracles/job_restart_overlap"]));
 }
 
 #[test]

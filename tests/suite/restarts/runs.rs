@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::history::command::history;
+use crate::history::command::{history, listing_at};
 use crate::support::commands::{check_schema, fixture, run_to};
+use crate::support::transcript::snapshot;
 
 const OVERLAPS: &str = "nomad_restart/overlaps.tar.xz";
 const DRAINED: &str = "post-mortem/acl.tar.xz";
@@ -66,15 +67,17 @@ fn a_manual_restart_during_a_run_is_not_part_of_it() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_run_says_who_paused_resumed_and_cancelled_it() {
     let log = fixture(OVERLAPS);
     let story = run_to(0, &["restarts", "--json", "--id", "82bf1d48", &log]).json();
     check_schema("restarts", &story);
     let own = story["steps"].as_array().unwrap().iter().filter(|step| step["alloc"].is_null());
-    assert_eq!(texts(own, "what"), ["started by alice", "paused by bob", "resumed by alice", "cancelled by ops"]);
-    let table = run_to(0, &["restarts", "--filter", "job=two", &log]).stdout;
-    assert!(table.contains("alice; cancelled by ops") && table.contains("alice, then bob"), "{table}");
+    snapshot!(format!(
+        "{}\n\n{}",
+        texts(own, "what").join("\n"),
+        run_to(0, &["restarts", "--filter", "job=two", &log])
+    ));
 }
 
 #[test]
@@ -91,14 +94,8 @@ fn a_run_is_one_act_in_the_history_of_the_cluster() {
     assert_eq!(writes(&events, "two"), [1251]);
     let of = |job: &'static str| events.iter().filter(move |event| event["job"] == job);
     assert_eq!(texts(of("byhand"), "kind"), ["registered", "alloc_restarted", "restarted", "stopped", "purged"]);
-    for (job, words) in [
-        ("two", "; paused by bob; resumed by alice; cancelled by ops"),
-        ("two", "; taken over by bob; complete"),
-        ("groups", "down to 0 of 2 api running"),
-        ("sys", "at least 2 of 3 running"),
-    ] {
-        assert!(texts(of(job), "text").iter().any(|text| text.contains(words)), "{job}: {words}");
-    }
+    let runs = ["two", "groups", "sys"].into_iter().flat_map(of).filter(|event| event["kind"] == "restarted");
+    snapshot!(texts(runs, "text").join("\n"));
     for keeps in ["--all", "variable:nomad-restart/byhand"] {
         assert_eq!(writes(&history(&[keeps, &log]), "byhand").len(), 15, "{keeps}");
     }
@@ -108,9 +105,7 @@ fn a_run_is_one_act_in_the_history_of_the_cluster() {
 
 #[test]
 fn a_shortfall_has_the_wanted_count_of_its_worst_moment() {
-    let events = history(&["checkout", &fixture(DRAINED)]);
-    let drain = texts(events.iter().filter(|event| event["index"] == 171), "text");
-    assert_eq!(drain, ["down to 1 of 3 running for 2 min, during the drain of node worker-b"]);
+    snapshot!(listing_at(&[171], &format!("checkout {DRAINED}")));
 }
 
 #[test]
@@ -119,6 +114,5 @@ fn an_ended_problem_keeps_its_worst_moment() {
     let report = run_to(1, &["doctor", "--all", "--json", &fixture(DRAINED)]).json();
     let ended =
         report["problems"].as_array().unwrap().iter().filter(|p| p["check"] == "unplaceable" && p["open"] == false);
-    let counts: Vec<_> = texts(ended, "text").iter().map(|text| text.rsplit("; ").next().unwrap()).collect();
-    assert_eq!(counts, ["at worst 1 of 3 running, and at some point 1 of 6", "at worst 0 of 1 running"]);
+    snapshot!(texts(ended, "text").join("\n"));
 }

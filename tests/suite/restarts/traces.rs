@@ -3,6 +3,7 @@
 
 use crate::support::commands::{check_schema, run_to};
 use crate::support::restart_log::{RestartLog, USER};
+use crate::support::transcript::snapshot;
 use serde_json::{Value, json};
 
 /// The restarts in a log, and what was said beside them.
@@ -101,10 +102,11 @@ fn the_only_allocation_of_a_job_is_a_single_one() {
     let at = log.report(&[0]);
     let (restarts, stderr) = found(&log);
     assert_eq!(restarts, Vec::<Value>::new());
-    assert!(stderr.contains(&format!("web@{at}")) && stderr.contains("--single"), "{stderr}");
+    assert!(stderr.contains(&format!("web@{at}")), "{stderr}");
+    snapshot!(stderr);
     let (restarts, _) = found_with(&log, &["--single"]);
     assert_eq!((restarts.len(), &restarts[0]["status"]), (1, &json!("complete")));
-    assert!(notes(&restarts[0]).contains("nomad alloc restart"), "{}", notes(&restarts[0]));
+    snapshot!(notes(&restarts[0]));
 }
 
 #[test]
@@ -174,7 +176,7 @@ fn clocks_that_differ_are_set_right_and_said() {
     batches.iter_mut().for_each(|b| b.sort());
     assert_eq!(batches, [log.ids(&[0, 2, 4]), log.ids(&[1, 3, 5])]);
     assert!((restarts[0]["batch_wait_s"].as_f64().unwrap() - 20.0).abs() < 1.5, "{}", restarts[0]["batch_wait_s"]);
-    assert!(stderr.contains("clocks of the nodes differ") && notes(&restarts[0]).contains("clocks"), "{stderr}");
+    snapshot!(format!("{stderr}{}", notes(&restarts[0])));
 }
 
 #[test]
@@ -189,7 +191,7 @@ fn restarts_whose_events_were_pushed_out_are_counted() {
         log.now += 0.2;
     }
     log.report(&[0, 1]);
-    assert!(found(&log).1.contains("the last ten events"), "{}", found(&log).1);
+    snapshot!(found(&log).1);
 }
 
 #[test]
@@ -210,7 +212,7 @@ fn a_restart_cut_off_by_the_end_of_the_log_is_running_and_said() {
     let (restarts, stderr) = found(&log);
     assert_eq!((&restarts[0]["status"], &restarts[0]["cut_off"]), (&json!("running"), &json!(true)));
     assert_eq!(restarts[0]["left_out"], json!(log.ids(&[4, 5])));
-    assert!(stderr.contains("the log ends at entry"), "{stderr}");
+    snapshot!(stderr);
     // Had it gone on, the next batch would have been due long ago.
     log.tick(600.0);
     let (restarts, _) = found(&log);
@@ -225,7 +227,7 @@ fn a_first_stop_at_the_end_of_the_log_is_single_and_cut_off() {
     assert_eq!(found(&log).0, Vec::<Value>::new());
     let (restarts, _) = found_with(&log, &["--single"]);
     assert_eq!((&restarts[0]["status"], &restarts[0]["cut_off"]), (&json!("running"), &json!(true)));
-    assert!(notes(&restarts[0]).contains("nomad alloc stop"), "{}", notes(&restarts[0]));
+    snapshot!(notes(&restarts[0]));
 }
 
 #[test]
@@ -308,7 +310,7 @@ fn a_record_in_a_variable_makes_one_restart_whatever_the_waits() {
     assert_eq!(restarts.len(), 1);
     assert_eq!(allocs(&restarts[0]), [0, 1, 2, 3].map(|i| log.ids(&[i])));
     assert_eq!((&restarts[0]["variable"], &restarts[0]["status"]), (&json!("nomad-restart/web"), &json!("complete")));
-    assert!(notes.contains("a restart of a single allocation"), "{notes}");
+    snapshot!(notes);
 }
 
 #[test]

@@ -2,10 +2,11 @@
 
 use crate::support::commands;
 
-use crate::support::commands::{check_schema, fixture, refused, run_to};
+use crate::support::commands::{check_schema, fixture, run_line, run_to};
 use crate::support::synth::bolt::Layout;
 use crate::support::synth::history::{History, Plot};
 use crate::support::synth::write_bolt;
+use crate::support::transcript::{refusals, snapshot};
 use serde_json::{Value, json};
 
 /// The children of horizontal_hey, as Pending, Running, Dead.
@@ -103,8 +104,7 @@ fn tables_filters_and_limits_choose_rows() {
     assert_eq!(late["Jobs"][0]["ModifyIndex"], 3045);
     let few = run(&["--limit", "3"]);
     assert_eq!(few.as_object().unwrap().values().map(|rows| rows.as_array().unwrap().len()).sum::<usize>(), 3);
-    let table = run_to(0, &["state", "--format", "table", "--tables", "JobSummaries", &hey]).stdout;
-    assert!(table.starts_with("JobSummaries (") && table.contains("Running -18"), "{table}");
+    snapshot!(run_line(0, "state --format table --tables JobSummaries horizontal_hey").head(4));
 }
 
 #[test]
@@ -117,11 +117,11 @@ fn jq_over_tables_equals_jq_over_the_document() {
 
 #[test]
 fn mistakes_are_told_what_to_type_instead() {
-    let hey = fixture("horizontal_hey");
-    refused(&["state", "--tables", "Jbos", &hey], &["`Jobs`"]);
-    refused(&["state", "--tables", "Widgets", &hey], &["Allocs, CSIPlugins"]);
-    refused(&["state", "--format", "csv", &hey], &["--tables Jobs"]);
-    refused(&["state", "1609", &hey], &["--until 1609"]);
+    snapshot!(refusals(&[
+        "state --tables Jbos horizontal_hey",
+        "state --tables Widgets horizontal_hey",
+        "state --format csv horizontal_hey"
+    ]));
     let unsure = run_to(3, &["state", &fixture("oracles/unknown_types")]);
     assert!(unsure.json().is_object() && unsure.stderr.contains("warning: "));
 }

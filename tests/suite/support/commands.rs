@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::support::cases;
 pub use crate::support::run::Output;
-use crate::support::run::raftscope;
+use crate::support::run::{raftscope, raftscope_in, split};
 pub use crate::support::schemas::{check_sarif, check_schema};
 
 /// A path below `fixtures/`.
@@ -27,15 +27,18 @@ pub fn run_to(code: i32, args: &[&str]) -> Output {
     ran
 }
 
+/// Runs a command line in `fixtures/`, and expects exit code `code`. The line is split as a shell would split it.
+#[track_caller]
+pub fn run_line(code: i32, line: &str) -> Output {
+    raftscope_in(&cases::fixtures(), split(line)).expect_code(code)
+}
+
 /// Exit code 2, nothing on stdout, and on stderr, after notes if any, one line that holds `words`.
 pub fn refused(args: &[&str], words: &[&str]) {
-    let ran = run_to(2, args);
-    assert_eq!(ran.stdout, "", "{args:?}");
-    let mut told = ran.stderr.lines().skip_while(|line| line.starts_with("note: "));
-    let error = told.next().unwrap_or_default();
-    assert!(error.starts_with("error: ") && told.next().is_none(), "{args:?}: {:?}", ran.stderr);
+    let output = run(args).expect_refusal();
+    let error = output.stderr.lines().last().unwrap();
     for word in words {
-        assert!(error.contains(word), "{args:?}: {word:?} is not in {:?}", ran.stderr);
+        assert!(error.contains(word), "{args:?}: {word:?} is not in {:?}", output.stderr);
     }
 }
 

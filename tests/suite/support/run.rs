@@ -33,6 +33,16 @@ impl Output {
         self
     }
 
+    /// This output, if it has exit code 2, nothing on standard output, and only one error after any notes.
+    #[track_caller]
+    pub fn expect_refusal(self) -> Self {
+        let output = self.expect_code(2);
+        assert_eq!(output.stdout, "", "{}", output.line);
+        let messages: Vec<&str> = output.stderr.lines().skip_while(|line| line.starts_with("note: ")).collect();
+        assert!(messages.len() == 1 && messages[0].starts_with("error: "), "{}: {:?}", output.line, output.stderr);
+        output
+    }
+
     /// Its standard output as one JSON document.
     #[track_caller]
     pub fn json(&self) -> Value {
@@ -237,7 +247,7 @@ pub fn cost(arguments: &[&str], input: Option<&Path>) -> Cost {
     };
     let took = start.elapsed();
     let (stdout, stderr) = (stdout.join().unwrap(), stderr.join().unwrap());
-    let line = format!("raftscope {arguments:?}");
+    let line = format!("raftscope {}", arguments.join(" "));
     assert!(!stderr.contains("panicked at"), "{line}\n{stderr}");
     Cost { output: Output { line, code, stdout, stderr }, most_memory, took }
 }

@@ -59,6 +59,50 @@ pub fn portable(text: &str) -> String {
     VERSION.replace_all(&text, "VERSION").into_owned()
 }
 
+/// These methods shorten an output for a snapshot, and add the shell's way to do that to its command line.
+impl Output {
+    pub fn head(mut self, count: usize) -> Self {
+        self.stdout = self.stdout.split_inclusive('\n').take(count).collect();
+        self.line += &format!(" | head -{count}");
+        self
+    }
+
+    pub fn tail(mut self, count: usize) -> Self {
+        let skipped = self.stdout.lines().count().saturating_sub(count);
+        self.stdout = self.stdout.split_inclusive('\n').skip(skipped).collect();
+        self.line += &format!(" | tail -{count}");
+        self
+    }
+
+    /// Keeps the lines with `word`, and fails if there is none. Search for a name, an ID or an index from the evidence,
+    /// because our own words can change.
+    #[track_caller]
+    pub fn grep(mut self, word: &str) -> Self {
+        assert!(self.stdout.contains(word), "{}: {word:?} is not in\n{}", self.line, self.stdout);
+        self.stdout = self.stdout.split_inclusive('\n').filter(|line| line.contains(word)).collect();
+        self.line += &format!(" | grep {}", shlex::try_quote(word).unwrap());
+        self
+    }
+
+    /// Keeps the first `count` paragraphs. An empty line ends a paragraph.
+    pub fn paragraphs(self, count: usize) -> Self {
+        let kept: String = self.stdout.split_inclusive("\n\n").take(count).collect();
+        self.head(kept.trim_end().lines().count())
+    }
+
+    pub fn last_paragraph(self) -> Self {
+        let count = self.stdout.lines().rev().take_while(|line| !line.is_empty()).count();
+        self.tail(count)
+    }
+
+    /// Keeps only standard error and the exit code.
+    pub fn messages(mut self) -> Self {
+        self.stdout.clear();
+        self.line += " >/dev/null";
+        self
+    }
+}
+
 /// Shows the command line, standard output, standard error and the exit code.
 impl Display for Output {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -75,11 +119,23 @@ impl Display for Output {
 
 /// Runs command lines in `fixtures/`, and returns what they printed.
 ///
-/// `TMP/` stands for a temporary folder that the lines share. A line that ends with `| head -N` keeps the first N lines
-/// of standard output.
+/// `TMP/` stands for a temporary folder that the lines share. To shorten standard output, end a line with `| head -N`,
+/// `| tail -N`, `| grep WORD` or `>/dev/null`.
 #[track_caller]
 pub fn transcript(lines: &[&str]) -> String {
     transcribe(lines, |arguments| raftscope_in(&cases::fixtures(), arguments))
+}
+
+/// Returns a [`transcript`] of command lines that must all end with exit code `code`.
+#[track_caller]
+pub fn transcript_to(code: i32, lines: &[&str]) -> String {
+    transcribe(lines, |arguments| raftscope_in(&cases::fixtures(), arguments).expect_code(code))
+}
+
+/// Returns a [`transcript`] of command lines that must each be refused with one error.
+#[track_caller]
+pub fn refusals(lines: &[&str]) -> String {
+    transcribe(lines, |arguments| raftscope_in(&cases::fixtures(), arguments).expect_refusal())
 }
 
 /// Returns a [`transcript`] as a terminal of this size shows it, without colours. It needs `script` from util-linux.
@@ -89,18 +145,25 @@ pub fn terminal_transcript(columns: u32, rows: u32, lines: &[&str]) -> String {
 }
 
 fn transcribe(lines: &[&str], execute: impl Fn(&[String]) -> Output) -> String {
+    static FILTER: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r" (?:\| head -(\d+)|\| tail -(\d+)|\| grep (\S+)|>/dev/null)$").unwrap());
+
     let folder = tempfile::tempdir().unwrap();
     let temporary = format!("{}/", folder.path().display());
     let mut text = String::new();
     for line in lines {
-        let (command, max_lines) = match line.rsplit_once(" | head -") {
-            Some((command, count)) => (command, count.parse().unwrap()),
-            None => (*line, usize::MAX),
-        };
-        let arguments: Vec<String> = split(command).iter().map(|word| word.replace("TMP/", &temporary)).collect();
+        let command = FILTER.replace(line, "");
+        let arguments: Vec<String> = split(&command).iter().map(|word| word.replace("TMP/", &temporary)).collect();
         let mut output = execute(&arguments);
-        output.line = format!("raftscope {line}");
-        output.stdout = output.stdout.split_inclusive('\n').take(max_lines).collect();
+        output.line = format!("raftscope {command}");
+        if let Some(filter) = FILTER.captures(line) {
+            output = match (filter.get(1), filter.get(2), filter.get(3)) {
+                (Some(count), _, _) => output.head(count.as_str().parse().unwrap()),
+                (_, Some(count), _) => output.tail(count.as_str().parse().unwrap()),
+                (_, _, Some(word)) => output.grep(word.as_str()),
+                _ => output.messages(),
+            };
+        }
         text += &output.to_string();
     }
     text

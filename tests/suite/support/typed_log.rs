@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::run::{Output, raftscope};
+use super::run::{Output, raftscope_in, split};
 use super::synth::history::Entry;
 use super::synth::server::{Backend, StandInServer};
 use super::synth::wire::merge;
@@ -14,9 +14,11 @@ pub const RULES: &str = "--rules=1.0.4";
 /// The state of a snapshot that has only its header.
 pub const EMPTY_STATE: &[u8] = &[0x80];
 
+const FILE_NAME: &str = "log.ndjson";
+
 pub struct TypedLog {
     pub path: String,
-    _folder: TempDir,
+    folder: TempDir,
 }
 
 impl TypedLog {
@@ -34,14 +36,15 @@ impl TypedLog {
             text += &format!("{entry}\n");
         }
         let folder = TempDir::new().unwrap();
-        let path = folder.path().join("log.ndjson").to_str().unwrap().to_owned();
+        let path = folder.path().join(FILE_NAME).to_str().unwrap().to_owned();
         std::fs::write(&path, text).unwrap();
-        TypedLog { path, _folder: folder }
+        TypedLog { path, folder }
     }
 
+    /// Runs a command line on this log under [`RULES`], and expects exit code `code`.
     #[track_caller]
-    pub fn run(&self, code: i32, line: &str) -> Output {
-        raftscope(line.split(' ').chain([RULES, &self.path])).expect_code(code)
+    pub fn run_line(&self, code: i32, line: &str) -> Output {
+        raftscope_in(self.folder.path(), split(&format!("{line} {RULES} {FILE_NAME}"))).expect_code(code)
     }
 
     pub fn entries(&self) -> Vec<Entry> {

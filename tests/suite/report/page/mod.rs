@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use raftscope::audit::Audited;
 use raftscope::audit::finding::{Finding, FindingKind, Until};
@@ -14,12 +15,14 @@ use raftscope::report::html;
 use raftscope::report::track::CountChange;
 use raftscope::report::{Chart, LogView, ReportPage};
 use raftscope::types::{Index, JobKey, Term};
+use regex_lite::Regex;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::support::cases;
-use crate::support::commands::{fixture, planted_secrets, refused, run, run_to};
+use crate::support::commands::{fixture, planted_secrets, run, run_to};
 use crate::support::memo::Memo;
+use crate::support::transcript::{refusals, snapshot};
 
 mod post_mortem;
 
@@ -50,6 +53,35 @@ pub fn text(page: &str) -> String {
         rest.split('<').skip(1).filter_map(|part| part.split_once('>')).map(|(_, after)| format!("{after} ")).collect();
     let text = text.replace("&lt;", "<").replace("&gt;", ">").replace("&quot;", "\"").replace("&amp;", "&");
     text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Returns the text of a page's headline.
+#[track_caller]
+pub fn headline(page: &str) -> String {
+    let start = page.find("<h1").unwrap();
+    let end = page.find("</h1>").unwrap();
+    text(&page[start..end + "</h1>".len()])
+}
+
+/// Returns the distinct paragraphs, rows, headings and tooltips of a page that contain `word`, one on each line. Fails if
+/// there is none.
+#[track_caller]
+pub fn passages_with(page: &str, word: &str) -> String {
+    static INVISIBLE: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"(?s)<script.*?</script>|<style.*?</style>").unwrap());
+    static BLOCK: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"</?(p|li|tr|h[1-6]|title|text|div|summary|dt|caption|section|svg)( [^>]*)?>").unwrap()
+    });
+
+    let mut found: Vec<String> = Vec::new();
+    for block in BLOCK.split(&INVISIBLE.replace_all(page, "")) {
+        let passage = text(&format!("<p>{block}")) + "\n";
+        if passage.contains(word) && passage != "\n" && !found.contains(&passage) {
+            found.push(passage);
+        }
+    }
+    assert!(!found.is_empty(), "{word:?} is not in\n{}", text(page));
+    found.concat()
 }
 
 /// A log in which a child of `parent` is registered with a status under a new leader.
@@ -87,20 +119,11 @@ fn the_page_says_what_the_audit_says_and_links_to_the_entries() {
     for sentence in audit.split_inclusive(". ") {
         assert!(text.contains(sentence.trim().trim_end_matches('.')), "{sentence}\nis not on the page");
     }
-    for expected in [
-        "Evidence boltdb",
-        "1 job is counted wrong now 3,045 entries, replayed as Nomad 1.0.5. That version was inferred from the log; if you ran 1.0.0 to 1.0.3, give yours with --rules. 2021-01-18 ",
-        "Job Now Should be Since Why State horizontal_hey Running −18 0 about 2021-01-18 03:35:18 UTC, entry 1609 (term 3, JobRegister) \
-         A new child arrived with a status already set (nomad#10145) ✗ wrong now",
-        "3045 replayed, of 1 to 3045",
-        "1.0.5 (1.0.0 to 1.0.5 fit), from the writer; 1.0.3 would answer otherwise",
-        "term 3 from 1561",
-        "1609: Running −1",
-        "entry 1609, term 3: JobRegister",
-        "horizontal_hey/periodic-1610940918 was registered with the status \"running\" already set",
-    ] {
-        assert!(text.contains(expected), "{expected}");
-    }
+    snapshot!(
+        ["boltdb", "Should be", "−18", "1.0.5", "3045 ", "1561", "1609:", "entry 1609", "periodic-1610940918 was"]
+            .map(|word| passages_with(&page, word))
+            .join("\n")
+    );
     for link in page.split("href=\"#").skip(1).filter_map(|rest| rest.split('"').next()) {
         assert_eq!(page.matches(&format!("id=\"{link}\"")).count(), 1, "{link}");
     }
@@ -184,26 +207,29 @@ fn no_secret_of_the_secrets_case_is_in_any_text() {
 
 #[test]
 fn a_page_without_a_fault_shows_the_cluster_and_what_fills_the_log() {
-    let page = text(&page(0, &fixture("oracles/healthy"), &[]));
+    let html = page(0, &fixture("oracles/healthy"), &[]);
     let first =
         |name: &str| run(&["info", "--types", "--jq", name, &fixture("oracles/healthy")]).stdout.trim().to_owned();
     let largest = first("[.types[] | select(.number)] | max_by(.bytes) | \"\\(.type) \\(.entries)\"");
     let (name, entries) = largest.trim_matches('"').split_once("RequestType ").unwrap();
-    for expected in ["Every count is right", "The cluster during this log", "leader election", "The busiest jobs"] {
-        assert!(page.contains(expected), "{expected}: {page}");
-    }
-    let (_, list) = page.split_once("What fills the log ").unwrap();
-    assert!(list.starts_with(&format!("Entries kB {name} {entries} ")), "{largest}: {list}");
+    assert!(text(&html).contains(&format!(" kB {name} {entries} ")), "{largest} is not the first row");
+    snapshot!(passages_with(&html, ""));
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_filter_draws_the_parents_that_it_names() {
-    let page = text(&page(0, &fixture("horizontal_hey"), &["--filter", "parent=invoice_mailer"]));
-    assert!(
-        page.contains("Always counted right (1) prod/invoice_mailer Pending 0") && page.contains("Filtered."),
-        "{page}"
+    let page = page(0, &fixture("horizontal_hey"), &["--filter", "parent=invoice_mailer"]);
+    snapshot!(
+        ["counted right", "of prod/invoice_mailer", "Pending 0", "Filtered"]
+            .map(|word| passages_with(&page, word).lines().next().unwrap().to_owned())
+            .join("\n")
     );
+}
+
+#[test]
+fn an_unknown_job_is_refused() {
+    snapshot!(refusals(&["report -q --job nosuch -o - oracles/healthy"]));
 }
 
 #[test]
@@ -218,9 +244,9 @@ fn only_an_earlier_page_is_written_over() {
     run_to(0, &["report", "-o", &out, &evidence]);
     assert_eq!(fs::read(&out).unwrap(), first);
     let before = fs::read(&evidence).unwrap();
-    refused(&["report", "-o", &evidence, &evidence], &["name another"]);
+    snapshot!(run(&["report", "-o", &evidence, &evidence]).expect_refusal());
     assert_eq!(fs::read(&evidence).unwrap(), before);
-    refused(&["report", "-o", dir.path().to_str().unwrap(), &evidence], &["name another"]);
+    snapshot!(run(&["report", "-o", dir.path().to_str().unwrap(), &evidence]).expect_refusal());
     let names: BTreeSet<PathBuf> = fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().path()).collect();
     assert_eq!(names.len(), 2, "no half page is left: {names:?}");
 }
@@ -228,14 +254,17 @@ fn only_an_earlier_page_is_written_over() {
 #[test]
 #[ignore = "slow"]
 fn a_page_of_nothing_wrong_says_so_and_one_of_half_a_log_does_not() {
-    assert!(text(&page(0, &fixture("oracles/healthy"), &[])).contains("✓ No problem is open"));
-    let unknown = text(&page(3, &fixture("oracles/unknown_types"), &[]));
-    assert!(
-        !unknown.contains("Every count is right") && unknown.contains("Part of the log is missing or cannot be read."),
-        "{unknown}"
-    );
-    let altered = text(&page(0, &fixture("horizontal_hey"), &["--skip", "1609"]));
-    assert!(altered.contains("Not evidence."), "{altered}");
+    let unknown = page(3, &fixture("oracles/unknown_types"), &[]);
+    let altered = page(0, &fixture("horizontal_hey"), &["--skip", "1609"]);
+    let parts = [
+        headline(&page(0, &fixture("oracles/healthy"), &[])),
+        headline(&unknown),
+        // These passages must not say that every count is right.
+        passages_with(&unknown, "count"),
+        passages_with(&unknown, "missing"),
+        passages_with(&altered, "skip 1609"),
+    ];
+    snapshot!(parts.join("\n"));
 }
 
 fn summary(entries: u64) -> EvidenceSummary {
@@ -302,10 +331,7 @@ fn a_hundred_thousand_changes_make_less_than_two_megabytes() {
     let mut full = ReportPage::new(report, log);
     let page = fitted(&full, 1);
     assert_eq!((page.log.found.len(), page.log.others.len()), (40, 100));
-    let told = page.left_out.join("\n");
-    for words in ["10 more jobs with faults", "50 more parents without", "are simplified"] {
-        assert!(told.contains(words), "{words}: {told}");
-    }
+    snapshot!(page.left_out.join("\n"));
     let sizes: Vec<usize> = [1, 2, 4, 8].map(|parts| html::page(&fitted(&full, parts)).len()).into();
     assert!(sizes.is_sorted_by(|a, b| a > b) && sizes[0] < 4_000_000 && sizes[1] < 2_000_000, "{sizes:?}");
     // The usual case: one parent of that length.
@@ -370,5 +396,4 @@ fn report_draws_the_parents_that_job_and_all_ask_for() {
     let filtered = charts(&[]);
     assert_eq!(charts(&["--job", "nightly_rollup"]), filtered + 1);
     assert!(charts(&["--all"]) > filtered + 1);
-    refused(&["report", "-q", "--job", "nosuch", "-o", "-", &log], &["--job nosuch"]);
 }

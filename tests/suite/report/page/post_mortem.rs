@@ -2,8 +2,9 @@
 
 use std::fs;
 
-use super::{page, text};
+use super::{headline, page, passages_with, text};
 use crate::support::commands::{fixture, run_to};
+use crate::support::transcript::snapshot;
 
 const NIGHT: &str = "night-1/server.tar.gz";
 const REPAIRED: &str = "incidents/night-2/server.tar.gz";
@@ -63,20 +64,21 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
 #[ignore = "runs in CI"]
 fn a_lane_has_the_acts_on_its_object_and_the_causes_of_its_problems() {
     let page = page(0, &fixture(REPAIRED), &[]);
-    for (name, line) in [
-        ("shop/basket", "entry 216 ○ developer: shop/basket updated"),
-        ("shop/basket", "entry 1170 ○ sre: shop/basket reverted"),
-        ("shop/zookeeper", "entry 464 ● sre: node birch began draining"),
-        ("node hazel", "entry 1106 ○ sre: node hazel"),
-        ("scheduler", "entry 1100 ○ sre: scheduler configuration"),
-        ("service shop/banner-http", "entry 1236 ○ sre:"),
-        ("variable shop/config/legacy", "entry 1229 ○ sre:"),
+    let mut tooltips = String::new();
+    for (name, entry) in [
+        ("shop/basket", "entry 216 "),
+        ("shop/basket", "entry 1170 "),
+        ("shop/zookeeper", "entry 464 "),
+        ("node hazel", "entry 1106 "),
+        ("scheduler", "entry 1100 "),
+        ("service shop/banner-http", "entry 1236 "),
+        ("variable shop/config/legacy", "entry 1229 "),
         ("shop/storefront", " times)"),
-        ("Other acts", "entry 176 ○ sre: shop/promo stopped"),
+        ("Other acts", "entry 176 "),
     ] {
-        let lane = text(lane(&page, name));
-        assert!(lane.contains(line), "{line}: {lane}");
+        tooltips += &format!("{name}:\n{}", passages_with(lane(&page, name), entry));
     }
+    snapshot!(tooltips);
     assert!(!page.contains("night2-secret"));
 }
 
@@ -127,8 +129,9 @@ fn a_gap_before_the_incidents_gives_no_all_clear() {
     let file = dir.path().join("logs.ndjson");
     fs::write(&file, log).unwrap();
     for (code, more) in [(3, &[][..]), (0, &["--allow-incomplete"])] {
-        let page = text(&page(code, file.to_str().unwrap(), more));
-        assert!(page.contains("? The evidence is incomplete") && !page.contains('✓'), "{page}");
+        let page = page(code, file.to_str().unwrap(), more);
+        assert!(!text(&page).contains('✓'), "{page}");
+        snapshot!(headline(&page));
     }
 }
 
@@ -137,7 +140,8 @@ fn a_gap_before_the_incidents_gives_no_all_clear() {
 fn a_dead_node_with_200_jobs_is_one_incident() {
     let page = page(0, &fixture("incidents/night-2/many-jobs/server.tar.xz"), &[]);
     assert_eq!(incidents(&page).len(), 1);
-    assert!(page.contains("195 more lanes of this incident") && !page.contains("no room"));
+    assert!(!page.contains("no room"));
+    snapshot!(passages_with(&page, "195 more"));
     assert!(text(&page).contains("</title></script><img/src=x/onerror=window.owned=1>`\"&"));
     assert!(!page.contains("<img") && !page.contains("night2-secret"));
 }
