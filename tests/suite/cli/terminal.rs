@@ -1,6 +1,6 @@
 //! On a terminal: tables that fit, colours that say nothing alone, a pager for what is long, and names that do nothing.
 
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use raftscope::render::table::{Heading, Table};
 use raftscope::render::{Cell, Format, Style, Tone};
@@ -8,22 +8,12 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::report::page::log_of;
 use crate::support::commands::{fixture, run};
+use crate::support::run::on_terminal;
+use crate::support::transcript::snapshot;
 
 /// What a terminal of that size shows of a command line.
 pub(crate) fn shown(columns: u32, rows: u32, settings: &[(&str, &str)], arguments: &[&str]) -> String {
-    let quoted: Vec<String> = arguments.iter().map(|word| format!("'{}'", word.replace('\'', "'\\''"))).collect();
-    // A busy machine would show a progress bar between the output.
-    let program = format!("'{}' --progress never", env!("CARGO_BIN_EXE_raftscope"));
-    let line = format!("stty cols {columns} rows {rows}; exec {program} {}", quoted.join(" "));
-    let mut command = Command::new("script");
-    command.args(["-qec", &line, "/dev/null"]).stdin(Stdio::null());
-    for setting in ["NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "COLUMNS", "PAGER", "RAFTSCOPE_PAGER", "LESS"] {
-        command.env_remove(setting);
-    }
-    command.env("TERM", "xterm-256color").env("SHELL", "/bin/sh").env("PAGER", "cat").envs(settings.iter().copied());
-    let output = command.output().expect("script is missing");
-    assert!(output.stderr.is_empty(), "no terminal: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap().replace("\r\n", "\n")
+    on_terminal(columns, rows, settings, arguments).stdout
 }
 
 /// The text without escape codes.
@@ -255,33 +245,20 @@ fn the_incidents_of_a_hundred_nodes_fit_one_screen() {
 }
 
 #[test]
-#[ignore = "needs script from util-linux"]
+#[ignore = "runs in CI; needs script from util-linux"]
 fn a_small_screen_uses_its_free_lines_and_says_where_the_rest_is() {
-    let text = plain(&shown(80, 24, &[], &["doctor", "--until", "18:19:30", &fixture("post-mortem/acl.tar.xz")]));
+    let text = plain(&shown(80, 24, &[], &["doctor", "--until", "18:19:30", "post-mortem/acl.tar.xz"]));
     assert!(text.lines().map(|line| line.width().div_ceil(80).max(1)).sum::<usize>() < 24, "{text}");
-    for words in ["shop/cart is crash-looping", "Repair: nomad node eligibility", "see `doctor NAME`"] {
-        assert!(text.contains(words), "{text}");
-    }
+    snapshot!(text);
 }
 
 #[test]
 #[ignore = "needs script from util-linux"]
 fn each_error_keeps_its_headline_on_a_small_screen() {
-    let text = plain(&shown(80, 24, &[], &["doctor", &fixture("incidents/fleet-operations/raft.tar.zst")]));
+    let text = plain(&shown(80, 24, &[], &["doctor", "incidents/fleet-operations/raft.tar.zst"]));
     assert!(text.lines().count() < 24 && text.lines().all(|line| line.width() <= 80), "{text}");
-    let starts = [
-        "autoscaler drained",
-        "6 jobs in pool edge",
-        "prod/reco-ranker",
-        "30 jobs failed",
-        "12 jobs fail",
-        "dev/old-demo",
-        "dev/big-experiment",
-        "dev/frank-test",
-    ];
-    for start in starts {
-        assert!(text.contains(&format!("✗ {start}")), "{start}: {text}");
-    }
+    assert_eq!(text.lines().filter(|line| line.starts_with('✗')).count(), 8, "{text}");
+    snapshot!(text);
 }
 
 #[test]
@@ -293,9 +270,8 @@ fn logs_keep_the_term_the_index_the_status_and_the_counts_at_80_columns() {
     assert_eq!(cells[..3], ["3", "1609", "JobRegister"]);
     assert!(cells[3].ends_with("-1610940918"), "{row}");
     assert_eq!(cells[4..], ["\"running\"", "1", "-1", "12", "✗"]);
-    let mut lines = text.lines().filter(|line| !line.starts_with("note: "));
-    assert_eq!(lines.next(), Some("A count of horizontal_hey goes negative at entry 1609, marked ✗."));
-    let table = Vec::from_iter(lines.skip(1));
+    // The snapshot of `logs` at 80 columns has the sentence before the table.
+    let table: Vec<&str> = text.lines().filter(|line| !line.starts_with("note: ")).skip(2).collect();
     assert_eq!(table.len(), 1 + 146, "the heading and one line for each entry, but no day without times");
     assert!(table.iter().all(|line| line.width() <= 80 && !line.contains("horizontal_hey")), "{text}");
 }
