@@ -9,6 +9,7 @@ pub mod cases;
 pub mod commands;
 pub mod declared;
 pub mod dice;
+pub mod doctor_json;
 pub mod fact_tally;
 pub mod findings;
 pub mod memo;
