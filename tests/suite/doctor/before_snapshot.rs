@@ -3,10 +3,11 @@
 use jiff::ToSpan;
 use serde_json::{Value, json};
 
-use super::{all_problems, list, names, problem, says, still_open};
+use super::{all_problems, list, names, problem, sentences, still_open};
 use crate::support::commands::{fixture, run};
 use crate::support::parts::RecordedLog;
 use crate::support::story::{Alloc, Story, periodic, service};
+use crate::support::transcript::snapshot;
 
 const FAILED_RUNS: &str = "reports/failed-runs-collected";
 const MASS_PURGE: &str = "reports/mass-purge-before-snapshot";
@@ -42,7 +43,7 @@ fn assert_like_whole_log(case: &str) {
 fn runs_that_failed_and_were_collected_still_count() {
     assert_like_whole_log(FAILED_RUNS);
     let failing = problem(&format!("{FAILED_RUNS}/raft.tar.xz"), "runs_failing db-dump");
-    says(&failing, "failed in at least its last 4 runs: task app ended with exit code 5");
+    snapshot!(sentences(&failing));
 }
 
 #[test]
@@ -50,15 +51,17 @@ fn a_collected_success_makes_the_count_exact() {
     let mut log = RecordedLog::open(&format!("{FAILED_RUNS}/raft.tar.xz"));
     log.entries = RecordedLog::open(&format!("{FAILED_RUNS}/whole.tar.xz")).entries;
     let copy = log.part(|index| index > 16, &[61]);
-    says(&open_problems(copy.path().to_str().unwrap())[0], "failed in its last 4 runs");
+    snapshot!(sentences(&open_problems(copy.path().to_str().unwrap())[0]));
 }
 
+/// The count is exact unless a failure lies between the copies.
 #[test]
 fn a_later_copy_continues_the_count_of_an_earlier_one() {
     let whole = RecordedLog::open(&format!("{FAILED_RUNS}/whole.tar.xz"));
     let compacted = RecordedLog::open(&format!("{FAILED_RUNS}/raft.tar.xz"));
     // The runs fail at the entries 33, 39, 45 and 50.
-    for (first, words) in [(24, "in its last 4 runs"), (40, "in its last 4 runs"), (46, "in at least 3 runs")] {
+    let mut text = String::new();
+    for first in [24, 40, 46] {
         let folder = tempfile::tempdir().unwrap();
         let ledger = folder.path().join("ledger.db").display().to_string();
         for copy in [whole.part(|index| index < 40, &[]), compacted.part(|index| index >= first, &[61])] {
@@ -66,14 +69,15 @@ fn a_later_copy_continues_the_count_of_an_earlier_one() {
         }
         let problems = open_problems(&ledger);
         assert_eq!(verdicts(&problems), [json!(["runs_failing", "db-dump", "error", 27])], "from entry {first}");
-        says(&problems[0], words);
+        text += &format!("# The later copy begins at entry {first}.\n{}", sentences(&problems[0]));
     }
+    snapshot!(text);
 }
 
 #[test]
 fn a_mass_purge_is_a_burst_of_stops() {
     assert_like_whole_log(MASS_PURGE);
-    says(&problem(&format!("{MASS_PURGE}/raft.tar.xz"), "stopped_in_bulk ledger"), "was purged while it was working");
+    snapshot!(sentences(&problem(&format!("{MASS_PURGE}/raft.tar.xz"), "stopped_in_bulk ledger")));
 }
 
 #[test]
@@ -100,7 +104,7 @@ fn a_later_success_or_a_new_parent_ends_the_failures() {
     let first = story.submit(&periodic("backup", YEARLY)).next_index();
     run_backup(&mut story, Story::fail);
     run_backup(&mut story, Story::fail);
-    says(&problems_after_compaction(&mut story, first, &["backup"])[0], "failed in at least its last 2 runs");
+    snapshot!(sentences(&problems_after_compaction(&mut story, first, &["backup"])[0]));
 
     let mut replaced = story.clone();
     replaced.purge("backup").submit(&periodic("backup", YEARLY));
@@ -147,7 +151,8 @@ fn a_job_that_was_registered_again_leaves_the_burst() {
 
 #[test]
 fn allocations_without_a_known_job_confirm_only_a_purge_that_stands_alone() {
-    for (pause, words) in [(3000, "while it was working"), (0, "may have been working")] {
+    let mut text = String::new();
+    for pause in [3000, 0] {
         let mut story = Story::new();
         let allocs = healthy_services(&mut story);
         let first = story.next_index();
@@ -156,10 +161,12 @@ fn allocations_without_a_known_job_confirm_only_a_purge_that_stands_alone() {
         }
         let problems = problems_after_compaction(&mut story, first, &[]);
         assert_eq!(names(&problems), SERVICES.map(|name| format!("stopped_in_bulk {name}")));
-        says(&problems[3], words);
+        text += &format!("# The purges are {pause} ms apart.\n{}", sentences(&problems[3]));
     }
+    snapshot!(text);
 }
 
+/// Only `search` is known to have been working.
 #[test]
 fn a_kill_long_after_a_purge_does_not_confirm_that_the_purged_job_was_working() {
     let mut story = Story::new();
@@ -172,8 +179,7 @@ fn a_kill_long_after_a_purge_does_not_confirm_that_the_purged_job_was_working() 
     }
     story.purge("shop").wait(30.seconds()).shut_down(slow);
     let problems = problems_after_compaction(&mut story, first, &[]);
-    says(&problems[2], "search was purged while it was working");
-    says(&problems[3], "shop was purged together with other services, and may have been working");
+    snapshot!(sentences(&problems[2]) + &sentences(&problems[3]));
 }
 
 #[test]

@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::all_problems;
+use super::{all_problems, lines_about};
 use crate::support::commands::{fixture, run};
+use crate::support::transcript::snapshot;
 
 const BULK_STOPS: &str = "incidents/bulk-stops/raft.tar.zst";
 
@@ -34,7 +35,7 @@ fn only_working_services_count_and_only_a_start_ends_the_warning() {
     run(&["audit", "--db", &ledger, &fixture(BULK_STOPS)]);
     let recorded = run(&["doctor", "--all", "--format", "json", &ledger]).json();
     assert_eq!(warnings(recorded["problems"].as_array().unwrap()), expected);
-    assert!(run(&["history", &ledger]).stdout.contains("late-script stopped, purged or scaled down 5 jobs"));
+    snapshot!(lines_about(&["late-script"], &run(&["history", &ledger]).stdout));
 }
 
 #[test]

@@ -1,78 +1,78 @@
 //! The lines around a headline claim only what the evidence shows, and leave out what helps nobody.
 
-use super::{answer, assert_prints};
+use super::{answer, paragraphs_about, printed, problems};
 use crate::support::commands::{fixture, run};
+use crate::support::transcript::snapshot;
 
 const TWO_CLIENTS: &str = "ledgers/recorder-58ecb226/raft.tar.xz";
 const OUT_OF_MEMORY: &str = "reports/oom-without-its-limit/raft.tar.xz";
 
+/// Returns a command line of `doctor`, and the paragraphs of its answer that mention a name.
 #[track_caller]
-fn assert_says_only(arguments: &str, evidence: &str, wanted: &str, unwanted: &str) {
-    let text = assert_prints(arguments, evidence, &[wanted]);
-    assert!(!text.contains(unwanted), "{unwanted:?} in\n{text}");
+fn incidents_about(name: &str, options: &[&str], evidence: &str) -> String {
+    let ran = answer(&[&["doctor"], options].concat(), evidence);
+    format!("$ {}\n{}", ran.line, paragraphs_about(name, &ran.stdout))
 }
 
+/// Both `blog` and `shop` still run a group, so the first answer must not say that they have nothing running.
 #[test]
 fn an_incident_counts_each_job_by_its_own_harm() {
-    assert_says_only("doctor", "reports/one-group-down/raft.tar.xz", "blog and shop have a group down", "nothing");
-    assert_prints("doctor", TWO_CLIENTS, &["3 jobs cannot be placed; they have nothing running"]);
+    snapshot!(printed("doctor", "reports/one-group-down/raft.tar.xz") + &incidents_about("shipper", &[], TWO_CLIENTS));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_dead_node_is_harmless_only_until_a_job_waits_for_a_node() {
-    assert_prints("doctor --until 34", OUT_OF_MEMORY, &["node oak is down, but no job lacks allocations"]);
-    assert_says_only("doctor", OUT_OF_MEMORY, "node oak is down", "no job lacks");
+    snapshot!(incidents_about("oak", &["--until", "34"], OUT_OF_MEMORY) + &incidents_about("oak", &[], OUT_OF_MEMORY));
 }
 
+/// The provider `forge` must appear only in a hint, and not as a second suspect.
 #[test]
 fn a_provider_that_is_down_is_mentioned_beside_the_revert() {
-    let parts = ["Repair: nomad job revert proxy 0", "Hint: proxy reads the service forge"];
-    let text = assert_prints("doctor proxy", TWO_CLIENTS, &parts);
-    assert_eq!(["What came before", "forge"].map(|words| text.matches(words).count()), [1, 1], "{text}");
+    snapshot!(printed("doctor proxy", TWO_CLIENTS));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_cause_that_nomad_noticed_late_is_not_dated_after_its_effects() {
-    assert_prints("doctor", TWO_CLIENTS, &["since 23:02:57, entry 126 (the cause was noticed at 23:03:15"]);
+    snapshot!(incidents_about("nas", &[], TWO_CLIENTS));
 }
 
 #[test]
 fn more_memory_is_not_reverted() {
-    assert_says_only("doctor dns", TWO_CLIENTS, "dns is crash-looping", "job revert");
+    snapshot!(printed("doctor dns", TWO_CLIENTS));
 }
 
 #[test]
 fn a_task_that_ran_out_of_memory_has_its_limit() {
-    assert_prints("doctor", OUT_OF_MEMORY, &["ran out of memory (OOM kill) with a limit of 32 MB"]);
+    snapshot!(incidents_about("indexer", &[], OUT_OF_MEMORY));
 }
 
+/// The setting forbids rescheduling, so no answer may say that Nomad replaces the allocation.
 #[test]
 #[ignore = "runs in CI"]
 fn an_ended_problem_has_its_setting_only_on_request() {
-    let setting = "so Nomad does not replace a failed allocation";
-    assert_says_only("doctor --all migrate", TWO_CLIENTS, setting, "Nomad replaces");
-    assert_prints("doctor --all -v", TWO_CLIENTS, &[setting]);
-    assert_says_only("doctor --all", TWO_CLIENTS, "- migrate failed", setting);
+    let options: [&[&str]; 3] = [&["--all"], &["--all", "migrate"], &["--all", "-v"]];
+    snapshot!(options.map(|options| incidents_about("migrate", options, TWO_CLIENTS)).concat());
 }
 
 #[test]
 fn one_hint_has_the_retry_of_every_job() {
-    let commands = ["\n  nomad job eval proxy\n", "\n  nomad job eval -force-reschedule hello\n"];
-    let text = assert_prints("doctor", OUT_OF_MEMORY, &commands);
-    assert_eq!(text.matches("Once the fault").count(), 1, "{text}");
-    assert_eq!(answer(&["doctor", "--json"], OUT_OF_MEMORY).stdout.matches("Once the fault").count(), 5);
+    snapshot!(incidents_about("nomad job eval", &[], OUT_OF_MEMORY));
+    // In JSON, each problem keeps its own hint.
+    let problems = problems(OUT_OF_MEMORY, &[]);
+    assert_eq!(problems.iter().filter(|problem| problem["hints"].to_string().contains("nomad job eval")).count(), 5);
 }
 
+/// Both jobs are part of an incident, but only the answer about `postgres` may say so.
 #[test]
 #[ignore = "runs in CI"]
 fn a_named_job_has_its_incident_only_if_that_says_more_than_a_number() {
-    assert_says_only("doctor panel", TWO_CLIENTS, "panel cannot be placed", "Part of an incident");
-    assert_prints("doctor postgres", TWO_CLIENTS, &["Part of an incident: node nas"]);
+    snapshot!(printed("doctor panel", TWO_CLIENTS) + &printed("doctor postgres", TWO_CLIENTS));
 }
 
-/// The scheduler of this backup is paused, which only its settings and its evaluations show.
+/// The scheduler of this backup is paused, which only its settings and its evaluations show. The answer must have no
+/// repair.
 #[test]
 #[ignore = "runs in CI"]
 fn a_repair_needs_a_sign_that_the_scheduler_works() {
@@ -82,6 +82,5 @@ fn a_repair_needs_a_sign_that_the_scheduler_works() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("state.json");
     std::fs::write(&file, state.to_string()).unwrap();
-    let text = run(&["doctor", "search", file.to_str().unwrap()]).stdout;
-    assert!(text.contains("that the scheduler is not paused") && !text.contains("Repair:"), "{text}");
+    snapshot!(run(&["doctor", "search", file.to_str().unwrap()]));
 }

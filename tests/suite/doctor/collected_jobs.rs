@@ -3,12 +3,13 @@
 use jiff::ToSpan;
 use serde_json::{Value, json};
 
-use super::{all_problems, assert_prints, list, names, problem, says};
+use super::{all_problems, list, names, printed, problem, sentences};
 use crate::follow::recordings::Playback;
 use crate::support::commands::run_to;
 use crate::support::story::{Story, batch};
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::server::{Backend, StandInServer};
+use crate::support::transcript::snapshot;
 
 /// Entry 36 purges `scratch`, entry 40 collects the other jobs, and entry 49 shows that `migrate` runs again.
 const LOG: &str = "reports/collected-batch-jobs/raft.tar.gz";
@@ -19,7 +20,7 @@ fn a_purge_or_a_new_run_ends_the_problem_and_garbage_collection_does_not() {
     assert_eq!(problem(LOG, "task_failed migrate")["until"]["index"], 49);
     let backfill = problem(LOG, "task_failed backfill");
     assert_eq!(backfill["open"], true);
-    says(&backfill, "exit code 6, and is not restarted; garbage collection has removed the job");
+    snapshot!(sentences(&backfill));
 }
 
 #[test]
@@ -35,11 +36,12 @@ fn the_problem_ends_a_day_after_the_job_was_collected() {
     }
 }
 
+/// The answer must not say that the job succeeded.
 #[test]
 fn the_failure_of_a_sysbatch_job_outlasts_its_allocation() {
     let log = "reports/collected-sysbatch-failure/raft.tar.xz";
     assert_eq!(problem(log, "task_failed patch")["open"], true);
-    assert!(!assert_prints("doctor patch", log, &["exit code 1"]).contains("it succeeded"));
+    snapshot!(printed("doctor patch", log));
 }
 
 #[test]
@@ -48,7 +50,7 @@ fn a_backup_shows_failures_by_the_traces_that_a_collection_has_left() {
     let mut found = names(&all_problems(backup));
     found.sort();
     assert_eq!(found, ["deployment_failed shop", "run_unfinished patch"]);
-    assert_prints("doctor upgrade", backup, &["no allocation shows whether it did its work"]);
+    snapshot!(printed("doctor upgrade", backup));
 }
 
 #[test]
@@ -61,8 +63,7 @@ fn a_sysbatch_job_succeeds_if_it_runs_again_where_it_had_failed() {
 
     let again = story.evaluate("patch").place("patch", "ash");
     story.start(again).succeed(again).wait(1.hour()).collect(&[again]).succeed(slow).complete_evals("patch");
-    let answer = story.ask(&["doctor", "patch"]).stdout;
-    assert!(answer.contains("it succeeded"), "{answer}");
+    snapshot!(story.printed("doctor patch"));
 }
 
 /// Returns the open problems of a story whose log begins at `first`, and goes on for some hours after a snapshot.
@@ -84,7 +85,7 @@ fn a_failed_job_that_was_collected_before_the_oldest_snapshot_is_listed() {
 
     let problems = problems_after_snapshot(&story, first, 23);
     assert_eq!(names(&problems), ["task_failed backfill"]);
-    says(&problems[0], "exit code 1, and is not restarted; garbage collection has removed the job");
+    snapshot!(sentences(&problems[0]));
     assert_eq!(problems[0]["severity"], "error");
     assert_eq!(names(&problems_after_snapshot(&story, first, 25)), [""; 0]);
 

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{NIGHT_1, names, problems, report};
-use crate::support::commands::{fixture, refused, run, run_to};
+use super::{NIGHT_1, names, printed, problems, report};
+use crate::support::commands::{fixture, run, run_to};
 use crate::support::suggestions::comparable;
+use crate::support::transcript::snapshot;
 
 #[test]
 #[ignore = "slow"]
 fn a_dead_node_with_200_jobs_is_one_item() {
-    let text = run_to(1, &["doctor", &fixture("incidents/night-2/many-jobs/server.tar.xz")]).stdout;
-    assert!(text.starts_with("✗ node alder stopped sending heartbeats") && text.lines().count() < 12, "{text}");
+    snapshot!(run_to(1, &["doctor", &fixture("incidents/night-2/many-jobs/server.tar.xz")]));
 }
 
 #[test]
@@ -38,9 +38,9 @@ fn filters_choose_problems_and_hide_no_outage_silently() {
     ] {
         assert_eq!(names(&problems(NIGHT_1, &["--filter", filter])), expected);
     }
-    let healthy = run_to(0, &["doctor", "--filter", "job=api", &fixture(NIGHT_1)]).stdout;
-    assert!(healthy.contains("Not listed: 14 open problems"), "{healthy}");
-    refused(&["doctor", "--filter", "job=paymnts", &fixture(NIGHT_1)], &["not found", "payments"]);
+    let healthy = run_to(0, &["doctor", "--filter", "job=api", &fixture(NIGHT_1)]);
+    let misspelt = run_to(2, &["doctor", "--filter", "job=paymnts", &fixture(NIGHT_1)]);
+    snapshot!(format!("{healthy}{misspelt}"));
 }
 
 #[test]
@@ -59,35 +59,41 @@ fn every_suggested_command_answers() {
     }
 }
 
-#[test]
-#[ignore = "slow"]
-fn history_and_why_give_the_reasons_without_all() {
-    for (command, words) in [
-        ("history payments", "exit code 78"),
-        ("history thumbnailer", "\"[Command#1]/thumbd\" could not be found"),
-        ("history analytics", "memory is exhausted on 1 node, the constraint ${meta.rack} = r1 excludes 2 nodes"),
-        ("history mailer", "nomad/jobs/mailer"),
-        ("why ea387bd3", "exit code 78"),
-        ("why 835164df", "thumbd"),
-    ] {
-        for evidence in [NIGHT_1, "night-1/backup.snap"].map(fixture) {
-            let text = run_to(0, &Vec::from_iter(command.split(' ').chain([&*evidence]))).stdout;
-            assert!(text.contains(words), "{command} {evidence}\n{text}");
+/// Returns what the commands print for the log of the first night, and then for its backup.
+fn printed_for_log_and_backup(commands: &[&str]) -> String {
+    let mut text = String::new();
+    for evidence in [NIGHT_1, "night-1/backup.snap"] {
+        for command in commands {
+            text += &printed(command, evidence);
         }
     }
-    let runs = |job| run_to(0, &["history", job, &fixture(NIGHT_1)]).stdout;
-    let backups = runs("db-backup");
-    let failures =
-        |length| backups.matches(&format!("failed after {length}: task main ended with exit code 2")).count();
-    assert_eq!([failures("1 s"), failures("less than a second")], [2, 4]);
-    assert_eq!(runs("heartbeat-cron").matches("succeeded after less than a second, exit code 0").count(), 3);
+    text
+}
+
+#[test]
+#[ignore = "slow"]
+fn history_gives_the_reasons_without_all() {
+    let commands = ["history payments", "history thumbnailer", "history analytics", "history mailer"];
+    snapshot!(printed_for_log_and_backup(&commands));
+}
+
+#[test]
+#[ignore = "slow"]
+fn why_gives_the_reasons_without_all() {
+    snapshot!(printed_for_log_and_backup(&["why ea387bd3", "why 835164df"]));
+}
+
+#[test]
+#[ignore = "slow"]
+fn history_gives_the_outcome_of_each_run() {
+    snapshot!(printed("history db-backup", NIGHT_1) + &printed("history heartbeat-cron", NIGHT_1));
 }
 
 #[test]
 #[ignore = "slow"]
 fn the_front_page_leads_with_problems_and_keeps_its_exit_code() {
     let page = run_to(0, &[&fixture(NIGHT_1)]).stdout;
-    assert_eq!(page.lines().nth(2), Some("✗ node worker-c stopped sending heartbeats; prod/cache has nothing running"));
+    snapshot!(page.split_inclusive('\n').take(3).collect::<String>());
     let document = run_to(0, &[&fixture(NIGHT_1), "--format", "json"]).json();
     assert_eq!(document["problems"].as_array().unwrap(), &problems(NIGHT_1, &[]));
     assert_eq!(document["incidents"], report(NIGHT_1, &[])["incidents"]);
@@ -117,8 +123,7 @@ fn a_log_with_a_gap_gets_no_all_clear() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, Vec::from_iter(log.lines().take(30).chain(log.lines().skip(40))).join("\n")).unwrap();
     let path = file.path().to_str().unwrap();
-    let text = run_to(3, &["doctor", path]).stdout;
-    assert!(text.contains("a problem could hide") && !text.contains("No problem"), "{text}");
+    snapshot!(run_to(3, &["doctor", path]));
     assert_eq!(run_to(3, &["doctor", "--format", "json", path]).json()["complete"], false);
 }
 

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use super::{
     CHECKS_A, CHECKS_B, CHECKS_B_END, SERVING, SERVING_END, STORE_DAY, STORE_DAY_END, all_of, all_problems, names,
-    open_of, problems, problems_at, report, says,
+    open_of, paragraphs_about, printed, problems, problems_at, report, sentences,
 };
 use crate::metrics::Metrics;
 use crate::report::markdown::markdown;
@@ -16,6 +16,7 @@ use crate::support::commands::{fixture, run, run_to};
 use crate::support::recordings;
 use crate::support::sampled_shares::review_cells;
 use crate::support::sampling;
+use crate::support::transcript::snapshot;
 
 const GROUP_DOWN: &str = "reports/group-down/raft.tar.xz";
 
@@ -68,14 +69,12 @@ fn a_run_is_unknown_until_it_outlasts_the_check_that_stopped_the_last_one() {
     assert!(open["open"] == true && times(&open)[1] >= 15, "{open}");
 }
 
+/// `sessions` has checks, so its summary must not call it healthy.
 #[test]
 #[ignore = "slow"]
 fn a_job_with_checks_is_running_and_only_one_without_is_healthy() {
-    let unseen = summary(CHECKS_A, "sessions", "700");
-    assert!(unseen.contains("has been running since") && !unseen.contains("healthy"), "{unseen}");
-    assert!(unseen.contains("nomad alloc checks -namespace=prod 3e1a7c3d"), "{unseen}");
     assert_eq!(report(CHECKS_A, &["--until", "700", "sessions"])["condition"], "healthy");
-    assert!(summary(GROUP_DOWN, "mart", "-1").contains("has been healthy since"));
+    snapshot!([summary(CHECKS_A, "sessions", "700"), summary(GROUP_DOWN, "mart", "-1")].join("\n"));
 }
 
 #[test]
@@ -99,10 +98,8 @@ fn a_lost_allocation_that_ran_on_turns_downtime_into_unknown_time_also_in_a_ledg
     let ledger = ledger(&dir, &[&["--until", "520", &log], &[&log]]);
     let stored = run(&["doctor", "--all", "--json", "shop-13", &ledger]).json();
     assert_eq!(Vec::from_iter(stored["problems"].as_array().unwrap().iter().map(times)), [[1, 32]]);
-    let text = run(&["doctor", "--all", "shop-13", &ledger]).stdout;
-    assert!(text.contains("down for 1 s, and unknown for 32 s"), "{text}");
-    let review = markdown(&[&ledger]);
-    assert!(review_cells(&review, "shop-13").unwrap()[0].ends_with("unknown for 32 s"), "{review}");
+    let answer = run(&["doctor", "--all", "shop-13", &ledger]);
+    snapshot!(format!("{answer}{:?}", review_cells(&markdown(&[&ledger]), "shop-13").unwrap()));
 }
 
 #[test]
@@ -134,17 +131,13 @@ fn a_late_report_corrects_an_earlier_outage_and_keeps_the_time_before_it() {
     let scores = outages("scores", all_problems(evidence));
     assert!(scores.len() == 2 && scores.iter().all(|outage| outage["shortfall"]["unknown"] == 1), "{scores:?}");
     // A deployment makes the job short at entry 889. Only the time from the loss of a node at entry 960 is corrected.
-    let history = run_to(0, &["history", "prod/images", &fixture(evidence)]).stdout;
-    assert!(
-        history.contains("running for 27 s in all, 4 times") && history.contains("known to work for 12 s"),
-        "{history}"
-    );
+    snapshot!(printed("history prod/images", evidence));
 }
 
 #[test]
 fn a_reboot_dates_the_outage_by_the_start_of_the_client() {
     let outage = only_outage("web", all_problems("reports/host-rebooted/raft.tar.xz"));
-    says(&outage, "as after a reboot");
+    snapshot!(sentences(&outage));
     assert_eq!((times(&outage), &outage["since"]["or_earlier"]), ([33, 0], &Value::Bool(true)));
 }
 
@@ -221,7 +214,7 @@ fn a_repeating_failure_keeps_its_page_between_the_failures() {
         assert_eq!([&later["id"], &later["severity"]], [&first["id"], &Value::from("error")], "at {until}");
     }
     let incident = run(&["doctor", "--until", "2780", &fixture(STORE_DAY)]).stdout;
-    assert!(incident.contains("prod/rabbitmq runs again, but not yet steadily; 1 of 1 running"), "{incident}");
+    snapshot!(paragraphs_about("prod/rabbitmq", &incident));
     // Each of the three allocations has run out of memory twice.
     assert_eq!(problems(STORE_DAY, &["search", "--until", "08:26:40"])[0]["severity"], "error");
 }

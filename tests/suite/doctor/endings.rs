@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::{DOCKER, NIGHT_2, all_problems, list};
 use crate::support::commands::{fixture, run, run_to};
+use crate::support::transcript::snapshot;
 
 /// Returns the object, the start, the kind of ending and the entry of its act, for each problem that has ended.
 fn endings(problems: &[Value]) -> Vec<String> {
@@ -26,8 +27,7 @@ fn assert_endings(recording: &str, expected: &[&str]) {
 #[test]
 #[ignore = "runs in CI"]
 fn the_revert_that_ended_an_outage_is_named_with_its_sender() {
-    let text = run_to(0, &["doctor", "--all", "api", &fixture("incidents/first-week/raft.tar.xz")]).stdout;
-    assert!(text.contains(" after Bootstrap Token reverted api to version 0 (11:06:20, entry 347)."), "{text}");
+    snapshot!(run_to(0, &["doctor", "--all", "api", &fixture("incidents/first-week/raft.tar.xz")]));
 }
 
 #[test]
@@ -77,7 +77,8 @@ fn a_ledger_keeps_the_endings_of_its_log() {
     assert_eq!(endings(list(&stored["problems"])), endings(&all_problems(NIGHT_2)));
 }
 
-/// The folder's README has the answers. Two of the outages had an attempt that did not help.
+/// The folder's README has the answers. Two of the outages had an attempt that did not help. Both allocations of each
+/// job failed, so no text may limit a failure to one of them.
 #[test]
 #[ignore = "runs in CI"]
 fn only_the_act_that_helped_is_the_repair() {
@@ -86,17 +87,12 @@ fn only_the_act_that_helped_is_the_repair() {
         recording,
         &["payments 98 repaired 172", "invoices 191 repaired 228", "gateway 217 repaired 249", "stock 264 no_act null"],
     );
-    let text = run_to(0, &["doctor", "--all", &fixture(recording)]).stdout;
-    assert!(text.contains("to version 3: user payments → nobody, image"), "{text}");
-    assert!(!text.contains("in 1 of 2 allocations"), "both allocations of each job failed: {text}");
+    snapshot!(run_to(0, &["doctor", "--all", &fixture(recording)]));
 }
 
 #[test]
 fn a_repaired_problem_is_described_as_it_was_before_the_repair() {
     let recording = "incidents/repaired-by-others/raft.tar.xz";
     assert_endings(recording, &["media 76 repaired 104", "notifier 121 repaired 144", "profile 163 repaired 202"]);
-    let text = run_to(0, &["doctor", "--all", &fixture(recording)]).stdout;
-    for words in ["indexer held 2600 MB", "does not allow the following capabilities", "after Nomad reverted profile"] {
-        assert!(text.contains(words), "{words}: {text}");
-    }
+    snapshot!(run_to(0, &["doctor", "--all", &fixture(recording)]));
 }

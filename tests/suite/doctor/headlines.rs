@@ -2,8 +2,12 @@
 
 use serde_json::Value;
 
-use super::{FLEET_OPERATIONS, VAULT_NIGHT, all_problems, doctor_text, problem, says, still_open};
+use super::{
+    FLEET_OPERATIONS, VAULT_NIGHT, all_problems, doctor_text, lines_about, paragraphs_about, problem, sentences,
+    still_open,
+};
 use crate::support::commands::{fixture, run};
+use crate::support::transcript::snapshot;
 
 /// The lines of the incident whose headline begins with these words, without the sign and the indentation.
 #[track_caller]
@@ -21,28 +25,25 @@ fn headlines_are_short_and_say_how_badly_a_job_is_affected() {
     for line in text.lines().filter(|line| line.starts_with(['✗', '!', '-'])) {
         assert!(line.chars().count() <= 120, "{line}");
     }
-    for (name, headline) in [
-        ("payments/card-api", "is down: 0 of 2 running for 6 min"),
-        ("shop/storefront", "has a group down: 0 of 1 running in group worker"),
-        ("shop/pricing", "is degraded: 1 of 3 running for 7 min"),
+    let jobs = [
+        "payments/card-api",
+        "shop/storefront",
+        "shop/pricing",
         // It had 2 running only in the first seconds of its problem.
-        ("platform/sentinel", "is degraded: 3 of 5 running for 5 min"),
+        "platform/sentinel",
         // Nomad calls the allocation running, but its sidecar waits for a restart.
-        ("shop/cart", "is down: 0 of 1 working"),
-        ("payments/invoices", "was down: at worst 0 of 1 running"),
-    ] {
-        assert_eq!(incident(text, name)[0], format!("{name} {headline}"));
-    }
+        "shop/cart",
+        "payments/invoices",
+    ];
+    snapshot!(jobs.map(|job| incident(text, job)[0]).join("\n"));
 }
 
+/// The reason must lack the start of the error, which is about a shim task.
 #[test]
 #[ignore = "slow"]
 fn the_reason_has_the_end_of_a_long_error_and_json_has_all_of_it() {
     let text = doctor_text(1, &[], FLEET_OPERATIONS);
-    let [headline, reason, ..] = incident(text, "12 jobs fail")[..] else { panic!("{text}") };
-    assert!(headline.contains("only on the 8 nodes with kernel.version = 6.14.0-1012-aws"), "{headline}");
-    assert!(reason.ends_with("error setting rlimit type 7: operation not permitted"), "{reason}");
-    assert!(!reason.contains("shim task"), "{reason}");
+    snapshot!(paragraphs_about("kernel.version = 6.14.0-1012-aws", text));
     let whole = Value::from(still_open(all_problems(FLEET_OPERATIONS))).to_string();
     assert!(whole.contains("failed to create shim task") && whole.contains("operation not permitted: unknown"));
 }
@@ -50,23 +51,23 @@ fn the_reason_has_the_end_of_a_long_error_and_json_has_all_of_it() {
 #[test]
 #[ignore = "runs in CI"]
 fn the_url_of_a_failed_request_is_no_secret() {
-    says(&problem(VAULT_NIGHT, "cannot_start geo"), "Get \"http://127.0.0.1:23060/v1/kv/geo/db?stale=&wait=30000ms\"");
+    snapshot!(sentences(&problem(VAULT_NIGHT, "cannot_start geo")));
 }
 
+/// No time may be in UTC, in which the next attempt is at 11:26:06.
 #[test]
 #[ignore = "slow"]
 fn times_in_a_reason_are_in_the_zone_of_the_reader() {
-    let text = doctor_text(1, &["--tz", "Asia/Tokyo", "payments/card-api"], VAULT_NIGHT);
-    assert!(text.contains("the next attempt is at 20:26:06") && !text.contains("UTC"), "{text}");
+    snapshot!(doctor_text(1, &["--tz", "Asia/Tokyo", "payments/card-api"], VAULT_NIGHT));
 }
 
+/// The incident must list its ten nodes, and no cause.
 #[test]
 #[ignore = "slow"]
 fn a_dead_node_is_not_given_as_its_own_cause() {
     let text = doctor_text(1, &["--all"], "incidents/fleet-100/raft.tar.zst");
-    let lines = incident(text, "10 nodes went down");
-    assert_eq!(lines.iter().filter(|line| line.contains(" is down")).count(), 10, "{lines:#?}");
-    assert!(!lines.iter().any(|line| line.to_lowercase().replace("because", "").contains("cause")), "{lines:#?}");
+    // The second paragraph has the problems of the incident that have ended.
+    snapshot!(paragraphs_about("meta.rack = r7", text).split("\n\n").next().unwrap());
 }
 
 #[test]
@@ -86,11 +87,10 @@ fn every_output_has_the_same_headline_counts_and_times() {
     for words in [open, ended, extent, lines[0], lines[1], "since 11:20:33, entry "] {
         assert!(markdown.contains(words) && html.contains(words), "{words}");
     }
-    assert!(markdown.contains("| shop/orders | 0 of 1 | 3 min 30 s | 3 min 45 s | 11:20:33 |"), "{markdown}");
-    assert!(
-        html.contains("<td>shop/orders</td><td>0 of 1</td><td>3 min 30 s</td><td>3 min 45 s</td><td>11:20:33</td>")
-    );
+    let row = lines_about(&["| shop/orders |"], &markdown);
+    let cells: Vec<_> = row.trim_start_matches("| ").split(" | ").take(5).collect();
+    assert!(html.contains(&format!("<td>{}</td>", cells.join("</td><td>"))), "{row}");
     let metrics = run(&["doctor", "--format", "prometheus", &path]).stdout;
-    assert!(metrics.contains("headline=\"shop/orders is down: 0 of 1 running\""), "{metrics}");
     assert!(metrics.contains(&format!("reason=\"{}\"", lines[1])), "{metrics}");
+    snapshot!(row + &lines_about(&["headline=\"shop/orders "], &metrics));
 }

@@ -5,25 +5,24 @@ use std::fs;
 use jiff::ToSpan;
 use serde_json::json;
 
-use super::{DOCKER, assert_prints};
+use super::{DOCKER, printed};
 use crate::support::parts::RecordedLog;
 use crate::support::run::raftscope;
 use crate::support::story::{Alloc, Story, periodic};
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::server::{Backend, StandInServer};
+use crate::support::transcript::{snapshot, transcript};
 
 #[test]
 fn a_stopped_job_names_the_evaluation_that_keeps_it_pending() {
-    let clause = "evaluation 9f6c1f16 (max-disconnect-timeout) keeps the job pending until 2027-01-03 20:02:19 UTC";
-    assert_prints("doctor cache", "reports/stopped-job-stays-pending/raft.tar.xz", &[clause]);
+    snapshot!(transcript(&["doctor cache reports/stopped-job-stays-pending/raft.tar.xz"]));
 }
 
+/// The parent has no run under way, although Nomad calls the run pending.
 #[test]
 fn a_finished_run_and_its_parent_name_that_evaluation() {
-    for job in ["sync", "sync/dispatch-1798804830-97320d1f"] {
-        let parts = ["succeeded", "evaluation f06b520b", "pending until 2027-01-01 13:0"];
-        assert_prints(&format!("doctor {job}"), "reports/finished-run-called-starting/raft.tar.xz", &parts);
-    }
+    let log = "reports/finished-run-called-starting/raft.tar.xz";
+    snapshot!(printed("doctor sync", log) + &printed("doctor sync/dispatch-1798804830-97320d1f", log));
 }
 
 /// Starts the first run of an hourly job that prohibits overlap. The run has an evaluation that waits for five hours.
@@ -39,22 +38,17 @@ fn run_with_delayed_eval() -> (Story, String, Alloc) {
 #[test]
 fn the_evaluation_is_the_cause_of_the_launches_that_its_run_blocks() {
     let (mut story, run, alloc) = run_with_delayed_eval();
-    let cause = "(max-disconnect-timeout), which keeps the ended run";
-    let text = story.succeed(alloc).wait(61.minutes()).ask(&["doctor"]).stdout;
-    assert!(text.contains(cause) && text.contains("pending until 2026-01-01 06:00:00 UTC"), "{text}");
-
-    let text = story.wait(4.hours()).complete_evals(&run).ask(&["doctor", "--all"]).stdout;
-    assert!(text.contains("- backup skipped 5 launches") && text.contains(cause), "{text}");
+    let open = story.succeed(alloc).wait(61.minutes()).printed("doctor");
+    let ended = story.wait(4.hours()).complete_evals(&run).printed("doctor --all");
+    snapshot!(open + &ended);
 }
 
 #[test]
 fn the_evaluation_is_not_blamed_for_launches_that_were_due_while_its_run_worked() {
     let (mut story, _, alloc) = run_with_delayed_eval();
-    let text = story.wait(61.minutes()).succeed(alloc).wait(1.minute()).ask(&["doctor"]).stdout;
-    assert!(text.contains("skipped 1 launch") && !text.contains("Cause:"), "{text}");
-
-    let text = story.wait(1.hour()).ask(&["doctor"]).stdout;
-    assert!(text.contains("skipped 2 launches") && text.contains("Cause: Nomad made evaluation"), "{text}");
+    let without_cause = story.wait(61.minutes()).succeed(alloc).wait(1.minute()).printed("doctor");
+    let with_cause = story.wait(1.hour()).printed("doctor");
+    snapshot!(without_cause + &with_cause);
 }
 
 #[test]
@@ -75,6 +69,5 @@ fn a_restore_is_the_cause_of_the_launches_that_a_revived_run_blocks() {
         server.append(&[Entry { index, term: last.term, kind, data: Vec::new(), appended_at }]);
     }
     let query = r#".problems[] | select(.check == "launches_blocked") | .cause.text"#;
-    let cause = raftscope(["doctor", "--jq", query, "dump", folder.path().to_str().unwrap()]).stdout;
-    assert!(cause.contains("a backup was restored"), "{cause}");
+    snapshot!(raftscope(["doctor", "--jq", query, "dump", folder.path().to_str().unwrap()]).stdout);
 }

@@ -1,11 +1,14 @@
 //! `doctor` and `why` accept the ID of a page, an incident or a problem.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 use super::{
     EARLY_NIGHT, NIGHT_1, POST_MORTEM, all_of, all_problems, doctor_text, names, open_of, problems, problems_at,
 };
-use crate::support::commands::{fixture, refused, run, run_to};
+use crate::support::commands::{fixture, run, run_to};
+use crate::support::transcript::snapshot;
 
 /// Version 1 of `pay` crashes until its deployment fails. Entry 55 deploys the repair, and entry 59 ends the outage.
 const REPAIR: &str = "reports/repair-after-failed-deployment/raft.tar.xz";
@@ -50,14 +53,16 @@ fn deploying_the_repair_changes_no_id() {
 fn each_id_finds_an_incident_that_has_ended_in_a_log_and_a_ledger() {
     let (dir, ended) = (tempfile::tempdir().unwrap(), &all_problems(REPAIR)[0]);
     let page = page(&["--until", "54"], REPAIR);
+    let mut answers = BTreeSet::new();
     for path in [fixture(REPAIR), ledger_of(REPAIR, &dir)] {
         for id in [&page, &page[..5].to_uppercase(), text(&ended["incident"]), text(&ended["id"])] {
             for command in ["doctor", "why"] {
-                let answer = run_to(0, &[command, id, &path]).stdout;
-                assert!(answer.contains("pay was crash-looping"), "{command} {id}: {answer}");
+                answers.insert(run_to(0, &[command, id, &path]).stdout);
             }
         }
     }
+    // The snapshot has each different answer once.
+    snapshot!(answers.into_iter().collect::<Vec<_>>().join("\n"));
 }
 
 #[test]
@@ -90,17 +95,15 @@ fn a_page_stands_for_the_latest_incident_of_its_job_unless_all_are_wanted() {
 #[ignore = "runs in CI"]
 fn without_the_incident_a_page_gets_the_verdict_on_its_job() {
     let page = page(&["--until", "140", "checkout"], POST_MORTEM);
-    let ran = run_to(0, &["doctor", &page, &fixture("post-mortem/before.snap")]);
-    assert!(ran.stderr.contains("named after job shop/checkout, but the evidence shows no problem"), "{}", ran.stderr);
-    assert!(ran.stdout.contains("shop/checkout is healthy"), "{}", ran.stdout);
+    snapshot!(run_to(0, &["doctor", &page, &fixture("post-mortem/before.snap")]));
 }
 
 #[test]
 fn an_unknown_id_is_refused() {
-    for command in ["doctor", "why"] {
-        refused(&[command, "abcdefabcdef", &fixture(REPAIR)], &["nothing in this log has the name or ID"]);
-    }
-    refused(&["history", &page(&["--until", "54"], REPAIR), &fixture(REPAIR)], &["nothing in this log"]);
+    let page = page(&["--until", "54"], REPAIR);
+    // `history` does not know the IDs of pages.
+    let commands = [["doctor", "abcdefabcdef"], ["why", "abcdefabcdef"], ["history", &page]];
+    snapshot!(commands.map(|[command, id]| run_to(2, &[command, id, &fixture(REPAIR)]).to_string()).concat());
 }
 
 #[test]

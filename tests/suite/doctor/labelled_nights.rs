@@ -2,9 +2,10 @@
 
 use serde_json::Value;
 
-use super::{LONG_NIGHT, NIGHT_1, NIGHT_2, all_problems, names, problem, problems, says, still_open};
+use super::{LONG_NIGHT, NIGHT_1, NIGHT_2, all_problems, names, problem, problems, sentences, still_open};
 use crate::support::cases::{self, read_text};
 use crate::support::commands::{fixture, run};
+use crate::support::transcript::snapshot;
 
 struct Truth {
     incidents: Vec<Value>,
@@ -156,16 +157,18 @@ fn the_log_and_the_backup_of_the_long_night_show_each_open_incident_and_nothing_
 #[test]
 #[ignore = "slow"]
 fn a_difference_says_what_the_job_waits_for() {
-    for (name, since, words) in [
-        ("too_few_running reporting", 2792, "task main waits for the prestart task wait-for-db"),
-        ("deployment_stalled checkout", 2764, "has not passed its health checks; 0 of 2 healthy"),
-        ("unplaceable log-shipper", 2555, "the driver raw_exec is undetected on dogwood"),
-        ("unplaceable trainer", 503, "node pool gpu has no nodes"),
-        ("unplaceable postgres-replica", 1998, "no node has the host volume pgdata-replica; 1 has pgdata"),
-        ("crash_loop cart", 2337, "in 1 of 5 allocations"),
+    let mut text = String::new();
+    for (name, since) in [
+        ("too_few_running reporting", 2792),
+        ("deployment_stalled checkout", 2764),
+        ("unplaceable log-shipper", 2555),
+        ("unplaceable trainer", 503),
+        ("unplaceable postgres-replica", 1998),
+        ("crash_loop cart", 2337),
     ] {
         let found = problem(LONG_NIGHT, name);
-        says(&found, words);
         assert_eq!((&found["since"]["index"], &found["severity"]), (&since.into(), &"error".into()), "{name}");
+        text += &sentences(&found);
     }
+    snapshot!(text);
 }

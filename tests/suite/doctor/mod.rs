@@ -1,5 +1,12 @@
 //! Tests `doctor` on recordings of real servers. Each file has one subject, and `replays.rs` shares the answers
 //! between the tests.
+//!
+//! Tests assert facts, such as entries and severities, and leave the wording to snapshots. If a snapshot must lack
+//! something, the name or the comment of its test says so. This command rewrites the snapshots:
+//!
+//! ```text
+//! INSTA_UPDATE=always cargo test --test suite -- --include-ignored doctor:: --skip laws::
+//! ```
 
 mod batch_runs;
 mod before_snapshot;
@@ -12,6 +19,7 @@ mod command;
 mod counts;
 mod downtime;
 mod endings;
+mod excerpts;
 mod headlines;
 mod held_jobs;
 mod ids;
@@ -47,7 +55,8 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::support::cases::{self, read_text};
-use replays::{all_problems, answer, doctor_text, exit_code, problems, problems_at, report, report_at};
+use excerpts::{lines_about, paragraphs_about, sentences};
+use replays::{all_problems, answer, doctor_text, exit_code, printed, problems, problems_at, report, report_at};
 
 const NIGHT_1: &str = "night-1/server.tar.gz";
 const NIGHT_2: &str = "incidents/night-2/server.tar.gz";
@@ -121,22 +130,7 @@ fn problem(evidence: &str, name: &str) -> Value {
     found[0].1.clone()
 }
 
-#[track_caller]
-fn says(problem: &Value, words: &str) {
-    assert!(problem["text"].as_str().unwrap().contains(words), "no {words:?} in {problem}");
-}
-
 /// `check object` of each.
 fn names(problems: &[Value]) -> Vec<String> {
     problems.iter().map(|p| format!("{} {}", p["check"].as_str().unwrap(), p["object"].as_str().unwrap())).collect()
-}
-
-/// Asserts that the answer has each of the `parts`, and returns it.
-#[track_caller]
-fn assert_prints(arguments: &str, evidence: &str, parts: &[&str]) -> &'static str {
-    let text = &answer(&Vec::from_iter(arguments.split(' ')), evidence).stdout;
-    for part in parts {
-        assert!(text.contains(part), "no {part:?} in\n{text}");
-    }
-    text
 }

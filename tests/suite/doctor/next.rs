@@ -11,6 +11,7 @@ use super::{FIRST_WEEK, NIGHT_1, problems};
 use crate::support::cases::fixtures;
 use crate::support::commands::{fixture, run, run_to};
 use crate::support::parts::RecordedLog;
+use crate::support::transcript::snapshot;
 use crate::support::{full, sampling};
 
 /// Without `RAFTSCOPE_FULL`, so many commands of each recording are run.
@@ -112,10 +113,11 @@ fn without_a_log_nomad_compares_the_versions() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     run_to(0, &["audit", "--exit-zero", "--db", &ledger, &fixture(NIGHT_1)]);
+    let mut text = String::new();
     for path in [ledger, fixture("night-1/backup.snap")] {
-        let text = run_to(0, &["doctor", "frontend", &path]).stdout;
-        assert!(text.contains("  Next: nomad job history -p -version=1 -namespace=prod frontend\n"), "{text}");
+        text += &run_to(0, &["doctor", "frontend", &path]).to_string();
     }
+    snapshot!(text);
 }
 
 #[test]

@@ -4,8 +4,9 @@ use serde_json::Value;
 
 use super::{
     CHECKS_B, FLEET_60, LONG_NIGHT, NIGHT_1, NIGHT_2, OUTAGES_AFTER_5M, OUTAGES_AFTER_12M, OUTAGES_AFTER_40S,
-    VAULT_NIGHT, VERDICTS, all_of, all_problems, answer, assert_prints, names, problem, problems, problems_at, says,
+    VAULT_NIGHT, VERDICTS, all_of, all_problems, names, printed, problem, problems, problems_at, sentences,
 };
+use crate::support::transcript::snapshot;
 
 fn stages(problem: &Value) -> Vec<&str> {
     problem["stages"].as_array().unwrap().iter().map(|stage| stage["check"].as_str().unwrap()).collect()
@@ -59,8 +60,7 @@ fn the_restarts_of_a_crash_loop_are_no_second_problem() {
 fn a_deployment_that_failed_on_checks_is_an_error_while_nothing_is_known_to_work() {
     let failed = problem("reports/unhealthy-but-running/raft.tar.gz", "deployment_failed invoices");
     assert_eq!(failed["severity"], "error");
-    says(&failed, "by healthy_deadline of 20s");
-    says(&failed, "may have recovered");
+    snapshot!(sentences(&failed));
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn a_task_that_runs_has_not_failed_whatever_its_last_events_say() {
 #[test]
 fn a_reason_is_old_once_the_missing_volume_is_registered() {
     let blocked = problem("reports/csi-blocked-after-register/raft.tar.gz", "unplaceable wiki");
-    says(&blocked, "before volume wiki-data was registered (entry 45)");
+    snapshot!(sentences(&blocked));
     assert_eq!(blocked["repair"]["command"], "nomad job eval wiki");
 }
 
@@ -108,8 +108,7 @@ fn an_outage_keeps_its_start_and_its_cause_after_its_first_events_are_lost() {
 
 #[test]
 fn an_outage_has_one_duration() {
-    let text = &answer(&["doctor", "billing"], OUTAGES_AFTER_12M).stdout;
-    assert_eq!(text.matches("for at least").count(), 1, "{text}");
+    snapshot!(printed("doctor billing", OUTAGES_AFTER_12M));
 }
 
 #[test]
@@ -122,7 +121,7 @@ fn lost_restarts_do_not_date_an_outage_before_its_cause() {
 #[test]
 #[ignore = "slow"]
 fn an_outage_with_two_errors_has_both_with_their_times() {
-    assert_prints("doctor --until 675 wiki", CHECKS_B, &["exit code 1 (from 07:59:46), and then", "(from 08:02:31)"]);
+    snapshot!(printed("doctor --until 675 wiki", CHECKS_B));
 }
 
 #[test]

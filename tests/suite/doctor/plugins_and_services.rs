@@ -1,6 +1,7 @@
 //! The answer about a job includes the plugins and the services that it provides, and the storage that it needs.
 
-use super::{problems, report, says};
+use super::{problems, report, sentences};
+use crate::support::transcript::snapshot;
 
 const CSI: &str = "reports/csi-controller-holds-claim/raft.tar.xz";
 const SERVICES: &str = "reports/service-not-registered/raft.tar.xz";
@@ -12,9 +13,7 @@ const SICK_PLUGINS: &str = "--until=161";
 #[ignore = "runs in CI"]
 fn the_stop_of_a_controller_is_the_cause_for_its_plugin_and_the_users_of_that() {
     let [plugin, job] = ["plugin:disk", "job:db"].map(|name| problems(CSI, &[SICK_PLUGINS, name]).remove(0));
-    for problem in [&plugin, &job] {
-        assert!(problem["cause"]["text"].as_str().unwrap().starts_with("ops stopped disk-controller"), "{problem}");
-    }
+    snapshot!(sentences(&plugin) + &sentences(&job));
     assert_eq!([&plugin["severity"], &job["severity"]], ["error", "warning"], "the old version of db still runs");
     assert_eq!(plugin["incident"], job["incident"]);
 }
@@ -24,7 +23,7 @@ fn the_stop_of_a_controller_is_the_cause_for_its_plugin_and_the_users_of_that() 
 fn a_job_is_not_healthy_while_its_plugin_is_unhealthy() {
     let answer = report(CSI, &[SICK_PLUGINS, "nfs-nodes"]);
     assert_eq!(answer["condition"], "error");
-    says(&answer["problems"][0], "storage backend refuses the login");
+    snapshot!(sentences(&answer["problems"][0]));
     assert_eq!(report(CSI, &["nfs-nodes"])["condition"], "healthy");
 }
 
@@ -32,7 +31,7 @@ fn a_job_is_not_healthy_while_its_plugin_is_unhealthy() {
 #[ignore = "runs in CI"]
 fn a_stuck_claim_names_its_controller_and_is_an_error_of_the_job_that_waits() {
     let claim = problems(CSI, &["db-data"]).remove(0);
-    says(&claim, "the controller of CSI plugin disk (provided by disk-controller) has not");
+    snapshot!(sentences(&claim));
     assert_eq!(claim["cause"]["basis"], "suspected", "the purge only came before");
     assert_eq!(report(CSI, &["job:db"])["condition"], "error");
 }
@@ -50,6 +49,6 @@ fn a_stale_registration_is_an_error_of_its_job_and_has_a_repair() {
 #[test]
 fn the_restart_for_a_missing_registration_is_only_a_hint() {
     let missing = problems(SERVICES, &["job:api"]).remove(0);
-    assert_eq!(missing["cause"]["text"], "node oak stopped sending heartbeats");
-    assert!(missing["repair"].is_null() && missing["hints"][0].as_str().unwrap().contains("nomad alloc restart"));
+    assert!(missing["repair"].is_null(), "{missing}");
+    snapshot!(sentences(&missing));
 }

@@ -3,10 +3,16 @@
 use jiff::ToSpan;
 use serde_json::{Value, json};
 
-use crate::support::commands::run_to;
+use super::sentences;
+use crate::support::commands::{Output, run_to};
 use crate::support::story::{JobSpec, Story, batch, service};
+use crate::support::transcript::snapshot;
 
-const REASON: &str = "the node pool gpu has a setting that raftscope does not know";
+/// Returns the sentences of the first problem in an answer in JSON.
+#[track_caller]
+fn first_problem(answer: &Output) -> String {
+    sentences(&answer.json()["problems"][0])
+}
 
 fn queue() -> Value {
     json!({"MadeUpQueue": {"Type": "fifo"}})
@@ -20,11 +26,13 @@ fn waiting(job: JobSpec, pool: Value) -> Story {
 
 #[test]
 fn a_batch_job_that_waits_in_a_pool_with_an_unknown_setting_is_a_warning() {
+    let mut text = String::new();
     for pool in [queue(), json!({"SchedulerConfiguration": queue()})] {
         let mut story = waiting(batch("train"), pool);
-        assert!(story.ask(&["doctor", "--json"]).expect_code(0).stdout.contains(REASON));
+        text += &first_problem(&story.ask(&["doctor", "--json"]).expect_code(0));
         story.configure_pool("gpu", json!({})).ask(&["doctor"]).expect_code(1);
     }
+    snapshot!(text);
 }
 
 #[test]
@@ -46,7 +54,7 @@ fn a_queue_does_not_explain_the_wait_of_other_evaluations() {
         .submit(&batch("train").job(json!({"NodePool": "gpu"})))
         .complete_evals("train");
     story.evaluate_for("train", "node-drain");
-    assert!(!story.wait(1.hour()).ask(&["doctor"]).expect_code(1).stdout.contains(REASON));
+    snapshot!(story.wait(1.hour()).ask(&["doctor"]).expect_code(1));
 }
 
 #[test]
@@ -60,24 +68,29 @@ fn a_backlog_of_queued_evaluations_is_a_warning() {
     assert!(report.contains("eval_flood"), "{report}");
 }
 
+/// Only the first pool has the setting.
 #[test]
 fn a_printed_state_shows_the_setting() {
+    let mut text = String::new();
     for (pool, code) in [(queue(), 0), (json!({}), 1)] {
         let mut story = waiting(batch("train"), pool);
         // The newest row gives a printed state its time.
         story.run(&service("web"));
         let print = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&print, story.ask(&["state", "--json"]).stdout).unwrap();
-        let report = run_to(code, &["doctor", "--json", "--allow-incomplete", print.path().to_str().unwrap()]).stdout;
-        assert_eq!(report.contains(REASON), code == 0, "{report}");
+        text +=
+            &first_problem(&run_to(code, &["doctor", "--json", "--allow-incomplete", print.path().to_str().unwrap()]));
     }
+    snapshot!(text);
 }
 
+/// Only the first pool has the setting.
 #[cfg(feature = "live")]
 #[test]
 fn a_running_cluster_is_asked_for_its_pools() {
     use crate::live_cluster::server::{PlayedCluster, Token};
 
+    let mut text = String::new();
     for (pool, code) in [(queue(), 0), (json!({}), 1)] {
         let state = waiting(batch("train"), pool).ask(&["state", "--json", "--unsafe-show-secrets"]).json();
         let mut stub = state["Jobs"][0].clone();
@@ -95,7 +108,7 @@ fn a_running_cluster_is_asked_for_its_pools() {
             };
             answer.set(200, &body.to_string());
         });
-        let report = cluster.run(code, "doctor --json").stdout;
-        assert_eq!(report.contains(REASON), code == 0, "{report}");
+        text += &first_problem(&cluster.run(code, "doctor --json"));
     }
+    snapshot!(text);
 }

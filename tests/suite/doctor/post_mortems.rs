@@ -1,219 +1,204 @@
 //! What `doctor --all` and `report` say of problems that have ended. `fixtures/README.md` has the right answers.
 
-use crate::support::cases::fixture;
-use crate::support::commands::run;
+use super::{answer, lines_about, paragraphs_about, printed};
+use crate::support::transcript::{snapshot, transcript};
 
-const REPORT: &str = "report --format markdown";
-
-/// Runs a command on a file below `reports/`, and checks which phrases its answer has and lacks.
-#[track_caller]
-fn check_file(file: &str, command: &str, present: &[&str], absent: &[&str]) {
-    let path = fixture(&format!("reports/{file}"));
-    let text = run(&Vec::from_iter(command.split(' ').chain([path.to_str().unwrap()]))).stdout;
-    for phrase in present {
-        assert!(text.contains(phrase), "`{phrase}` is missing:\n{text}");
-    }
-    for phrase in absent {
-        assert!(!text.contains(phrase), "`{phrase}` is wrong:\n{text}");
-    }
+fn log_of(case: &str) -> String {
+    format!("reports/{case}/raft.tar.xz")
 }
 
+/// Returns the whole answer of a command on the log of a case.
+fn whole(command: &str, case: &str) -> String {
+    printed(command, &log_of(case))
+}
+
+fn markdown(case: &str) -> &'static str {
+    &answer(&["report", "--format", "markdown"], &log_of(case)).stdout
+}
+
+/// Fails if a report has any of the phrases. This covers the part of a long report that its snapshot leaves out.
 #[track_caller]
-fn check(case: &str, command: &str, present: &[&str], absent: &[&str]) {
-    check_file(&format!("{case}/raft.tar.xz"), command, present, absent);
+fn assert_lacks(report: &str, phrases: &[&str]) {
+    for phrase in phrases {
+        assert!(!report.contains(phrase), "`{phrase}` is wrong:\n{report}");
+    }
 }
 
 #[test]
 fn a_count_has_its_own_time() {
-    check("degraded-since-too-early", "doctor encoder", &["1 of 2 running since 12:32:31"], &[]);
-    check("impact-hides-group-outage", REPORT, &["| 0 of 1 in group queue | 1 min 24 s |"], &[]);
-    check("unhealthy-time-at-count", REPORT, &["| 1 of 2 | 46 s to 1 min |"], &[]);
-}
-
-#[test]
-fn a_canary_that_nomad_gives_up_has_taken_nothing_away_and_has_not_recovered() {
-    check(
-        "drain-dip-blamed-on-canary",
-        "doctor --all gallery",
-        &["gallery failed in a canary"],
-        &["1 of 2", "Recovered"],
+    snapshot!(
+        [
+            whole("doctor encoder", "degraded-since-too-early"),
+            lines_about(&["| forum |"], markdown("impact-hides-group-outage")),
+            lines_about(&["| 1 of 2 |"], markdown("unhealthy-time-at-count")),
+        ]
+        .concat()
     );
 }
 
+/// The answer must have neither a count of 1 of 2 nor a recovery.
 #[test]
-fn a_problem_is_no_older_than_its_registration_or_deployment() {
-    check("returning-client-stale-services", "doctor --all", &["node oak"], &["still pointed"]);
-    check("revert-invents-failed-checks", "doctor --all", &["noor reverted"], &["version 2"]);
+fn a_canary_that_nomad_gives_up_has_taken_nothing_away_and_has_not_recovered() {
+    snapshot!(whole("doctor --all gallery", "drain-dip-blamed-on-canary"));
 }
 
+/// The first answer must have no stale service, and the second no problem of version 2.
+#[test]
+fn a_problem_is_no_older_than_its_registration_or_deployment() {
+    snapshot!(
+        whole("doctor --all", "returning-client-stale-services")
+            + &whole("doctor --all", "revert-invents-failed-checks")
+    );
+}
+
+/// The job fails on `oak`, so the answer must not mention `elm`.
 #[test]
 fn a_system_job_names_its_failing_node_and_the_act_that_started_it_there() {
-    check("recovery-credited-to-other-node", "doctor --all collector", &["; on oak", "entry 59)"], &["elm"]);
+    snapshot!(whole("doctor --all collector", "recovery-credited-to-other-node"));
 }
 
 #[test]
 fn a_slow_replacement_is_still_the_work_of_nomad() {
-    check("replacement-called-outside-change", "doctor --all journal", &["once Nomad had started"], &[]);
+    snapshot!(whole("doctor --all journal", "replacement-called-outside-change"));
 }
 
 #[test]
 fn the_loss_of_a_node_says_what_its_figures_leave_out() {
-    check("lost-jobs-miscounted", "doctor --all", &["not counting system jobs", "lower bounds"], &[]);
+    snapshot!(whole("doctor --all", "lost-jobs-miscounted"));
 }
 
+/// The time is 20 seconds.
 #[test]
 fn a_correction_that_joins_two_shortfalls_counts_their_time_once() {
-    check("finished-run-called-starting", "history brief", &["0 of 1 known to work for 20 s"], &[]);
+    snapshot!(whole("history brief", "finished-run-called-starting"));
 }
 
 #[test]
 fn a_run_ends_with_its_allocations() {
-    check("finished-run-called-starting", "doctor sync", &["0 runs under way", "succeeded at"], &[]);
-    check("dead-sysbatch-old-reason", "doctor rotate/periodic-1798805550", &["never ran"], &[]);
-    check("dead-sysbatch-old-reason", "doctor --all rotate", &["2 other runs"], &[]);
+    snapshot!(
+        [
+            whole("doctor sync", "finished-run-called-starting"),
+            whole("doctor rotate/periodic-1798805550", "dead-sysbatch-old-reason"),
+            whole("doctor --all rotate", "dead-sysbatch-old-reason"),
+        ]
+        .concat()
+    );
 }
 
+/// The answer must have a proven cause, and no problem that has ended.
 #[test]
 fn the_failure_of_a_run_is_listed_once() {
-    check("periodic-start-failure-ended", "doctor --all", &["Cause: noor"], &["Ended", "What came before"]);
+    snapshot!(whole("doctor --all", "periodic-start-failure-ended"));
 }
 
+/// No answer may call the run of `etl` running, or the repeated launch of `billing` late.
 #[test]
 fn a_restore_that_revives_a_run_or_repeats_a_launch_is_named() {
-    let case = "restore-revives-ended-run";
-    for command in ["doctor etl", "doctor etl/dispatch-1798804425-e91f0d1d", "history etl"] {
-        check(case, command, &["succeeded", "restore", "as unfinished"], &["has been running"]);
-    }
-    check(case, "history billing", &["to repeat a launch"], &["late"]);
+    let commands = ["doctor etl", "doctor etl/dispatch-1798804425-e91f0d1d", "history etl", "history billing"];
+    snapshot!(commands.map(|command| whole(command, "restore-revives-ended-run")).concat());
 }
 
 #[test]
 fn a_backup_allows_for_the_changes_that_it_does_not_show() {
-    check_file("fixed-variable-shifts-blame/backup.snap", "doctor", &["variable nomad/jobs/invoicer"], &[]);
-    check_file("dead-sysbatch-old-reason/backup.snap", "doctor patch", &["is old", "nomad job eval patch"], &[]);
+    snapshot!(transcript(&[
+        "doctor reports/fixed-variable-shifts-blame/backup.snap",
+        "doctor patch reports/dead-sysbatch-old-reason/backup.snap",
+    ]));
 }
 
+/// The return of `cedar` at entry 746 must not end the problem of `probe`.
 #[test]
 #[ignore = "runs in CI"]
 fn faults_that_overlap_with_the_loss_of_a_node_stay_apart_from_it() {
-    let present = [
-        "other incidents: ledger, mailer, search",
-        "| 522 | problem began | cedar",
-        "| 459 | problem began | ledger",
-        "The cause of the crash loop is unknown. Cause of the later loss of allocations: node cedar",
-        "stopped sending heartbeats (01:07:52, entry 522 or earlier)",
-        "down for 41 s, and unknown for 2 min",
-        "in a canary. What came before: ci-deploy updated storefront",
-    ];
-    check("overlapping-faults", REPORT, &present, &["| 746 | problem ended | probe", "lost contact"]);
+    let report = markdown("overlapping-faults");
+    assert_lacks(report, &["lost contact"]);
+    snapshot!(lines_about(&["cedar", "| ledger:", "| probe:", "storefront to version 1"], report));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_problem_is_described_by_its_whole_course() {
-    let present = [
-        "restarts; on birch, cedar",
-        "rollup skipped at least 2 launches",
-        "Recovered 8 s after ingrid updated search",
-        "### Incident 7: birch and 1 other",
-        "1 of 2 nodes for at least 77 s, and at some point 1 of 3",
-        "ledger had nothing running (the incident lasted from 04:36:54",
-        "ledger recovered 1 s after node alder came back",
-        "node alder stopped sending heartbeats | 5 |",
-    ];
-    check("faults-around-a-drain", REPORT, &present, &["only on node cedar", "for orders", "for quorum,"]);
+    let report = markdown("faults-around-a-drain");
+    assert_lacks(report, &["only on node cedar", "for orders", "for quorum,"]);
+    snapshot!(lines_about(&["birch", "edge", "rollup", "search to version 2", "ledger", "| 294 |"], report));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_symptom_that_spreads_or_returns_is_not_known_by_one_moment() {
-    let present = [
-        "24 failures in a row; in 2 of 3 allocations",
-        "was blocked (04:20:58 to 04:22:30; the incident went on until 04:24:31)",
-        "Cause of the earlier loss of allocations: node tagus",
-    ];
-    check("symptoms-that-return", REPORT, &present, &["routine"]);
+    let report = markdown("symptoms-that-return");
+    assert_lacks(report, &["routine"]);
+    snapshot!(lines_about(&["profile", "statement/", "tagus"], report));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_count_of_one_moment_does_not_stand_for_the_problem() {
-    let present = [
-        "payouts is crash-looping; at worst 0 of 2 working for at least 58 s",
-        "2 of 7 running for less than a second; it lacked allocations for 64 s",
-        "1 of 3 running for at least 7 s",
-    ];
-    check("drain-beside-a-canary", REPORT, &present, &[]);
+    snapshot!(lines_about(&["payouts", "tilecache", "ingress"], markdown("drain-beside-a-canary")));
 }
 
+/// The answer must not say that the job failed its health checks.
 #[test]
 #[ignore = "runs in CI"]
 fn an_unhealthy_canary_does_not_explain_a_migration() {
-    check("drain-beside-a-canary", "doctor --all ranker", &["aeaaa537 unhealthy"], &["failed its health checks"]);
+    snapshot!(whole("doctor --all ranker", "drain-beside-a-canary"));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn the_cause_of_a_later_symptom_is_not_that_of_the_incident() {
-    check("faults-around-a-drain", &format!("{REPORT} --filter job=feed"), &["**further cause** | node alder"], &[]);
+    let report = whole("report --format markdown --filter job=feed", "faults-around-a-drain");
+    snapshot!(lines_about(&["alder"], &report));
 }
 
+/// The return of `lugano` repairs its own incident, but not the crash loop of `coupons`.
 #[test]
 #[ignore = "runs in CI"]
 fn a_node_neither_causes_nor_repairs_a_fault_that_its_loss_exposed() {
-    let present = [
-        "it is unknown why the tasks of coupons failed",
-        "The cause of the crash loop is unknown",
-        "coupons recovered for an unknown reason",
-    ];
-    check("faults-that-a-move-exposes", "doctor --all", &present, &["Exposed by: a drain"]);
-    check("faults-that-a-move-exposes", REPORT, &["**repair** | node lugano came back"], &[]);
+    let case = "faults-that-a-move-exposes";
+    let text = whole("doctor --all", case);
+    assert_lacks(&text, &["Exposed by: a drain"]);
+    snapshot!(paragraphs_about("coupons", &text) + &lines_about(&["| node lugano"], markdown(case)));
 }
 
+/// No count of 2 of 2 may follow the failed deployment.
 #[test]
 #[ignore = "runs in CI"]
 fn a_deployment_that_failed_during_an_outage_has_no_full_count() {
-    check("faults-that-a-move-exposes", "doctor --all newsletter", &["(progress deadline)"], &["deadline); 2 of 2"]);
+    snapshot!(whole("doctor --all newsletter", "faults-that-a-move-exposes"));
 }
 
+/// The second failed deployment must not be dated by entry 264.
 #[test]
 #[ignore = "runs in CI"]
 fn a_second_failed_deployment_has_its_own_start() {
-    check("symptoms-that-return", REPORT, &["| symptom | gateway: failed deployment"], &["| 264 | symptom | gateway"]);
+    snapshot!(lines_about(&["| gateway:"], markdown("symptoms-that-return")));
 }
 
+/// `stubdns` must not be called degraded.
 #[test]
 #[ignore = "runs in CI"]
 fn the_times_of_a_crash_loop_are_bounds() {
-    let present = [
-        "1 of 5 running since 08:53:10 or earlier (the problem began at 08:44:56)",
-        "0 of 2 running for at least 75 s",
-        "stubdns is crash-looping; at worst 0 of 3 working",
-    ];
-    check("starts-that-do-not-last", REPORT, &present, &["stubdns is degraded"]);
+    snapshot!(lines_about(&["portico", "giftcards", "stubdns"], markdown("starts-that-do-not-last")));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_replacement_that_fails_at_once_is_no_recovery() {
-    check("starts-that-do-not-last", "doctor --all farefinder", &["lost 1 allocation"], &["once Nomad had started"]);
+    snapshot!(whole("doctor --all farefinder", "starts-that-do-not-last"));
 }
 
+/// The timeline must have no end for `timetable`. The job failed on three nodes, which the answer gives in no order of
+/// time.
 #[test]
 #[ignore = "runs in CI"]
 fn a_canary_that_nomad_gives_up_does_not_end_its_incident() {
-    check("starts-that-do-not-last", "doctor --all timetable", &["entry 1386; the incident is still open"], &[]);
-    check("starts-that-do-not-last", REPORT, &["problem began | timetable"], &["problem ended | timetable"]);
+    let case = "starts-that-do-not-last";
+    snapshot!(whole("doctor --all timetable", case) + &lines_about(&["| timetable:"], markdown(case)));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_system_job_counts_on_a_draining_node_until_it_is_stopped() {
-    check("system-job-in-a-slow-drain", "doctor --all auditship", &["1 of 2 nodes for at least 14 s"], &[]);
-}
-
-#[test]
-#[ignore = "runs in CI"]
-fn the_nodes_of_a_failure_that_moves_have_no_order() {
-    check("starts-that-do-not-last", "doctor --all timetable", &["on arles, bruges, cadiz at different times"], &[]);
+    snapshot!(whole("doctor --all auditship", "system-job-in-a-slow-drain"));
 }

@@ -7,10 +7,11 @@ use serde_json::{Value, json};
 
 use super::{
     CHECKS_A, CHECKS_B, DOCKER, DRAIN, FLEET_OPERATIONS, HARMFUL, HARMFUL_END, LONG_NIGHT, NIGHT_1, NIGHT_2,
-    VAULT_NIGHT, all_problems, assert_prints, open_of, problems, problems_at, says, still_open,
+    VAULT_NIGHT, all_problems, lines_about, open_of, printed, problems, problems_at, sentences, still_open,
 };
 use crate::support::commands::{fixture, run};
 use crate::support::sampling;
+use crate::support::transcript::{snapshot, transcript};
 
 const RETRIED: &str = "repairs/retried.tar.xz";
 const CLOCKS: &str = "repairs/client-clock.tar.xz";
@@ -72,9 +73,7 @@ fn the_repair_follows_the_state() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_repair_is_printed_once_on_a_line_of_its_own() {
-    let text = run(&["doctor", "--until", "265", &fixture(DRAIN)]).stdout;
-    let lines = Vec::from_iter(text.lines().filter(|line| line.contains("nomad node")));
-    assert_eq!(lines, ["  Repair: nomad node eligibility -enable 2ec0a0f8"]);
+    snapshot!(lines_about(&["nomad node"], &printed("doctor --until 265", DRAIN)));
 }
 
 /// These repairs change with an entry that does not touch their job: a node, a service or the scheduler changes.
@@ -114,8 +113,9 @@ fn a_revert_keeps_the_counts_and_says_what_it_undoes() {
     let repair = &open_of("feed", problems_at(HARMFUL, 274))[0]["repair"];
     let command = "nomad job inspect -version=0 -region=eu feed | \
                    nomad job run -json -preserve-counts -check-index=165 -region=eu -";
-    let note = "It keeps the current counts, and undoes what has changed since version 0: config args changed.";
-    assert_eq!([&repair["command"], &repair["note"]], [command, note]);
+    let note = repair["note"].as_str().unwrap();
+    assert_eq!(repair["command"], command);
+    snapshot!(note);
     for output in [&["doctor", "-v"][..], &["doctor", "--format", "prometheus"], &["report", "--format", "markdown"]] {
         let text = run(&[output, &["--until", "274", "feed", &fixture(HARMFUL)]].concat()).stdout;
         assert!(text.contains(command) && text.contains(note), "{text}");
@@ -164,8 +164,7 @@ fn a_wrong_clock_changes_neither_the_repair_nor_the_next_attempt() {
 #[test]
 #[ignore = "slow"]
 fn a_node_is_made_eligible_only_for_a_job_and_outside_a_wave() {
-    let note = &open_of("api", all_problems("servers/disasters/one-server-old.tar.xz"))[0]["repair"]["note"];
-    assert!(note.as_str().unwrap().contains("\"disk swap TCK-9\""), "{note}");
+    snapshot!(sentences(&open_of("api", all_problems("servers/disasters/one-server-old.tar.xz"))[0]));
     assert_eq!(repairs("oak", all_problems("servers/disasters/one-server-old.tar.xz")), [""; 0]);
     let in_wave = still_open(problems_at(FLEET_OPERATIONS, 4500));
     assert!(in_wave.iter().any(|problem| problem["cause"]["operation"]["kind"] == "drains"));
@@ -175,19 +174,19 @@ fn a_node_is_made_eligible_only_for_a_job_and_outside_a_wave() {
 #[test]
 #[ignore = "slow"]
 fn no_attempt_is_promised_after_a_deployment_fails() {
-    for (problems, words) in [
-        (open_of("assets", all_problems(LONG_NIGHT)), "progress deadline comes before its next attempt"),
-        (open_of("web", problems_at(DOCKER, 1067)), "does not try again by itself"),
-    ] {
+    let mut text = String::new();
+    for problems in [open_of("assets", all_problems(LONG_NIGHT)), open_of("web", problems_at(DOCKER, 1067))] {
         assert_eq!(problems[0]["next_attempt"], Value::Null);
-        assert!(problems[0]["hints"][0].as_str().unwrap().contains(words), "{}", problems[0]);
+        text += &sentences(&problems[0]);
     }
+    snapshot!(text);
 }
 
 #[test]
 fn a_delayed_attempt_counts_again_once_its_failed_deployment_is_collected() {
     let failed = &open_of("cart", problems(RETRIED, &["--until", "33"]))[0];
-    assert!(failed["next_attempt"].is_null() && failed["hints"].to_string().contains("has given up"), "{failed}");
+    assert!(failed["next_attempt"].is_null(), "{failed}");
+    snapshot!(sentences(failed));
     // Nomad makes this attempt in entry 39.
     let collected = &open_of("cart", problems(RETRIED, &["--until", "37"]))[0];
     assert!(collected["next_attempt"].as_str().unwrap().contains("T00:25:3"), "{collected}");
@@ -198,7 +197,7 @@ fn a_delayed_attempt_counts_again_once_its_failed_deployment_is_collected() {
 fn a_hint_says_if_nomad_has_given_up_only_some_allocations() {
     let shop = &open_of("shop", all_problems(RETRIED))[0];
     assert!(shop["next_attempt"].is_string(), "{shop}");
-    assert!(shop["hints"].to_string().contains("does not reschedule some allocations of shop"), "{shop}");
+    snapshot!(sentences(shop));
 }
 
 #[test]
@@ -208,11 +207,10 @@ fn a_restart_delay_is_still_known_after_the_allocation_is_called_unhealthy() {
     assert!(seed["next_attempt"].as_str().unwrap().contains("T11:43:46"), "{seed}");
 }
 
+/// The answer must have no repair.
 #[test]
 fn a_step_that_stops_a_working_task_is_a_hint() {
-    let text = run(&["doctor", "db", &fixture("repairs/restart-delay.tar.xz")]).stdout;
-    assert!(text.contains("`nomad alloc stop e5925def`") && text.contains("stops its working task app"), "{text}");
-    assert!(!text.contains("Repair:"), "{text}");
+    snapshot!(transcript(&["doctor db repairs/restart-delay.tar.xz"]));
 }
 
 #[test]
@@ -263,50 +261,46 @@ fn each_job_on_real_docker_gets_its_repair_or_none() {
     );
     assert_eq!(BTreeSet::from_iter(kinds), expected);
     let catalog = all.iter().find(|problem| problem["object"] == "catalog").unwrap();
-    assert!(catalog["hints"][0] == "Nomad does not try again by itself.", "{catalog}");
+    snapshot!(sentences(catalog));
 }
 
 #[test]
 fn a_prestart_task_does_not_withhold_a_revert() {
     let evidence = "reports/prestart-room/raft.tar.xz";
-    assert_prints("doctor --until 76 web", evidence, &["Repair: nomad job revert web 0"]);
-    assert_prints("doctor --until 37 big", evidence, &["birch had 2420 MB free", "etl held 1500 MB"]);
+    snapshot!(printed("doctor --until 76 web", evidence) + &printed("doctor --until 37 big", evidence));
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_stopped_job_that_is_the_cause_gets_a_hint_and_a_row_in_the_post_mortem() {
-    let hint = "dev-data stopped prod/postgres. If that was a mistake, `nomad job revert -namespace=prod postgres 0`";
-    assert_prints("doctor --until 666 orders", CHECKS_A, &[hint]);
-    assert_prints("report --format markdown", CHECKS_A, &["\n| prod/postgres | 0 of 1 | "]);
+    let row = lines_about(&["| prod/postgres |"], &printed("report --format markdown", CHECKS_A));
+    snapshot!(printed("doctor --until 666 orders", CHECKS_A) + &row);
 }
 
+/// The repair must be a revert, and the answer must not suggest `nomad job scale`.
 #[test]
 #[ignore = "slow"]
 fn an_outage_of_the_registry_does_not_hide_the_bad_deploy_before_it() {
-    let text = assert_prints("doctor upload-gateway", "repairs/overlap.tar.xz", &["nomad job revert upload-gateway 0"]);
-    assert!(!text.contains("job scale"), "{text}");
+    snapshot!(transcript(&["doctor upload-gateway repairs/overlap.tar.xz"]));
 }
 
+/// The repair must be a revert, and the answer must not suggest `nomad job scale`.
 #[test]
 fn a_failed_deployment_quotes_the_crash_that_followed_an_outside_fault() {
-    let parts = ["web: task app ended with exit code 3", "before: web was updated", "Repair: nomad job revert web 0"];
-    assert!(!assert_prints("doctor web", "repairs/hidden-crash.tar.xz", &parts).contains("job scale"));
+    snapshot!(transcript(&["doctor web repairs/hidden-crash.tar.xz"]));
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_repair_waits_for_the_registry_and_a_job_that_was_given_up_gets_one_afterwards() {
-    let during =
-        assert_prints("doctor --until 675 accounts", CHECKS_B, &["registry 127.0.0.1:5000 must work again first"]);
-    assert!(!during.contains("Repair:"), "{during}");
+    assert_eq!(repairs("accounts", problems_at(CHECKS_B, 675)), [""; 0]);
     // These reverts keep the image, which the nodes already have.
     for job in ["api", "cleanup"] {
         let problem = open_of(job, problems_at(CHECKS_B, 675)).remove(0);
         assert_eq!(problem["repair"]["command"], format!("nomad job revert -namespace=prod {job} 0"));
     }
     let media = Value::from(open_of("media", problems_at(CHECKS_B, 675)));
-    says(&media[0], "failed to find plugin");
+    snapshot!(printed("doctor --until 675 accounts", CHECKS_B) + &sentences(&media[0]));
     assert!(!media.to_string().contains("job revert"), "{media}");
     let later = open_of("accounts", problems_at(CHECKS_B, 1321)).remove(0);
     let command = later["repair"]["command"].as_str().unwrap();

@@ -48,6 +48,12 @@ pub fn answer(arguments: &[&str], evidence: &str) -> &'static Output {
     OUTPUTS.get(&key, || Box::leak(Box::new(run(&[arguments, &[&fixture(evidence)]].concat()))))
 }
 
+/// Returns a command line on a fixture with its output and its exit code, for a snapshot.
+pub fn printed(command: &str, evidence: &str) -> String {
+    let arguments: Vec<_> = command.split(' ').collect();
+    answer(&arguments, evidence).to_string()
+}
+
 /// Returns what `doctor` prints, and checks its exit code.
 #[track_caller]
 pub fn doctor_text(code: i32, options: &[&str], evidence: &str) -> &'static str {

@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 
-use super::{all_problems, problem, problems, says};
+use super::{all_problems, printed, problem, problems, sentences};
 use crate::support::commands::{fixture, run};
+use crate::support::transcript::{snapshot, transcript};
 
 const SLOW_STARTS: &str = "settings/slow-starts.tar.xz";
 
@@ -53,12 +54,15 @@ fn each_job_gets_the_rule_that_it_was_written_for() {
 
 #[test]
 fn a_setting_is_named_with_its_value() {
-    let setting = |evidence: &str, name: &str| problem(evidence, name)["setting"]["text"].as_str().unwrap().to_owned();
     let attempts = "reports/restart-rules/attempts-0.tar.xz";
-    assert!(setting(attempts, "task_failed once").starts_with("restart.attempts = 0 and reschedule.delay = 30s, so "));
-    assert!(setting(attempts, "task_failed worker").starts_with("restart.attempts = 2 and "));
-    let drains = setting("reports/two-drains-at-once/raft.tar.xz", "interrupted web");
-    assert!(drains.starts_with("migrate.max_parallel = 1, but Nomad moved more"), "{drains}");
+    snapshot!(
+        [
+            sentences(&problem(attempts, "task_failed once")),
+            sentences(&problem(attempts, "task_failed worker")),
+            sentences(&problem("reports/two-drains-at-once/raft.tar.xz", "interrupted web")),
+        ]
+        .concat()
+    );
 }
 
 #[test]
@@ -68,15 +72,13 @@ fn a_slow_start_keeps_the_setting_and_the_drain_that_made_it_an_outage() {
     assert_eq!(billing["setting"]["rule"], "update_without_deployment");
     let courier = problem(SLOW_STARTS, "too_few_running courier");
     assert_eq!(courier["setting"]["rule"], "drain_beyond_limit");
-    assert!(courier["exposed_by"]["text"].as_str().unwrap().contains("drain of node n2"), "{courier}");
+    snapshot!(sentences(&courier));
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_long_wait_for_health_and_a_canary_in_a_full_node_are_explained() {
-    let text = |job| run(&["doctor", "--until", "684", job, &fixture(SLOW_STARTS)]).stdout;
-    assert!(text("search").contains("is being deployed: 2 of 2 running; update.min_healthy_time = 4m"));
-    assert!(text("gateway").contains("What came before: gateway was updated to version 1"));
+    snapshot!(printed("doctor --until 684 search", SLOW_STARTS) + &printed("doctor --until 684 gateway", SLOW_STARTS));
 }
 
 #[test]
@@ -91,22 +93,19 @@ fn a_failed_sysbatch_job_needs_a_new_version() {
 
 #[test]
 fn an_update_that_has_reached_every_node_does_not_wait_for_its_stagger() {
-    let text = run(&["doctor", "shipper", &fixture("settings/finished-early.tar.xz")]).stdout;
-    assert!(text.starts_with("shipper has been healthy since"), "{text}");
+    snapshot!(transcript(&["doctor shipper settings/finished-early.tar.xz"]));
 }
 
+/// The second answer must not name the stagger, and the fourth must not mention a lost contact.
 #[test]
 #[ignore = "runs in CI"]
 fn a_verdict_names_the_stagger_and_a_replaced_allocation_that_may_still_run() {
-    let (old, new) = (fixture("settings/copies-1.7.7.tar.xz"), fixture("settings/copies-1.11.3.tar.xz"));
-    let stagger = run(&["doctor", "stagger", &old]).stdout;
-    assert!(stagger.contains("is being deployed: runs on 2 of 2 nodes; update.stagger = 10m"), "{stagger}");
-    assert!(!run(&["doctor", "stagger", &new]).stdout.contains("update.stagger"));
-
-    let away = run(&["doctor", "--until", "80", "keep-replacement", &new]).stdout;
-    assert!(away.contains("1 of 1 running; Nomad has no contact with 1 replaced allocation on n3"), "{away}");
-    assert!(away.contains("disconnect.reconcile = \"keep_replacement\""), "{away}");
-    assert!(!run(&["doctor", "keep-replacement", &new]).stdout.contains("no contact"));
+    snapshot!(transcript(&[
+        "doctor stagger settings/copies-1.7.7.tar.xz",
+        "doctor stagger settings/copies-1.11.3.tar.xz",
+        "doctor --until 80 keep-replacement settings/copies-1.11.3.tar.xz",
+        "doctor keep-replacement settings/copies-1.11.3.tar.xz",
+    ]));
 }
 
 /// Each job `mix-N` has other lifecycle tasks, and asks for more allocations than its node can hold.
@@ -125,7 +124,7 @@ fn room_is_counted_as_the_scheduler_counts_it() {
             let [capacity, free] = ["capacity", "free"].map(|key| problem["room"][key].as_i64().unwrap());
             let each = (capacity - free) / placed;
             assert!((0..each).contains(&free), "{placed} were placed: {problem}");
-            says(problem, &format!("it needs {each} "));
+            assert!(problem["text"].as_str().unwrap().contains(&format!(" {each} ")), "each needs {each}: {problem}");
         }
         let waiting = all.iter().find(|problem| problem["object"] == "waiting").unwrap();
         assert_eq!(

@@ -4,9 +4,10 @@ use serde_json::Value;
 
 use super::{
     EARLY_NIGHT, HARMFUL, LONG_NIGHT, ORDINARY_DAY, RENAMED_GROUP, SILENT_OUTAGES, all_of, all_problems, names,
-    open_of, problem, problems, problems_at, report, says,
+    open_of, problem, problems, problems_at, report, sentences,
 };
 use crate::support::commands::fixture;
+use crate::support::transcript::snapshot;
 
 fn severities(problems: &[Value]) -> Vec<Value> {
     problems.iter().map(|problem| problem["severity"].clone()).collect()
@@ -27,16 +28,14 @@ fn an_ordinary_day_has_errors_only_for_its_abandoned_jobs() {
 fn each_replacement_of_a_single_allocation_is_listed() {
     let outages = all_of("bi-server", all_problems(ORDINARY_DAY));
     let [lost, updated, drained] = &outages[..] else { panic!("{:?}", names(&outages)) };
-    says(lost, "lost 1 allocation");
-    says(updated, "interrupted by an update");
-    says(drained, "interrupted by a drain");
+    snapshot!([lost, updated, drained].map(sentences).concat());
     assert!(outages.iter().all(|outage| outage["shortfall"]["seconds"] == 52));
 }
 
 #[test]
 fn a_renamed_group_is_an_error_with_its_cause_and_no_revert() {
     let outage = &problems(RENAMED_GROUP, &["--until=31"])[0];
-    says(outage, "0 of 3");
+    snapshot!(sentences(outage));
     assert!(outage["severity"] == "error" && outage["cause"]["index"] == 25 && outage["repair"].is_null(), "{outage}");
     assert_eq!(problem(RENAMED_GROUP, "group_replaced web")["seconds"], 81);
 }
@@ -57,7 +56,7 @@ fn the_long_prestart_task_of_a_batch_job_is_its_work() {
 
 #[test]
 fn a_later_exit_with_0_does_not_hide_a_failure() {
-    says(&problem("reports/upgrade-three-times/raft.tar.gz", "cannot_start ledger"), "Permission denied");
+    snapshot!(sentences(&problem("reports/upgrade-three-times/raft.tar.gz", "cannot_start ledger")));
 }
 
 #[test]

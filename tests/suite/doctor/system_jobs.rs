@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-use super::{answer, problems, says};
+use super::{answer, problems, sentences};
+use crate::support::transcript::snapshot;
 
 /// The job's working and wanted allocations.
 fn counts(case: &str, job: &str) -> [u64; 2] {
@@ -21,10 +22,12 @@ fn problems_of(case: &str, job: &str) -> Vec<Value> {
 
 #[test]
 fn a_node_offers_each_of_its_cni_networks() {
+    let mut text = String::new();
     for job in ["net-blue", "net-green"] {
         assert_eq!(counts("cni-networks", job), [1, 2], "{job}");
-        says(&problems_of("cni-networks", job)[0], "missing from beta");
+        text += &sentences(&problems_of("cni-networks", job)[0]);
     }
+    snapshot!(text);
 }
 
 #[test]
@@ -38,5 +41,5 @@ fn distinct_property_and_read_only_volumes_leave_nodes_out() {
 #[test]
 fn a_job_still_belongs_on_the_node_where_it_was_stopped() {
     assert_eq!(counts("system-alloc-stopped", "net-green"), [0, 1]);
-    says(&problems_of("system-alloc-stopped", "net-green")[0], "alpha");
+    snapshot!(sentences(&problems_of("system-alloc-stopped", "net-green")[0]));
 }

@@ -3,19 +3,20 @@
 use jiff::ToSpan;
 use serde_json::json;
 
-use super::assert_prints;
+use super::printed;
 use crate::support::story::{Story, service};
+use crate::support::transcript::snapshot;
 
 #[test]
 fn a_leading_slash_is_no_part_of_the_path_of_a_variable() {
-    assert_prints("doctor slash", "reports/variable-with-leading-slash/raft.tar.xz", &["variable nomad/jobs/slash"]);
+    snapshot!(printed("doctor slash", "reports/variable-with-leading-slash/raft.tar.xz"));
 }
 
+/// Only the problem of `watching` has a cause.
 #[test]
 fn a_write_does_not_reach_a_running_task_through_a_template_with_once() {
     let evidence = "reports/settings-that-are-off/raft.tar.xz";
-    assert_prints("doctor frozen", evidence, &["The cause is unknown"]);
-    assert_prints("doctor watching", evidence, &["variable nomad/jobs/watching"]);
+    snapshot!(printed("doctor frozen", evidence) + &printed("doctor watching", evidence));
 }
 
 #[test]
@@ -33,6 +34,6 @@ fn a_write_reaches_a_later_allocation_through_a_template_with_once() {
             story.restart_on_request(alloc);
         }
         let text = story.fail(alloc).wait(2.minutes()).ask(&["doctor", "web"]).stdout;
-        assert_eq!(text.contains("variable config/db"), is_replaced, "{text}");
+        assert_eq!(text.contains("config/db"), is_replaced, "{text}");
     }
 }

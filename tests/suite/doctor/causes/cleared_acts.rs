@@ -4,18 +4,16 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::doctor::{CHECKS_A, CLIENT_UPGRADE, all_problems, assert_prints, open_of, problem, problems, says};
+use crate::doctor::{
+    CHECKS_A, CLIENT_UPGRADE, all_problems, answer, lines_about, open_of, paragraphs_about, printed, problem, problems,
+    sentences,
+};
 use crate::support::cases::{self, read_text};
 use crate::support::commands::{fixture, run};
-use crate::support::sampling::every_nth;
+use crate::support::transcript::snapshot;
 
 const INNOCENT_ACTS: &str = "incidents/innocent-acts/raft.tar.xz";
 const LATE_ARRIVAL: &str = "incidents/late-arrival/raft.tar.xz";
-
-fn text(options: &[&str], evidence: &str) -> String {
-    let ran = run(&[&["doctor"], options, &[&fixture(evidence)]].concat());
-    format!("{}{}", ran.stdout, ran.stderr)
-}
 
 fn open_error(evidence: &str, job: &str) -> Value {
     open_of(job, problems(evidence, &["-v"])).into_iter().find(|problem| problem["severity"] == "error").expect(job)
@@ -51,29 +49,38 @@ fn guilty_acts_are_named_and_no_innocent_act_is_proven() {
 #[ignore = "slow"]
 fn the_reasoning_says_what_cleared_a_deploy() {
     let cleared = [
-        (INNOCENT_ACTS, "resizer", "the error names a fault of the node"),
-        (INNOCENT_ACTS, "invoices", "a system does not answer"),
-        (INNOCENT_ACTS, "quotes", "it was undone"),
-        (INNOCENT_ACTS, "reports", "the task has worked since"),
-        ("incidents/late-arrival/after-gc.snap", "sms-sender", "the job was already failing before it"),
+        // The error names a fault of the node.
+        (INNOCENT_ACTS, "resizer"),
+        // The error names another system.
+        (INNOCENT_ACTS, "invoices"),
+        // The deploy was undone.
+        (INNOCENT_ACTS, "quotes"),
+        // The task has worked since the deploy.
+        (INNOCENT_ACTS, "reports"),
+        // The job was already failing.
+        ("incidents/late-arrival/after-gc.snap", "sms-sender"),
     ];
-    for (evidence, job, reason) in cleared {
+    let mut text = String::new();
+    for (evidence, job) in cleared {
         assert_eq!(open_error(evidence, job)["cause"], Value::Null, "{job}");
-        let reasoning = text(&["-v", job], evidence);
-        assert!(
-            reasoning.contains("  Cleared: ") && reasoning.contains(&format!("    Against: {reason}")),
-            "{reasoning}"
-        );
+        text += &printed(&format!("doctor -v {job}"), evidence);
     }
-    for (evidence, job, _) in every_nth(4, cleared) {
-        assert!(!text(&[job], evidence).contains("Cleared"), "{job}");
-    }
+    snapshot!(text);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_cleared_deploy_is_left_out_without_verbose() {
+    snapshot!(
+        printed("doctor resizer", INNOCENT_ACTS)
+            + &printed("doctor sms-sender", "incidents/late-arrival/after-gc.snap")
+    );
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_drain_that_only_moved_a_job_is_named_without_its_sender() {
-    assert_eq!(open_error(INNOCENT_ACTS, "reports")["exposed_by"]["text"], "a drain of node old-1");
+    snapshot!(sentences(&open_error(INNOCENT_ACTS, "reports")));
 }
 
 #[test]
@@ -92,8 +99,7 @@ fn a_backup_shows_that_a_service_was_stopped_after_the_deploy() {
 
 #[test]
 fn a_job_that_does_not_fit_says_what_holds_the_room() {
-    let answer = text(&["agent"], "reports/who-holds-the-memory/raft.tar.xz");
-    assert!(answer.contains("Capacity: birch had 200 MB free; of its 2000 MB, hog held 1800 MB"), "{answer}");
+    snapshot!(printed("doctor agent", "reports/who-holds-the-memory/raft.tar.xz"));
 }
 
 #[test]
@@ -114,10 +120,15 @@ fn jobs_with_one_fault_are_one_incident_whatever_their_deploys() {
 #[ignore = "slow"]
 fn compacted_evidence_says_what_it_does_know() {
     assert!(open_error(LATE_ARRIVAL, "reminder")["since"]["time"].as_str().unwrap().starts_with("2026-12-27T11:06:52"));
-    says(&problem(LATE_ARRIVAL, "unplaceable card-vault"), "4 nodes have yes, and 55 have no ${meta.pci}");
-    assert!(text(&[], "incidents/late-arrival/final.snap").contains("Cause: tariq started a drain"));
     let backup = fixture("incidents/late-arrival/early.snap");
-    assert!(text(&["--backup", &backup], LATE_ARRIVAL).contains(&format!("doctor can still read {backup} alone")));
+    snapshot!(
+        [
+            sentences(&problem(LATE_ARRIVAL, "unplaceable card-vault")),
+            paragraphs_about("tariq", &printed("doctor", "incidents/late-arrival/final.snap")),
+            lines_about(&[&backup], &answer(&["doctor", "--backup", &backup], LATE_ARRIVAL).stderr),
+        ]
+        .concat()
+    );
 }
 
 #[test]
@@ -154,16 +165,12 @@ fn a_node_that_was_purged_twice_took_its_allocations_with_the_second_purge() {
 #[test]
 #[ignore = "runs in CI"]
 fn four_jobs_that_got_one_wrong_password_do_not_clear_each_other() {
-    assert_prints(
-        "doctor --all billing",
-        "reports/wrong-password-in-four-jobs/raft.tar.xz",
-        &["before: ci updated billing"],
-    );
+    snapshot!(printed("doctor --all billing", "reports/wrong-password-in-four-jobs/raft.tar.xz"));
 }
 
+/// The job must keep its suspect and its revert, and must not be part of a larger incident.
 #[test]
 #[ignore = "slow"]
 fn jobs_whose_checks_have_one_name_do_not_fail_alike() {
-    let parts = ["before: dev-shop updated prod/search", "Repair: nomad job revert -namespace=prod search 0"];
-    assert!(!assert_prints("doctor --until 666 search", CHECKS_A, &parts).contains("Part of an incident"));
+    snapshot!(printed("doctor --until 666 search", CHECKS_A));
 }

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::ToSpan;
 use serde_json::{Value, json};
 
-use crate::doctor::report;
+use crate::doctor::{report, sentences};
 use crate::support::commands::run;
 use crate::support::story::{Alloc, JobSpec, Story, periodic, service};
+use crate::support::transcript::snapshot;
 
 /// What `doctor --all` says.
 struct Answer(Value);
@@ -72,12 +73,8 @@ fn a_chain_leads_to_its_root_even_while_that_runs_between_two_crashes() {
     story.start(new).crash_and_restart(new);
     let answer = crash_in_turn(&mut story, &[api, web, new]);
     assert_eq!(answer.incidents(), "api db web");
-    assert!(answer.headline().starts_with("db is crash-looping"), "{}", answer.headline());
     assert_eq!(answer.problem("web")["cause"]["basis"], "suspected");
-    let printed = story.ask(&["doctor", "web"]).stdout;
-    for step in ["db was updated to version 1", "service pg, which api reads", "service api, which web reads"] {
-        assert!(printed.contains(step), "{printed}");
-    }
+    snapshot!(format!("{}\n\n{}", answer.headline(), story.printed("doctor web")));
 }
 
 #[test]
@@ -119,7 +116,7 @@ fn a_job_keeps_its_own_suspect_and_mentions_the_provider() {
     assert_eq!((answer.root_of("api"), &*answer.incidents()), ("api", "api | db"));
     let problem = answer.problem("api");
     assert!(problem["cause"]["alternative"].is_null(), "{problem}");
-    assert!(problem["hints"].to_string().contains("api reads the service pg, which was down too"), "{problem}");
+    snapshot!(sentences(problem));
 }
 
 #[test]
@@ -218,7 +215,7 @@ fn a_bad_deploy_stays_apart_from_a_later_loss_of_its_node() {
 fn dns_names_upstreams_and_other_namespaces_lead_to_a_stopped_job() {
     let answer = Answer(report("reports/consul-dependencies/raft.tar.xz", &["--all"]));
     assert_eq!(answer.incidents(), "books budget forum notes wiki");
-    assert!(answer.headline().starts_with("5 jobs that depend on store"), "{}", answer.headline());
+    snapshot!(answer.headline());
     let cause = &answer.0["incidents"][0]["cause"];
     assert_eq!((&cause["text"], &cause["basis"]), (&answer.problem("budget")["cause"]["text"], &json!("suspected")));
     for (job, basis) in [("wiki", "proven"), ("budget", "proven"), ("notes", "suspected"), ("forum", "suspected")] {
@@ -248,7 +245,7 @@ fn a_dead_node_takes_its_early_dependant_but_not_a_job_that_a_key_restarted() {
     let forge = answer.problem("forge");
     assert_eq!((&forge["cause"]["index"], &forge["cause"]["basis"]), (&json!(127), &json!("suspected")));
     assert!(answer.incidents().contains("| dash | dns | forge nas postgres |"), "{}", answer.incidents());
-    assert_eq!(answer.problem("dash")["cause"]["text"], "a template changed and restarted task dash of dash");
+    snapshot!(sentences(answer.problem("dash")));
 }
 
 #[test]

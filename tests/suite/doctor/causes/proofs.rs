@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use crate::doctor::{
-    CLIENT_UPGRADE, EARLY_NIGHT, FLEET_OPERATIONS, LONG_NIGHT, VAULT_NIGHT, all_problems, assert_prints, problem, says,
+    CLIENT_UPGRADE, EARLY_NIGHT, FLEET_OPERATIONS, LONG_NIGHT, VAULT_NIGHT, all_problems, printed, problem, sentences,
     still_open,
 };
 use crate::support::cases::{self, read_text};
+use crate::support::transcript::snapshot;
 
 fn of_object<'p>(problems: &'p [Value], object: &str) -> &'p Value {
     problems.iter().find(|problem| problem["object"] == object).unwrap_or_else(|| panic!("no problem of {object}"))
@@ -42,11 +43,7 @@ fn each_cause_of_a_night_has_the_basis_that_its_links_allow() {
     ] {
         assert_eq!(blame(&of_object(&all, object)["cause"]), expected, "{object}");
     }
-    says(
-        &of_object(&all, "checkout")["cause"],
-        "deleted the ACL policy checkout-psp, which was bound to shop/checkout",
-    );
-    says(&of_object(&all, "postgres")["cause"], "that node has the host volume pgdata");
+    snapshot!(sentences(of_object(&all, "checkout")) + &sentences(of_object(&all, "postgres")));
     let hung = &of_object(&all, "render-pdf")["cause"];
     assert_eq!((&hung["act"]["change"]["count"], &hung["by"]), (&2.into(), &Value::Null));
 }
@@ -73,7 +70,7 @@ fn neither_a_first_registration_nor_a_scaling_explains_vault_or_consul() {
 #[ignore = "slow"]
 fn a_new_symptom_does_not_keep_the_cause_of_the_old_one() {
     let shipper = problem(LONG_NIGHT, "unplaceable log-shipper");
-    says(&shipper, "the driver raw_exec is undetected");
+    snapshot!(sentences(&shipper));
     let of_stages = Vec::from_iter(shipper["stages"].as_array().unwrap().iter().map(|stage| &stage["cause"]["index"]));
     assert_eq!(of_stages, [2454, 3432]);
     assert_eq!(shipper["cause"]["index"], 3432);
@@ -118,11 +115,13 @@ fn no_deploy_is_blamed_for_a_bad_client_upgrade() {
     let all = all_problems(CLIENT_UPGRADE);
     let failures = Vec::from_iter(all.iter().filter(|problem| problem["check"] == "cannot_start"));
     assert!(failures.len() >= 8, "{}", failures.len());
+    let mut causes = BTreeSet::new();
     for failure in failures {
         assert_eq!(json!([failure["cause"]["by"], failure["cause"]["basis"]]), json!([null, "suspected"]));
-        says(&failure["cause"], "24 nodes came back with nomad.version 1.11.3");
         assert_eq!(failure["repair"], Value::Null);
+        causes.insert(failure["cause"]["text"].as_str().unwrap());
     }
+    snapshot!(causes.into_iter().collect::<Vec<_>>().join("\n"));
 }
 
 /// The situations of a night on real clients in which the wrong person could be blamed.
@@ -178,6 +177,5 @@ fn the_log_names_the_guilty_act_or_none() {
 
 #[test]
 fn two_drains_that_took_one_allocation_each_are_both_causes() {
-    let parts = ["Cause: ops started a drain of node alder", "Cause: ops started a drain of node birch"];
-    assert_prints("doctor --all web", "reports/two-drains-at-once/raft.tar.xz", &parts);
+    snapshot!(printed("doctor --all web", "reports/two-drains-at-once/raft.tar.xz"));
 }

@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-use crate::doctor::{DEPENDENCIES, DRAIN, LONG_NIGHT, POST_MORTEM, all_problems, open_of, problem, says};
+use crate::doctor::{DEPENDENCIES, DRAIN, LONG_NIGHT, POST_MORTEM, all_problems, open_of, problem, sentences};
+use crate::support::transcript::snapshot;
 
 fn cause(problem: &Value) -> &Value {
     &problem["cause"]
@@ -15,7 +16,7 @@ fn a_drain_takes_down_a_service_and_so_the_job_that_reads_it() {
     assert_eq!((&cause(&cart)["index"], &cause(&cart)["through"]), (&171.into(), &"shop/orders-db".into()));
     assert_eq!(cart["incident"], problem(POST_MORTEM, "drain_unfinished worker-b")["incident"]);
     let waiting = open_of("cart", all_problems(DRAIN));
-    says(&waiting[0], "the next attempt is at 2026-12-25 18:45:46 UTC");
+    snapshot!(sentences(&waiting[0]));
 }
 
 #[test]
@@ -23,42 +24,38 @@ fn a_drain_takes_down_a_service_and_so_the_job_that_reads_it() {
 fn a_chain_passes_through_several_jobs() {
     let web = problem(DEPENDENCIES, "crash_loop web");
     assert_eq!([&cause(&web)["by"], &cause(&web)["through"]], ["tobias", "api"]);
-    says(cause(&web), "the service db, which api reads, was down, so the service api, which web reads, was down");
+    snapshot!(sentences(&web));
 }
 
 #[test]
 fn the_change_of_the_last_node_that_fitted_comes_before_the_deploy() {
     let all = all_problems(POST_MORTEM);
     let checkout = all.iter().find(|problem| problem["since"]["index"] == 554).unwrap();
-    assert_eq!(
-        cause(checkout)["text"],
-        "node worker-b changed: meta pci true → false (the last of the 2 nodes that fitted)"
-    );
+    snapshot!(sentences(checkout));
     let gateway = problem("reports/node-changed-pool/raft.tar.gz", "unplaceable gateway");
     assert_eq!(cause(&gateway)["index"], 49);
 }
 
 #[test]
 fn a_task_reads_a_meta_value_of_its_node() {
-    says(cause(&problem(DEPENDENCIES, "crash_loop zoned")), "node birch changed: meta zone a → b");
+    snapshot!(sentences(&problem(DEPENDENCIES, "crash_loop zoned")));
 }
 
 #[test]
 fn a_signal_explains_the_exit_after_it() {
-    says(cause(&problem(POST_MORTEM, "task_failed billing-old")), "was sent a signal");
+    snapshot!(sentences(&problem(POST_MORTEM, "task_failed billing-old")));
 }
 
 #[test]
 fn a_port_collision_names_the_port_although_the_job_asks_for_none() {
-    says(&problem(DEPENDENCIES, "unplaceable plain"), "port 24080 on cedar, held by legacy and the node's reservation");
+    snapshot!(sentences(&problem(DEPENDENCIES, "unplaceable plain")));
 }
 
 #[test]
 fn a_volume_that_is_taken_names_its_holder() {
-    says(&problem(DEPENDENCIES, "unplaceable pg-copy"), " of pg on birch since entry ");
     let log = "reports/csi-stuck-claim/raft.tar.gz";
     let (claim, job) = (problem(log, "claim_stuck orders-data"), problem(log, "unplaceable orders"));
-    says(&claim, "allocation fb095db2 of orders on birch since entry 53");
+    snapshot!(sentences(&problem(DEPENDENCIES, "unplaceable pg-copy")) + &sentences(&claim));
     assert_eq!((&claim["since"]["index"], &cause(&claim)["by"]), (&58.into(), &"tobias".into()));
     assert_eq!(job["incident"], claim["incident"]);
 }

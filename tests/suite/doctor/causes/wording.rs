@@ -3,97 +3,99 @@
 use jiff::ToSpan;
 use serde_json::json;
 
-use crate::doctor::{CHECKS_A, LONG_NIGHT, VAULT_NIGHT, assert_prints};
+use crate::doctor::{CHECKS_A, LONG_NIGHT, VAULT_NIGHT, lines_about, printed};
 use crate::support::commands::{fixture, run};
 use crate::support::story::{Story, service};
+use crate::support::transcript::{snapshot, transcript};
 
-/// Returns the terminal's text, the Markdown, the HTML without bold type, and the metrics for one job.
-fn outputs(job: &str, evidence: &str) -> [String; 4] {
-    let (path, dir) = (fixture(evidence), tempfile::tempdir().unwrap());
-    let page = dir.path().join("report.html");
-    run(&["report", "-o", page.to_str().unwrap(), job, &path]);
-    [
-        run(&["doctor", job, &path]).stdout,
-        run(&["report", "--format", "markdown", job, &path]).stdout.replace("**", ""),
-        std::fs::read_to_string(page).unwrap().replace("<strong>", "").replace("</strong>", ""),
-        run(&["doctor", "--format", "prometheus", job, &path]).stdout,
-    ]
+/// What each format prints about one job.
+struct Outputs {
+    terminal: String,
+    markdown: String,
+    html: String,
+    metrics: String,
+}
+
+impl Outputs {
+    fn of(job: &str, evidence: &str) -> Self {
+        let path = fixture(evidence);
+        let dir = tempfile::tempdir().unwrap();
+        let page = dir.path().join("report.html");
+        run(&["report", "-o", page.to_str().unwrap(), job, &path]);
+        Outputs {
+            terminal: run(&["doctor", job, &path]).stdout,
+            markdown: run(&["report", "--format", "markdown", job, &path]).stdout,
+            html: std::fs::read_to_string(page).unwrap(),
+            metrics: run(&["doctor", "--format", "prometheus", job, &path]).stdout,
+        }
+    }
+
+    /// Returns the terminal's text, the reports' lines about the incident, and the incident's series.
+    fn excerpt(&self) -> String {
+        let markdown = lines_about(&["- **", "| "], &self.markdown);
+        let block = r#"<div class="cause">"#;
+        let html = lines_about(&[block], &self.html.replace(block, &format!("\n{block}")).replace("</div>", "\n"));
+        let metrics = lines_about(&["raftscope_incident_info{"], &self.metrics);
+        format!("# Terminal\n{}\n# Markdown\n{markdown}# HTML\n{html}# Metrics\n{metrics}", self.terminal)
+    }
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_proven_cause_is_called_the_cause() {
-    let all = outputs("shop/checkout", VAULT_NIGHT);
-    for output in &all {
-        assert!(output.contains("Cause: marek deleted the ACL policy"), "{output}");
-    }
-    let [_, markdown, html, metrics] = all;
-    assert!(markdown.contains("| 893 | cause |") && html.contains("●</text>"), "{markdown}");
-    assert!(metrics.contains(",cause=\"marek deleted") && metrics.contains("sender=\"marek\""), "{metrics}");
+    let outputs = Outputs::of("shop/checkout", VAULT_NIGHT);
+    assert!(outputs.html.contains("●</text>"));
+    snapshot!(outputs.excerpt());
 }
 
+/// No format may call the revert the cause.
 #[test]
 #[ignore = "slow"]
 fn a_suspect_is_only_what_came_before() {
-    let all = outputs("payments/refunds", VAULT_NIGHT);
-    for output in &all {
-        assert!(output.contains("What came before: tomas reverted payments/refunds"), "{output}");
-        assert!(!output.contains("Cause: "), "{output}");
-    }
-    let [_, markdown, html, metrics] = all;
-    assert!(markdown.contains("| 1332 | came before |") && !markdown.contains("| cause |"), "{markdown}");
-    assert!(html.contains("○</text>") && !html.contains("●</text>"));
-    assert!(metrics.contains("suspect=\"tomas reverted"), "{metrics}");
-    assert!(!metrics.contains("cause=\"") && !metrics.contains("sender=\""), "{metrics}");
+    let outputs = Outputs::of("payments/refunds", VAULT_NIGHT);
+    assert!(outputs.html.contains("○</text>") && !outputs.html.contains("●</text>"));
+    assert!(!outputs.metrics.contains("cause=\"") && !outputs.metrics.contains("sender=\""), "{}", outputs.metrics);
+    snapshot!(outputs.excerpt());
 }
 
+/// The error of `card-api` names Vault, and `encoder` has never worked.
 #[test]
 #[ignore = "slow"]
 fn what_is_known_takes_the_place_of_unknown() {
-    for (job, words) in
-        [("payments/card-api", "outside the log; the error names Vault"), ("data/encoder", "he job has never worked")]
-    {
-        for output in outputs(job, VAULT_NIGHT) {
-            assert!(output.contains(words), "{output}");
-            assert!(!output.contains("cause is unknown") && !output.contains("Cause: unknown"), "{output}");
-        }
-    }
+    snapshot!(["payments/card-api", "data/encoder"].map(|job| Outputs::of(job, VAULT_NIGHT).excerpt()).concat());
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn an_ended_problem_does_not_claim_that_its_job_has_never_worked() {
-    let text = run(&["doctor", "--all", "admin-ui", &fixture("night-1/server.tar.gz")]).stdout;
-    assert!(text.contains("The job had not worked before.") && !text.contains("never worked"), "{text}");
+    snapshot!(transcript(&["doctor --all admin-ui night-1/server.tar.gz"]));
 }
 
+/// The update is only a suspect, because the compacted log cannot rule out that nodes had left shortly before.
 #[test]
 #[ignore = "slow"]
 fn the_cause_of_an_earlier_stage_is_printed_with_its_own_symptom() {
-    for output in &outputs("platform/log-shipper", LONG_NIGHT)[..3] {
-        let (before, _) = output.split_once(": tomasz updated platform/log-shipper").unwrap();
-        // The log is compacted, so it cannot rule out that nodes had left shortly before.
-        assert!(before.ends_with("What came before the earlier failed placement"), "{before}");
-    }
+    snapshot!(Outputs::of("platform/log-shipper", LONG_NIGHT).excerpt());
 }
 
 #[test]
 #[ignore = "slow"]
 fn the_change_of_a_user_comes_before_the_constraints_that_nomad_derived() {
-    assert_prints("doctor --until 666 reports", CHECKS_A, &["to version 1: network mode host → bridge"]);
+    snapshot!(printed("doctor --until 666 reports", CHECKS_A));
 }
 
 #[test]
 fn the_field_that_no_node_meets_comes_first() {
     let busy = || service("web").count(2).memory(99).command("/bin/new").constraint("${node.datacenter}", "dc1");
-    for (update, field) in [
-        (busy().task(json!({"Driver": "podman"})), "driver"),
-        (busy().group(json!({"Networks": [{"Mode": "cni/mesh"}]})), "network"),
-        (busy().job(json!({"Datacenters": ["west"]})), "datacenters"),
+    let mut text = String::new();
+    for update in [
+        busy().task(json!({"Driver": "podman"})),
+        busy().group(json!({"Networks": [{"Mode": "cni/mesh"}]})),
+        busy().job(json!({"Datacenters": ["west"]})),
     ] {
         let mut story = Story::new();
         story.run(&service("web"));
-        let text = story.submit(&update).find_no_node("web").wait(2.minutes()).ask(&["doctor", "web"]).stdout;
-        assert!(text.contains(&format!("to version 1: {field}")), "{text}");
+        text += &story.submit(&update).find_no_node("web").wait(2.minutes()).printed("doctor web");
     }
+    snapshot!(text);
 }

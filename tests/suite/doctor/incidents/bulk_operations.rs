@@ -6,10 +6,11 @@ use serde_json::Value;
 
 use crate::doctor::{
     CLIENT_UPGRADE, FLEET_OPERATIONS, NIGHT_2, VAULT_NIGHT, all_problems, exit_code, list, open_of, report, report_at,
-    says, texts, truth,
+    sentences, texts, truth,
 };
 use crate::support::commands::{fixture, run_to};
 use crate::support::sampling;
+use crate::support::transcript::snapshot;
 
 const FLAPPING: &str = "incidents/flapping-datacenter/raft.tar.zst";
 const MASS_STOP: &str = "mass-stop/raft.tar.zst";
@@ -62,20 +63,17 @@ fn each_fault_among_bulk_operations_is_one_incident_with_all_its_jobs() {
 #[ignore = "slow"]
 fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
     let (truth, report) = (truth("incidents/fleet-operations"), report(FLEET_OPERATIONS, &["--all"]));
-    let headlines = [
-        ("B1", "model-train", "autoscaler drained 20 nodes of pool compute; 12 jobs cannot be placed, and 7 have"),
-        ("B6", "send-receipt", "upload-hook dispatched 260 runs of batch/transcode"),
-    ];
-    for (id, job, headline) in headlines {
+    let mut text = String::new();
+    for (id, job) in [("B1", "model-train"), ("B6", "send-receipt")] {
         let incident = incident_of(&report, job);
-        assert!(incident["text"].as_str().unwrap().starts_with(headline), "{incident}");
         assert_eq!(incident["cause"]["basis"], "proven");
         assert_eq!(incident["cause"]["by"], fault(&truth, id)["sender"]);
+        text += &sentences(incident);
     }
     // No task of an old version starts again, so nothing rules out a fault that breaks only new starts.
-    let suspect = &incident_of(&report, "ads-web")["cause"];
-    assert_eq!(suspect["text"], "gitlab-ci updated the image of task otel to 0.119.0 in 30 jobs");
-    assert_eq!(suspect["basis"], "suspected");
+    let suspected = incident_of(&report, "ads-web");
+    assert_eq!(suspected["cause"]["basis"], "suspected");
+    snapshot!(text + &sentences(suspected));
 }
 
 #[test]
@@ -83,7 +81,7 @@ fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
 fn the_drains_of_a_replacement_prove_nothing_about_the_new_nodes() {
     let (truth, report) = (truth("incidents/fleet-operations"), report(FLEET_OPERATIONS, &["--all"]));
     let (incident, replacement) = (incident_of(&report, "kafka-connect"), fault(&truth, "B3"));
-    says(incident, "12 jobs fail: only on the 8 nodes with kernel.version = 6.14");
+    snapshot!(sentences(incident));
     assert_eq!(incident["cause"]["basis"], "suspected");
     let old_nodes = texts(&replacement["replaced"]).into_iter().map(|line| line.rsplit(' ').next().unwrap());
     assert_eq!(objects(&report, incident, "node"), old_nodes.collect());
@@ -97,14 +95,13 @@ fn an_incident_keeps_its_id_while_its_acts_turn_out_to_be_operations() {
     assert_eq!([&ids[1], &ids[2]], [&ids[0], &ids[0]]);
 }
 
+/// Some of their allocations run between two crashes, so only two of the six jobs have nothing running.
 #[test]
 #[ignore = "slow"]
 fn jobs_that_begin_to_fail_together_have_no_invented_cause() {
     let report = report(FLEET_OPERATIONS, &["--all"]);
     let incident = incident_of(&report, "waf");
-    says(incident, "6 jobs in pool edge began to fail within 10 s: a task ran out of memory");
-    // Some of their allocations run between two crashes.
-    says(incident, "2 of them have nothing running");
+    snapshot!(sentences(incident));
     assert_eq!(incident["cause"], Value::Null);
 }
 
@@ -130,8 +127,7 @@ fn a_client_upgrade_is_one_incident_that_blames_no_deploy() {
     let (truth, report) = (truth("incidents/client-upgrade"), report(CLIENT_UPGRADE, &["--all"]));
     let [incident] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
     assert_eq!(objects(&report, incident, "job"), job_ids(&fault(&truth, "U1")["jobs"]));
-    says(incident, "12 jobs could not start (11 still fail, and 1 no longer does)");
-    says(&incident["cause"], "24 nodes came back with nomad.version 1.11.3");
+    snapshot!(sentences(incident));
     assert_eq!([&incident["cause"]["basis"], &incident["cause"]["by"]], [&"suspected".into(), &Value::Null]);
 }
 
@@ -142,7 +138,7 @@ fn nodes_that_flap_together_are_one_incident_and_another_dead_node_is_not() {
     let [datacenter, other] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
     let nodes = &texts(&fault(&truth, "F1")["back"]) | &texts(&fault(&truth, "F1")["still_down"]);
     assert_eq!(objects(&report, datacenter, "node"), nodes);
-    says(datacenter, "12 nodes are flapping (5 are down now): every node with datacenter = waw, and no other");
+    snapshot!(sentences(datacenter));
     assert_eq!(objects(&report, other, "node"), [fault(&truth, "F2")["node"].as_str().unwrap()].into());
 }
 
@@ -163,8 +159,7 @@ fn the_nodes_that_are_back_still_count() {
     let ends = BTreeSet::from_iter(ends.filter_map(|problem| problem["until"]["index"].as_u64()));
     let fourth_return = ends.iter().nth(3).unwrap().to_string();
     let report = report(FLAPPING, &["--until", &fourth_return]);
-    says(&report["incidents"][0], "12 nodes went down within ");
-    says(&report["incidents"][0], "(8 are still down): every node with datacenter = waw");
+    snapshot!(sentences(&report["incidents"][0]));
 }
 
 #[test]
@@ -172,7 +167,7 @@ fn a_burst_of_stops_is_one_warning_with_its_sender() {
     let (truth, report) = (truth("mass-stop"), report(MASS_STOP, &["--all"]));
     let [incident] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
     assert_eq!(objects(&report, incident, "job"), job_ids(&fault(&truth, "S1")["jobs"]));
-    says(incident, "cleanup-script stopped 8 jobs; all of them ");
+    snapshot!(sentences(incident));
     assert_eq!(incident["severity"], "warning");
 }
 
@@ -183,11 +178,13 @@ fn two_missing_keys_are_two_incidents() {
     let wait = list(&geo["stages"]).iter().find(|stage| stage["check"] == "template_waiting").unwrap();
     let while_both_wait = (wait["until"]["index"].as_u64().unwrap() - 1).to_string();
     let report = report(VAULT_NIGHT, &["--until", &while_both_wait]);
+    let mut text = String::new();
     for job in ["geo", "pricing"] {
         let incident = incident_of(&report, job);
-        says(incident, "is missing kv.block(");
         assert_eq!(objects(&report, incident, "job"), [job].into());
+        text += &sentences(incident);
     }
+    snapshot!(text);
 }
 
 #[test]

@@ -6,6 +6,8 @@ use jiff::Timestamp;
 use raftscope::doctor::{DoctorReport, Problem};
 use serde_json::{Value, json};
 
+use crate::support::transcript::snapshot;
+
 const EXIT_1: &str = "a task ended with exit code 1";
 
 /// The log of these tests has one entry in each second.
@@ -72,10 +74,9 @@ fn headlines(problems: impl IntoIterator<Item = Value>) -> Vec<String> {
 #[test]
 fn three_jobs_that_begin_to_fail_together_are_one_incident_but_two_are_a_coincidence() {
     assert_eq!(headlines([crash("a", 10), crash("b", 11)]).len(), 2);
-    assert_eq!(
-        headlines([crash("early", 10), crash("a", 60), crash("b", 65), crash("c", 70)]),
-        ["3 jobs began to fail within 10 s: a task ended with exit code 1", "early crashes"]
-    );
+    let listed = headlines([crash("early", 10), crash("a", 60), crash("b", 65), crash("c", 70)]);
+    assert_eq!(listed[1..], ["early crashes"]);
+    snapshot!(listed[0]);
 }
 
 #[test]
@@ -97,7 +98,8 @@ fn two_proven_deploys_stay_apart_although_their_errors_match() {
 fn a_job_that_has_never_worked_stays_apart_and_comes_last() {
     let new = |problem| with(problem, [("never_worked", true.into()), ("outage", true.into())]);
     let listed = headlines([new(crash("new", 10)), crash("a", 11), crash("b", 12), crash("c", 13)]);
-    assert!(listed[0].starts_with("3 jobs") && listed[1] == "new crashes", "{listed:?}");
+    assert_eq!(listed[1..], ["new crashes"]);
+    snapshot!(listed[0]);
 
     let short = |job, second| {
         with(with_error(crash(job, second), "memory was exhausted"), [("links.error.is_shortage", true.into())])
@@ -127,7 +129,7 @@ fn an_operation_is_one_incident_although_its_problems_do_not_overlap() {
         in_bulk(crash("c", 600), "proven", 9),
         in_bulk(crash("d", 700), "proven", 9),
     ];
-    assert_eq!(headlines(problems), ["ci added task proxy to 9 jobs; c and d are affected; 2 are no longer affected"]);
+    snapshot!(headlines(problems).join("\n"));
 }
 
 #[test]
@@ -135,7 +137,7 @@ fn an_operation_leads_the_headline_only_if_it_explains_every_job() {
     let with_second = |second| {
         let report = report(vec![in_bulk(crash("a", 10), "proven", 3), in_bulk(second, "suspected", 3)]);
         let [incident] = &report.incidents(true)[..] else { panic!("{report:?}") };
-        (incident.cause.unwrap().is_proven(), incident.text.starts_with("ci added"))
+        (incident.cause.unwrap().is_proven(), incident.text.starts_with("ci "))
     };
     assert_eq!(with_second(crash("b", 20)), (true, true));
     assert_eq!(with_second(with_error(crash("b", 20), "no space left on device")), (false, false));

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::doctor::{
-    DEPENDENCIES, DRAIN, FLEET_60, NIGHT_1, NIGHT_2, exit_code, list, problems_at, report, report_at, says, still_open,
-    texts, truth,
+    DEPENDENCIES, DRAIN, FLEET_60, NIGHT_1, NIGHT_2, exit_code, list, printed, problems_at, report, report_at,
+    sentences, still_open, texts, truth,
 };
 use crate::support::commands::{fixture, run_to};
+use crate::support::transcript::snapshot;
 
 /// The incident whose open problems are those of exactly these objects.
 #[track_caller]
@@ -28,9 +29,8 @@ fn a_hundred_nodes_have_five_incidents() {
     assert_eq!(list(&report["incidents"]).len(), 5);
     let vault = incident(&report, &texts(&truth["vault_sealed"]));
     assert_eq!(vault, &report["incidents"][0]);
-    says(vault, "20 jobs cannot start: Vault: ");
-    says(incident(&report, &texts(&truth["rack_r7_down"])), "every node with meta.rack = r7, and no other");
-    says(incident(&report, &texts(&truth["docker_unhealthy"])), "Docker daemon is not responding");
+    let faults = ["vault_sealed", "rack_r7_down", "docker_unhealthy"];
+    snapshot!(faults.map(|fault| sentences(incident(&report, &texts(&truth[fault])))).concat());
     for deploy in [&truth["bad_image"], &truth["out_of_memory"]] {
         assert_eq!(incident(&report, &[deploy["job"].as_str().unwrap()].into())["cause"]["by"], deploy["by"]);
     }
@@ -40,23 +40,20 @@ fn a_hundred_nodes_have_five_incidents() {
 #[ignore = "slow"]
 fn sixty_nodes_have_six() {
     let (truth, report) = (truth("incidents/fleet-60"), report(FLEET_60, &[]));
-    let shared = [
-        "class = spot",
-        "only on node worker-0023",
-        "connection refused",
-        "shared/postgres",
-        "maintenance drained 4 nodes of pool gpu",
-        "nomad.version = 1.10.5",
-    ];
-    assert_eq!(list(&report["incidents"]).len(), shared.len());
-    for (label, shared) in list(&truth["open_incidents"]).iter().zip(shared) {
-        // Nodes on which only tasks fail have no problem of their own.
-        let nodes =
-            texts(&label["nodes"]).into_iter().filter(|_| !shared.contains("worker") && !shared.contains("version"));
-        let found = incident(&report, &texts(&label["jobs"]).into_iter().chain(nodes).collect());
-        says(found, shared);
+    // Nodes on which only tasks fail have no problem of their own. That holds for the second and the last label.
+    let nodes_have_problems = [true, false, true, true, true, false];
+    assert_eq!(list(&report["incidents"]).len(), nodes_have_problems.len());
+    let mut text = String::new();
+    for (label, has_nodes) in list(&truth["open_incidents"]).iter().zip(nodes_have_problems) {
+        let mut objects = texts(&label["jobs"]);
+        if has_nodes {
+            objects.extend(texts(&label["nodes"]));
+        }
+        let found = incident(&report, &objects);
         assert_eq!(found["cause"]["by"], label["sender"]);
+        text += &sentences(found);
     }
+    snapshot!(text);
 }
 
 #[test]
@@ -92,10 +89,9 @@ fn an_incident_keeps_its_id_while_problems_join_and_end() {
 fn a_filter_lists_part_of_an_incident_and_describes_all_of_it() {
     let (log, job) = (FLEET_60, ["--filter", "job=sitemap"]);
     let report = report(log, &job);
-    says(&report["incidents"][0], "8 jobs cannot start");
     assert_eq!(list(&report["incidents"][0]["problems"]).len(), list(&report["problems"]).len());
-    // A mere number of jobs is not worth a line of the text.
-    assert!(!run_to(1, &["doctor", "sitemap", &fixture(log)]).stdout.contains("Part of an incident"));
+    // The text must not mention the incident, because a mere number of jobs is not worth a line.
+    snapshot!(sentences(&report["incidents"][0]) + &printed("doctor sitemap", log));
 }
 
 #[test]

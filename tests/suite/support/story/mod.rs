@@ -70,6 +70,12 @@ impl Story {
         raftscope([arguments, &[log.to_str().unwrap()]].concat())
     }
 
+    /// Returns a command line on the log so far with its output and its exit code, for a snapshot.
+    pub fn printed(&self, command: &str) -> String {
+        let arguments: Vec<_> = command.split(' ').collect();
+        self.ask(&arguments).to_string()
+    }
+
     pub fn has_object(&self, name: &str) -> bool {
         self.names.contains(name)
     }
