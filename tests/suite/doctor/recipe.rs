@@ -8,6 +8,9 @@ use std::path::{Path, PathBuf};
 use super::{checks, scenarios};
 use crate::support::source::read_code;
 
+/// The scenarios of these checks play back the answers of a real cluster.
+const LIVE_CHECKS: [&str; 2] = ["check_failing", "check_warning"];
+
 fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
 }
@@ -51,9 +54,18 @@ fn every_check_has_a_scenario_and_a_recording() {
     for CheckFile { name, code } in check_files() {
         assert_eq!(code.matches("impl Check for").count(), 1, "{name}: each check needs a file of its own");
         assert!(scenarios::CHECKS.contains(&&*name), "{name} needs a scenario in tests/suite/doctor/scenarios/");
-        // The scenarios of these checks play back the answers of a real cluster.
-        let is_live = ["check_failing", "check_warning"].contains(&&*name);
+        let is_live = LIVE_CHECKS.contains(&&*name);
         assert!(is_live || checks::RECORDED.contains(&&*name), "{name} needs a row in tests/suite/doctor/checks.rs");
+    }
+}
+
+#[test]
+fn every_check_has_a_snapshot_of_a_real_cluster() {
+    for CheckFile { name, .. } in check_files() {
+        let folder =
+            if LIVE_CHECKS.contains(&&*name) { "scenarios/snapshots/health_checks" } else { "snapshots/checks" };
+        let path = format!("tests/suite/doctor/{folder}/{name}.snap");
+        assert!(in_repository(&path).exists(), "{path} is missing; run the test of {name} with INSTA_UPDATE=always");
     }
 }
 

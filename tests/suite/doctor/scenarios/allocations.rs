@@ -6,20 +6,20 @@ pub fn unplaceable(check: &mut Scenario) {
     let mut story = Story::new();
     story.submit(&service("web").memory(8192)).find_no_memory("web");
     story.submit(&service("api")).wait(1.minute());
-    check.fires(&story, "web", Error, "cannot be placed: memory is exhausted").blames_nobody();
+    check.fires(&story, "web", Error).has_no_cause();
     check.spares(&story, "api", "the scheduler has not tried to place it");
 
     story.run(&service("web").memory(1024));
-    check.ends(&story, "could not be placed");
+    check.ends(&story);
 }
 
+/// The answer must not mention the lost allocation.
 #[test]
 fn a_loss_gives_way_to_the_blocked_template_of_its_replacement() {
     let mut story = Story::new();
     let old = story.run(&service("web"));
     let new = story.go_down("ash").mark_lost(old).replace(old, "birch");
-    let text = story.wait_for_variable(new, "nomad/jobs/web").wait(5.minutes()).ask(&["doctor", "web"]).stdout;
-    assert!(text.contains("nomad/jobs/web") && !text.contains("lost 1 allocation"), "{text}");
+    snapshot!(story.wait_for_variable(new, "nomad/jobs/web").wait(5.minutes()).printed("doctor web"));
 }
 
 pub fn allocs_lost(check: &mut Scenario) {
@@ -29,11 +29,11 @@ pub fn allocs_lost(check: &mut Scenario) {
     story.go_down("ash").mark_lost(web).mark_lost(agent);
     let web = story.replace(web, "birch");
     story.wait(20.seconds()).come_back("ash");
-    check.fires(&story, "web", Error, "lost 1 allocation on ash").blames("ash stopped sending heartbeats");
+    check.fires(&story, "web", Error).has_cause();
     check.spares(&story, "agent", "a system job gets no replacement on another node");
 
     story.start(web).wait(1.minute());
-    check.ends(&story, "lost 1 allocation");
+    check.ends(&story);
 }
 
 pub fn preempted(check: &mut Scenario) {
@@ -42,12 +42,12 @@ pub fn preempted(check: &mut Scenario) {
     let web = story.run_on(&service("web").memory(3000), "birch");
     let urgent = story.submit(&service("urgent").memory(3000).job(json!({"Priority": 90}))).preempt(crawler, "urgent");
     story.shut_down(crawler).start(urgent).stop(web).shut_down(web).wait(20.seconds());
-    check.fires(&story, "crawler", Warning, "had 1 allocation preempted by urgent").blames("urgent was registered");
+    check.fires(&story, "crawler", Warning).has_cause();
     check.spares(&story, "web", "no other job took its place");
 
     let crawler = story.replace(crawler, "birch");
     story.start(crawler).wait(1.minute());
-    check.ends(&story, "had 1 allocation preempted");
+    check.ends(&story);
 }
 
 pub fn too_few_running(check: &mut Scenario) {
@@ -56,11 +56,11 @@ pub fn too_few_running(check: &mut Scenario) {
     story.download_artifact(web).wait(2.minutes());
     let api = story.submit(&service("api")).place("api", "ash");
     story.download_artifact(api).wait(30.seconds());
-    check.fires(&story, "web", Warning, "has not started").blames_nobody();
+    check.fires(&story, "web", Warning).has_no_cause();
     check.spares(&story, "api", "it still has time to start");
 
     story.start(web).wait(1.minute());
-    check.ends(&story, "had not started");
+    check.ends(&story);
 }
 
 pub fn interrupted(check: &mut Scenario) {
@@ -70,11 +70,11 @@ pub fn interrupted(check: &mut Scenario) {
     let web = story.deploy(web, &service("web").command("/bin/web-2"));
     story.wait(15.seconds()).deploy(api, &service("api").command("/bin/api-2"));
     story.wait(5.seconds());
-    check.fires(&story, "web", Warning, "was interrupted by an update").blames("web was updated");
+    check.fires(&story, "web", Warning).has_cause();
     check.spares(&story, "api", "it has been down for only 5 seconds");
 
     story.start(web).wait(1.minute());
-    check.ends(&story, "was interrupted");
+    check.ends(&story);
 }
 
 pub fn group_replaced(check: &mut Scenario) {
@@ -84,11 +84,11 @@ pub fn group_replaced(check: &mut Scenario) {
     let new = story.submit(&service("web").group(json!({"Name": "frontend"}))).stop(old).place("web", "ash");
     story.shut_down(old).deploy(api, &service("api").command("/bin/api-2"));
     story.wait(20.seconds());
-    check.fires(&story, "web", Warning, "had its group main renamed to frontend").blames("web was updated");
+    check.fires(&story, "web", Warning).has_cause();
     check.spares(&story, "api", "its update keeps the name of its group");
 
     story.start(new).wait(1.minute());
-    check.ends(&story, "had its group main renamed");
+    check.ends(&story);
 }
 
 pub fn duplicate_name(check: &mut Scenario) {
@@ -99,11 +99,11 @@ pub fn duplicate_name(check: &mut Scenario) {
     story.submit(&service("queue").count(2));
     let [first, twin] = ["ash", "birch"].map(|node| story.place_number("queue", 0, node));
     story.start(canary).start(first).start(twin);
-    check.fires(&story, "queue", Error, "has two allocations named queue.main[0]").blames_nobody();
+    check.fires(&story, "queue", Error).has_no_cause();
     check.spares(&story, "web", "a canary shares a name by design");
 
     story.stop(twin).shut_down(twin).place_number("queue", 1, "birch");
-    check.ends(&story, "had two allocations");
+    check.ends(&story);
 }
 
 pub fn misplaced(check: &mut Scenario) {
@@ -112,11 +112,11 @@ pub fn misplaced(check: &mut Scenario) {
     story.run(&service("db").constraint("${meta.disk}", "ssd"));
     story.run(&service("web").constraint("${meta.rack}", "r1"));
     story.change_node("ash", json!({"Meta": {"disk": "hdd", "rack": "r1"}})).wait(1.minute());
-    check.fires(&story, "db", Warning, "has 1 allocation on a node that it excludes").blames("disk ssd → hdd");
+    check.fires(&story, "db", Warning).has_cause();
     check.spares(&story, "web", "the node still meets its constraint");
 
     story.change_node("ash", json!({"Meta": {"disk": "ssd", "rack": "r1"}}));
-    check.ends(&story, "on a node that it excluded");
+    check.ends(&story);
 }
 
 pub fn stopped_in_bulk(check: &mut Scenario) {
@@ -126,9 +126,9 @@ pub fn stopped_in_bulk(check: &mut Scenario) {
     for alloc in [web, api, db] {
         story.stop_job(alloc).shut_down(alloc);
     }
-    check.fires(&story, "web", Warning, "together with other services").blames("web was stopped");
+    check.fires(&story, "web", Warning).has_cause();
     check.spares(&story, "retired", "it was stopped alone");
 
     story.wait(5.minutes()).run(&service("web"));
-    check.ends(&story, "was stopped while it was working");
+    check.ends(&story);
 }

@@ -17,12 +17,12 @@ pub fn run_unfinished(check: &mut Scenario) {
     let reindex = story.run(&batch("reindex"));
     let export = story.run(&batch("export"));
     story.drain("ash", 1.minute()).succeed(export).wait(1.minute()).evict_by_drain(reindex).finish_drain("ash");
-    check.fires(&story, "reindex", Error, "Nomad will not run it again").blames("a drain of node ash");
+    check.fires(&story, "reindex", Error).has_cause();
     check.spares(&story, "export", "it finished before the deadline of the drain");
 
     let reindex = story.run_on(&batch("reindex"), "birch");
     story.succeed(reindex);
-    check.ends(&story, "did not complete");
+    check.ends(&story);
 }
 
 pub fn runs_failing(check: &mut Scenario) {
@@ -32,12 +32,12 @@ pub fn runs_failing(check: &mut Scenario) {
         let [backup, report] = ["backup", "report"].map(|job| start_run(&mut story, job));
         story.fail(backup).stop_job(report).shut_down(report).wait(1.hour());
     }
-    check.fires(&story, "backup", Error, "failed in its last 2 runs").blames_nobody();
+    check.fires(&story, "backup", Error).has_no_cause();
     check.spares(&story, "report", "somebody stopped its runs");
 
     let backup = start_run(&mut story, "backup");
     story.succeed(backup);
-    check.ends(&story, "failed in 2 runs in a row");
+    check.ends(&story);
 }
 
 pub fn launches_blocked(check: &mut Scenario) {
@@ -47,13 +47,14 @@ pub fn launches_blocked(check: &mut Scenario) {
     let backup = start_run(&mut story, "backup");
     start_run(&mut story, "report");
     story.wait(61.minutes());
-    check.fires(&story, "backup", Warning, "skipped 1 launch").blames_nobody();
+    check.fires(&story, "backup", Warning).has_no_cause();
     check.spares(&story, "report", "its runs may overlap");
 
     story.succeed(backup);
-    check.ends(&story, "was still running");
+    check.ends(&story);
 }
 
+/// Only one launch is skipped.
 #[test]
 fn a_run_that_starts_again_blocks_only_later_launches() {
     let mut story = Story::new();
@@ -63,19 +64,18 @@ fn a_run_that_starts_again_blocks_only_later_launches() {
     story.start(first).succeed(first).wait(130.minutes()).evaluate(&run);
     let second = story.place(&run, "birch");
     story.start(second).wait(1.hour());
-    let text = story.ask(&["doctor", "backup"]).stdout;
-    assert!(text.contains("skipped 1 launch"), "{text}");
+    snapshot!(story.printed("doctor backup"));
 }
 
 pub fn launches_missed(check: &mut Scenario) {
     let mut story = Story::new();
     story.submit(&periodic("backup", HOURLY));
     story.submit(&periodic("report", HOURLY).schedule(json!({"Enabled": false}))).wait(61.minutes());
-    check.fires(&story, "backup", Warning, "missed 1 launch").blames_nobody();
+    check.fires(&story, "backup", Warning).has_no_cause();
     check.spares(&story, "report", "its schedule is disabled");
 
     start_run(&mut story, "backup");
-    check.ends(&story, "missed 1 launch");
+    check.ends(&story);
 }
 
 #[test]
@@ -91,11 +91,11 @@ pub fn schedule_unreadable(check: &mut Scenario) {
     let mut story = Story::new();
     story.submit(&periodic("backup", HOURLY).schedule(json!({"TimeZone": "Local"})));
     story.submit(&periodic("report", HOURLY).schedule(json!({"TimeZone": "Europe/Berlin"})));
-    check.fires(&story, "backup", Warning, "has a schedule that raftscope cannot read").blames_nobody();
+    check.fires(&story, "backup", Warning).has_no_cause();
     check.spares(&story, "report", "its time zone does not depend on the server");
 
     story.submit(&periodic("backup", HOURLY));
-    check.ends(&story, "its launches were not checked");
+    check.ends(&story);
 }
 
 pub fn wrong_count(check: &mut Scenario) {
@@ -104,9 +104,9 @@ pub fn wrong_count(check: &mut Scenario) {
     let [backup, report] = ["backup", "report"].map(|job| start_run(&mut story, job));
     story.purge("backup").submit(&periodic("backup", HOURLY)).succeed(backup);
     story.submit(&periodic("report", HOURLY)).succeed(report);
-    check.fires(&story, "backup", Error, "Running is -1, should be 0").blames("purged the job");
+    check.fires(&story, "backup", Error).has_cause();
     check.spares(&story, "report", "it was submitted again without a purge");
 
     story.reconcile_summaries();
-    check.ends(&story, "Running was -1");
+    check.ends(&story);
 }

@@ -26,11 +26,11 @@ pub fn awaiting_promotion(check: &mut Scenario) {
     let web = start_canary(&mut story, with_canary("web"));
     let api = start_canary(&mut story, automatic);
     story.become_healthy(web).become_healthy(api);
-    check.fires(&story, "web", Warning, "waits for promotion").blames("web was updated");
+    check.fires(&story, "web", Warning).has_cause();
     check.spares(&story, "api", "the servers will promote it");
 
     story.promote("web");
-    check.ends(&story, "waited for promotion");
+    check.ends(&story);
 }
 
 pub fn deployment_paused(check: &mut Scenario) {
@@ -40,11 +40,11 @@ pub fn deployment_paused(check: &mut Scenario) {
         start_canary(&mut story, with_canary(name));
     }
     story.pause_deployment("web");
-    check.fires(&story, "web", Warning, "has a paused deployment of version 1").blames("was paused");
+    check.fires(&story, "web", Warning).has_cause();
     check.spares(&story, "api", "its deployment waits, but nobody has paused it");
 
     story.resume_deployment("web");
-    check.ends(&story, "had a paused deployment");
+    check.ends(&story);
 }
 
 pub fn deployment_stalled(check: &mut Scenario) {
@@ -54,11 +54,11 @@ pub fn deployment_stalled(check: &mut Scenario) {
     let web = start_canary(&mut story, with_canary("web"));
     let api = start_canary(&mut story, with_canary("api"));
     story.become_healthy(api).wait(2.minutes());
-    check.fires(&story, "web", Warning, "has a stalled deployment of version 1").blames("web was updated");
+    check.fires(&story, "web", Warning).has_cause();
     check.spares(&story, "api", "its canary is healthy, and waits for a promotion");
 
     story.become_healthy(web);
-    check.ends(&story, "had a stalled deployment");
+    check.ends(&story);
 }
 
 pub fn deployment_failed(check: &mut Scenario) {
@@ -68,12 +68,12 @@ pub fn deployment_failed(check: &mut Scenario) {
     let web = start_canary(&mut story, with_canary("web"));
     start_canary(&mut story, with_auto_revert("api"));
     story.wait(10.minutes()).fail_deployment("web").stop(web).shut_down(web).fail_and_revert("api");
-    check.fires(&story, "web", Error, "has a failed deployment of version 1").blames("web was updated");
+    check.fires(&story, "web", Error).has_cause();
     check.spares(&story, "api", "the version that failed is no longer its current one");
 
     let web = story.submit(&with_canary("web").command("/bin/fixed")).place_canary("web", "birch");
     story.start(web).become_healthy(web).promote("web").stop(old).shut_down(old).finish_deployment("web");
-    check.ends(&story, "had a failed deployment");
+    check.ends(&story);
 }
 
 pub fn deployment_reverted(check: &mut Scenario) {
@@ -84,11 +84,11 @@ pub fn deployment_reverted(check: &mut Scenario) {
     start_canary(&mut story, with_canary("api"));
     story.wait(10.minutes()).fail_deployment("api");
     story.fail_and_revert("web").update_in_place(stable).stop(web).shut_down(web);
-    check.fires(&story, "web", Warning, "is being reverted to version 0").blames("web was updated");
+    check.fires(&story, "web", Warning).has_cause();
     check.spares(&story, "api", "its deployment failed without a rollback");
 
     story.become_healthy(stable).finish_deployment("web");
-    check.ends(&story, "was reverted to version 0");
+    check.ends(&story);
 }
 
 pub fn frequent_rollbacks(check: &mut Scenario) {
@@ -101,11 +101,11 @@ pub fn frequent_rollbacks(check: &mut Scenario) {
             story.update_in_place(stable).become_healthy(stable).finish_deployment(name);
         }
     }
-    check.fires(&story, "web", Warning, "was rolled back 3 times").blames("web was updated");
+    check.fires(&story, "web", Warning).has_cause();
     check.spares(&story, "api", "it was rolled back only twice");
 
     story.wait(61.minutes());
-    check.ends(&story, "was rolled back 3 times");
+    check.ends(&story);
 }
 
 pub fn checks_failed(check: &mut Scenario) {
@@ -117,10 +117,10 @@ pub fn checks_failed(check: &mut Scenario) {
     let api = start_canary(&mut story, with_canary("api").group(checked));
     let web = story.miss_healthy_deadline(api).deploy(web, &job.clone().command("/bin/web-2"));
     story.start(web).miss_healthy_deadline(web);
-    check.fires(&story, "web", Error, "has not been seen to pass its health checks").blames("web was updated");
+    check.fires(&story, "web", Error).has_cause();
     check.spares(&story, "api", "only a canary is unhealthy, and the old version works");
 
     let web = story.deploy(web, &job);
     story.start(web).become_healthy(web).finish_deployment("web").wait(1.minute());
-    check.ends(&story, "failed its health checks");
+    check.ends(&story);
 }

@@ -4,45 +4,11 @@ use jiff::ToSpan;
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::support::doctor_json::{Problem, Severity};
 use crate::support::story::Story;
 
-#[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Severity {
-    Warning,
-    Error,
-}
-
-#[derive(Debug, Deserialize)]
-pub struct Problem {
-    check: String,
-    pub object: String,
-    open: bool,
-    severity: Severity,
-    text: String,
-    cause: Option<Cause>,
-    #[serde(default)]
-    stages: Vec<Stage>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Cause {
-    text: String,
-}
-
-#[derive(Debug, Deserialize)]
-struct Stage {
-    check: String,
-}
-
-impl Problem {
-    pub fn all_in(report: &Value) -> Vec<Problem> {
-        Vec::deserialize(&report["problems"]).unwrap()
-    }
-
-    fn involves(&self, check: &str) -> bool {
-        self.check == check || self.stages.iter().any(|stage| stage.check == check)
-    }
+pub fn problems_in(report: &Value) -> Vec<Problem> {
+    Vec::deserialize(&report["problems"]).unwrap()
 }
 
 /// Something that `doctor` can examine.
@@ -64,7 +30,7 @@ impl Cluster for Story {
         // Every deletion of a sticky claim has this doubt.
         let is_quiet = output.stderr.lines().all(|line| line.contains("which claim on a sticky volume Nomad deleted"));
         assert!(report["complete"] == true && is_quiet, "the log is not sound: {}", output.stderr);
-        Problem::all_in(&report)
+        problems_in(&report)
     }
 
     fn later_problems(&self) -> Vec<Problem> {
@@ -85,44 +51,49 @@ pub struct Scenario {
     has_stated_cause: bool,
     has_ended: bool,
     has_look_alike: bool,
+    /// The sentences for the snapshot, each on a line with a label.
+    sentences: String,
 }
 
 impl Scenario {
-    pub fn play(check: &'static str, steps: fn(&mut Scenario)) {
+    /// Runs the steps, and returns what `doctor` has said of the problem.
+    pub fn play(check: &'static str, steps: fn(&mut Scenario)) -> String {
         let mut scenario = Scenario { check, ..Scenario::default() };
         steps(&mut scenario);
         assert!(scenario.problem.is_some(), "the scenario must call `fires`");
-        assert!(scenario.has_stated_cause, "the scenario must call `blames` or `blames_nobody`");
+        assert!(scenario.has_stated_cause, "the scenario must call `has_cause` or `has_no_cause`");
         assert!(scenario.has_ended, "the scenario must call `ends`");
         assert!(scenario.has_look_alike, "the scenario must call `spares`");
+        scenario.sentences
     }
 
-    /// Asserts that the check leads an open problem of the object, whose text contains `words`.
+    /// Asserts that the check leads an open problem of the object.
     #[track_caller]
-    pub fn fires(&mut self, cluster: &impl Cluster, object: &str, severity: Severity, words: &str) -> &mut Self {
+    pub fn fires(&mut self, cluster: &impl Cluster, object: &str, severity: Severity) -> &mut Self {
         assert!(self.problem.is_none(), "a scenario follows only one problem");
         let mut problems = of_object(cluster.problems(), object);
-        let Some(position) = problems.iter().position(|problem| problem.open && problem.check == self.check) else {
+        let Some(position) = problems.iter().position(|problem| problem.open && problem.lead.check == self.check)
+        else {
             panic!("the check does not fire for {object}: {problems:#?}");
         };
         let problem = problems.swap_remove(position);
         assert_eq!(problem.severity, severity, "{problem:#?}");
-        assert_contains(&problem.text, words);
+        self.sentences += &format!("open: {}\n", problem.lead.text);
         self.assert_explains_any_shortfall(of_object(cluster.later_problems(), object));
         self.problem = Some(problem);
         self
     }
 
-    /// Asserts that the problem has a cause, whose text contains `words`.
     #[track_caller]
-    pub fn blames(&mut self, words: &str) {
-        assert_contains(&self.problem().cause.as_ref().expect("the problem has no cause").text, words);
+    pub fn has_cause(&mut self) {
+        let cause = self.problem().lead.cause.as_ref().expect("the problem has no cause");
+        self.sentences += &format!("cause: {}\n", cause.text);
         self.has_stated_cause = true;
     }
 
     #[track_caller]
-    pub fn blames_nobody(&mut self) {
-        assert!(self.problem().cause.is_none(), "the problem has a cause: {:#?}", self.problem());
+    pub fn has_no_cause(&mut self) {
+        assert!(self.problem().lead.cause.is_none(), "the problem has a cause: {:#?}", self.problem());
         self.has_stated_cause = true;
     }
 
@@ -135,14 +106,12 @@ impl Scenario {
         self.has_look_alike = true;
     }
 
-    /// Asserts that the problem is listed as ended, with `words` in the past tense.
+    /// Asserts that the problem is listed as ended. Its text in the snapshot must be in the past tense.
     #[track_caller]
-    pub fn ends(&mut self, story: &Story, words: &str) {
-        let found = self.found_in(story, &self.problem().object);
-        let [Problem { open: false, text, .. }] = &found[..] else { panic!("the problem does not end: {found:#?}") };
-        assert_contains(text, words);
-        let is_present = words.split(' ').any(|word| ["is", "are", "has", "have", "does", "cannot"].contains(&word));
-        assert!(!is_present, "{words:?} is not in the past tense");
+    pub fn ends(&mut self, story: &Story) {
+        let found = self.found_in(story, &self.problem().subject.object);
+        let [Problem { open: false, lead, .. }] = &found[..] else { panic!("the problem does not end: {found:#?}") };
+        self.sentences += &format!("ended: {}\n", lead.text);
         self.has_ended = true;
     }
 
@@ -150,7 +119,7 @@ impl Scenario {
     #[cfg(feature = "live")]
     #[track_caller]
     pub fn disappears(&mut self, cluster: &crate::live_cluster::server::PlayedCluster) {
-        let found = self.found_in(cluster, &self.problem().object);
+        let found = self.found_in(cluster, &self.problem().subject.object);
         assert!(found.is_empty(), "the problem does not end: {found:#?}");
         self.has_ended = true;
     }
@@ -177,13 +146,8 @@ impl Scenario {
 }
 
 fn of_object(mut problems: Vec<Problem>, object: &str) -> Vec<Problem> {
-    problems.retain(|problem| problem.object == object);
+    problems.retain(|problem| problem.subject.object == object);
     problems
-}
-
-#[track_caller]
-fn assert_contains(text: &str, words: &str) {
-    assert!(!words.is_empty() && text.contains(words), "expected {words:?} in {text:?}");
 }
 
 mod tests {
@@ -193,7 +157,7 @@ mod tests {
 
     fn fire(check: &mut Scenario) -> Story {
         let mut story = Story::new();
-        check.fires(story.make_ineligible("ash"), "ash", Severity::Warning, "is ineligible").blames("marked");
+        check.fires(story.make_ineligible("ash"), "ash", Severity::Warning).has_cause();
         story
     }
 
@@ -214,7 +178,7 @@ mod tests {
     fn a_scenario_needs_a_look_alike() {
         Scenario::play(CHECK, |check| {
             let mut story = fire(check);
-            check.ends(story.make_eligible("ash"), "was ineligible");
+            check.ends(story.make_eligible("ash"));
         });
     }
 
@@ -223,7 +187,7 @@ mod tests {
     fn a_moment_before_the_problem_is_not_its_end() {
         Scenario::play(CHECK, |check| {
             fire(check);
-            check.ends(&Story::new(), "was ineligible");
+            check.ends(&Story::new());
         });
     }
 

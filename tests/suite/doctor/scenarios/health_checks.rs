@@ -2,18 +2,20 @@
 //!
 //! In the recorded answers, the check of `cart` fails. So does that of `warm`, but deployments ignore it.
 
-use super::harness::{Cluster, Problem};
+use super::harness::{Cluster, problems_in};
 use super::*;
+use crate::doctor::paragraphs_about;
 use crate::live_cluster::server::{PlayedCluster, Token};
+use crate::support::doctor_json::Problem;
 
 impl Cluster for PlayedCluster {
     fn problems(&self) -> Vec<Problem> {
-        Problem::all_in(&self.run(1, "doctor --json").json())
+        problems_in(&self.run(1, "doctor --json").json())
     }
 
     /// The report names only the jobs with a problem, so a look-alike must have one of another check.
     fn has(&self, job: &str) -> bool {
-        self.problems().iter().any(|problem| problem.object == job)
+        self.problems().iter().any(|problem| problem.subject.object == job)
     }
 }
 
@@ -27,14 +29,16 @@ fn with_passing_checks() -> PlayedCluster {
 
 pub fn check_failing(check: &mut Scenario) {
     let cluster = PlayedCluster::new(Token::Recommended);
-    check.fires(&cluster, "cart", Error, "fails a health check").blames_nobody();
+    check.fires(&cluster, "cart", Error).has_no_cause();
+    snapshot!("check_failing", paragraphs_about("cart", &cluster.run(1, "doctor").stdout));
     check.spares(&cluster, "warm", "deployments ignore its check");
     check.disappears(&with_passing_checks());
 }
 
 pub fn check_warning(check: &mut Scenario) {
     let cluster = PlayedCluster::new(Token::Recommended);
-    check.fires(&cluster, "warm", Warning, "does not pass a health check").blames_nobody();
+    check.fires(&cluster, "warm", Warning).has_no_cause();
+    snapshot!("check_warning", paragraphs_about("warm", &cluster.run(1, "doctor").stdout));
     check.spares(&cluster, "cart", "its group needs the allocation that fails");
     check.disappears(&with_passing_checks());
 }

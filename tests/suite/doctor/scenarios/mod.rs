@@ -1,4 +1,5 @@
-//! Each check has a short story in which it fires, ends, and leaves a look-alike alone.
+//! Each check has a short story in which it fires, ends, and leaves a look-alike alone. A snapshot has the
+//! sentences of the problem while it is open, and after it has ended.
 //!
 //! An invented story can be wrong about Nomad, so each check also has a recording in `checks.rs`.
 
@@ -16,9 +17,10 @@ mod tasks;
 use jiff::ToSpan;
 use serde_json::json;
 
+use crate::support::doctor_json::Severity::{Error, Warning};
 use crate::support::story::{Alloc, JobSpec, Story, batch, periodic, service, system};
+use crate::support::transcript::snapshot;
 use harness::Scenario;
-use harness::Severity::{Error, Warning};
 
 /// Makes a test of each function, which has the name of its check. A scenario cannot be marked as ignored.
 macro_rules! scenarios {
@@ -29,7 +31,8 @@ macro_rules! scenarios {
             #[test]
             $(#[cfg(feature = $feature)])?
             fn $check() {
-                Scenario::play(stringify!($check), $module::$check);
+                let check = stringify!($check);
+                snapshot!(check, Scenario::play(check, $module::$check));
             }
         )*
     };

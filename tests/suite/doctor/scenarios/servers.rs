@@ -8,10 +8,10 @@ pub fn scheduler_paused(check: &mut Scenario) {
     check.spares(&story, "scheduler", "it rejects new jobs, but goes on scheduling");
 
     story.configure_scheduler(json!({"PauseEvalBroker": true}));
-    check.fires(&story, "scheduler", Warning, "is paused").blames("PauseEvalBroker was turned on");
+    check.fires(&story, "scheduler", Warning).has_cause();
 
     story.configure_scheduler(json!({"PauseEvalBroker": false}));
-    check.ends(&story, "was paused");
+    check.ends(&story);
 }
 
 pub fn registration_rejected(check: &mut Scenario) {
@@ -20,10 +20,10 @@ pub fn registration_rejected(check: &mut Scenario) {
     check.spares(&story, "scheduler", "it is paused, but accepts jobs");
 
     story.configure_scheduler(json!({"RejectJobRegistration": true}));
-    check.fires(&story, "scheduler", Warning, "rejects job registration").blames("RejectJobRegistration");
+    check.fires(&story, "scheduler", Warning).has_cause();
 
     story.configure_scheduler(json!({"RejectJobRegistration": false}));
-    check.ends(&story, "rejected job registration");
+    check.ends(&story);
 }
 
 pub fn waiting_for_scheduler(check: &mut Scenario) {
@@ -31,12 +31,12 @@ pub fn waiting_for_scheduler(check: &mut Scenario) {
     story.run(&service("api"));
     story.configure_scheduler(json!({"PauseEvalBroker": true}));
     story.submit(&service("web")).evaluate_for("api", "node-update").wait(2.minutes());
-    check.fires(&story, "web", Error, "waits for the paused scheduler").blames("PauseEvalBroker was turned on");
+    check.fires(&story, "web", Error).has_cause();
     check.spares(&story, "api", "it works, and its evaluation is routine");
 
     let web = story.configure_scheduler(json!({"PauseEvalBroker": false})).place("web", "ash");
     story.start(web).wait(1.minute());
-    check.ends(&story, "waited for the paused scheduler");
+    check.ends(&story);
 }
 
 pub fn eval_flood(check: &mut Scenario) {
@@ -47,11 +47,11 @@ pub fn eval_flood(check: &mut Scenario) {
         story.evaluate("web").complete_evals("web");
         story.evaluate_for("api", "node-drain").complete_evals("api");
     }
-    check.fires(&story, "web", Warning, "has a flood of 50 evaluations").blames_nobody();
+    check.fires(&story, "web", Warning).has_no_cause();
     check.spares(&story, "api", "drains are expected to create many evaluations");
 
     story.wait(2.minutes());
-    check.ends(&story, "had a flood");
+    check.ends(&story);
 }
 
 #[test]
@@ -70,11 +70,11 @@ pub fn evals_failing(check: &mut Scenario) {
     story.run(&service("web"));
     story.evaluate("web").fail_evals("web");
     story.submit(&service("api").memory(8192)).find_no_memory("api");
-    check.fires(&story, "web", Warning, "has 1 failed evaluation").blames_nobody();
+    check.fires(&story, "web", Warning).has_no_cause();
     check.spares(&story, "api", "its evaluation completed, although it placed nothing");
 
     story.evaluate("web").complete_evals("web");
-    check.ends(&story, "had 1 failed evaluation");
+    check.ends(&story);
 }
 
 pub fn frequent_elections(check: &mut Scenario) {
@@ -86,10 +86,10 @@ pub fn frequent_elections(check: &mut Scenario) {
     check.spares(&story, "servers", "a restart of three servers can take three elections");
 
     story.elect_leader();
-    check.fires(&story, "servers", Warning, "keep changing their leader: 4 elections").blames_nobody();
+    check.fires(&story, "servers", Warning).has_no_cause();
 
     story.wait(5.minutes());
-    check.ends(&story, "kept changing their leader");
+    check.ends(&story);
 }
 
 pub fn voter_lost(check: &mut Scenario) {
@@ -98,10 +98,10 @@ pub fn voter_lost(check: &mut Scenario) {
     check.spares(&story, "servers", "three voters tolerate as many failures as four");
 
     story.set_voters(2);
-    check.fires(&story, "servers", Error, "have 2 voters left").blames_nobody();
+    check.fires(&story, "servers", Error).has_no_cause();
 
     story.set_voters(3);
-    check.ends(&story, "had 2 voters left");
+    check.ends(&story);
 }
 
 pub fn token_expired(check: &mut Scenario) {
@@ -111,9 +111,9 @@ pub fn token_expired(check: &mut Scenario) {
     story.submit_with(&pipeline, &periodic("backup", "0 3 * * *")).wait(50.minutes());
     story.submit_with(&pipeline, &periodic("backup", "0 4 * * *"));
     story.submit_with(&one_off, &periodic("report", "0 5 * * *")).wait(15.minutes());
-    check.fires(&story, "pipeline", Warning, "expired").blames_nobody();
+    check.fires(&story, "pipeline", Warning).has_no_cause();
     check.spares(&story, "one-off", "it was used only once");
 
     story.create_token("pipeline", 24.hours());
-    check.ends(&story, "expired");
+    check.ends(&story);
 }

@@ -9,11 +9,11 @@ pub fn crash_loop(check: &mut Scenario) {
     let web = story.deploy(web, &service("web").command("/bin/web-2"));
     story.start(web).wait(2.seconds()).crash_and_restart(web).wait(2.seconds()).crash(web);
     story.crash(api);
-    check.fires(&story, "web", Error, "is crash-looping").blames("web was updated");
+    check.fires(&story, "web", Error).has_cause();
     check.spares(&story, "api", "it has crashed only once");
 
     story.wait(15.seconds()).start(web).wait(10.minutes());
-    check.ends(&story, "was crash-looping");
+    check.ends(&story);
 }
 
 pub fn task_failed(check: &mut Scenario) {
@@ -21,12 +21,12 @@ pub fn task_failed(check: &mut Scenario) {
     let export = story.run(&batch("export"));
     let import = story.run(&batch("import"));
     story.fail(export).succeed(import);
-    check.fires(&story, "export", Error, "ended with exit code 1, and is not restarted").blames_nobody();
+    check.fires(&story, "export", Error).has_no_cause();
     check.spares(&story, "import", "it exited with 0");
 
     let export = story.run(&batch("export").command("/bin/export-2"));
     story.succeed(export);
-    check.ends(&story, "was not restarted");
+    check.ends(&story);
 }
 
 pub fn cannot_start(check: &mut Scenario) {
@@ -35,12 +35,12 @@ pub fn cannot_start(check: &mut Scenario) {
     let api = story.run(&service("api"));
     let web = story.deploy(web, &service("web").command("/bin/wbe"));
     story.fail_to_start(web, "failed to launch command with executor: file /bin/wbe not found").crash(api);
-    check.fires(&story, "web", Warning, "fails: task main did not start").blames("web was updated");
+    check.fires(&story, "web", Warning).has_cause();
     check.spares(&story, "api", "it started before it failed");
 
     let web = story.deploy(web, &service("web").command("/bin/web"));
     story.start(web).wait(1.minute());
-    check.ends(&story, "failed: task main did not start");
+    check.ends(&story);
 }
 
 pub fn template_waiting(check: &mut Scenario) {
@@ -49,11 +49,11 @@ pub fn template_waiting(check: &mut Scenario) {
     let web = story.submit(&service("web").template(template)).place("web", "ash");
     let api = story.submit(&service("api")).place("api", "ash");
     story.wait_for_variable(web, "nomad/jobs/web").download_artifact(api).wait(1.minute());
-    check.fires(&story, "web", Error, "is missing the variable nomad/jobs/web").blames_nobody();
+    check.fires(&story, "web", Error).has_no_cause();
     check.spares(&story, "api", "it waits for an artifact");
 
     story.add_root_key("key").put_variable("nomad/jobs/web", "key").start(web).wait(1.minute());
-    check.ends(&story, "was blocked");
+    check.ends(&story);
 }
 
 pub fn reschedules_exhausted(check: &mut Scenario) {
@@ -61,12 +61,12 @@ pub fn reschedules_exhausted(check: &mut Scenario) {
     let web = story.run(&service("web").without_restarts().without_reschedules());
     let api = story.run(&service("api").without_restarts());
     story.fail(web).fail(api);
-    check.fires(&story, "web", Error, "its policy allows no rescheduling").blames_nobody();
+    check.fires(&story, "web", Error).has_no_cause();
     check.spares(&story, "api", "its policy allows a replacement");
 
     let web = story.deploy(web, &service("web"));
     story.start(web).wait(1.minute());
-    check.ends(&story, "its policy allowed no rescheduling");
+    check.ends(&story);
 }
 
 pub fn frequent_restarts(check: &mut Scenario) {
@@ -76,11 +76,11 @@ pub fn frequent_restarts(check: &mut Scenario) {
     for _ in 0..3 {
         story.crash_and_restart(web).restart_on_request(api).wait(15.minutes());
     }
-    check.fires(&story, "web", Error, "keeps restarting: task main restarted 3 times").blames_nobody();
+    check.fires(&story, "web", Error).has_no_cause();
     check.spares(&story, "api", "somebody asked for its restarts");
 
     story.wait(30.minutes());
-    check.ends(&story, "kept restarting");
+    check.ends(&story);
 }
 
 #[test]
@@ -91,10 +91,10 @@ fn restarts_with_several_reasons_are_not_all_given_the_last_one() {
     for _ in 0..3 {
         story.wait(1.minute()).restart_for_template(web);
     }
-    let text = story.ask(&["doctor", "web"]).stdout;
-    assert!(text.contains("restarted 4 times") && text.contains("the last time because"), "{text}");
+    snapshot!(story.printed("doctor web"));
 }
 
+/// The answer must have no problem of frequent restarts.
 #[test]
 fn the_templates_that_break_and_repair_a_task_are_part_of_its_crash_loop() {
     let mut story = Story::new();
@@ -102,8 +102,7 @@ fn the_templates_that_break_and_repair_a_task_are_part_of_its_crash_loop() {
     for _ in 0..2 {
         story.restart_for_template(web).crash_and_restart(web).crash_and_restart(web);
     }
-    let text = story.restart_for_template(web).wait(1.minute()).ask(&["doctor", "--all", "web"]).stdout;
-    assert!(text.contains("was crash-looping") && !text.contains("restarting"), "{text}");
+    snapshot!(story.restart_for_template(web).wait(1.minute()).printed("doctor --all web"));
 }
 
 #[test]
@@ -112,8 +111,7 @@ fn the_restarts_of_one_allocation_are_a_lower_bound_for_its_job() {
     let first = story.run(&service("web").count(2));
     let second = story.place_number("web", 1, "birch");
     story.start(second).crash_and_restart(first).crash_and_restart(second).crash_and_restart(first);
-    let text = story.wait(15.minutes()).ask(&["doctor", "--all", "web"]).stdout;
-    assert!(text.contains("at least 2 restarts"), "{text}");
+    snapshot!(story.wait(15.minutes()).printed("doctor --all web"));
 }
 
 #[test]
@@ -124,8 +122,7 @@ fn a_node_that_returns_does_not_revive_the_crash_loop_of_a_system_job() {
     story.start(other).crash_and_restart(old).crash_and_restart(old);
     story.drain("ash", 1.minute()).evict_by_drain(old).finish_drain("ash").wait(2.minutes());
     let new = story.make_eligible("ash").replace(old, "ash");
-    let text = story.start(new).ask(&["doctor", "--all", "agent"]).stdout;
-    assert!(text.contains("was crash-looping") && !text.contains("is crash-looping"), "{text}");
+    snapshot!(story.start(new).printed("doctor --all agent"));
 }
 
 #[test]
@@ -133,8 +130,7 @@ fn a_failure_does_not_name_the_node_of_a_replacement() {
     let mut story = Story::new();
     let old = story.run(&service("web").without_restarts());
     let new = story.fail(old).wait(30.seconds()).replace(old, "birch");
-    let text = story.start(new).wait(15.minutes()).ask(&["doctor", "--all", "web"]).stdout;
-    assert!(text.contains("exit code 1; on ash\n"), "{text}");
+    snapshot!(story.start(new).wait(15.minutes()).printed("doctor --all web"));
 }
 
 pub fn still_running(check: &mut Scenario) {
@@ -142,11 +138,11 @@ pub fn still_running(check: &mut Scenario) {
     let web = story.run(&service("web"));
     let api = story.run(&service("api"));
     story.stop_job(web).wait(1.minute()).stop_job(api).wait(30.seconds());
-    check.fires(&story, "web", Warning, "still runs allocation").blames("web was stopped");
+    check.fires(&story, "web", Warning).has_cause();
     check.spares(&story, "api", "it was told to stop only 30 seconds ago");
 
     story.shut_down(web);
-    check.ends(&story, "still ran allocation");
+    check.ends(&story);
 }
 
 pub fn service_unregistered(check: &mut Scenario) {
@@ -160,12 +156,12 @@ pub fn service_unregistered(check: &mut Scenario) {
     story.wait(2.minutes()).deregister_service("api").stop_job(web).deregister_service("web").wait(4.minutes());
     story.ask(&["doctor", "job:api"]).expect_code(0);
     story.wait(30.seconds()).deregister_service("cart").restart_on_request(cart).wait(50.seconds());
-    check.fires(&story, "api", Error, "lacks a registration of its service api").blames_nobody();
+    check.fires(&story, "api", Error).has_no_cause();
     check.spares(&story, "web", "it is being stopped");
     check.spares(&story, "cart", "its task has not yet run for a minute");
 
     story.restart_on_request(api).register_service(api, "api");
-    check.ends(&story, "lacked a registration");
+    check.ends(&story);
 }
 
 pub fn stale_service(check: &mut Scenario) {
@@ -175,9 +171,9 @@ pub fn stale_service(check: &mut Scenario) {
     story.register_service(api, "api-http").stop_job(api);
     // The registration arrives too late for the servers to remove it with its allocation.
     story.stop_job(web).shut_down(web).register_service(web, "web-http").wait(30.seconds());
-    check.fires(&story, "web-http", Error, "still points to 192.0.2.1:8080").blames_nobody();
+    check.fires(&story, "web-http", Error).has_no_cause();
     check.spares(&story, "api-http", "its allocation is still shutting down");
 
     story.deregister_service("web-http");
-    check.ends(&story, "still pointed to");
+    check.ends(&story);
 }
