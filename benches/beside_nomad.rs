@@ -63,7 +63,9 @@ fn compare(nomad: &Path, log: &Path, runs: u32) -> io::Result<()> {
     let mut contenders = vec![Contender::new(nomad, "operator raft state", data_dir.path())];
     contenders.extend(COMMANDS.map(|arguments| Contender::new(raftscope, arguments, data_dir.path())));
     for _ in 0..runs {
-        contenders.iter_mut().for_each(Contender::run);
+        for contender in &mut contenders {
+            contender.run();
+        }
     }
 
     println!("{}\n{:<32} {:>8} {:>9} {:>8} {:>8}", log.display(), "", "wall s", "speed-up", "CPU s", "peak MB");

@@ -179,7 +179,9 @@ impl Cluster {
 
     fn burst(&mut self, followers: &mut [Follower]) {
         self.dispatch(SNAPSHOT_THRESHOLD);
-        followers.iter_mut().for_each(|follower| _ = follower.wait_for(self.log.index));
+        for follower in followers {
+            follower.wait_for(self.log.index);
+        }
     }
 
     fn measure_steady_load(&mut self, followers: &mut [Follower]) {
@@ -289,7 +291,9 @@ fn main() {
 
     let mut followers = [Follower::history(dir.path()), Follower::recorder(dir.path())];
     // After this burst the followers have to move onto the next snapshot, so the measurement includes that.
-    followers.iter_mut().for_each(|follower| _ = follower.wait_for(cluster.log.index));
+    for follower in &mut followers {
+        follower.wait_for(cluster.log.index);
+    }
     cluster.burst(&mut followers);
     cluster.measure_steady_load(&mut followers);
 

@@ -45,7 +45,9 @@ pub fn at_file(name: &str, bytes: Vec<u8>) {
 /// Reads the log in order, single entries of it, and carves; replays and audits it, and prints the state.
 pub fn at_evidence(evidence: &Evidence, carver: Option<&Carver>) {
     at_log(&*evidence.log, carver);
-    evidence.snapshots.iter().for_each(at_snapshot);
+    for snapshot in &evidence.snapshots {
+        at_snapshot(snapshot);
+    }
     let _ = restored_coverage(evidence);
     let rules = Rules::for_version(Version::NEWEST);
     let mut fsm = Fsm::new(rules);

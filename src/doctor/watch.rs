@@ -114,7 +114,9 @@ impl IncidentWatch {
         let ended;
         (self.open, ended) = problems.into_iter().partition(|problem| problem.open);
         self.earlier.extend(ended.into_iter().map(by_id));
-        self.open.iter().for_each(|problem| _ = self.earlier.remove(&problem.id));
+        for problem in &self.open {
+            self.earlier.remove(&problem.id);
+        }
         let all = self.open.iter().chain(self.earlier.values()).cloned().collect();
         let report = DoctorReport::new(all, &[], now, replay.reached.is_sure() && doctor.is_complete(), &self.path);
         let may_go_on = |problem: &&Problem| match problem.until {

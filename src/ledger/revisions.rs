@@ -109,10 +109,13 @@ pub(super) fn of(conn: &Connection, problem: &Problem, at: Index) -> Result<Opti
     let values = params![object, check, namespace, at_idx, since_idx, problem.topic(), checks, links.facts.is_some()];
     let blocks = conn.rows(sql, values, block)?;
     let then = blocks.into_iter().flatten().rfind(|revision| revision.at <= at).map(|revision| revision.problem());
-    Ok(then.map(|then| match then.since == *since {
-        true if then.links.facts.is_none() => then,
-        true => Problem { id: problem.id.clone(), ..then },
-        false => Problem { since: *since, cause: problem.cause.clone(), id: problem.id.clone(), ..then },
+    let Some(then) = then else { return Ok(None) };
+    Ok(Some(if then.since != *since {
+        Problem { since: *since, cause: problem.cause.clone(), id: problem.id.clone(), ..then }
+    } else if then.links.facts.is_some() {
+        Problem { id: problem.id.clone(), ..then }
+    } else {
+        then
     }))
 }
 

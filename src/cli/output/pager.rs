@@ -44,7 +44,9 @@ pub fn never() {
 /// Discards the output that is held back. False if some was printed already.
 pub fn take_back() -> bool {
     let mut page = page();
-    page.text.iter_mut().for_each(Vec::clear);
+    if let Some(text) = &mut page.text {
+        text.clear();
+    }
     !page.has_printed
 }
 

@@ -78,7 +78,11 @@ pub fn of_cluster(when: ProgressWhen) -> raftscope::live::ProgressListener {
                 let count = if total > 1 { format!(": {done} of {total}") } else { String::new() };
                 shown.get_or_insert_with(start).set_message(format!("reading {what}{count}"));
             }
-            _ => shown.take().iter().for_each(ProgressBar::finish_and_clear),
+            _ => {
+                if let Some(spinner) = shown.take() {
+                    spinner.finish_and_clear();
+                }
+            }
         }
     })
 }

@@ -45,7 +45,9 @@ pub(super) fn settle_repairs(problems: &mut [Problem]) {
     let cleared: HashSet<_> = problems.iter().filter_map(cleared_update).collect();
     let (mut open, ended): (Vec<_>, Vec<_>) = problems.iter_mut().partition(|problem| problem.open);
     // A ledger closes a problem that ended in a gap without describing it again.
-    ended.into_iter().for_each(Problem::clear_advice);
+    for problem in ended {
+        problem.clear_advice();
+    }
     // The runs of a parent are jobs of their own, but are listed under its name. The oldest problem keeps its repair.
     open.sort_by(|a, b| (a.since.index, &a.id).cmp(&(b.since.index, &b.id)));
     let mut chosen = HashMap::default();

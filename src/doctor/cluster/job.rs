@@ -350,12 +350,12 @@ impl<'e> CheckedJob<'e> {
             && !is_withdrawn(alloc.row)
             && !is_replacement_gone()
             && self.slot(alloc).is_none_or(|slot| slot.started <= alloc.row.indexes.create)
-            && match self.is_on_every_node() {
-                true if self.lacks_only_nodes() && !self.cluster.health.nodes.contains_key(&alloc.row.node_id) => {
-                    !alloc.row.is_server_terminal()
-                }
-                true => self.cluster.node(&alloc.row.node_id).is_some_and(|node| node.takes_work()),
-                false => self.counts(&group.name).running < group.count || alloc.is_canary(),
+            && if !self.is_on_every_node() {
+                self.counts(&group.name).running < group.count || alloc.is_canary()
+            } else if self.lacks_only_nodes() && !self.cluster.health.nodes.contains_key(&alloc.row.node_id) {
+                !alloc.row.is_server_terminal()
+            } else {
+                self.cluster.node(&alloc.row.node_id).is_some_and(|node| node.takes_work())
             }
     }
 

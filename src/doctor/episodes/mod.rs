@@ -355,7 +355,8 @@ impl Episodes {
     /// A problem that comes back with the same start had not ended after all.
     fn withdraw_ending(&mut self, episode: &Episode) {
         let later = self.resolved.partition_point(|old| old.closed() < Some(episode.since.index));
-        self.resolved.extract_if(later.., |old| episode.has_id(&old.id)).for_each(drop);
+        let recent = self.resolved.split_off(later);
+        self.resolved.extend(recent.into_iter().filter(|old| !episode.has_id(&old.id)));
     }
 
     /// Whether a problem stays open although its symptom is gone, because only garbage collection removed it.

@@ -104,21 +104,26 @@ fn by_place<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
         let problem = group.lead.problem;
         let place = lead.place().filter(|place| place.node.is_some() || !place.traits.is_empty())?;
         let sender = problem.cause.as_ref().and_then(|cause| cause.by.as_deref());
-        match lead.is_node() {
-            _ if !is_unexplained(group) => None,
-            true if !group.is_plain() => None,
-            true if lead.is_silence() => Some(PlaceKind::SilentNodes),
-            true => Some(PlaceKind::Nodes { check: &problem.check, sender }),
-            // A job or a version that has worked nowhere explains its failures better than its nodes do.
-            false
-                if !place.works_elsewhere
-                    && (problem.never_worked || lead.has_submission() || lead.has_own_story()) =>
-            {
-                None
-            }
-            false if lead.origin.is_some_and(|cause| cause.is_outage_of_provider()) => None,
-            false => Some(PlaceKind::FailingJobs),
+        if !is_unexplained(group) {
+            return None;
         }
+        if lead.is_node() {
+            if !group.is_plain() {
+                return None;
+            }
+            if lead.is_silence() {
+                return Some(PlaceKind::SilentNodes);
+            }
+            return Some(PlaceKind::Nodes { check: &problem.check, sender });
+        }
+        // A job or a version that has worked nowhere explains its failures better than its nodes do.
+        if !place.works_elsewhere && (problem.never_worked || lead.has_submission() || lead.has_own_story()) {
+            return None;
+        }
+        if lead.origin.is_some_and(|cause| cause.is_outage_of_provider()) {
+            return None;
+        }
+        Some(PlaceKind::FailingJobs)
     };
     join(groups, Timing::Overlap, key, |series| {
         let found = nodes::explain(&series.iter().map(Group::subjects).collect::<Vec<_>>());

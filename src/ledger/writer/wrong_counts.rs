@@ -100,7 +100,9 @@ fn problem(
     let mut findings = first_findings(conn, row, first)?;
     findings.extend(own.cloned());
     findings.sort_by(|a, b| a.order().cmp(&b.order()));
-    findings.iter_mut().for_each(note_known_count);
+    for finding in &mut findings {
+        note_known_count(finding);
+    }
 
     let until = row.until.as_ref().map(|until| match &*until.entry {
         UNKNOWN_RESULT => FaultEnd::Between { between: (until.index.prev(), until.index) },

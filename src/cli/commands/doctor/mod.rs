@@ -322,16 +322,16 @@ impl ProblemListing<'_> {
         if earlier_failure.is_some() && !is_table && output.style.format != Format::Json {
             reporter.note("this format has only problems; use --json to see the output of the earlier failure");
         }
-        let status_summary = match &report.answer.gate {
+        let verdict = match &report.answer.gate {
             Some(gate) => verdict_of(gate),
             None if report.problems.iter().any(Problem::is_open_error) => AuditVerdict::Findings,
             None if report.is_answered() && report.is_examined => AuditVerdict::Clean,
             None => AuditVerdict::Inconclusive,
         };
         match &report.answer.gate {
-            Some(_) if reporter.is_quiet() && status_summary == AuditVerdict::Clean => {}
+            Some(_) if reporter.is_quiet() && verdict == AuditVerdict::Clean => {}
             Some(gate) if is_table => output.text(&format!("{}\n\n", gate.text))?,
-            Some(gate) if status_summary == AuditVerdict::Clean => reporter.note(gate.text.as_str()),
+            Some(gate) if verdict == AuditVerdict::Clean => reporter.note(gate.text.as_str()),
             Some(gate) => reporter.warn(gate.text.as_str()),
             None => {}
         }
@@ -350,10 +350,12 @@ impl ProblemListing<'_> {
         }
         report.problems.truncate(limit);
         if reporter.is_verbose() {
-            report.problems.iter_mut().for_each(Problem::add_reasoning);
+            for problem in &mut report.problems {
+                problem.add_reasoning();
+            }
         }
         match output.style.format {
-            Format::Table if reporter.is_quiet() && (!report.is_examined || status_summary == AuditVerdict::Clean) => {}
+            Format::Table if reporter.is_quiet() && (!report.is_examined || verdict == AuditVerdict::Clean) => {}
             Format::Table if !report.is_examined => {
                 let mut words = ProblemText::new(&report, &output.style);
                 words.summary();
@@ -386,7 +388,7 @@ impl ProblemListing<'_> {
                 output.ready_text(&words.text)?;
                 // After a rollback, no error is open, and the totals alone would read as a success.
                 if let Some(gate) = &report.answer.gate
-                    && status_summary != AuditVerdict::Clean
+                    && verdict != AuditVerdict::Clean
                     && !report.problems.iter().any(Problem::is_open_error)
                 {
                     output.text(&format!("\n{}", gate.text))?;
@@ -395,6 +397,6 @@ impl ProblemListing<'_> {
             Format::Json => output.document(&DoctorDocument { report: &report, earlier_failure })?,
             _ => output.records(COLUMNS, &report.problems)?,
         }
-        Ok(status_summary)
+        Ok(verdict)
     }
 }
