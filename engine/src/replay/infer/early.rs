@@ -47,15 +47,15 @@ impl Inference<'_> {
         self.advance(run, wanted.index)?;
         while !run.is_finished() {
             let versions = distinct(&run.probe.fitting());
-            let saves_work = wanted.entries().saturating_mul(versions.len() as u64) < run.end.0 - run.at.0;
+            let saves_work = wanted.entries().saturating_mul(versions.len() as u64) < run.end.0 - run.position.0;
             if saves_work && versions != disagreeing && !can_readmit_versions(era, run, wanted.index) {
                 if self.agree_on(wanted, &versions, &run.rules)? {
-                    run.end = run.at;
+                    run.end = run.position;
                     break;
                 }
                 disagreeing = versions;
             }
-            self.advance(run, Index(run.at.0.saturating_add(stride)))?;
+            self.advance(run, Index(run.position.0.saturating_add(stride)))?;
             stride = stride.saturating_mul(2);
         }
         Ok(())
@@ -69,8 +69,8 @@ impl Inference<'_> {
         decoded_as: &Rules,
     ) -> Result<bool, EvidenceError> {
         let all_rules: Vec<_> = versions.iter().map(|version| self.rules(*version)).collect();
-        let [first, others @ ..] = all_rules.as_slice() else { return Ok(false) };
-        if others.is_empty() {
+        let [first, other_rules @ ..] = all_rules.as_slice() else { return Ok(false) };
+        if other_rules.is_empty() {
             return Ok(true);
         }
         // Decoding a snapshot again would take longer than the rest of the probe.
@@ -78,7 +78,7 @@ impl Inference<'_> {
             return Ok(false);
         }
         let (first_state, first_reached) = self.replay_to(wanted, first)?;
-        for rules in others {
+        for rules in other_rules {
             let (state, reached) = self.replay_to(wanted, rules)?;
             if !state.has_equal_rows(&first_state) || reached.reasons() != first_reached.reasons() {
                 return Ok(false);

@@ -1,9 +1,9 @@
 //! This module infers the version of Nomad from the evidence (docs/internals/evidence.md).
 //!
-//! [`survey`] finds the releases that write the keys in the evidence. [`probe`] replays the log, and keeps the releases
-//! whose state fits the later entries and snapshots. `witness` extracts what an entry shows about the state it was
-//! written from. [`run`] takes the probe through the log, and [`terms`] works out how much of the result holds for each
-//! term.
+//! [`survey`] finds the releases that write the keys in the evidence, and divides the log into *eras*, which are runs
+//! of terms that one release can have written. [`probe`] replays the log, and keeps the releases whose state fits the
+//! later entries and snapshots. `witness` extracts what an entry shows about the state it was written from. [`run`]
+//! takes the probe through the log, and [`terms`] works out how much of the result holds for each term.
 //!
 //! [`infer`] does all of that before a replay starts. Two modules avoid replaying the log twice: [`trial`] lets a
 //! replay's subscribers follow the probe, and [`early`] stops the probe once a state no longer depends on it.
@@ -43,8 +43,10 @@ pub(super) fn infer(
 /// The releases that write the keys found around an index, oldest first.
 pub(super) fn writers_at(evidence: &Evidence, index: Index) -> Result<Vec<Version>, EvidenceError> {
     let survey = Survey::of(evidence, LogSurvey::new(&MessageTypes::new()))?;
-    let era = survey.eras.iter().rfind(|era| era.first <= index).filter(|era| era.signs.include_keys());
-    Ok(era.map(|era| candidates(&era.signs)).unwrap_or_default())
+    match survey.eras.iter().rfind(|era| era.first <= index) {
+        Some(era) if era.signs.include_keys() => Ok(candidates(&era.signs)),
+        _ => Ok(Vec::new()),
+    }
 }
 
 /// Guesses the rules from a snapshot alone. If the inferred ones restore it differently, it is decoded again.
@@ -53,7 +55,8 @@ pub(super) fn likely_rules(snapshot: &Snapshot) -> Rules {
     Rules::for_version(likeliest(&candidates(&signs), &signs))
 }
 
-/// The clients' version counts too, since Enterprise continues lines after their last community release.
+/// Returns the releases that can leave these signs, oldest first. The clients' version is a candidate too, because
+/// Enterprise continues a line after its last community release.
 fn candidates(signs: &WriterSigns) -> Vec<Version> {
     if signs.predate_known_rules() {
         return vec![Version::OLDEST];
@@ -66,12 +69,16 @@ fn candidates(signs: &WriterSigns) -> Vec<Version> {
     versions
 }
 
-/// The clients' version if it fits, else the newest release that is known to write such keys.
+/// Returns the clients' version if it fits, and otherwise the newest release that is known to write such keys.
 fn likeliest(fitting: &[Version], signs: &WriterSigns) -> Version {
-    let known = signs.known();
-    let client = signs.newest_client.filter(|client| fitting.contains(client));
-    let newest = fitting.iter().rfind(|version| known.contains(**version)).or(fitting.last());
-    client.or(newest.copied()).unwrap_or(Version::NEWEST)
+    if let Some(client) = signs.newest_client
+        && fitting.contains(&client)
+    {
+        return client;
+    }
+    let known_writers = signs.known();
+    let newest = fitting.iter().rfind(|version| known_writers.contains(**version)).or(fitting.last());
+    newest.copied().unwrap_or(Version::NEWEST)
 }
 
 struct Inference<'e> {
@@ -81,9 +88,10 @@ struct Inference<'e> {
     snapshots: &'e mut SnapshotCache,
 }
 
-/// A stretch, and the sign that one version may not explain all of it.
+/// The versions that fit a stretch, with any sign that one version does not explain all of it.
 struct Fit {
     stretch: VersionStretch,
+    /// The first index that contradicts all versions which the earlier evidence had left.
     conflict: Option<Index>,
     /// The last election between the evidence for the stretch's versions and the conflict.
     election: Option<Index>,
@@ -142,13 +150,15 @@ impl Inference<'_> {
         } else {
             RulesFrom::Default
         };
-        let is_between = |index: &Index| probe.narrowed_at < Some(*index) && Some(*index) <= probe.conflict;
+        let is_after_narrowing = |index: Index| probe.narrowed_at.is_none_or(|narrowed_at| narrowed_at < index);
+        let is_between =
+            |index: &Index| is_after_narrowing(*index) && probe.conflict.is_some_and(|conflict| *index <= conflict);
         let client = era.signs.newest_client.filter(|client| *client < Version::OLDEST);
         let too_old = era.signs.predate_known_rules().then_some(OldWriter { client });
         let dissents = probe.dissents(version);
         exclusions.append(&mut probe.exclusions);
-        let own: Vec<&TermSigns> = era.terms.iter().filter(|term| stretch.contains(&term.first)).collect();
-        let terms = terms::fit_each(&own, &fitting, &exclusions);
+        let term_signs: Vec<&TermSigns> = era.terms.iter().filter(|term| stretch.contains(&term.first)).collect();
+        let terms = terms::fit_each(&term_signs, &fitting, &exclusions);
         let fit = Fit {
             stretch: VersionStretch {
                 first_index: *stretch.start(),

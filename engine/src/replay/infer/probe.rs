@@ -1,5 +1,5 @@
-//! One replay for all candidate versions. It branches where a switch decides something, and drops the branches that
-//! later entries or snapshots contradict.
+//! A *probe* is one replay for all candidate versions. It branches where a switch in the rules decides something, and
+//! drops the branches that later entries or snapshots contradict.
 
 use super::terms::Exclusion;
 use super::witness::{Testimony, Witness, witnesses};
@@ -15,27 +15,27 @@ use crate::replay::lookup::LogLookup;
 use crate::replay::rules::{Dissent, DissentKind};
 use crate::types::{Index, Version};
 
-/// What a branch made of an entry on which the branches disagree.
+/// The result in one branch of an entry on which the branches disagree.
 #[derive(Clone, Copy)]
-struct Answer {
+struct DisputedEntry {
     index: Index,
-    /// Equal for branches that agree with each other.
-    camp: usize,
-    /// Equal for branches that agree on everything but the status of jobs.
-    wider_camp: usize,
+    /// Branches that agree with each other on this entry have the same number here.
+    group: usize,
+    /// Branches that agree on everything but the status of jobs have the same number here.
+    group_ignoring_status: usize,
     is_refused: bool,
 }
 
 struct Branch {
     fsm: Fsm,
     /// Every branch lists the same entries.
-    answers: Vec<Answer>,
+    disputed: Vec<DisputedEntry>,
 }
 
 impl Branch {
     /// Returns true if the switches that separated two branches have made no difference.
-    fn is_twin_of(&self, other: &Branch) -> bool {
-        self.answers.iter().zip(&other.answers).all(|(ours, theirs)| ours.camp == theirs.camp)
+    fn is_equivalent_to(&self, other: &Branch) -> bool {
+        self.disputed.iter().zip(&other.disputed).all(|(ours, theirs)| ours.group == theirs.group)
             && self.fsm.state().has_equal_rows(other.fsm.state())
     }
 }
@@ -44,7 +44,7 @@ impl Branch {
 pub(super) struct Probe {
     /// The first branch is the *lead*. It applies the likeliest rules, unless those have been ruled out.
     branches: Vec<Branch>,
-    /// Earlier entries only build the state: another version wrote them.
+    /// The first entry whose version is sought. Another version wrote the earlier ones, so they only build the state.
     first: Index,
     /// The last index that ruled out a version before the `conflict`.
     pub narrowed_at: Option<Index>,
@@ -59,7 +59,7 @@ impl Probe {
     pub fn new(mut candidates: Vec<Rules>, likeliest: Version, first: Index) -> Self {
         // A state machine applies the last of its rules.
         candidates.sort_by_key(|rules| rules.version == likeliest);
-        let branch = Fsm::for_all(candidates, State::default).map(|fsm| Branch { fsm, answers: Vec::new() });
+        let branch = Fsm::for_all(candidates, State::default).map(|fsm| Branch { fsm, disputed: Vec::new() });
         Probe { branches: branch.into_iter().collect(), first, ..Probe::default() }
     }
 
@@ -81,39 +81,39 @@ impl Probe {
         message: Option<&Decoded<Message<'_>>>,
         lookup: &LogLookup<'_>,
     ) -> Option<(&Fsm, FsmStep)> {
-        let counts = record.index >= self.first;
-        if counts && let Some(Ok(message)) = message {
-            witnesses(message, |witness| self.hear(record.index, witness));
+        let is_evidence = record.index >= self.first;
+        if is_evidence && let Some(Ok(message)) = message {
+            witnesses(message, |witness| self.check_witness(record.index, witness));
         }
         let mut steps = Vec::with_capacity(self.branches.len());
         while let Some(branch) = self.branches.get_mut(steps.len()) {
             let step = excerpt::apply(&mut branch.fsm, record, message, lookup);
             if let Some(fsm) = branch.fsm.split_off(&step) {
-                let answers = branch.answers.clone();
-                self.branches.push(Branch { fsm, answers });
+                let disputed = branch.disputed.clone();
+                self.branches.push(Branch { fsm, disputed });
             }
             steps.push(step);
         }
-        if counts && steps.len() > 1 {
+        if is_evidence && steps.len() > 1 {
             self.note_disagreement(record.index, &steps);
         }
         Some((&self.branches.first()?.fsm, steps.into_iter().next()?))
     }
 
-    /// Merges the lead with its twins. Many switches take another path to the same rows.
-    pub fn rejoin_twins(&mut self) {
+    /// Merges the lead with the branches that are equivalent to it. Many switches take another path to the same rows.
+    pub fn rejoin_equivalent_branches(&mut self) {
         for branch in std::mem::take(&mut self.branches) {
             match self.branches.first_mut() {
-                Some(lead) if branch.is_twin_of(lead) => lead.fsm.rejoin(branch.fsm),
+                Some(lead) if branch.is_equivalent_to(lead) => lead.fsm.rejoin(branch.fsm),
                 _ => self.branches.push(branch),
             }
         }
     }
 
     /// Keeps the branches that reproduce a snapshot. If none does, or after a doubt, all continue from it.
-    pub fn snapshot(&mut self, index: Index, kept: &State) {
+    pub fn snapshot(&mut self, index: Index, snapshot: &State) {
         let before = self.branches.len();
-        let judge = |branch: &Branch| match branch.fsm.state().unexplained_differences(kept).as_slice() {
+        let judge = |branch: &Branch| match branch.fsm.state().unexplained_differences(snapshot).as_slice() {
             [] => Testimony::Confirms,
             _ => Testimony::Contradicts,
         };
@@ -121,7 +121,7 @@ impl Probe {
         self.rule_out(index, &testimonies);
         if self.branches.len() > 1 {
             // The other tables only decide between versions: a difference there is too weak a sign of an upgrade.
-            let judge = |Branch { fsm, .. }: &Branch| match fsm.state().mismatch(kept, index, fsm.rules()) {
+            let judge = |Branch { fsm, .. }: &Branch| match fsm.state().mismatch(snapshot, index, fsm.rules()) {
                 None => Testimony::Confirms,
                 Some(_) => Testimony::Contradicts,
             };
@@ -133,18 +133,19 @@ impl Probe {
         self.narrowed_by_snapshot |= self.branches.len() < before;
         let is_in_doubt = |branch: &Branch| branch.fsm.state().doubts.iter().any(|entry| !entry.is_settled);
         if !testimonies.contains(&Testimony::Confirms) || self.branches.iter().any(is_in_doubt) {
-            self.go_on_from(kept.clone());
+            self.go_on_from(snapshot.clone());
         }
     }
 
-    fn hear(&mut self, index: Index, witness: Witness<'_>) {
+    fn check_witness(&mut self, index: Index, witness: Witness<'_>) {
         if self.branches.len() > 1 || self.narrowed_at.is_some() {
             let testimonies: Vec<Testimony> = self.branches.iter().map(|branch| witness(branch.fsm.state())).collect();
             self.rule_out(index, &testimonies);
         }
     }
 
-    /// Evidence that confirms no branch rules out none: the log may be damaged or altered.
+    /// Drops the branches that the evidence refutes. `testimonies` has one item for each branch. Evidence that confirms
+    /// no branch rules out none, because the log may be damaged or altered.
     fn rule_out(&mut self, index: Index, testimonies: &[Testimony]) {
         if testimonies.contains(&Testimony::Confirms) {
             let mut testimony = testimonies.iter();
@@ -163,23 +164,23 @@ impl Probe {
     }
 
     fn note_disagreement(&mut self, index: Index, steps: &[FsmStep]) {
-        let camps = self.camps(steps, State::agrees_on);
-        if camps.iter().all(|camp| *camp == 0) {
+        let groups = self.groups(steps, State::agrees_on);
+        if groups.iter().all(|group| *group == 0) {
             return;
         }
-        let wider_camps = self.camps(steps, State::agrees_apart_from_job_status);
-        for ((branch, step), (camp, wider_camp)) in
-            self.branches.iter_mut().zip(steps).zip(camps.into_iter().zip(wider_camps))
-        {
-            let is_refused = matches!(step.outcome, Outcome::Refused(_) | Outcome::PartiallyApplied(_));
-            branch.answers.push(Answer { index, camp, wider_camp, is_refused: is_refused || step.outcome.crashes() });
+        let groups_ignoring_status = self.groups(steps, State::agrees_apart_from_job_status);
+        let both_groups = groups.into_iter().zip(groups_ignoring_status);
+        for ((branch, step), (group, group_ignoring_status)) in self.branches.iter_mut().zip(steps).zip(both_groups) {
+            let is_refused =
+                matches!(step.outcome, Outcome::Refused(_) | Outcome::PartiallyApplied(_)) || step.outcome.crashes();
+            branch.disputed.push(DisputedEntry { index, group, group_ignoring_status, is_refused });
         }
     }
 
     /// Returns, for each branch, the position of the first branch that agrees with it on this entry.
-    fn camps(&self, steps: &[FsmStep], agrees: fn(&State, &RowChange, &State) -> bool) -> Vec<usize> {
+    fn groups(&self, steps: &[FsmStep], agrees: fn(&State, &RowChange, &State) -> bool) -> Vec<usize> {
         let results = || self.branches.iter().map(|branch| branch.fsm.state()).zip(steps);
-        let camp = |(ours, our_step): (&State, &FsmStep)| {
+        let group = |(ours, our_step): (&State, &FsmStep)| {
             results().position(|(theirs, their_step)| {
                 if std::ptr::eq(ours, theirs) {
                     return true;
@@ -189,7 +190,7 @@ impl Probe {
                     && changes.all(|change| agrees(ours, change, theirs))
             })
         };
-        results().filter_map(camp).collect()
+        results().filter_map(group).collect()
     }
 
     /// The versions that nothing has ruled out, oldest first.
@@ -199,16 +200,17 @@ impl Probe {
         versions
     }
 
-    /// Where the other fitting versions answer differently from `chosen`.
+    /// Returns the entries that the other fitting versions treat differently from `chosen`.
     pub fn dissents(&self, chosen: Version) -> Vec<Dissent> {
-        let own = self.branches.iter().find(|branch| branch.fsm.versions().contains(&chosen));
-        let Some(own) = own else { return Vec::new() };
+        let chosen_branch = self.branches.iter().find(|branch| branch.fsm.versions().contains(&chosen));
+        let Some(chosen_branch) = chosen_branch else { return Vec::new() };
         let dissent = |other: &Branch| {
-            let differing = own.answers.iter().zip(&other.answers).filter(|(ours, theirs)| ours.camp != theirs.camp);
+            let differing =
+                chosen_branch.disputed.iter().zip(&other.disputed).filter(|(ours, theirs)| ours.group != theirs.group);
             let entries = differing.map(|(ours, theirs)| match (ours.is_refused, theirs.is_refused) {
                 (false, true) => (ours.index, DissentKind::Refuses),
                 (true, false) => (ours.index, DissentKind::Accepts),
-                _ if ours.wider_camp == theirs.wider_camp => (ours.index, DissentKind::JobStatus),
+                _ if ours.group_ignoring_status == theirs.group_ignoring_status => (ours.index, DissentKind::JobStatus),
                 _ => (ours.index, DissentKind::Counts),
             });
             Dissent { versions: other.fsm.versions(), entries: entries.collect() }
@@ -258,7 +260,7 @@ mod tests {
         for fixture in ["horizontal_hey", "oracles/real-2.0.5/s1"] {
             let with_rejoins = probe(fixture, |probe| {
                 let before = probe.branches.len();
-                probe.rejoin_twins();
+                probe.rejoin_equivalent_branches();
                 rejoined += before - probe.branches.len();
             });
             assert_eq!(conclusion(&with_rejoins), conclusion(&probe(fixture, |_| {})), "{fixture}");

@@ -22,10 +22,10 @@ use crate::types::{Index, Version};
 /// A longer log is probed only as far as something in it can rule out a version. Default servers keep fewer entries.
 const LONG_LOG: u64 = 32_768;
 
-/// Rejoining branches compares whole states, so it is tried only after this many entries, and whenever they double.
+/// Rejoining branches compares whole states, so it is tried only after this many entries, and then at each doubling.
 const FIRST_REJOIN: u64 = 4096;
 
-/// A probe with its place in the log.
+/// A probe with its position in the log.
 pub(super) struct ProbeRun {
     pub probe: Probe,
     /// The entries whose version is sought.
@@ -34,17 +34,17 @@ pub(super) struct ProbeRun {
     pub rules: Rules,
     /// The versions that cannot read a snapshot. The probe starts without them.
     pub unable_to_read: Vec<Exclusion>,
-    /// This is `None` if there is no state to start from, or if all candidates have the same rules.
+    /// The state that the probe starts from. It is `None` if there is none, or if all candidates have the same rules.
     pub base: Option<Base>,
     /// The last index that the probe has passed.
-    pub at: Index,
+    pub position: Index,
     /// The last index that the probe has to pass.
     pub end: Index,
 }
 
 impl ProbeRun {
     pub fn is_finished(&self) -> bool {
-        self.at >= self.end
+        self.position >= self.end
     }
 }
 
@@ -57,11 +57,12 @@ pub(super) struct ProbedEntry<'e> {
 }
 
 impl Inference<'_> {
-    /// Brings a probe for a stretch of an era to its base.
+    /// Creates a probe for a stretch of an era, and loads the state that it starts from.
     pub(super) fn begin(&mut self, era: &Era, stretch: RangeInclusive<Index>) -> Result<ProbeRun, EvidenceError> {
         let first = *stretch.start();
         let last = *stretch.end();
         let mut versions = candidates(&era.signs);
+        // Take the later of the two bases, or the only one that exists. With one set of rules, no probe is needed.
         let base = self.holdings.oldest_in(self.evidence).max(self.holdings.newest_for(first.prev()));
         let base = base.filter(|base| base.index() <= last && distinct(&versions).len() > 1);
         let unable_to_read = match base {
@@ -72,15 +73,15 @@ impl Inference<'_> {
         let all_rules = versions.iter().map(|version| self.rules(*version)).collect();
         let mut probe = Probe::new(all_rules, rules.version, first);
 
-        let at = base.map_or(last, Base::index);
-        let entries = self.evidence.log.facts().excerpt.map_or(last.0 - at.0, |excerpt| excerpt.entries);
+        let position = base.map_or(last, Base::index);
+        let entries = self.evidence.log.facts().excerpt.map_or(last.0 - position.0, |excerpt| excerpt.entries);
         let end = if entries > LONG_LOG { last.min(self.survey.last_witness) } else { last };
         if let Some(base) = base
-            && at < end
+            && position < end
         {
             probe.go_on_from(self.snapshots.state(self.evidence, base, &rules)?);
         }
-        Ok(ProbeRun { probe, stretch, rules, unable_to_read, base, at, end })
+        Ok(ProbeRun { probe, stretch, rules, unable_to_read, base, position, end })
     }
 
     /// Keeps the versions that can read the snapshots which the leader's release wrote in `range`. Returns the others.
@@ -91,12 +92,12 @@ impl Inference<'_> {
         range: RangeInclusive<Index>,
     ) -> Result<Vec<Exclusion>, EvidenceError> {
         let rules = self.rules(likeliest(versions, &era.signs));
-        let mut own = self.holdings.snapshots.clone();
-        own.retain(|index| range.contains(index) && !self.survey.foreign_snapshots.contains(index));
-        let is_own = |snapshot: &&Snapshot| own.contains(&snapshot.info().index) && snapshot.is_usable();
-        self.snapshots.preload(self.evidence.snapshots.iter().filter(is_own).collect(), &|_| rules.clone());
+        let mut indexes = self.holdings.snapshots.clone();
+        indexes.retain(|index| range.contains(index) && !self.survey.foreign_snapshots.contains(index));
+        let is_wanted = |snapshot: &&Snapshot| indexes.contains(&snapshot.info().index) && snapshot.is_usable();
+        self.snapshots.preload(self.evidence.snapshots.iter().filter(is_wanted).collect(), &|_| rules.clone());
         let mut exclusions = Vec::new();
-        for index in own {
+        for index in indexes {
             let snapshot = self.snapshots.get(self.evidence, index, &rules)?;
             let can_read = |version: &Version| snapshot.is_known_to(&Rules::for_version(*version));
             let (able, unable): (Vec<Version>, Vec<Version>) = versions.iter().copied().partition(can_read);
@@ -111,14 +112,14 @@ impl Inference<'_> {
     /// Takes the probe past `to`, or to its end if that comes first.
     pub(super) fn advance(&mut self, run: &mut ProbeRun, to: Index) -> Result<(), EvidenceError> {
         let to = to.min(run.end);
-        while run.at < to {
-            let snapshot = self.snapshot_after(run.at).filter(|index| *index <= to);
+        while run.position < to {
+            let snapshot = self.snapshot_after(run.position).filter(|index| *index <= to);
             let stop = snapshot.unwrap_or(to);
             self.feed(run, stop, &mut |_| ControlFlow::Continue(()))?;
             if let Some(index) = snapshot {
                 self.pass_snapshot(run, index)?;
             }
-            run.at = stop;
+            run.position = stop;
         }
         Ok(())
     }
@@ -130,7 +131,7 @@ impl Inference<'_> {
     /// Compares the probe with a snapshot. After a hole, or if another release wrote it, the probe continues from it.
     fn pass_snapshot(&mut self, run: &mut ProbeRun, index: Index) -> Result<(), EvidenceError> {
         let snapshot = self.snapshots.get(self.evidence, index, &run.rules)?;
-        if run.at != index || self.survey.foreign_snapshots.contains(&index) {
+        if run.position != index || self.survey.foreign_snapshots.contains(&index) {
             run.probe.go_on_from(snapshot.state.clone());
         } else if snapshot.damage.is_none() {
             run.probe.snapshot(index, &snapshot.state);
@@ -145,22 +146,22 @@ impl Inference<'_> {
         to: Index,
         observe: &mut dyn FnMut(ProbedEntry<'_>) -> ControlFlow<()>,
     ) -> Result<(), EvidenceError> {
-        let from = run.at.next();
+        let from = run.position.next();
         if from > to || self.holdings.bounds.is_none_or(|(first, _)| first > from) {
             return Ok(());
         }
         let log = &*self.evidence.log;
         // A snapshot can also tell two branches apart by the switches on which the probe does not branch, so
         // branches rejoin only after the last snapshot.
-        let may_rejoin = self.snapshot_after(run.at).is_none();
-        let base = run.base.map_or(run.at, Base::index);
+        let may_rejoin = self.snapshot_after(run.position).is_none();
+        let base = run.base.map_or(run.position, Base::index);
         ahead::scan(log, from..=to, &run.rules, &mut |scanned, message| match scanned {
             Scanned::Entry(record) => {
-                let passed = run.at.0.saturating_sub(base.0);
+                let passed = run.position.0.saturating_sub(base.0);
                 if may_rejoin && passed >= FIRST_REJOIN && passed.is_power_of_two() {
-                    run.probe.rejoin_twins();
+                    run.probe.rejoin_equivalent_branches();
                 }
-                run.at = record.index;
+                run.position = record.index;
                 match run.probe.entry(&record, message, &LogLookup::new(log, &self.evidence.snapshots)) {
                     Some((fsm, step)) => observe(ProbedEntry { record: &record, message, step: &step, fsm }),
                     None => ControlFlow::Break(()),

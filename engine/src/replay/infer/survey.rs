@@ -80,9 +80,10 @@ impl Survey {
             restart_type: types.lookup(restart::NAME),
             has_damage,
         };
-        // A restored backup can come from any older release.
-        let is_own = |snapshot: &&Snapshot| snapshot.is_usable() && !evidence.restored_at(snapshot.info().index);
-        for snapshot in evidence.snapshots.iter().filter(is_own) {
+        // A restored backup can come from any older release, so it says nothing about this cluster's version.
+        let is_from_this_cluster =
+            |snapshot: &&Snapshot| snapshot.is_usable() && !evidence.restored_at(snapshot.info().index);
+        for snapshot in evidence.snapshots.iter().filter(is_from_this_cluster) {
             let info = snapshot.info();
             let signs = signs_of(snapshot)?;
             survey.last_witness = survey.last_witness.max(info.index);
@@ -119,7 +120,7 @@ impl Survey {
     }
 }
 
-/// What the entries of a log show. It takes them one by one, so that it can share a scan with other work.
+/// Collects what the entries of a log show of their writers. It takes them one by one, so that it can share a scan.
 pub(in crate::replay) struct LogSurvey<'t> {
     types: &'t MessageTypes,
     terms: Vec<TermSigns>,

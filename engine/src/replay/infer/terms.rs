@@ -26,7 +26,7 @@ pub(in crate::replay) struct TermFit {
     pub first_index: Index,
     /// Oldest first. They include all that fit the whole stretch.
     pub fitting: Vec<Version>,
-    /// The keys of a job show the line of releases, so they would also show a downgrade.
+    /// True if the term has a job. The keys of a job show the line of releases, so they would also show a downgrade.
     has_job: bool,
 }
 
@@ -61,16 +61,17 @@ pub(super) fn fit_each(terms: &[&TermSigns], shared: &[Version], exclusions: &[E
         [bootstrap, next, ..] if (bootstrap.first, next.first) == (Index(1), Index(2)) => &terms[1..],
         _ => terms,
     };
-    let place_of = |index: Index| terms.partition_point(|term| term.first <= index).saturating_sub(1);
-    let fit = |(place, term): (usize, &&TermSigns)| {
+    let term_of = |index: Index| terms.partition_point(|term| term.first <= index).saturating_sub(1);
+    let mut fits = Vec::new();
+    for (position, term) in terms.iter().enumerate() {
         let mut fit = TermFit::new(term.first, shared);
         fit.add_signs(shared, &term.signs);
-        for exclusion in exclusions.iter().filter(|exclusion| place_of(exclusion.at) == place) {
+        for exclusion in exclusions.iter().filter(|exclusion| term_of(exclusion.at) == position) {
             fit.narrow(shared, |version| !exclusion.versions.contains(&version));
         }
-        fit
-    };
-    terms.iter().enumerate().map(fit).collect()
+        fits.push(fit);
+    }
+    fits
 }
 
 /// Narrows each term by the terms before and after it.
@@ -78,7 +79,8 @@ pub(in crate::replay) fn narrow_by_order(stretches: &mut [VersionStretch]) {
     if !stretches.is_sorted_by_key(|stretch| stretch.version) {
         return;
     }
-    // For each term, from the last to the first: the highest lower bound that it may take over from earlier terms.
+    // The first pass goes backwards, and removes the releases that are newer than any that fits the next term. It also
+    // notes for each term the highest lower bound that the term may take over from earlier terms.
     let mut limits = Vec::new();
     let mut limit = Version::OLDEST;
     let mut newest = Version::NEWEST;
@@ -90,6 +92,7 @@ pub(in crate::replay) fn narrow_by_order(stretches: &mut [VersionStretch]) {
             limits.push(limit);
         }
     }
+    // The second pass goes forwards, and applies those lower bounds.
     let mut oldest = Version::OLDEST;
     for stretch in stretches.iter_mut() {
         for term in &mut stretch.terms {

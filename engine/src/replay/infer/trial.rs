@@ -74,7 +74,8 @@ pub(in crate::replay) fn infer_lazily(
 }
 
 fn can_lead_replay(run: &ProbeRun, base: Base) -> bool {
-    // The counts before a snapshot are reconstructed first, and depend on whether both values of this switch fit.
+    // The counts before a snapshot are reconstructed first. They depend on whether the fitting versions agree on
+    // `new_job_status_kept`.
     let counts_alike = |version| Rules::for_version(version).new_job_status_kept == run.rules.new_job_status_kept;
     let can_reconstruct = base == Base::Empty || run.probe.fitting().into_iter().all(counts_alike);
     run.base == Some(base) && !run.is_finished() && can_reconstruct
@@ -143,7 +144,7 @@ impl Replay {
         self.fsm = Fsm::new(run.rules.clone());
         let inference =
             Inference { evidence: &self.evidence, holdings: &self.holdings, survey, snapshots: &mut self.snapshots };
-        let before_snapshot = inference.snapshot_after(run.at).map_or(to, Index::prev);
+        let before_snapshot = inference.snapshot_after(run.position).map_or(to, Index::prev);
         let tried = run.rules.version;
         let mut subscribers = steps::preceded_by(&mut self.submissions, subscribers);
         subscribers.push(&mut self.unused);
@@ -159,7 +160,7 @@ impl Replay {
                 steps::stop_if_done(&subscribers)
             },
         )?;
-        if run.at != self.reached.index {
+        if run.position != self.reached.index {
             return Ok(None);
         }
         let is_finished = run.is_finished();

@@ -1,4 +1,5 @@
-//! Servers write entries from their state, so an entry can show what earlier ones did.
+//! Extracts *witnesses* from entries. A server writes an entry from its state, so the entry can confirm or contradict
+//! what a replay has made of the earlier ones.
 
 use crate::entry::RaftCommand;
 use crate::entry::body::eval::EvalBody;
@@ -10,7 +11,7 @@ use crate::fsm::id::Id;
 use crate::fsm::state::State;
 use crate::types::{Index, JobKey};
 
-/// How an entry bears on the state before it.
+/// What an entry says about the state before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::replay) enum Testimony {
     Silent,
@@ -20,39 +21,39 @@ pub(in crate::replay) enum Testimony {
     Contradicts,
 }
 
-/// Whether an entry is worth a replay up to it. Evaluations count with the register that they follow.
+/// Returns true if an entry is worth a replay up to it. Evaluations count with the registration that they follow.
 pub(super) fn can_testify(command: RaftCommand<'_>) -> bool {
     matches!(command.kind, numbers::PLAN | numbers::CLIENT_UPDATE | numbers::SCALING_EVENT) || enforces_index(command)
 }
 
-/// One statement of an entry about one row, to hold against any state.
+/// Checks a state against what an entry says about one row.
 pub(in crate::replay) type Witness<'w> = &'w dyn Fn(&State) -> Testimony;
 
 /// Passes the callback each statement that the message makes about a row. Rows are checked separately, so a row that
 /// fits every version cannot hide a row that fits only some.
-pub(in crate::replay) fn witnesses(message: &Message<'_>, mut hear: impl FnMut(Witness<'_>)) {
+pub(in crate::replay) fn witnesses(message: &Message<'_>, mut check: impl FnMut(Witness<'_>)) {
     match message {
         Message::ApplyPlanResults(plan) => {
             // A scheduler waits for a state that includes its evaluation.
             let seen = |state: &State| state.eval(&Id::new(&plan.eval_id)).map_or(Index(0), |eval| eval.indexes.create);
             if let Some(job) = &plan.job {
-                hear(&|state| of_copy(job, seen(state), state));
+                check(&|state| check_job_copy(job, seen(state), state));
             }
         }
         // A scaling carries the stored job.
         Message::JobRegister(request) if request.enforce_index && request.eval.is_none() => {
             if let Some(job) = &request.job {
-                hear(&|state| of_copy(job, Index(0), state));
+                check(&|state| check_job_copy(job, Index(0), state));
             }
         }
         Message::EvalUpdate(request) => {
             for eval in &request.evals {
-                hear(&|state| of_eval(eval, state));
+                check(&|state| check_eval(eval, state));
             }
         }
         Message::AllocClientUpdate(request) => {
             for alloc in &request.allocs {
-                hear(&|state| of_report(&alloc.id, state));
+                check(&|state| check_client_report(&alloc.id, state));
             }
         }
         _ => {}
@@ -60,7 +61,7 @@ pub(in crate::replay) fn witnesses(message: &Message<'_>, mut hear: impl FnMut(W
 }
 
 /// Judges a copy of a job's row. The copy can be stale, but includes the entries up to `seen`.
-fn of_copy(copy: &JobBody<'_>, seen: Index, state: &State) -> Testimony {
+fn check_job_copy(copy: &JobBody<'_>, seen: Index, state: &State) -> Testimony {
     let job = state.job(&JobKey::new(&*copy.namespace, &*copy.id));
     let Some(job) = job.filter(|job| job.indexes.create.0 == copy.create_index) else { return Testimony::Silent };
     let written = Index(copy.modify_index);
@@ -73,8 +74,8 @@ fn of_copy(copy: &JobBody<'_>, seen: Index, state: &State) -> Testimony {
     }
 }
 
-/// An evaluation names the register that caused it, and a refused register causes none.
-fn of_eval(eval: &EvalBody<'_>, state: &State) -> Testimony {
+/// An evaluation names the registration that caused it, and a refused registration causes none.
+fn check_eval(eval: &EvalBody<'_>, state: &State) -> Testimony {
     if !matches!(&*eval.triggered_by, "job-register" | "job-scaling") || eval.job_modify_index == 0 {
         return Testimony::Silent;
     }
@@ -86,8 +87,8 @@ fn of_eval(eval: &EvalBody<'_>, state: &State) -> Testimony {
     }
 }
 
-/// A client only reports allocations that a plan created, but it goes on after their job was purged.
-fn of_report(id: &str, state: &State) -> Testimony {
+/// A client reports only allocations that a plan has created, but it keeps reporting them after their job is purged.
+fn check_client_report(id: &str, state: &State) -> Testimony {
     let Some(alloc) = state.alloc(&Id::new(id)) else { return Testimony::Misses };
     match state.job(&alloc.job_key) {
         Some(job) if job.indexes.create < alloc.indexes.create => Testimony::Confirms,
