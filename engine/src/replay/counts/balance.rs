@@ -1,4 +1,4 @@
-//! A parent's stored counts beside its actual children, and what each event does to the two.
+//! Compares a parent's stored counts with its actual children, and says what each event does to both.
 
 use super::{ChildCounts, CountEvent};
 use crate::fsm::row::Children;
@@ -7,7 +7,7 @@ use crate::types::JobKey;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Balance {
-    /// This is `None` if it is unknown. Without counters, `stored` and `error` are zero.
+    /// Says whether the parent's summary has counters, if that is known. Without them, `stored` and `error` are zero.
     pub has_counters: Option<bool>,
     /// The counts in the parent's summary.
     pub stored: ChildCounts,
@@ -91,7 +91,9 @@ impl Balance {
 
     /// Combines two descriptions of the same moment. Returns `None` if they contradict each other.
     pub(crate) fn intersect(self, other: Balance) -> Option<Balance> {
-        if self.has_counters.zip(other.has_counters).is_some_and(|(own, other)| own != other) {
+        if let (Some(ours), Some(theirs)) = (self.has_counters, other.has_counters)
+            && ours != theirs
+        {
             return None;
         }
         let actual = self.actual.intersect(other.actual)?;

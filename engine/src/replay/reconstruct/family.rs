@@ -1,4 +1,6 @@
 //! Collects the moves of each parent's children, and has [`solve`](super::solve) turn them into counts.
+//!
+//! A *move* is what one entry did to one child. The *census* is the number of children that exist in each status.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -102,7 +104,7 @@ pub(super) fn count(
 
     let mut range = empty_range(&scanned);
     for key in &parents {
-        let Some((job, family)) = jobs.get(key).zip(families.get(key)) else { continue };
+        let (Some(job), Some(family)) = (jobs.get(key), families.get(key)) else { continue };
         let evidence = ParentEvidence { key, job, family, families: &families, scanned: &scanned, snapshot, anchor };
         let Some(solved) = evidence.solve() else { continue };
         range.opening.insert(key.clone(), solved.opening);

@@ -1,6 +1,6 @@
-//! Works out what is proven of one job at each index, and from that its moves as a child.
+//! Works out what is proven of one job at each index, and from that its *moves*: what each entry did to it as a child.
 //!
-//! A claim about a job also holds before and after its own span, up to the nearest entries that could change it.
+//! A claim about a job also holds before and after its span, up to the nearest entries that could change it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,6 +54,7 @@ impl<'s> PossibleChanges<'s> {
         }
     }
 
+    /// Returns the longest span in which the claim must hold, or `None` if it lies outside the scanned entries.
     fn extend(&self, claim: &ProvenPeriod<JobClaim>) -> Option<StateSpan> {
         let span = claim.span.overlap(self.limits)?;
         Some(match claim.value {
@@ -127,7 +128,7 @@ impl ProvenJob {
     }
 }
 
-/// A job whose whole life is not in the entries, as a possible child of one parent.
+/// A job that may be a child of `parent`, and whose whole life is not in the entries.
 pub(super) struct OlderChild<'j> {
     pub key: &'j JobKey,
     pub parent: &'j JobKey,
@@ -147,6 +148,7 @@ impl OlderChild<'_> {
         self.if_child(index, self.job.status(index).count())
     }
 
+    /// Returns `counts` if the job is a child at `index`, zero if it is not, and bounds for both if that is unknown.
     fn if_child(&self, index: Index, counts: ChildCounts) -> ChildCounts {
         match self.is_child(index) {
             Some(true) => counts,
@@ -181,6 +183,7 @@ impl OlderChild<'_> {
         if touch == JobTouch::Stop && keeps_running {
             actual = ChildCounts::ZERO;
         }
+        // `stored` is the change of the parent's counters, and `error` is the part of it that Nomad got wrong.
         let (stored, error) = match touch {
             JobTouch::Schedule => (actual, ChildCounts::ZERO),
             // A purged child counts as dead from then on.

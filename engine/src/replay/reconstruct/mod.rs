@@ -1,8 +1,8 @@
 //! Reconstructs the children counts of the entries that have no state to be applied to.
 //!
 //! A server keeps many more entries than its oldest snapshot needs. The whole state cannot be recovered for them, but a
-//! parent's counts often can, because Nomad only adds to them and subtracts from them. `gaps` finds those
-//! entries. Each unbroken run of them is then counted by itself, in three steps:
+//! parent's counts often can, because Nomad only adds to them and subtracts from them. `gaps` finds those entries. Each
+//! unbroken run of them is then counted by itself, in three steps:
 //!
 //! 1. `scan` reads the entries once. It notes in a `trail` which entries may have changed each job, and runs the
 //!    state machine on the rows that it has.
@@ -165,7 +165,10 @@ impl Replay {
     fn last_entry_to_trust(&self, range: &UnreplayedRange) -> Index {
         let snapshot = *range.entries.end();
         let hole = self.holdings.holes.iter().find(|hole| (hole.first..=hole.last).contains(&snapshot));
-        let last = hole.map_or(self.evidence.window.last_index, |hole| Some(hole.first.prev()));
+        let last = match hole {
+            Some(hole) => Some(hole.first.prev()),
+            None => self.evidence.window.last_index,
+        };
         let mut unproven = committed::unproven_before_gaps(&self.evidence).into_iter();
         let replaced = unproven.find(|unproven| Some(*unproven.end()) == last);
         replaced.map_or(snapshot, |replaced| replaced.start().prev())
@@ -191,8 +194,10 @@ impl Replay {
         }
         let first = range.start.index.next();
         let rules = self.chosen.rules_at(first);
-        let versions = self.chosen.stretches.iter().rfind(|versions| versions.first_index <= first);
-        let mut fitting = versions.iter().flat_map(|versions| &versions.fitting).copied().map(Rules::for_version);
+        let Some(stretch) = self.chosen.stretches.iter().rfind(|stretch| stretch.first_index <= first) else {
+            return false;
+        };
+        let mut fitting = stretch.fitting.iter().copied().map(Rules::for_version);
         let Some(rival) = fitting.rfind(|rival| rival.new_job_status_kept != rules.new_job_status_kept) else {
             return false;
         };

@@ -1,4 +1,4 @@
-//! A property of a job, in the periods for which the evidence proves it.
+//! Stores the value of one property of a job, for the periods in which the evidence proves it.
 
 use crate::types::Index;
 
@@ -41,7 +41,7 @@ pub(super) struct ProvenPeriod<T> {
     pub value: T,
 }
 
-/// The periods are in order, and do not overlap.
+/// The proven values of one property. The periods are in order, and do not overlap.
 #[derive(Debug)]
 pub(super) struct ProvenPeriods<T>(Vec<ProvenPeriod<T>>);
 

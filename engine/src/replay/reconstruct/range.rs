@@ -40,7 +40,8 @@ impl Reconstruction {
 
     /// Returns true if this damage ends the replay, because no snapshot follows it.
     pub fn ends_replay(&self, damage: &Damage) -> bool {
-        Hole::of(damage).zip(self.without_later_state).is_some_and(|(hole, first)| hole.last >= first)
+        let (Some(hole), Some(first)) = (Hole::of(damage), self.without_later_state) else { return false };
+        hole.last >= first
     }
 
     /// Returns the range that has this entry.

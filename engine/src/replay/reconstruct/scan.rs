@@ -1,4 +1,8 @@
-//! Reads the entries without a state, and leaves a trail for each job that they concern.
+//! Reads the entries that have no state, and builds a [`JobTrail`] for each job that they concern.
+//!
+//! The scanner notes which jobs each entry *touches*, which means that it may change them. It also applies the entry to
+//! a state machine that starts empty. If an entry refers to an older job, the scanner *presupposes* that job: it gives
+//! the state machine a placeholder. A trail becomes doubtful if a missing row may have changed the result.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -99,7 +103,7 @@ impl ScannedEntries {
 
 /// Scans each unbroken run of the entries. An entry that cannot be read may have done anything, so it ends a run as a
 /// hole does.
-pub(super) fn each_run(entries: &UnreplayedEntries<'_>, empty: &Fsm, take: &mut dyn FnMut(ScannedEntries)) {
+pub(super) fn each_run(entries: &UnreplayedEntries<'_>, empty: &Fsm, on_run: &mut dyn FnMut(ScannedEntries)) {
     let mut scanner = Scanner::new(empty, entries.snapshot);
     // The replay reports a log that cannot be read. The entries before the error still count.
     let _ = entries.log.scan(entries.range.clone(), &mut |scanned| {
@@ -108,12 +112,12 @@ pub(super) fn each_run(entries: &UnreplayedEntries<'_>, empty: &Fsm, take: &mut 
             Scanned::Damaged(damage) => damage.first.is_none(),
         };
         if !is_readable && scanner.has_entries() {
-            take(scanner.start_again(empty));
+            on_run(scanner.start_again(empty));
         }
         ControlFlow::Continue(())
     });
     if scanner.has_entries() {
-        take(scanner.finish());
+        on_run(scanner.finish());
     }
 }
 
@@ -127,10 +131,10 @@ struct Scanner<'s> {
     /// The jobs that an entry has created or removed, so that the state machine knows whether they exist.
     decided_jobs: HashSet<JobKey>,
     /// The job of each allocation that a plan named, and that the snapshot lacks.
-    owners: HashMap<Id, JobKey>,
+    alloc_jobs: HashMap<Id, JobKey>,
     deleted_allocs: HashSet<Id>,
     /// The entries that named each allocation before its job was known.
-    unowned: HashMap<Id, Vec<Index>>,
+    allocs_without_job: HashMap<Id, Vec<Index>>,
     /// The jobs that the current entry concerns.
     touched: BTreeSet<JobKey>,
     /// True if Nomad may have refused the current entry because of a row that the state machine lacks.
@@ -150,9 +154,9 @@ impl<'s> Scanner<'s> {
             types: MessageTypes::new(),
             first_second: None,
             decided_jobs: HashSet::default(),
-            owners: HashMap::default(),
+            alloc_jobs: HashMap::default(),
             deleted_allocs: HashSet::default(),
-            unowned: HashMap::default(),
+            allocs_without_job: HashMap::default(),
             touched: BTreeSet::new(),
             may_be_refused: false,
             has_stale_statuses: false,
@@ -221,8 +225,8 @@ impl<'s> Scanner<'s> {
     }
 
     fn finish(mut self) -> ScannedEntries {
-        for (alloc, indexes) in std::mem::take(&mut self.unowned) {
-            match self.owners.get(&alloc) {
+        for (alloc, indexes) in std::mem::take(&mut self.allocs_without_job) {
+            match self.alloc_jobs.get(&alloc) {
                 Some(job) => {
                     for index in indexes {
                         self.scanned.trail(job).touch(index, JobTouch::Schedule);
@@ -329,7 +333,7 @@ impl<'s> Scanner<'s> {
             trail.is_doubtful |= launch.is_none() || is_misnamed;
             trail.presupposed_parents.insert(index, parent);
         }
-        let Some((launch, first)) = launch.zip(self.first_second) else { return };
+        let (Some(launch), Some(first)) = (launch, self.first_second) else { return };
         if launch > first {
             trail.presume(start, JobClaim::Exists(false));
         }
@@ -340,11 +344,9 @@ impl<'s> Scanner<'s> {
     fn deregister(&mut self, request: &JobDeregister<'_>) {
         let job = JobKey::new(&*request.namespace, &*request.job_id);
         // A leader adds an evaluation unless it has found the job, and that job is a parent.
-        let parent = [JobClaim::Exists(true), JobClaim::IsParent(true)];
-        self.presuppose(
-            &job,
-            if request.purge && request.eval.is_none() && !job.namespace.is_empty() { &parent } else { &[] },
-        );
+        let is_parent = request.purge && request.eval.is_none() && !job.namespace.is_empty();
+        let parent_claims = [JobClaim::Exists(true), JobClaim::IsParent(true)];
+        self.presuppose(&job, if is_parent { &parent_claims } else { &[] });
         self.remove(job, request.purge);
         self.evals(&request.eval);
     }
@@ -401,7 +403,7 @@ impl<'s> Scanner<'s> {
         if let Some(copy) = &plan.job {
             let job = JobKey::canonical(&copy.namespace, &copy.id);
             for alloc in &plan.stopped {
-                self.learn_owner(Id::new(&alloc.id), &job);
+                self.learn_job_of_alloc(Id::new(&alloc.id), &job);
             }
             // The state machine lacks the rows of a service, whose plan can still preempt a child.
             self.fsm.blind = !self.may_be_child(&job);
@@ -418,14 +420,14 @@ impl<'s> Scanner<'s> {
 
     fn placed_alloc(&mut self, alloc: &AllocBody<'_>) {
         let job = JobKey::new(&*alloc.namespace, &*alloc.job_id);
-        self.learn_owner(Id::new(&alloc.id), &job);
+        self.learn_job_of_alloc(Id::new(&alloc.id), &job);
         self.touch(job, JobTouch::Schedule);
     }
 
     fn reported_alloc(&mut self, alloc: &AllocBody<'_>) {
         let id = Id::new(&alloc.id);
         self.existing_alloc(&id);
-        if self.owner(&id).is_some_and(|job| self.touched.contains(job)) {
+        if self.job_of_alloc(&id).is_some_and(|job| self.touched.contains(job)) {
             let is_live = !Alloc::is_terminal_client_status(&alloc.client_status);
             let report = ClientReport { index: self.index(), is_live };
             self.scanned.reports.entry(id).or_default().push(report);
@@ -436,8 +438,9 @@ impl<'s> Scanner<'s> {
         if self.deleted_allocs.contains(id) && self.fsm.state().alloc(id).is_none() {
             return;
         }
-        let Some(job) = self.owner(id).cloned() else {
-            return self.unowned.entry(id.clone()).or_default().push(self.scanned.span.last);
+        let Some(job) = self.job_of_alloc(id).cloned() else {
+            self.allocs_without_job.entry(id.clone()).or_default().push(self.scanned.span.last);
+            return;
         };
         // A reconcile removes the groups from a parent's summary, and Nomad then refuses to count its allocations.
         let is_parent = self.known_rows(&job).any(Job::is_parent);
@@ -445,19 +448,19 @@ impl<'s> Scanner<'s> {
         self.touch(job, JobTouch::Schedule);
     }
 
-    fn owner(&self, alloc: &Id) -> Option<&JobKey> {
+    fn job_of_alloc(&self, alloc: &Id) -> Option<&JobKey> {
         let stored = self.snapshot.and_then(|snapshot| snapshot.alloc(alloc));
-        stored.map(|alloc| &alloc.job_key).or(self.owners.get(alloc))
+        stored.map(|alloc| &alloc.job_key).or(self.alloc_jobs.get(alloc))
     }
 
-    fn learn_owner(&mut self, alloc: Id, job: &JobKey) {
-        if self.owner(&alloc).is_none() {
-            self.owners.insert(alloc, job.clone());
+    fn learn_job_of_alloc(&mut self, alloc: Id, job: &JobKey) {
+        if self.job_of_alloc(&alloc).is_none() {
+            self.alloc_jobs.insert(alloc, job.clone());
         }
     }
 }
 
-/// The trails take what the state machine did. Whether it had all the rows for that is decided later.
+/// Adds to the trails what the state machine did. Whether it had all the rows that it needed is decided later.
 impl Subscriber for ScannedEntries {
     fn entry(&mut self, entry: Replayed<'_>) {
         let index = entry.record.index;

@@ -73,16 +73,20 @@ impl ParentEvidence<'_> {
     /// Returns the indexes at which the balance is observed or can change.
     fn indexes(&self) -> BTreeSet<Index> {
         let span = self.scanned.span;
-        let mut own = BTreeSet::from([span.first, span.last]);
-        own.extend(self.family.moves.keys().chain(self.job.touches.keys()).chain(&self.scanned.reconciles));
-        own.extend(self.anchor.map(|anchor| anchor.index));
-        own.extend(self.snapshot.and_then(|snapshot| Some(snapshot.summary(self.key)?.indexes.modify)));
-        own.retain(|index| span.contains(*index));
+        let mut relevant = BTreeSet::from([span.first, span.last]);
+        relevant.extend(self.family.moves.keys().chain(self.job.touches.keys()).chain(&self.scanned.reconciles));
+        if let Some(anchor) = self.anchor {
+            relevant.insert(anchor.index);
+        }
+        if let Some(summary) = self.snapshot.and_then(|snapshot| snapshot.summary(self.key)) {
+            relevant.insert(summary.indexes.modify);
+        }
+        relevant.retain(|index| span.contains(*index));
 
         // The first and the last of a run of unattributed entries stand for all of them, which keeps the work linear.
         let unattributed = &self.scanned.unattributed;
-        let mut indexes = own.clone();
-        for (earlier, later) in own.iter().zip(own.iter().skip(1)) {
+        let mut indexes = relevant.clone();
+        for (earlier, later) in relevant.iter().zip(relevant.iter().skip(1)) {
             let (_, after) = unattributed.split_at(unattributed.partition_point(|index| index <= earlier));
             let (between, _) = after.split_at(after.partition_point(|index| index < later));
             if self.unsettled_children(*earlier) > 0 {
@@ -117,7 +121,7 @@ impl ParentEvidence<'_> {
 
     fn events(&self, index: Index) -> Vec<CountEvent> {
         let mut events: Vec<_> =
-            self.moves(index).iter().map(|own| CountEvent::ChildMoved(own.moved.clone())).collect();
+            self.moves(index).iter().map(|indexed| CountEvent::ChildMoved(indexed.moved.clone())).collect();
         if self.scanned.may_touch_any_job(index) && self.unsettled_children(index.prev()) > 0 {
             events.push(CountEvent::UnknownMoves);
         }
@@ -144,10 +148,12 @@ impl ParentEvidence<'_> {
     fn reconcile(&self, index: Index) -> CountEvent {
         let mut foreign_children = self.unnamed_children();
         let mut foreign_namespace = None;
-        for (other, family) in self.families.iter().filter(|(other, _)| other.id == self.key.id && *other != self.key) {
+        for (parent, family) in
+            self.families.iter().filter(|(parent, _)| parent.id == self.key.id && *parent != self.key)
+        {
             foreign_children = foreign_children + family.census(index);
             if !family.census(index).can_be_zero() {
-                foreign_namespace.get_or_insert(other.namespace.clone());
+                foreign_namespace.get_or_insert(parent.namespace.clone());
             }
         }
         CountEvent::Reconciled { foreign_children, foreign_namespace }
@@ -180,8 +186,8 @@ impl ParentEvidence<'_> {
     fn stored_moves(&self, index: Index, before: Balance, after: Balance) -> Option<Vec<CountMove>> {
         let mut counts = ChildCounts::from(before.known_counts()?);
         let mut moves = Vec::new();
-        for own in self.moves(index) {
-            for step in own.steps.as_ref()? {
+        for indexed in self.moves(index) {
+            for step in indexed.steps.as_ref()? {
                 counts = counts - ChildCounts::one(&step.old) + ChildCounts::one(&step.new);
                 moves.push(CountMove { after: counts.exact()?, ..step.clone() });
             }

@@ -1,4 +1,4 @@
-//! All that the entries and the states around them show of one job.
+//! A job's *trail* collects all that the entries without a state, and the states around them, show of that job.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,6 +26,7 @@ pub(super) enum JobTouch {
     Purge,
 }
 
+/// A fact about a job that the evidence shows for some span of states.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum JobClaim {
     Exists(bool),
@@ -61,21 +62,21 @@ pub(super) struct IndexedMove {
 
 impl JobTrail {
     pub fn touch(&mut self, index: Index, touch: JobTouch) {
-        let known = self.touches.entry(index).or_insert(touch);
-        *known = touch.max(*known);
+        let strongest = self.touches.entry(index).or_insert(touch);
+        *strongest = touch.max(*strongest);
     }
 
     pub fn claim(&mut self, span: StateSpan, value: JobClaim) {
         self.claims.push(ProvenPeriod { span, value });
     }
 
-    fn says(&self, value: &JobClaim) -> bool {
+    fn has_claim(&self, value: &JobClaim) -> bool {
         self.claims.iter().chain(&self.presumptions).any(|claim| claim.value == *value)
     }
 
     /// Returns true if the job was periodic or parameterized, and nothing shows that it was ever anything else.
     pub fn is_only_parent(&self) -> bool {
-        self.says(&JobClaim::IsParent(true)) && !self.says(&JobClaim::IsParent(false))
+        self.has_claim(&JobClaim::IsParent(true)) && !self.has_claim(&JobClaim::IsParent(false))
     }
 
     pub fn presume(&mut self, index: Index, value: JobClaim) {
@@ -122,7 +123,10 @@ impl JobTrail {
     /// A row of the snapshot has been as it is since its ModifyIndex.
     pub fn add_snapshot(&mut self, key: &JobKey, snapshot: &State, scanned: &ScannedEntries) {
         let last = scanned.span.last;
-        let Some(job) = snapshot.job(key) else { return self.claim(StateSpan::at(last), JobClaim::Exists(false)) };
+        let Some(job) = snapshot.job(key) else {
+            self.claim(StateSpan::at(last), JobClaim::Exists(false));
+            return;
+        };
         let modified = job.indexes.modify;
         if modified > scanned.span.first && !scanned.may_touch_any_job(modified) {
             self.touches.entry(modified).or_insert(JobTouch::Write);
