@@ -49,9 +49,9 @@ const KEPT_ENTRIES: u64 = 8192;
 
 #[derive(Clone, Debug, Default)]
 pub struct FollowPlan {
-    /// The end of its range is ignored.
+    /// The plan for each replay. The end of its range is ignored.
     pub replay: ReplayPlan,
-    /// As [`ReplaySource::replay_whole_log`].
+    /// If true, the replay includes the entries without a state, as with [`ReplaySource::replay_whole_log`].
     pub whole_log: bool,
     /// Holds back each entry until a later entry or a snapshot proves that it was committed.
     pub committed_only: bool,
@@ -85,7 +85,7 @@ pub struct NewEntries {
     pub overwritten: Option<Index>,
 }
 
-/// The bodies of all rows in a follower's current state. Those of older rows last for one more snapshot.
+/// Reads the bodies of the rows in a follower's current state. The bodies of older rows last for one more snapshot.
 #[derive(Clone, Default)]
 pub struct FollowedBodies(Arc<RwLock<Option<Arc<Evidence>>>>);
 
@@ -98,7 +98,11 @@ impl FollowedBodies {
 impl Bodies for FollowedBodies {
     fn body(&self, origin: Origin) -> Result<Body, RowError> {
         let evidence = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        evidence.as_deref().map_or_else(|| LogBodies::new(&NoLog), LogBodies::of).body(origin)
+        let bodies = match evidence.as_deref() {
+            Some(evidence) => LogBodies::of(evidence),
+            None => LogBodies::new(&NoLog),
+        };
+        bodies.body(origin)
     }
 }
 
@@ -111,11 +115,11 @@ pub struct Follower {
     bodies: FollowedBodies,
     cause: StartCause,
     /// The index of the last entry that the caller has received since the start.
-    heard: Option<Index>,
+    last_delivered: Option<Index>,
     renewal: Renewal,
     version: VersionWatch,
     cluster: Option<Arc<str>>,
-    /// The last step met a gap, and left the server time to show whether it is a restore.
+    /// True if the last step found a gap and returned early, to give the server time to show whether it is a restore.
     has_waited: bool,
 }
 
@@ -127,7 +131,7 @@ impl Follower {
             backups: Vec::new(),
             bodies: FollowedBodies::default(),
             cause: StartCause::First,
-            heard: None,
+            last_delivered: None,
             renewal: Renewal::default(),
             version: VersionWatch::default(),
             cluster: None,
@@ -162,15 +166,15 @@ impl Follower {
         self.tail.failed_reads
     }
 
-    /// Whether a step without entries shows that the server has written none.
+    /// Returns true if a step without entries means that the server has written none.
     #[doc(hidden)]
     pub fn is_at_end(&self) -> bool {
         self.tail.failures_in_a_row == 0 && !self.plan.committed_only && !self.has_waited
     }
 
-    /// A replay at the oldest base that is kept; `None` while the log is empty.
+    /// Returns a replay at the oldest base that is still kept, or `None` while the log is empty.
     pub fn start(&mut self, mut notes: impl Notes) -> Result<Option<Replay>, Error> {
-        // Later starts use the very entries that caused them.
+        // A later start must use exactly the entries that caused it, so it does not read the log again.
         if self.cause == StartCause::First || self.tail.is_empty() {
             self.tail.refresh(&mut notes)?;
             self.tail.mirror().departure = None;
@@ -198,11 +202,11 @@ impl Follower {
         self.bodies.read_from(&replay.evidence);
         self.renewal = Renewal::of(&replay, self.tail.bytes);
         self.version = VersionWatch::of(&replay, &plan.types)?;
-        self.heard = None;
+        self.last_delivered = None;
         Ok(Some(replay))
     }
 
-    /// Settles once which entry `since` means. It may be still to come.
+    /// Resolves the start of the range to an index, and keeps that for later calls. The entry may not exist yet.
     fn since(&mut self, evidence: &Evidence, notes: impl Notes) -> Result<Option<Index>, Error> {
         let (first, last) = evidence.log.bounds().unwrap_or_default();
         let index = match self.plan.replay.range.since {
@@ -218,27 +222,27 @@ impl Follower {
         Ok(Some(index))
     }
 
-    /// Replays the entries that have come since the last call; after a start, all of them.
+    /// Replays the entries that have arrived since the last call. The first call after a start replays all entries.
     pub fn advance(
         &mut self,
         replay: &mut Replay,
         subscribers: &mut [&mut dyn Subscriber],
         mut notes: impl Notes,
     ) -> Result<FollowStep, Error> {
-        let Some(heard) = self.heard else {
+        let Some(last_delivered) = self.last_delivered else {
             replay.run(subscribers)?;
-            return Ok(self.grew(replay, notes));
+            return Ok(self.note_growth(replay, notes));
         };
         self.tail.refresh(&mut notes)?;
-        if let Some(cause) = self.departure(heard, &mut notes) {
+        if let Some(cause) = self.departure(last_delivered, &mut notes) {
             return Ok(self.start_over(cause));
         }
-        let last = self.tail.last().max(heard);
-        if last == heard && !self.renewal.is_due(replay, &self.tail) && !self.version.is_due() {
+        let last = self.tail.last().max(last_delivered);
+        if last == last_delivered && !self.renewal.is_due(replay, &self.tail) && !self.version.is_due() {
             return Ok(FollowStep::Idle);
         }
-        let new = heard.next()..=last;
-        let holes = replay.take_in(self.tail.evidence(), new.clone())?;
+        let new = last_delivered.next()..=last;
+        let holes = replay.switch_evidence(self.tail.evidence(), new.clone())?;
         replay.proven = self.tail.proven;
         self.bodies.read_from(&replay.evidence);
         for subscriber in subscribers.iter_mut() {
@@ -251,56 +255,67 @@ impl Follower {
         }
         replay.holdings.holes.extend(&holes);
         let is_inferred = self.plan.replay.rules == RulesName::Auto;
-        if !self.renewal.renew(replay, &mut self.tail)? || is_inferred && !self.version.holds(replay, new.clone())? {
+        if !self.renewal.renew(replay, &mut self.tail)?
+            || (is_inferred && !self.version.still_fits(replay, new.clone())?)
+        {
             return Ok(self.start_over(StartCause::Reinterpreted));
         }
         if new.is_empty() {
             return Ok(FollowStep::Idle);
         }
         if !holes.is_empty() {
-            self.tail.mirror().hold_snapshots_from(heard);
+            self.tail.mirror().hold_snapshots_from(last_delivered);
         }
         if has_lost_entries && let Some(reconstruction) = replay.reconstruct_ahead(last) {
             for subscriber in subscribers.iter_mut() {
                 subscriber.reconstructed(&reconstruction);
             }
         }
-        let mut all: Vec<&mut dyn Subscriber> = is_inferred.then_some(&mut self.version as _).into_iter().collect();
+        let mut all: Vec<&mut dyn Subscriber> = Vec::new();
+        if is_inferred {
+            all.push(&mut self.version);
+        }
         all.extend(subscribers.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
-        replay.run_on(new, !holes.is_empty(), &mut all)?;
-        Ok(self.grew(replay, notes))
+        replay.continue_run(new, !holes.is_empty(), &mut all)?;
+        Ok(self.note_growth(replay, notes))
     }
 
     /// The entries that have come since the last call, for a caller that needs no replay.
     pub fn entries(&mut self, mut notes: impl Notes) -> Result<Option<NewEntries>, Error> {
-        let heard = self.heard.unwrap_or_default();
+        let last_delivered = self.last_delivered.unwrap_or_default();
         self.tail.refresh(&mut notes)?;
         let mut overwritten = None;
-        match self.departure(heard, &mut notes) {
-            Some(StartCause::Overwritten(first)) => (overwritten, self.heard) = (Some(first), Some(first.prev())),
-            Some(StartCause::Replaced) => self.heard = None,
+        match self.departure(last_delivered, &mut notes) {
+            Some(StartCause::Overwritten(first)) => {
+                overwritten = Some(first);
+                self.last_delivered = Some(first.prev());
+            }
+            Some(StartCause::Replaced) => self.last_delivered = None,
             _ => {}
         }
-        let heard = self.heard.unwrap_or_default();
+        let last_delivered = self.last_delivered.unwrap_or_default();
         let last = self.tail.last();
-        if last <= heard && overwritten.is_none() {
+        if last <= last_delivered && overwritten.is_none() {
             return Ok(None);
         }
-        self.tail.mirror().release_before(Index(heard.0.saturating_sub(KEPT_ENTRIES)));
+        self.tail.mirror().release_before(Index(last_delivered.0.saturating_sub(KEPT_ENTRIES)));
         let evidence = self.tail.evidence();
-        let first = self.since(&evidence, notes)?.unwrap_or_default().max(self.heard.map_or(Index(0), Index::next));
-        self.heard = Some(last);
+        let first_new = self.last_delivered.map_or(Index(0), Index::next);
+        let first = self.since(&evidence, notes)?.unwrap_or_default().max(first_new);
+        self.last_delivered = Some(last);
         Ok(Some(NewEntries { evidence, range: first..=last, overwritten }))
     }
 
-    fn departure(&mut self, heard: Index, mut notes: impl Notes) -> Option<StartCause> {
+    /// Returns the reason to start over, if the log no longer agrees with the entries up to `last_delivered`.
+    fn departure(&mut self, last_delivered: Index, mut notes: impl Notes) -> Option<StartCause> {
         let departure = self.tail.mirror().departure.take()?;
         match departure {
-            Departure::Overwritten(first) => (first <= heard).then_some(StartCause::Overwritten(first)),
-            Departure::Recovered(index) => (index == heard && index < self.tail.last()).then(|| {
+            Departure::Overwritten(first) if first <= last_delivered => Some(StartCause::Overwritten(first)),
+            Departure::Recovered(index) if index == last_delivered && index < self.tail.last() => {
                 self.tail.mirror().release_before(index.next());
-                StartCause::Reinterpreted
-            }),
+                Some(StartCause::Reinterpreted)
+            }
+            Departure::Overwritten(_) | Departure::Recovered(_) => None,
             Departure::Replaced => {
                 let path = self.tail.path.display();
                 notes.warn(format!("{path}: the log was replaced by an unrelated one; reading that from its start"));
@@ -315,10 +330,13 @@ impl Follower {
         FollowStep::StartOver
     }
 
-    fn grew(&mut self, replay: &Replay, mut notes: impl Notes) -> FollowStep {
-        self.heard = Some(replay.range.1);
+    /// Notes how far the replay has come, and warns if the cluster's ID has changed.
+    fn note_growth(&mut self, replay: &Replay, mut notes: impl Notes) -> FollowStep {
+        self.last_delivered = Some(replay.range.1);
         let before = std::mem::replace(&mut self.cluster, replay.state().cluster_id().cloned());
-        if let Some(before) = before.filter(|before| self.cluster.as_ref() != Some(before)) {
+        if let Some(before) = before
+            && self.cluster.as_ref() != Some(&before)
+        {
             let path = &replay.evidence.window.path;
             let now = self.cluster.as_deref().unwrap_or("unknown");
             notes.warn(format!("{path}: this is the log of another cluster now: its ID was {before} and is {now}"));
@@ -329,44 +347,49 @@ impl Follower {
 
 impl Replay {
     /// Switches to newer evidence of the same log, and returns the holes among its `new` entries.
-    fn take_in(&mut self, evidence: Evidence, new: RangeInclusive<Index>) -> Result<Vec<Hole>, EvidenceError> {
+    fn switch_evidence(&mut self, evidence: Evidence, new: RangeInclusive<Index>) -> Result<Vec<Hole>, EvidenceError> {
         let front = steps::missing_front(&*evidence.log, new.start().prev(), *new.end());
         let mut holes: Vec<_> = front.as_ref().and_then(Hole::of).into_iter().collect();
         evidence.log.scan(new, &mut |scanned| {
-            if let Scanned::Damaged(damage) = scanned {
-                holes.extend(Hole::of(&damage));
+            if let Scanned::Damaged(damage) = scanned
+                && let Some(hole) = Hole::of(&damage)
+            {
+                holes.push(hole);
             }
             ControlFlow::Continue(())
         })?;
         let usable = evidence.snapshots.iter().filter(|snapshot| snapshot.is_usable());
         self.holdings.snapshots = usable.map(|snapshot| snapshot.info().index).collect();
         self.holdings.bounds = evidence.log.bounds();
-        self.holdings.holes.retain(|hole| Some(hole.last) >= evidence.window.first_index);
+        if let Some(first) = evidence.window.first_index {
+            self.holdings.holes.retain(|hole| hole.last >= first);
+        }
         self.evidence = Arc::new(evidence);
         Ok(holes)
     }
 
-    /// False without a base, and after a hole that no snapshot bridges.
+    /// Returns false if the replay has no base, or has stopped at a hole that no snapshot follows.
     fn has_current_state(&self) -> bool {
         let lacks_base = self.lookback == Lookback::Entries && matches!(self.base, Base::Nothing(_));
         !lacks_base && self.reached.index == self.range.1
     }
 
     /// Extends a finished run. Only a hole needs the snapshots; [`Renewal`] compares the state with the others.
-    fn run_on(
+    fn continue_run(
         &mut self,
         new: RangeInclusive<Index>,
         has_hole: bool,
         subscribers: &mut [&mut dyn Subscriber],
     ) -> Result<(), EvidenceError> {
         let log = &*self.evidence.log;
-        let at = (self.reached.index, self.reached.term);
+        let position = (self.reached.index, self.reached.term);
         let last = *new.end();
         if self.has_current_state() {
-            let mut later = Later::new(at.0, &self.evidence, Cow::Borrowed(&self.chosen), SnapshotCache::default());
+            let mut later =
+                Later::new(self.reached.index, &self.evidence, Cow::Borrowed(&self.chosen), SnapshotCache::default());
             let checkpoints: &mut dyn Checkpoints =
                 if has_hole { &mut later } else { &mut steps::UncomparedSnapshots(&self.evidence.snapshots) };
-            self.reached.go_on_to(steps::resume(log, &mut self.fsm, at, last, checkpoints, subscribers)?);
+            self.reached.go_on_to(steps::resume(log, &mut self.fsm, position, last, checkpoints, subscribers)?);
         } else {
             unreplayed::scan(log, new, subscribers)?;
         }

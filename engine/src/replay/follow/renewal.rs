@@ -20,15 +20,15 @@ use crate::types::{Index, Position};
 /// Up to this many bytes, a snapshot decodes too fast to delay an entry.
 const SMALL_SNAPSHOT: u64 = 2 << 20;
 
-/// A larger one waits until the log has grown by this fraction of its size. The cost for each entry then does not
-/// depend on the size of the state, or on how often the server takes snapshots.
+/// A larger snapshot waits until the log has grown by its size divided by this number. The cost for each entry then
+/// does not depend on the size of the state, or on how often the server takes snapshots.
 const GROWTH_DIVISOR: u64 = 8;
 
 #[derive(Default)]
 pub(super) struct Renewal {
     /// The newest snapshot that the state was compared with.
     checked: Index,
-    /// [`LogTail::bytes`] at that time.
+    /// The value of [`LogTail::bytes`] at the last comparison.
     bytes: u64,
     decoding: Option<JoinHandle<Result<(Fsm, Position), EvidenceError>>>,
 }
@@ -39,20 +39,24 @@ impl Renewal {
     }
 
     pub fn is_due(&self, replay: &Replay, tail: &LogTail) -> bool {
-        self.decoding.as_ref().map_or_else(|| self.next(replay, tail).is_some(), JoinHandle::is_finished)
+        match &self.decoding {
+            Some(decoding) => decoding.is_finished(),
+            None => self.snapshot_to_decode(replay, tail).is_some(),
+        }
     }
 
-    fn next(&self, replay: &Replay, tail: &LogTail) -> Option<SnapshotInfo> {
+    fn snapshot_to_decode(&self, replay: &Replay, tail: &LogTail) -> Option<SnapshotInfo> {
         let snapshot = tail.newest_snapshot(replay.range.1).filter(|snapshot| snapshot.index > self.checked)?;
         let affordable = SMALL_SNAPSHOT.max((tail.bytes - self.bytes) * GROWTH_DIVISOR);
         (snapshot.size <= affordable || !replay.has_current_state()).then_some(snapshot)
     }
 
-    /// Does what is due. False if the replay does not agree with a new snapshot.
+    /// Starts to decode a new snapshot if one is due, and moves the replay onto a snapshot that has been decoded.
+    /// Returns false if the replay disagrees with that snapshot.
     pub fn renew(&mut self, replay: &mut Replay, tail: &mut LogTail) -> Result<bool, EvidenceError> {
         let mut is_small = false;
         if self.decoding.is_none()
-            && let Some(SnapshotInfo { index, size, .. }) = self.next(replay, tail)
+            && let Some(SnapshotInfo { index, size, .. }) = self.snapshot_to_decode(replay, tail)
         {
             tail.mirror().hold_snapshots_from(index);
             let chosen = replay.chosen.clone();
@@ -65,11 +69,12 @@ impl Renewal {
         let Some(decoding) = self.decoding.take_if(|decoding| is_small || decoding.is_finished()) else {
             return Ok(true);
         };
-        let (mut fsm, at) = decoding.join().unwrap_or_else(|cause| panic::resume_unwind(cause))?;
+        let (mut fsm, (index, term)) = decoding.join().unwrap_or_else(|cause| panic::resume_unwind(cause))?;
         // The previous snapshot stays, so that a replay that starts over can be compared with this one.
-        let previous = std::mem::replace(&mut self.checked, at.0);
+        let previous = std::mem::replace(&mut self.checked, index);
         let snapshots = &mut UncomparedSnapshots(&replay.evidence.snapshots);
-        let reached = replay::replay(&*replay.evidence.log, &mut fsm, at, replay.range.1, snapshots, &mut [])?;
+        let reached =
+            replay::replay(&*replay.evidence.log, &mut fsm, (index, term), replay.range.1, snapshots, &mut [])?;
         if reached.stopped_by.is_some() {
             // A restore or a gap has outdated the snapshot.
             return Ok(true);
@@ -79,9 +84,12 @@ impl Renewal {
         let agrees = replay.has_current_state() && differences(replay.state(), fsm.state()).is_empty();
         if agrees {
             let later =
-                start::Later::new(at.0, &replay.evidence, Cow::Borrowed(&replay.chosen), SnapshotCache::default());
-            let mismatch = replay.state().mismatch(fsm.state(), at.0, fsm.rules());
-            replay.mismatches.extend(mismatch.filter(|_| !later.spans_upgrade(at.0)));
+                start::Later::new(index, &replay.evidence, Cow::Borrowed(&replay.chosen), SnapshotCache::default());
+            if let Some(mismatch) = replay.state().mismatch(fsm.state(), index, fsm.rules())
+                && !later.spans_upgrade(index)
+            {
+                replay.mismatches.push(mismatch);
+            }
             replay.fsm = fsm;
         }
         Ok(agrees)

@@ -1,4 +1,4 @@
-//! The end of a followed log: reads it, outlasts a server that is away, and knows how much of it is committed.
+//! Reads the new entries of a followed log, tolerates a server that is away, and tracks which entries are committed.
 
 use std::fs;
 use std::ops::RangeInclusive;
@@ -20,7 +20,7 @@ use crate::types::Index;
 
 /// The number of consecutive reads that must fail before a warning is given. A running server's files are
 /// often inconsistent for a moment.
-const PATIENCE: u64 = 3;
+const WARN_AFTER_FAILURES: u64 = 3;
 
 pub(super) struct LogTail {
     pub path: PathBuf,
@@ -29,14 +29,14 @@ pub(super) struct LogTail {
     is_keeping_up: Arc<AtomicBool>,
     /// The last entry that is proven to be committed.
     pub proven: Index,
-    /// Of all payloads so far.
+    /// The total size of all payloads that have been read.
     pub bytes: u64,
-    /// The last entry that those two account for.
-    counted: Index,
+    /// The last entry that `proven` and `bytes` account for.
+    last_read: Index,
     committed_only: bool,
     /// With `committed_only`, the unproven entries before each doubtful gap. A range can be empty.
     unproven: Vec<RangeInclusive<Index>>,
-    /// Until then an error more likely means a wrong path than a server that is away.
+    /// False until the first read, when an error more likely means a wrong path than a server that is away.
     has_begun: bool,
     /// How many reads in a row have failed.
     pub failures_in_a_row: u64,
@@ -52,7 +52,7 @@ impl LogTail {
             is_keeping_up: Arc::default(),
             proven: Index(0),
             bytes: 0,
-            counted: Index(0),
+            last_read: Index(0),
             committed_only,
             unproven: Vec::new(),
             has_begun: is_unused(path),
@@ -65,7 +65,7 @@ impl LogTail {
         self.mirror.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Starts a thread that reads the log after each interval without a refresh. It ends with this value.
+    /// Starts a thread that reads the log after each interval without a refresh. It ends when `self` is dropped.
     pub fn read_ahead(&self, interval: Duration) {
         let mirror = Arc::downgrade(&self.mirror);
         let is_keeping_up = self.is_keeping_up.clone();
@@ -98,48 +98,59 @@ impl LogTail {
         drop(mirror);
         self.has_begun = true;
         self.failures_in_a_row = if failure.is_some() { self.failures_in_a_row + 1 } else { 0 };
-        self.failed_reads += u64::from(self.failures_in_a_row >= PATIENCE);
-        if let Some(failure) = failure.filter(|_| self.failures_in_a_row == PATIENCE) {
+        if self.failures_in_a_row >= WARN_AFTER_FAILURES {
+            self.failed_reads += 1;
+        }
+        if self.failures_in_a_row == WARN_AFTER_FAILURES
+            && let Some(failure) = failure
+        {
             notes.warn(failure);
         }
         match departure {
-            Some(Departure::Replaced) => (self.proven, self.counted, self.unproven) = Default::default(),
+            Some(Departure::Replaced) => {
+                self.proven = Index(0);
+                self.last_read = Index(0);
+                self.unproven.clear();
+            }
             Some(Departure::Overwritten(first)) => {
                 self.proven = self.proven.min(first.prev());
-                self.counted = self.counted.min(first.prev());
+                self.last_read = self.last_read.min(first.prev());
             }
             _ => {}
         }
         if self.committed_only {
             self.find_unproven(&evidence, &mut notes);
         }
-        self.proven = self.proven.max(self.newest_snapshot(Index(u64::MAX)).map_or(Index(0), |info| info.index));
-        evidence.log.entries(self.counted.next()..=Index(u64::MAX), &mut |record| {
-            let message = (record.kind == LogType::Command).then(|| Message::read(record.data)).flatten();
+        if let Some(snapshot) = self.newest_snapshot(Index(u64::MAX)) {
+            self.proven = self.proven.max(snapshot.index);
+        }
+        evidence.log.entries(self.last_read.next()..=Index(u64::MAX), &mut |record| {
+            let message = if record.kind == LogType::Command { Message::read(record.data) } else { None };
             self.proven = self.proven.max(committed::proves(&record, message.as_ref(), || None).unwrap_or_default());
             self.bytes += record.data.len() as u64;
-            self.counted = record.index;
+            self.last_read = record.index;
         })
     }
 
-    /// Runs before the snapshot after a new gap has raised `proven`.
+    /// Updates `unproven`. This must run before the snapshot after a new gap raises `proven`.
     fn find_unproven(&mut self, evidence: &Evidence, mut notes: impl Notes) {
-        let known = std::mem::take(&mut self.unproven);
+        let earlier_ranges = std::mem::take(&mut self.unproven);
         for end in committed::doubtful_ends(evidence) {
-            let range = known.iter().find(|range| *range.end() == end).cloned().unwrap_or_else(|| {
-                let range = committed::unproven_up_to(evidence, end, self.proven);
-                if !range.is_empty() {
-                    notes.note(committed::left_out(&evidence.window.path, &range));
-                }
-                range
-            });
+            if let Some(range) = earlier_ranges.iter().find(|range| *range.end() == end) {
+                self.unproven.push(range.clone());
+                continue;
+            }
+            let range = committed::unproven_up_to(evidence, end, self.proven);
+            if !range.is_empty() {
+                notes.note(committed::left_out(&evidence.window.path, &range));
+            }
             self.unproven.push(range);
         }
     }
 
     /// Adds the backups in these files and folders, as far as they fit the entries that have been read.
     pub fn add_backups(&mut self, paths: &[PathBuf], notes: impl Notes) -> Result<(), Error> {
-        let evidence = self.mirror().evidence(self.counted);
+        let evidence = self.mirror().evidence(self.last_read);
         let backups = backups::fitting(&evidence, paths, notes)?;
         self.proven = backups.iter().map(|backup| backup.info().index).fold(self.proven, Index::max);
         self.mirror().add_backups(backups);
@@ -151,9 +162,9 @@ impl LogTail {
         self.mirror().snapshots().rfind(is_wanted).map(|snapshot| snapshot.info().clone())
     }
 
-    /// The last entry to hand out; 0 without one.
+    /// Returns the last entry that the follower may deliver, or 0 if it may deliver none.
     pub fn last(&self) -> Index {
-        let last = if self.committed_only { self.counted.min(self.proven) } else { self.counted };
+        let last = if self.committed_only { self.last_read.min(self.proven) } else { self.last_read };
         self.unproven.iter().find(|range| range.contains(&last)).map_or(last, |range| range.start().prev())
     }
 
@@ -168,7 +179,7 @@ impl LogTail {
     }
 }
 
-/// Whether the path exists and holds no data, as before a server's first start.
+/// Returns true if the path exists and holds no data, as before a server's first start.
 fn is_unused(path: &Path) -> bool {
     match fs::read_dir(path) {
         Ok(entries) => entries.flatten().map(|entry| entry.path()).all(|path| !path.is_symlink() && is_unused(&path)),

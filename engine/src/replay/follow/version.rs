@@ -19,20 +19,20 @@ use crate::types::{Index, Term, Version};
 /// The number of recent entries that are read at a start, to learn which keys the current leader writes.
 const SAMPLE: u64 = 256;
 
-/// Contradictions can come without end, so after each inference they wait this many times its duration.
-const REST: u32 = 100;
+/// Contradictions can recur without end, so the next inference for one waits this many times as long as the last took.
+const BACKOFF_FACTOR: u32 = 100;
 
 #[derive(Default)]
 pub(super) struct VersionWatch {
     types: MessageTypes,
     term: Term,
-    /// Of that term.
+    /// What the entries of the current term show of their writer.
     signs: WriterSigns,
     /// The rules refused an entry since the last inference.
     has_refused: bool,
     /// An entry shows that the server's state differs from the replay's.
     is_contradicted: bool,
-    rests_until: Option<Instant>,
+    backoff_until: Option<Instant>,
 }
 
 impl VersionWatch {
@@ -44,12 +44,12 @@ impl VersionWatch {
     }
 
     pub fn is_due(&self) -> bool {
-        self.is_contradicted && self.rests_until.is_none_or(|end| end <= Instant::now())
+        self.is_contradicted && self.backoff_until.is_none_or(|end| end <= Instant::now())
     }
 
-    /// Whether the replay's version also fits the `new` entries, which are not replayed yet. Also extends the replay's
-    /// ranges of versions to these entries.
-    pub fn holds(&mut self, replay: &mut Replay, new: RangeInclusive<Index>) -> Result<bool, EvidenceError> {
+    /// Returns true if the replay's version also fits the `new` entries, which have not been replayed yet. It also
+    /// extends the replay's ranges of versions to these entries.
+    pub fn still_fits(&mut self, replay: &mut Replay, new: RangeInclusive<Index>) -> Result<bool, EvidenceError> {
         let version = replay.chosen.rules.version;
         let before = self.hints();
         self.read(&*replay.evidence.log, new, replay.chosen.stretches.last_mut())?;
@@ -62,18 +62,18 @@ impl VersionWatch {
         }
         let began = Instant::now();
         let inferred = choose(&replay.evidence, &replay.holdings, &self.types)?;
-        self.rests_until = Some(Instant::now() + began.elapsed() * REST);
+        self.backoff_until = Some(Instant::now() + began.elapsed() * BACKOFF_FACTOR);
         self.has_refused = false;
         self.is_contradicted = false;
         Ok(inferred.rules.version == version)
     }
 
-    /// The releases that the leader can have, and that of the newest client.
+    /// Returns the releases that the leader can run, and the version of the newest client.
     fn hints(&self) -> (WriterRelease, Option<Version>) {
         (self.signs.known(), self.signs.newest_client)
     }
 
-    /// Adds the terms of these entries to `stretch`.
+    /// Reads the signs of the writer in these entries, and adds their terms to `stretch`.
     fn read(
         &mut self,
         log: &dyn Log,
@@ -81,7 +81,8 @@ impl VersionWatch {
         mut stretch: Option<&mut VersionStretch>,
     ) -> Result<(), EvidenceError> {
         log.entries(range, &mut |record| {
-            if std::mem::replace(&mut self.term, record.term) != record.term {
+            if record.term != self.term {
+                self.term = record.term;
                 let ended = std::mem::take(&mut self.signs);
                 if let Some(stretch) = &mut stretch {
                     stretch.narrow_last_term(&ended);
