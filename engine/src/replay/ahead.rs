@@ -18,11 +18,12 @@ use crate::evidence::{Damage, DamageKind, EvidenceError, Log, LogType, Record, S
 use crate::fsm::rules::Rules;
 use crate::types::{Index, Term};
 
-/// A batch is full when it has this many entries, or payloads of this many bytes.
-const ENTRIES: usize = 256;
-const BYTES: usize = 1 << 19;
+/// A batch is full when it has this many entries.
+const BATCH_ENTRIES: usize = 256;
+/// A batch is also full when its payloads have this many bytes.
+const BATCH_BYTES: usize = 1 << 19;
 
-/// Batches that wait to be applied.
+/// At most this many batches wait to be applied.
 const IN_FLIGHT: usize = 2;
 
 /// An entry, with its payload as a part of the batch's bytes.
@@ -44,7 +45,11 @@ struct Batch {
 impl Batch {
     /// Allocates the capacity of a full batch, so that nothing is copied as the batch grows.
     fn new() -> Self {
-        Batch { heads: Vec::with_capacity(ENTRIES), bytes: Vec::with_capacity(BYTES + BYTES / 8), damage: None }
+        Batch {
+            heads: Vec::with_capacity(BATCH_ENTRIES),
+            bytes: Vec::with_capacity(BATCH_BYTES + BATCH_BYTES / 8),
+            damage: None,
+        }
     }
 
     fn push(&mut self, scanned: Scanned<'_>) {
@@ -59,7 +64,7 @@ impl Batch {
     }
 
     fn is_full(&self) -> bool {
-        self.heads.len() >= ENTRIES || self.bytes.len() >= BYTES || self.damage.is_some()
+        self.heads.len() >= BATCH_ENTRIES || self.bytes.len() >= BATCH_BYTES || self.damage.is_some()
     }
 
     fn record(&self, head: &Head) -> Record<'_> {
@@ -84,20 +89,20 @@ self_cell!(
     }
 );
 
-/// Takes an entry with its message, `None` for what is no command; or damage.
+/// Receives damage, or an entry with its decoded message. The message is `None` unless the entry is a command.
 pub(super) type AheadSink<'s> =
     dyn for<'a, 'm> FnMut(Scanned<'a>, Option<&'m Decoded<Message<'a>>>) -> ControlFlow<()> + 's;
 
-/// As [`Log::scan`], with the reading and decoding done on another thread. It ends at the first hole.
+/// Scans a log like [`Log::scan`], but reads and decodes it on another thread. The scan ends at the first hole.
 pub(super) fn scan(
     log: &dyn Log,
     range: RangeInclusive<Index>,
     rules: &Rules,
     sink: &mut AheadSink<'_>,
 ) -> Result<(), EvidenceError> {
-    let (full, batches) = sync_channel(IN_FLIGHT);
-    // The reader frees what it has made, since the replay has more to do.
-    let (done, spent) = channel();
+    let (to_replay, batches) = sync_channel(IN_FLIGHT);
+    // Applied batches go back to the reader, which frees them, because the replay's thread has more to do.
+    let (to_reader, applied_batches) = channel();
     thread::scope(|scope| {
         let reader = scope.spawn(move || {
             let mut batch = Batch::new();
@@ -106,22 +111,22 @@ pub(super) fn scan(
                 if !batch.is_full() {
                     return ControlFlow::Continue(());
                 }
-                spent.try_iter().for_each(drop);
+                applied_batches.try_iter().for_each(drop);
                 let is_hole = batch.damage.as_ref().is_some_and(|damage| damage.kind != DamageKind::UndecodableEntry);
-                // Nobody takes it where the replay has ended.
-                let taken = full.send(mem::replace(&mut batch, Batch::new()).decoded(rules)).is_ok();
-                if taken && !is_hole { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+                // Sending fails if the replay has ended.
+                let is_sent = to_replay.send(mem::replace(&mut batch, Batch::new()).decoded(rules)).is_ok();
+                if is_sent && !is_hole { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
             });
-            let _ = full.send(batch.decoded(rules));
+            let _ = to_replay.send(batch.decoded(rules));
             result
         });
         let flow = batches.iter().try_for_each(|batch| {
-            let flow = take(&batch, sink);
-            // A reader that has ended needs none.
-            let _ = done.send(batch);
+            let flow = deliver(&batch, sink);
+            // Sending fails if the reader has ended, and the batch is then freed here.
+            let _ = to_reader.send(batch);
             flow
         });
-        // A reader that still has something to hand over ends when nobody takes it.
+        // Closing the channel ends a reader that is still waiting to send a batch.
         drop(batches);
         match reader.join() {
             // What comes after the last entry that was asked for does not matter.
@@ -132,11 +137,14 @@ pub(super) fn scan(
     })
 }
 
-fn take(batch: &DecodedBatch, sink: &mut AheadSink<'_>) -> ControlFlow<()> {
+fn deliver(batch: &DecodedBatch, sink: &mut AheadSink<'_>) -> ControlFlow<()> {
     batch.with_dependent(|batch, messages| {
         for (head, message) in batch.heads.iter().zip(messages) {
             sink(Scanned::Entry(batch.record(head)), message.as_ref())?;
         }
-        batch.damage.clone().map_or(ControlFlow::Continue(()), |damage| sink(Scanned::Damaged(damage), None))
+        match &batch.damage {
+            Some(damage) => sink(Scanned::Damaged(damage.clone()), None),
+            None => ControlFlow::Continue(()),
+        }
     })
 }

@@ -1,4 +1,4 @@
-//! Where a replay can start: before the first entry, or at a snapshot.
+//! Chooses the *base* of a replay, which is the state that it starts from: an empty server, or a snapshot.
 
 use super::committed;
 use crate::error::Error;
@@ -10,24 +10,27 @@ use crate::types::{Index, IndexSpan, Term};
 pub struct Hole {
     pub first: Index,
     pub last: Index,
-    /// A place in the file cannot be read. Servers leave gaps as well.
+    /// True if a part of the file cannot be read. Otherwise the server itself has left the gap.
     pub is_damage: bool,
 }
 
 impl Hole {
-    /// `None` for an entry that is there and cannot be decoded, and for damage without a place in the log.
+    /// Returns `None` for an entry that exists but cannot be decoded, and for damage whose index is unknown.
     pub fn of(damage: &Damage) -> Option<Self> {
-        let first = damage.first.filter(|_| damage.kind != DamageKind::UndecodableEntry)?;
+        if damage.kind == DamageKind::UndecodableEntry {
+            return None;
+        }
+        let first = damage.first?;
         Some(Hole { first, last: damage.last.unwrap_or(first).max(first), is_damage: damage.offset.is_some() })
     }
 }
 
-/// What the evidence holds, as far as the choice of a base depends on it.
+/// The entries and snapshots that the evidence holds. The choice of a base depends only on these.
 #[derive(Clone, Debug, Default)]
 pub struct Holdings {
     /// The first and last entry of the log; `None` for an empty log.
     pub bounds: IndexSpan,
-    /// The holes between them, in order.
+    /// The holes in the log, in order.
     pub holes: Vec<Hole>,
     /// The indexes of usable snapshots, in order.
     pub snapshots: Vec<Index>,
@@ -51,14 +54,14 @@ impl Base {
         }
     }
 
-    /// The term of the snapshot; 0 without one.
+    /// Returns the term of the snapshot, or 0 if the base is not a snapshot.
     pub fn term(self, evidence: &Evidence) -> Term {
         let Base::Snapshot(index) = self else { return Term(0) };
-        let infos = evidence.snapshots.iter().map(|snapshot| snapshot.info());
-        infos.filter(|info| info.index == index).map(|info| info.term).next().unwrap_or_default()
+        let mut infos = evidence.snapshots.iter().map(|snapshot| snapshot.info());
+        infos.find(|info| info.index == index).map(|info| info.term).unwrap_or_default()
     }
 
-    /// As JSON shows it.
+    /// Returns the name of this kind of base in JSON output.
     pub fn name(self) -> &'static str {
         match self {
             Base::Snapshot(_) => "snapshot",
@@ -70,11 +73,15 @@ impl Base {
 impl Holdings {
     /// Every base, oldest first.
     fn bases(&self) -> Vec<Base> {
-        let empty = self.bounds.is_some_and(|(first, _)| first <= Index(1)).then_some(Base::Empty);
-        empty.into_iter().chain(self.snapshots.iter().map(|index| Base::Snapshot(*index))).collect()
+        let mut bases = Vec::new();
+        if self.bounds.is_some_and(|(first, _)| first <= Index(1)) {
+            bases.push(Base::Empty);
+        }
+        bases.extend(self.snapshots.iter().map(|index| Base::Snapshot(*index)));
+        bases
     }
 
-    /// Whether the log holds every entry behind `base` up to and with `end`.
+    /// Returns true if the log holds every entry after `base`, up to and including `end`.
     pub(super) fn reaches(&self, base: Base, end: Index) -> bool {
         let from = base.index().next();
         if from > end {
@@ -84,13 +91,13 @@ impl Holdings {
         from >= first && end <= last && !self.holes.iter().any(|hole| hole.first <= end && hole.last >= from)
     }
 
-    /// The last index that anything is known of.
+    /// Returns the highest index of any entry or snapshot.
     pub fn last(&self) -> Option<Index> {
         self.bounds.map(|(_, last)| last).max(self.snapshots.last().copied())
     }
 
-    /// The base for the longest history: the oldest from which the log goes on. After a hole, a replay goes on from the
-    /// next snapshot. `None` where no entry and no snapshot can be used.
+    /// Returns the base for the longest history, which is the oldest one that the log continues from. After a hole, a
+    /// replay continues from the next snapshot. Returns `None` if no entry and no snapshot can be used.
     pub fn oldest(&self) -> Option<Base> {
         self.oldest_across(&[], Index(u64::MAX))
     }
@@ -131,6 +138,7 @@ impl Holdings {
         self.oldest_across(&self.holes.iter().filter(is_restore).copied().collect::<Vec<_>>(), end)
     }
 
+    /// Returns the oldest base that the log continues from, for a replay that passes through these `restores`.
     fn oldest_across(&self, restores: &[Hole], end: Index) -> Option<Base> {
         // A server deletes the snapshot of a restore like any other. The state is then unknown until the next one.
         let deleted = restores
@@ -138,37 +146,38 @@ impl Holdings {
             .filter(|hole| hole.first <= end)
             .map(|hole| hole.last)
             .filter(|index| !self.snapshots.contains(index));
-        let next = deleted.filter_map(|index| self.snapshots.iter().copied().find(|snapshot| *snapshot > index));
-        let sent = self.sent(restores).max(next.max());
-        let bases: Vec<Base> = self.bases().into_iter().filter(|base| Some(base.index()) >= sent).collect();
-        let goes_on = bases.iter().find(|base| {
+        let after_deleted =
+            deleted.filter_map(|index| self.snapshots.iter().copied().find(|snapshot| *snapshot > index));
+        let earliest = self.last_received_snapshot(restores).into_iter().chain(after_deleted).max().unwrap_or_default();
+        let bases: Vec<Base> = self.bases().into_iter().filter(|base| base.index() >= earliest).collect();
+        let continued = bases.iter().find(|base| {
             let next = base.index().next();
             self.reaches(**base, next) || restores.iter().any(|hole| hole.first == next)
         });
-        goes_on.or(bases.last()).copied()
+        continued.or(bases.last()).copied()
     }
 
     /// The last snapshot that the server got from another one. Entries before it may never have been committed
     /// (`docs/nomad/storage.md` 7, 2).
-    fn sent(&self, restores: &[Hole]) -> Option<Index> {
-        let is_sent = |snapshot: &&Index| {
-            let is_behind = self.bounds.is_none_or(|(_, last)| last < **snapshot);
+    fn last_received_snapshot(&self, restores: &[Hole]) -> Option<Index> {
+        let is_received = |snapshot: &&Index| {
+            let is_after_log = self.bounds.is_none_or(|(_, last)| last < **snapshot);
             let mut holes = self.holes.iter();
-            if is_behind {
+            if is_after_log {
                 return !holes.any(|hole| hole.is_damage && hole.last.next() >= **snapshot);
             }
             holes.any(|hole| !hole.is_damage && hole.last == **snapshot && !restores.contains(hole))
         };
-        self.snapshots.iter().rev().find(is_sent).copied()
+        self.snapshots.iter().rev().find(is_received).copied()
     }
 
-    /// The oldest base with a snapshot that the log leads to.
+    /// Returns the oldest base from which the log leads to a later snapshot, and the index of that snapshot.
     pub fn first_check(&self) -> Option<(Base, Index)> {
         let pairs = self.bases().into_iter().flat_map(|base| self.snapshots.iter().map(move |index| (base, *index)));
         pairs.into_iter().find(|(base, index)| *index > base.index() && self.reaches(*base, *index))
     }
 
-    /// The base for the state at one index: the newest at or below it from which the log reaches it.
+    /// Returns the newest base from which the log reaches the state at `wanted`.
     pub fn newest_for(&self, wanted: Index) -> Option<Base> {
         self.bases().into_iter().rev().find(|base| base.index() <= wanted && self.reaches(*base, wanted))
     }
@@ -180,27 +189,32 @@ impl Holdings {
             return Ok(base);
         }
         let runs = self.reachable();
-        if let Some(oldest) =
-            self.oldest().filter(|_| self.snapshots.is_empty() && runs.iter().all(|run| run.1 < wanted))
+        if self.snapshots.is_empty()
+            && runs.iter().all(|(_, last)| *last < wanted)
+            && let Some(oldest) = self.oldest()
         {
             return Ok(oldest);
         }
         Err(self.no_state(wanted))
     }
 
-    /// The runs of indexes of which the state can be had: each from a base to the entry before the next hole.
+    /// Returns the ranges of indexes whose state can be replayed. Each leads from a base to the next hole.
     pub fn reachable(&self) -> Vec<(Index, Index)> {
         let mut runs: Vec<(Index, Index)> = Vec::new();
         for base in self.bases() {
             let from = base.index().next();
-            let log_end = self.bounds.filter(|(first, last)| from >= *first && from <= *last).map(|(_, last)| last);
-            let hole = self.holes.iter().find(|hole| hole.last >= from).map(|hole| hole.first.prev());
-            let end = log_end.map(|last| hole.map_or(last, |hole| hole.min(last))).unwrap_or_default();
+            let mut end = Index(0);
+            if let Some((first, last)) = self.bounds
+                && (first..=last).contains(&from)
+            {
+                let next_hole = self.holes.iter().find(|hole| hole.last >= from);
+                end = next_hole.map_or(last, |hole| hole.first.prev().min(last));
+            }
             let start = base.index().max(Index(1));
-            let run = (start, end.max(start));
+            let end = end.max(start);
             match runs.last_mut() {
-                Some(last) if run.0 <= last.1.next() => last.1 = last.1.max(run.1),
-                _ => runs.push(run),
+                Some((_, previous_end)) if start <= previous_end.next() => *previous_end = end.max(*previous_end),
+                _ => runs.push((start, end)),
             }
         }
         runs
@@ -227,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_history_starts_from_the_oldest_base_with_a_bridge_to_the_log() {
+    fn the_longest_history_starts_from_the_oldest_base_that_the_log_continues_from() {
         for (bounds, holes, snapshots, oldest) in [
             (Some((1, 100)), &[][..], &[50, 90][..], Some(Base::Empty)),
             (Some((253, 303)), &[], &[227, 292], snapshot(292)),
@@ -242,11 +256,11 @@ mod tests {
     }
 
     #[test]
-    fn what_lies_before_a_damaged_place_is_replayed_too() {
+    fn entries_before_damage_are_replayed_too() {
         for snapshots in [&[][..], &[60], &[42, 60]] {
-            let mut got = holdings(Some((1, 100)), &[(40, 42)], snapshots);
-            got.holes[0].is_damage = true;
-            assert_eq!(got.oldest(), Some(Base::Empty), "{snapshots:?}");
+            let mut damaged = holdings(Some((1, 100)), &[(40, 42)], snapshots);
+            damaged.holes[0].is_damage = true;
+            assert_eq!(damaged.oldest(), Some(Base::Empty), "{snapshots:?}");
         }
     }
 

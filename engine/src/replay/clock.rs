@@ -1,4 +1,4 @@
-//! How answers name an entry, and when it was written.
+//! Names an entry for an answer, finds the time at which it was written, and formats times in the user's zone.
 
 use std::sync::{Arc, OnceLock};
 
@@ -21,13 +21,13 @@ pub fn set_zone(zone: TimeZone) {
     ZONE.get_or_init(|| zone);
 }
 
-/// UTC unless the program has set another.
+/// Returns the zone in which people type and read times. It is UTC unless the program has set another.
 #[doc(hidden)]
 pub fn zone() -> TimeZone {
     ZONE.get().cloned().unwrap_or(TimeZone::UTC)
 }
 
-/// `2026-11-30 15:30:00 UTC`, in the [`zone`].
+/// Formats a time in the [`zone`], as in `2026-11-30 15:30:00 UTC`.
 pub(super) fn time_words(time: Timestamp) -> String {
     time.to_zoned(zone()).strftime("%F %T %Z").to_string()
 }
@@ -41,8 +41,10 @@ pub fn parse_offset(text: &str) -> Option<Offset> {
     if number.is_empty() {
         return (!text.is_empty()).then_some(Offset::UTC);
     }
-    let (sign, digits) =
-        number.strip_prefix('+').map(|rest| (1, rest)).or(number.strip_prefix('-').map(|rest| (-1, rest)))?;
+    let (sign, digits) = match number.strip_prefix('+') {
+        Some(digits) => (1, digits),
+        None => (-1, number.strip_prefix('-')?),
+    };
     let (hours, minutes) = match digits.split_once(':') {
         Some(parts) => parts,
         None if digits.len() > 2 => digits.split_at_checked(digits.len() - 2)?,
@@ -58,7 +60,8 @@ pub fn parse_offset(text: &str) -> Option<Offset> {
     (Offset::constant(-12)..=Offset::constant(14)).contains(&offset).then_some(offset)
 }
 
-/// `2026-11-30 15:30:00 to 15:40:00 UTC`. The date and the zone appear twice only if they change.
+/// Formats a period, as in `2026-11-30 15:30:00 to 15:40:00 UTC`. The date and the zone are repeated only if they
+/// change.
 #[doc(hidden)]
 pub fn span_words(from: Timestamp, to: Timestamp, zone: &TimeZone) -> String {
     let [from, to] = [from, to].map(|time| time.to_zoned(zone.clone()));
@@ -113,7 +116,7 @@ pub fn entry_name(record: &Record<'_>, types: &MessageTypes) -> Arc<str> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EntryTime {
     pub time: Timestamp,
-    /// If the entry has no time of its own. The time is then about right.
+    /// This is set if raft recorded no time for the entry. The time is then approximate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_from: Option<TimeSource>,
 }
@@ -121,9 +124,9 @@ pub struct EntryTime {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TimeSource {
-    /// The message carries it, as before Nomad 1.3.
+    /// The time comes from the message's body, as it must before Nomad 1.3.
     Body,
-    /// The snapshot that holds the entry's effect was taken then.
+    /// The time is that of a snapshot which includes the entry's effect.
     Snapshot,
 }
 
@@ -144,11 +147,11 @@ impl EntryTime {
         }
     }
 
-    /// That of the entry at an index, if the log has it.
+    /// Returns the time of the entry at `index`, if the log has that entry.
     pub fn at(log: &dyn Log, index: Index) -> Result<Option<Self>, EvidenceError> {
-        let mut found = None;
-        log.entries(index..=index, &mut |record| found = Self::of_record(&record))?;
-        Ok(found)
+        let mut time = None;
+        log.entries(index..=index, &mut |record| time = Self::of_record(&record))?;
+        Ok(time)
     }
 
     /// `nanos` are unix nanoseconds.
@@ -161,18 +164,18 @@ impl EntryTime {
         Some(EntryTime { time_from: Some(TimeSource::Body), ..Self::of_nanos(nanos)? })
     }
 
-    /// `2026-11-30 15:30:00`, after `about ` if the entry has no time of its own.
+    /// Formats the time as `2026-11-30 15:30:00`. An approximate time begins with `about `.
     pub fn words(self) -> String {
         format!("{}{}", if self.time_from.is_some() { "about " } else { "" }, self.time.strftime("%F %T"))
     }
 }
 
-/// When a snapshot was taken, in milliseconds at the end of its ID (docs/nomad/storage.md 6.1).
+/// Returns when a snapshot was taken. Its ID ends with that time in milliseconds (docs/nomad/storage.md 6.1).
 pub fn taken_at(snapshot: &SnapshotInfo) -> Option<EntryTime> {
     Some(EntryTime { time: snapshot.taken_at()?, time_from: Some(TimeSource::Snapshot) })
 }
 
-/// The time that a message itself carries, in unix nanoseconds; can be 0.
+/// Returns the time that a message itself carries, in Unix nanoseconds. It can be 0.
 pub fn written_at(message: &Message<'_>) -> Option<i64> {
     match message {
         Message::AllocClientUpdate(m) => m.allocs.iter().map(|a| a.modify_time).max(),
@@ -181,9 +184,16 @@ pub fn written_at(message: &Message<'_>) -> Option<i64> {
         Message::AllocUpdateDesiredTransition(m) => m.evals.iter().map(|e| e.modify_time).max(),
         Message::EvalUpdate(m) => m.evals.iter().map(|e| e.modify_time).max(),
         Message::JobRegister(m) => {
-            let eval = m.eval.as_ref().map(|eval| eval.modify_time).filter(|nanos| *nanos > 0);
-            // A scaling sends a copy of the job, and can leave the time in it as it was.
-            eval.or_else(|| m.job.as_ref().filter(|_| !m.enforce_index).map(|job| job.submit_time))
+            if let Some(eval) = &m.eval
+                && eval.modify_time > 0
+            {
+                return Some(eval.modify_time);
+            }
+            // A scaling request sends a copy of the job, and can leave the job's old time in it.
+            if m.enforce_index {
+                return None;
+            }
+            m.job.as_ref().map(|job| job.submit_time)
         }
         Message::JobDeregister(m) => m.eval.as_ref().map(|eval| eval.modify_time),
         _ => None,

@@ -1,8 +1,9 @@
-//! How sure it is that an entry was committed (`docs/nomad/storage.md` 7, 3 and 4).
+//! Decides how certain it is that an entry was committed (`docs/nomad/storage.md` 7, 3 and 4).
 //!
-//! A log proves that an entry was received, and nobody stores how far it was committed. What proves it all the same:
-//! a snapshot that holds its effect, a later entry that mentions it as applied, and the logs of other servers. Such
-//! proof does not reach back across a gap with an election in it: the new leader may have replaced the entries there.
+//! A log shows that an entry was received, but no server stores its commit index. Three things can still prove a
+//! commit: a snapshot that includes the entry, a later entry that refers to it as applied, and the logs of other
+//! servers. Such proof does not reach back across a gap with an election in it, because the new leader may have
+//! replaced the entries before the gap.
 
 use std::ops::{ControlFlow, RangeInclusive};
 
@@ -25,12 +26,12 @@ pub enum Committed {
     Proven,
     /// The entry is far enough from the end of the log, or an audit has seen that the cluster's only voter wrote it.
     Inferred,
-    /// Near the end of the log.
+    /// The entry is near the end of the log, and nothing proves that it was committed.
     Unknown,
 }
 
 impl Committed {
-    /// How sure it is that the entry `at` was committed, if those up to `proven` were and the log ends at `last`.
+    /// Judges the entry `at`, given that the entries up to `proven` were committed and that the log ends at `last`.
     pub fn of(at: Index, proven: Index, last: Index) -> Self {
         if at <= proven {
             Committed::Proven
@@ -42,23 +43,27 @@ impl Committed {
     }
 }
 
-/// The last entry that snapshots beside a log prove to be committed: a server had applied all that they hold.
+/// Returns the last entry that a usable snapshot includes. A server had applied that entry, so it was committed.
 pub fn by_snapshots(evidence: &Evidence) -> Index {
     // This reads every byte of the snapshots that have not been verified yet.
     let usable = evidence.snapshots.par_iter().filter(|snapshot| snapshot.is_usable());
     usable.map(|snapshot| snapshot.info().index).max().unwrap_or_default()
 }
 
-/// The last entry that is proven to be committed: `known` from elsewhere, or by the log's own entries; 0 if none is.
+/// Returns the last entry that the log proves to be committed, or `known` if other evidence has proven more.
 pub fn proven(evidence: &Evidence, known: Index) -> Result<Index, EvidenceError> {
-    let mut found = known;
-    let terms = &evidence.window.terms;
+    let mut last_proven = known;
     evidence.log.entries(Index(0)..=Index(u64::MAX), &mut |record| {
-        let message = (record.kind == LogType::Command).then(|| Message::read(record.data)).flatten();
-        let term = || terms.iter().find(|span| span.term == record.term).map(|span| span.first_index);
-        found = found.max(proves(&record, message.as_ref(), term).unwrap_or_default());
+        last_proven = last_proven.max(proven_by_record(evidence, &record).unwrap_or_default());
     })?;
-    Ok(found)
+    Ok(last_proven)
+}
+
+/// Decodes an entry, and returns the last entry that its writer must have applied.
+fn proven_by_record(evidence: &Evidence, record: &Record<'_>) -> Option<Index> {
+    let message = if record.kind == LogType::Command { Message::read(record.data) } else { None };
+    let term_start = || evidence.window.terms.iter().find(|span| span.term == record.term).map(|span| span.first_index);
+    proves(record, message.as_ref(), term_start)
 }
 
 /// The entries before gaps that nothing proves to be committed, in order.
@@ -92,7 +97,7 @@ pub(super) fn doubtful_ends(evidence: &Evidence) -> Vec<Index> {
     ends
 }
 
-/// Whether the log has this entry and no damage right after it. A server had the entries that damage took.
+/// Returns true if the log has this entry and no damage right after it. Damage hides entries that the server did have.
 fn ends_cleanly(evidence: &Evidence, end: Index) -> bool {
     let mut is_clean = false;
     // The replay reports a log that cannot be read.
@@ -106,29 +111,28 @@ fn ends_cleanly(evidence: &Evidence, end: Index) -> bool {
     is_clean
 }
 
-/// The entries up to `end` that neither earlier snapshots nor these entries prove. Those up to `known` are proven.
+/// Returns the entries up to `end` that no earlier snapshot and no entry up to `end` proves to be committed. The
+/// entries up to `known` count as proven.
 pub(super) fn unproven_up_to(evidence: &Evidence, end: Index, known: Index) -> RangeInclusive<Index> {
     let snapshots = evidence.snapshots.iter().map(|snapshot| snapshot.info().index);
     let before_log = evidence.log.bounds().map(|(first, _)| first.prev());
-    let mut found = snapshots.chain([known]).chain(before_log).filter(|index| *index <= end).max().unwrap_or_default();
-    let terms = &evidence.window.terms;
+    let mut last_proven =
+        snapshots.chain([known]).chain(before_log).filter(|index| *index <= end).max().unwrap_or_default();
     // An entry that cannot be read proves nothing.
-    let _ = evidence.log.scan(found.next()..=end, &mut |scanned| {
+    let _ = evidence.log.scan(last_proven.next()..=end, &mut |scanned| {
         let proven = match scanned {
-            Scanned::Entry(record) => {
-                let message = (record.kind == LogType::Command).then(|| Message::read(record.data)).flatten();
-                let term = || terms.iter().find(|span| span.term == record.term).map(|span| span.first_index);
-                proves(&record, message.as_ref(), term)
-            }
-            // The server went on from a snapshot.
-            Scanned::Damaged(gap) => gap.last.filter(|_| gap.offset.is_none()),
+            Scanned::Entry(record) => proven_by_record(evidence, &record),
+            // After a gap that is not damage, the server continued from a snapshot.
+            Scanned::Damaged(gap) if gap.offset.is_none() => gap.last,
+            Scanned::Damaged(_) => None,
         };
-        found = found.max(proven.unwrap_or_default());
+        last_proven = last_proven.max(proven.unwrap_or_default());
         ControlFlow::Continue(())
     });
-    found.next()..=end
+    last_proven.next()..=end
 }
 
+/// Returns the note which says that these unproven entries are not replayed.
 pub(super) fn left_out(path: &str, range: &RangeInclusive<Index>) -> String {
     let first = range.start();
     let last = range.end();
@@ -136,13 +140,13 @@ pub(super) fn left_out(path: &str, range: &RangeInclusive<Index>) -> String {
     format!("{path}: entries {first} to {last} ({count}) are left out: nothing proves that they were committed")
 }
 
-/// The last entry that the writer of an entry must have applied. `term` tells the first entry of its term.
+/// Returns the last entry that the writer of `record` must have applied. `term` returns the first entry of its term.
 pub fn proves(
     record: &Record<'_>,
     message: Option<&Decoded<Message<'_>>>,
     term: impl FnOnce() -> Option<Index>,
 ) -> Option<Index> {
-    // A leader takes no change of the servers before its first entry is committed; the bootstrap has no leader.
+    // A leader accepts no change of the configuration before its first entry is committed. Entry 1 has no leader.
     if record.kind == LogType::Configuration && record.index > Index(1) {
         return term().filter(|first| *first < record.index);
     }

@@ -11,11 +11,12 @@ impl Replay {
     /// Returns one sentence for each kind of doubt about the entries after `since`.
     #[doc(hidden)]
     pub fn doubts_after(&self, since: Index) -> Vec<String> {
-        let mut left: Vec<&DoubtfulEntry> = self.state().doubts.iter().filter(|entry| entry.index > since).collect();
+        let mut remaining: Vec<&DoubtfulEntry> =
+            self.state().doubts.iter().filter(|entry| entry.index > since).collect();
         let mut sentences = Vec::new();
-        while let Some(&DoubtfulEntry { index, doubt, .. }) = left.first() {
+        while let Some(&DoubtfulEntry { index, doubt, .. }) = remaining.first() {
             let alike: Vec<_> =
-                left.extract_if(.., |entry| discriminant(&entry.doubt) == discriminant(doubt)).collect();
+                remaining.extract_if(.., |entry| discriminant(&entry.doubt) == discriminant(doubt)).collect();
             let others = match alike.as_slice() {
                 [] | [_] => String::new(),
                 [_, other] => format!(" (entry {} has a similar doubt)", other.index),

@@ -1,4 +1,4 @@
-//! What people follow of a job: its status and its counts.
+//! Extracts the parts of a job that people follow, which are its status and its counts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::replay::Replayed;
 use crate::replay::net::NetRow;
 use crate::types::JobKey;
 
-/// Two of these are compared before and after each entry.
+/// A job's status and counts. An entry has changed a job if its views before and after the entry differ.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct JobView {
     pub status: Word,
@@ -33,7 +33,7 @@ fn groups_by_name<S: Serializer>(
 }
 
 impl JobView {
-    /// The view of a job and its summary; `None` where the job is not there.
+    /// Returns the view of a job and its summary, or `None` if the job does not exist.
     pub fn of(job: Option<&Job>, summary: Option<&Summary>) -> Option<Self> {
         Some(JobView {
             status: job?.status.clone(),
@@ -43,26 +43,33 @@ impl JobView {
     }
 }
 
-/// What an entry wrote of a job: its row, and its summary.
-type WrittenRows<'n> = (Option<&'n NetRow<'n, JobKey, Job>>, Option<&'n NetRow<'n, JobKey, Summary>>);
+/// The rows of one job that an entry wrote.
+#[derive(Default)]
+struct WrittenRows<'n> {
+    job: Option<&'n NetRow<'n, JobKey, Job>>,
+    summary: Option<&'n NetRow<'n, JobKey, Summary>>,
+}
 
-/// The jobs that an entry changed, in order, each with its view after it; `None` where it is gone.
+/// Returns the jobs that an entry changed, in order, each with its new view. A job that was removed has no view.
 pub fn changed_jobs(entry: &Replayed<'_>) -> Vec<(JobKey, Option<JobView>)> {
     let mut touched: BTreeMap<&JobKey, WrittenRows<'_>> = BTreeMap::new();
     for row in &entry.net.jobs {
-        touched.entry(row.key).or_default().0 = Some(row);
+        touched.entry(row.key).or_default().job = Some(row);
     }
     for row in &entry.net.summaries {
-        touched.entry(row.key).or_default().1 = Some(row);
+        touched.entry(row.key).or_default().summary = Some(row);
     }
-    let changed = touched.into_iter().filter_map(|(key, (job_row, summary_row))| {
+    let mut changed = Vec::new();
+    for (key, written) in touched {
         let job = entry.state.job(key);
         let summary = entry.state.summary(key);
-        let after = JobView::of(job.map(|j| &**j), summary.map(|s| &**s));
-        let job = job_row.map_or(job, |row| row.before);
-        let summary = summary_row.map_or(summary, |row| row.before);
-        let before = JobView::of(job.map(|j| &**j), summary.map(|s| &**s));
-        (before != after).then(|| (key.clone(), after))
-    });
-    changed.collect()
+        let after = JobView::of(job.map(Arc::as_ref), summary.map(Arc::as_ref));
+        let job_before = written.job.map_or(job, |row| row.before);
+        let summary_before = written.summary.map_or(summary, |row| row.before);
+        let before = JobView::of(job_before.map(Arc::as_ref), summary_before.map(Arc::as_ref));
+        if before != after {
+            changed.push((key.clone(), after));
+        }
+    }
+    changed
 }

@@ -44,6 +44,7 @@ impl EvidenceLookup for LogLookup<'_> {
         self.log.facts().json?.explain(record.index, record.data, error)
     }
 
+    /// Looks for an entry or a record of Nomad Enterprise. Evidence that cannot be read may have one too.
     fn may_be_enterprise(&self) -> bool {
         let mut is_found = false;
         let mut stop_if = |is_enterprise: bool| {

@@ -96,19 +96,19 @@ pub fn open(path: &Path) -> Result<Evidence, EvidenceError> {
 /// Evidence that can still be altered before it is replayed.
 pub struct ReplaySource {
     pub evidence: Evidence,
-    /// The last entry that something else than the log proves to be committed.
+    /// The last entry that other evidence than the log proves to be committed.
     pub proven: Index,
-    /// What was altered, a phrase each: with anything in it, the answers are no evidence.
+    /// A phrase for each alteration of the log. If there is any, the answers describe a history that did not happen.
     pub altered: Vec<String>,
 }
 
 /// What a replay is for, which decides where it starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Purpose {
-    /// As much of the past as possible: from the oldest base.
+    /// The replay is to show as much of the past as possible, so it starts from the oldest base.
     #[default]
     History,
-    /// The state at the end of the range: from the newest base below it.
+    /// Only the state at the end of the range is wanted, so the replay starts from the newest base that reaches it.
     State,
 }
 
@@ -125,15 +125,15 @@ pub enum Lookback {
     Entries,
 }
 
-/// How to replay; by default the whole log.
+/// Says how to replay a log. The default is to replay all of it.
 #[derive(Clone, Debug, Default)]
 pub struct ReplayPlan {
     pub purpose: Purpose,
     pub range: Range,
     pub rules: RulesName,
-    /// Where the evidence has no state to start from, start from nothing.
+    /// If true, the replay starts from an empty state when the evidence has no state to start from.
     pub from_nothing: bool,
-    /// A number that these name `JobRestartRequestType` is replayed as a restart.
+    /// The names of the message types. The type named `JobRestartRequestType` is replayed as a job restart.
     pub types: MessageTypes,
 }
 
@@ -161,8 +161,8 @@ impl ReplaySource {
     #[doc(hidden)]
     pub fn open_unverified(path: &Path, mut notes: impl Notes) -> Result<Self, EvidenceError> {
         let evidence = open(path)?;
-        for n in &evidence.window.notes {
-            notes.note(n.as_str());
+        for note in &evidence.window.notes {
+            notes.note(note.as_str());
         }
         Ok(ReplaySource { proven: Index(0), evidence, altered: Vec::new() })
     }
@@ -178,8 +178,9 @@ impl ReplaySource {
         evidence.omit(unproven);
         let Some((first, last)) = evidence.log.bounds() else { return Ok(()) };
         let path = &evidence.window.path;
-        let based = evidence.snapshots.iter().any(|snapshot| snapshot.info().index <= proven && snapshot.is_usable());
-        if proven < first && !based {
+        let has_base =
+            evidence.snapshots.iter().any(|snapshot| snapshot.info().index <= proven && snapshot.is_usable());
+        if proven < first && !has_base {
             return Err(Error::OutOfEvidence(format!(
                 "{path}: no entry of the log is proven to be committed; leave --committed-only out, or give the \
                  directories of the other servers to audit"
@@ -193,7 +194,7 @@ impl ReplaySource {
         Ok(())
     }
 
-    /// Brings a replay to its base. `None` where the range is empty, which the notes explain.
+    /// Brings a replay to its base. Returns `None` if the range is empty, which the notes explain.
     pub fn replay(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
         self.start(plan, StartOptions::default(), notes)
     }
@@ -212,10 +213,12 @@ impl ReplaySource {
     }
 }
 
+/// A state machine with its position in the evidence. It starts at its *base*, which is a snapshot or an empty state.
 pub struct Replay {
     pub evidence: Arc<Evidence>,
-    /// As in [`ReplaySource`], and so the next one.
+    /// The last entry that other evidence than the log proves to be committed.
     pub proven: Index,
+    /// A phrase for each alteration of the log, as in [`ReplaySource::altered`].
     pub altered: Vec<String>,
     pub chosen: Chosen,
     /// This is set until [`Replay::try_rules`] has finished a lazy inference.
@@ -229,6 +232,7 @@ pub struct Replay {
     pub required_base: Index,
     /// The first entry that is asked for, and the last that is replayed.
     pub range: (Index, Index),
+    /// The range as the user gave it, before it was resolved to indexes.
     asked: Range,
     /// The missing entries in which the time that ends the range can lie.
     missing_at_end: Option<Damage>,
@@ -242,9 +246,11 @@ pub struct Replay {
     submissions: SubmissionTrail,
     unused: UnusedEntries,
     reconstruction: OnceLock<Arc<Reconstruction>>,
-    /// Those that [`Replay::warn_of_mismatches`] has not seen yet.
+    /// The disagreements with snapshots that [`Replay::warn_of_mismatches`] has not seen yet.
     mismatches: Vec<StateMismatch>,
+    /// The last snapshot whose mismatch has been reported.
     warned_up_to: Index,
+    /// The last entry whose doubt has been reported.
     doubts_stated_up_to: Index,
 }
 
@@ -254,7 +260,7 @@ impl Replay {
         self.holdings.last().unwrap_or_default()
     }
 
-    /// The first entry that is asked for, where the range does not begin with the log.
+    /// Returns the first entry of the range, if the user has given a start.
     pub fn since(&self) -> Option<Index> {
         self.asked.since.map(|_| self.range.0)
     }
@@ -300,7 +306,7 @@ impl Replay {
                 subscriber.damage(&damage);
             }
             match (damage.kind, damage.first) {
-                // Before the base: no state that was replayed depends on it.
+                // No replayed state depends on damage before the base.
                 (_, Some(index)) if index <= self.base.index() => {}
                 (DamageKind::UndecodableEntry, Some(index)) => self.reached.undecodable.push(index),
                 _ if self.reached.stopped_by.is_none() => self.reached.stopped_by = Some(damage),
@@ -310,17 +316,17 @@ impl Replay {
         Ok(())
     }
 
-    /// Replays up to and with `to`; a further run goes on from there.
+    /// Replays up to and including the entry `to`. A further run continues from there.
     pub fn run_to(&mut self, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), EvidenceError> {
-        let at = (self.reached.index, self.reached.term);
+        let Reached { index, term, .. } = self.reached;
         if !mem::take(&mut self.continues_trial) {
             self.begin_run(to, subscribers)?;
         }
-        let mut later = Later::new(at.0, &self.evidence, Cow::Borrowed(&self.chosen), mem::take(&mut self.snapshots));
+        let mut later = Later::new(index, &self.evidence, Cow::Borrowed(&self.chosen), mem::take(&mut self.snapshots));
         later.required_base = self.required_base;
         let mut all = steps::preceded_by(&mut self.submissions, subscribers);
         all.push(&mut self.unused);
-        let reached = steps::resume(&*self.evidence.log, &mut self.fsm, at, to, &mut later, &mut all)?;
+        let reached = steps::resume(&*self.evidence.log, &mut self.fsm, (index, term), to, &mut later, &mut all)?;
         self.snapshots = later.cache;
         self.mismatches.extend(later.mismatches);
         self.fsm.upgrade_to(reached.index);
@@ -346,7 +352,7 @@ impl Replay {
 
     fn note_damaged_snapshots(&mut self) {
         for detail in self.snapshots.damage() {
-            if self.reached.passed.iter().all(|known| known.detail != *detail) {
+            if self.reached.passed.iter().all(|damage| damage.detail != *detail) {
                 self.reached.passed.push(Damage::somewhere(detail.clone()));
             }
         }
@@ -395,7 +401,10 @@ impl Replay {
         self.continues_trial = false;
         self.fsm = match self.base_state.take() {
             Some(state) => start::with_state(&self.chosen, self.base, state, index),
-            None => self.again(None)?.0,
+            None => {
+                let (fsm, _) = self.again(None)?;
+                fsm
+            }
         };
         self.reached =
             Reached { index, term, passed: self.missing_at_end.clone().into_iter().collect(), ..Reached::default() };
@@ -409,7 +418,7 @@ impl Replay {
         self.reached = Reached { index, term, ..Reached::default() };
     }
 
-    /// A second replay at the same entry. The two share the evidence, and the rows that neither changes.
+    /// Returns a second replay at the same entry. The two share the evidence, and the rows that neither changes.
     #[doc(hidden)]
     pub fn fork(&self) -> Replay {
         Replay {
@@ -432,10 +441,10 @@ impl Replay {
         }
     }
 
-    /// Another state machine for the same log, at the base or at a snapshot along the log, and where it stands.
+    /// Returns a new state machine at this snapshot, or at the base for `None`, together with its index and term.
     pub fn again(&self, snapshot: Option<Index>) -> Result<(Fsm, Position), EvidenceError> {
         let base = snapshot.map_or(self.base, Base::Snapshot);
-        // What is to be said of the snapshot was said when it was read first.
+        // The notes about the snapshot were given when it was first read.
         start::under(&self.chosen, &self.evidence, base, &mut SnapshotCache::default(), ())
     }
 

@@ -23,7 +23,9 @@ impl Holdings {
 
     /// Explains why no base reaches the state at `wanted`.
     pub(super) fn no_state(&self, wanted: Index) -> Error {
-        let run = |(a, b): &(Index, Index)| if a == b { a.to_string() } else { format!("{a} to {b}") };
+        let run = |(first, last): &(Index, Index)| {
+            if first == last { first.to_string() } else { format!("{first} to {last}") }
+        };
         let runs = self.reachable().iter().map(run).collect::<Vec<_>>().join(", ");
         let Some(start) = self.run_start(wanted) else {
             return Error::OutOfEvidence(format!(
@@ -56,7 +58,10 @@ impl LogMoment {
     /// with a time. They can be from before that time as well.
     #[doc(hidden)]
     pub fn missing_after(self, evidence: &Evidence, end: Index) -> Result<Option<Damage>, EvidenceError> {
-        let Some((_, last)) = evidence.log.bounds().filter(|_| self.is_time()) else { return Ok(None) };
+        if !self.is_time() {
+            return Ok(None);
+        }
+        let Some((_, last)) = evidence.log.bounds() else { return Ok(None) };
         let later_snapshot =
             evidence.snapshots.iter().rfind(|snapshot| snapshot.is_usable() && snapshot.info().index > last);
         let mut missing =
@@ -96,7 +101,9 @@ impl Replay {
     /// Makes the answer unsure if `moment` is a time that can lie in a gap after `entry`, the entry that it means.
     #[doc(hidden)]
     pub fn doubt_gap_after(&mut self, moment: LogMoment, entry: Index) -> Result<(), EvidenceError> {
-        self.reached.passed.extend(moment.missing_after(&self.evidence, entry)?);
+        if let Some(gap) = moment.missing_after(&self.evidence, entry)? {
+            self.reached.passed.push(gap);
+        }
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! The net effect of one entry: each row it touched once, before and after.
+//! Computes the net effect of one entry, which lists each row that it wrote once, with its value before and after.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -12,7 +12,7 @@ use crate::fsm::row::{Alloc, Deployment, Eval, Job, Summary};
 use crate::fsm::state::State;
 use crate::types::JobKey;
 
-/// A row before and after an entry, which can be the same; `None` where it does not exist.
+/// A row before and after an entry. The two can be equal, and each is `None` if the row did not exist then.
 #[derive(Clone, Copy, Debug)]
 pub struct NetRow<'a, K, R> {
     pub key: &'a K,
@@ -31,7 +31,7 @@ pub struct Net<'a> {
 }
 
 impl<'a> Net<'a> {
-    /// `state` is that right after the step.
+    /// `state` must be the state right after the step.
     pub fn of(step: &'a FsmStep, state: &'a State) -> Self {
         let mut net = Net::default();
         for change in &step.changes {
@@ -44,11 +44,11 @@ impl<'a> Net<'a> {
                 _ => {}
             }
         }
-        first_of_each(&mut net.jobs);
-        first_of_each(&mut net.summaries);
-        first_of_each(&mut net.evals);
-        first_of_each(&mut net.allocs);
-        first_of_each(&mut net.deployments);
+        keep_first_writes(&mut net.jobs);
+        keep_first_writes(&mut net.summaries);
+        keep_first_writes(&mut net.evals);
+        keep_first_writes(&mut net.allocs);
+        keep_first_writes(&mut net.deployments);
         net
     }
 }
@@ -57,8 +57,8 @@ fn row<'a, K, R>(key: &'a K, before: &'a Option<Arc<R>>, after: Option<&'a Arc<R
     NetRow { key, before: before.as_ref(), after }
 }
 
-/// The first write of a row knows what was there before the entry.
-fn first_of_each<K: Eq + Hash, R>(rows: &mut Vec<NetRow<'_, K, R>>) {
+/// Keeps only the first write of each row, because that one has the value from before the entry.
+fn keep_first_writes<K: Eq + Hash, R>(rows: &mut Vec<NetRow<'_, K, R>>) {
     if rows.len() > 1 {
         let mut seen = HashSet::<_, RandomState>::default();
         rows.retain(|row| seen.insert(row.key));

@@ -2,14 +2,14 @@
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// Good to know; `--quiet` drops it.
+    /// The remark is only informative, and `--quiet` drops it.
     Note,
-    /// The answer may not be what it seems; always shown.
+    /// The answer may not be what it seems, so the remark is always shown.
     Warning,
 }
 
 impl Level {
-    /// The word before the text, which colour never replaces.
+    /// Returns the word that precedes the text, with or without colour.
     pub fn word(self) -> &'static str {
         match self {
             Level::Note => "note",
@@ -19,7 +19,7 @@ impl Level {
 }
 
 pub trait Notes {
-    /// A sentence without its full stop, which names the file, index or option.
+    /// Adds a remark. The text is a sentence without a full stop, and names the file, index or option that it is about.
     fn add(&mut self, level: Level, text: String);
 
     fn note(&mut self, text: impl Into<String>) {
@@ -55,7 +55,7 @@ pub trait Notes {
     }
 }
 
-/// Nobody listens.
+/// Discards all remarks.
 impl Notes for () {
     fn add(&mut self, _: Level, _: String) {}
 }

@@ -23,23 +23,23 @@ pub use parse::parse_number;
 use partial::PartialTime;
 pub use times::LogTimes;
 
-/// In place of an offset: that of the [`zone`](super::clock::zone) on the day in question. No real zone is this far
-/// from UTC.
+/// This value replaces an offset that the user did not give. It means the offset of the [`zone`](super::clock::zone) on
+/// the day in question. No real zone is this far from UTC.
 const IN_ZONE: Offset = Offset::MIN;
 
 /// The Unix times at which a Nomad server can have run.
 const YEARS_2015_TO_2099: std::ops::Range<i64> = 1_420_070_400..4_102_444_800;
 
-/// One entry, named before its log is known.
+/// A moment as the user names it, before the log is known. It resolves to one entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogMoment {
-    /// `1609`
+    /// An index, such as `1609`.
     At(u64),
     /// `-3` is the third last entry. 0 is the last, as for Nomad.
     Back(u64),
-    /// `2026-11-30 15:30`: the last entry by then.
+    /// A date and time, such as `2026-11-30 15:30`. It means the last entry by then.
     Time(Timestamp),
-    /// `15:30`: the last one in the log.
+    /// A time of day, such as `15:30`. It means the last occurrence of that time in the log.
     Clock(Time),
     /// `10m` before the last entry. Durations of billions of years are reserved for times that the log has to complete,
     /// such as a date without a year.
@@ -74,7 +74,8 @@ impl fmt::Display for LogMoment {
 }
 
 impl LogMoment {
-    /// Its entry in a log that ends at `last`. `oldest` is the base of a replay, else the first entry.
+    /// Finds the index of this moment in a log that ends at `last`. `oldest` is the base of a replay, or the first
+    /// entry.
     pub fn resolve(self, log: &dyn Log, oldest: Index, last: Index) -> Result<Index, Error> {
         self.resolve_with_notes(log, oldest, last, ())
     }
@@ -89,10 +90,10 @@ impl LogMoment {
         notes: impl Notes,
     ) -> Result<Index, Error> {
         let times = Range { since: None, until: Some(self) }.times(log, last)?;
-        self.last(&times, EntryBounds::of(log, oldest), notes)
+        self.resolve_as_end(&times, EntryBounds::of(log, oldest), notes)
     }
 
-    /// Whether it is a time after the last entry.
+    /// Returns true if this is a time after the last entry.
     #[doc(hidden)]
     pub fn is_past_end(self, log: &dyn Log, last: Index) -> Result<bool, Error> {
         if !self.is_time() {
@@ -110,12 +111,12 @@ impl LogMoment {
 
     /// The entry that this moment means as the end of a range, whether or not that entry has a state.
     pub(super) fn entry_among(self, times: &LogTimes) -> Option<Index> {
-        self.last(times, EntryBounds::since(Index(1)), ()).ok()
+        self.resolve_as_end(times, EntryBounds::since(Index(1)), ()).ok()
     }
 
-    /// The last instant of a range that ends at this moment, which means `time`.
+    /// Returns the last instant of a range that ends at this moment. `time` is the instant that the moment names.
     fn cutoff_as_end(self, time: Timestamp) -> Timestamp {
-        // People copy times that are shown in seconds or in milliseconds.
+        // People copy times that are shown in seconds or in milliseconds, so include the rest of that unit.
         let rest = match time.subsec_nanosecond() {
             _ if matches!(self, LogMoment::AsOf(_)) => 0,
             0 => 999_999_999,
@@ -125,7 +126,7 @@ impl LogMoment {
         time.checked_add(SignedDuration::from_nanos(rest)).unwrap_or(time)
     }
 
-    /// The last instant before a range that starts at this moment, which means `time`.
+    /// Returns the last instant before a range that starts at this moment. `time` is the instant that the moment names.
     fn cutoff_as_start(self, time: Timestamp) -> Timestamp {
         match self {
             LogMoment::AsOf(_) => time,
@@ -133,10 +134,11 @@ impl LogMoment {
         }
     }
 
-    fn last(self, times: &LogTimes, bounds: EntryBounds, notes: impl Notes) -> Result<Index, Error> {
+    /// Returns the last entry of a range that ends at this moment.
+    fn resolve_as_end(self, times: &LogTimes, bounds: EntryBounds, notes: impl Notes) -> Result<Index, Error> {
         let EntryBounds { first, oldest, .. } = bounds;
         let last = times.last;
-        let found = match self {
+        let index = match self {
             LogMoment::At(n) if n > last.0 => {
                 return Err(Error::Usage(format!("there is no entry {n}; the last one is {last}{}", unix_hint(n))));
             }
@@ -144,48 +146,53 @@ impl LogMoment {
             LogMoment::Back(n) => Index(last.0.saturating_sub(n.saturating_sub(1))),
             _ => self.last_by_time(times, first, notes)?,
         };
-        if found < first && bounds.is_snapshot {
+        if index < first && bounds.is_snapshot {
             return Err(Error::OutOfEvidence(times::only_moment(last)));
         }
-        if found < first {
+        if index < first {
             return Err(Error::OutOfEvidence(format!("the evidence only reaches from entry {first} to {last}")));
         }
-        if found < oldest {
+        if index < oldest {
             return Err(Error::OutOfEvidence(format!(
-                "entry {found} is before entry {oldest}, where the replay starts"
+                "entry {index} is before entry {oldest}, where the replay starts"
             )));
         }
-        Ok(found)
+        Ok(index)
     }
 
     fn last_by_time(self, times: &LogTimes, first: Index, mut notes: impl Notes) -> Result<Index, Error> {
         let time = times.of(self)?;
         let cutoff = self.cutoff_as_end(time);
         let step_back = times.step_back(cutoff);
-        let Some(found) = times.last_by(cutoff) else {
+        let Some(index) = times.last_by(cutoff) else {
             return Err(Error::OutOfEvidence(step_back.unwrap_or_else(|| times.outside(time, "before", first))));
         };
         if let Some(step_back) = step_back {
             notes.warn(step_back);
         } else if times.end_before(time, cutoff) {
-            let used = if found == times.last {
+            let used = if index == times.last {
                 "the last entry".into()
             } else {
-                format!("entry {found}, the last with a time,")
+                format!("entry {index}, the last with a time,")
             };
             notes.warn(format!("{}; {used} is used", times.outside(time, "after", first)));
         }
-        Ok(found)
+        Ok(index)
     }
 
-    /// The first entry of a range that starts at this moment. It can be before `bounds`. `None` if all entries are
-    /// older.
-    fn first(self, times: &LogTimes, bounds: EntryBounds, mut notes: impl Notes) -> Result<Option<Index>, Error> {
+    /// Returns the first entry of a range that starts at this moment, or `None` if all entries are older. The result
+    /// can be before `bounds`.
+    fn resolve_as_start(
+        self,
+        times: &LogTimes,
+        bounds: EntryBounds,
+        mut notes: impl Notes,
+    ) -> Result<Option<Index>, Error> {
         let EntryBounds { first, oldest, .. } = bounds;
         let last = times.last;
         let from = match self {
             LogMoment::At(n) if n <= last.0 => Index(n),
-            LogMoment::At(_) => self.last(times, bounds, ())?,
+            LogMoment::At(_) => self.resolve_as_end(times, bounds, ())?,
             LogMoment::AtMost(n) => Index(n).min(last),
             LogMoment::Back(n) => Index(last.0.saturating_sub(n.saturating_sub(1))),
             LogMoment::AsOf(_) => times.last_by(times.of(self)?).unwrap_or_default(),
@@ -247,7 +254,7 @@ impl EntryBounds {
     }
 }
 
-/// A range of entries, named before its log is known; by default the whole log.
+/// A range of entries as the user names it, before the log is known. The default is the whole log.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Range {
     pub since: Option<LogMoment>,
@@ -255,12 +262,12 @@ pub struct Range {
 }
 
 impl Range {
-    /// True where the range goes on to wherever the log ends, and does not name an entry up to `last` as its end.
+    /// Returns true unless the range ends at a plain index up to `last`.
     pub fn is_open(&self, last: Index) -> bool {
         !matches!(self.until, Some(LogMoment::At(n)) if n <= last.0)
     }
 
-    /// The ends where they are plain indexes or left open, which need no log to be known.
+    /// Returns the first and last index if each end is a plain index or is left open, so that no log is needed.
     pub fn plain(&self) -> IndexSpan {
         let index = |end, open| match end {
             None => Some(Index(open)),
@@ -270,7 +277,8 @@ impl Range {
         Some((index(self.since, 0)?, index(self.until, u64::MAX)?))
     }
 
-    /// The first and last index, with bounds as in [`LogMoment::resolve`]; `None` for an empty range, with a note.
+    /// Returns the first and last index, or `None` with a note if the range is empty. `oldest` and `last` are as in
+    /// [`LogMoment::resolve`].
     pub fn resolve(&self, log: &dyn Log, oldest: Index, last: Index, notes: impl Notes) -> Result<IndexSpan, Error> {
         self.within(&self.times(log, last)?, EntryBounds::of(log, oldest), notes)
     }
@@ -288,7 +296,7 @@ impl Range {
         self.within(&times, EntryBounds::since(oldest), notes)
     }
 
-    /// Whether one of the two ends is a time.
+    /// Returns true if either end of the range is a time.
     #[doc(hidden)]
     pub fn has_time(&self) -> bool {
         self.ends().any(LogMoment::is_time)
@@ -298,8 +306,10 @@ impl Range {
     /// the first and the last time.
     #[doc(hidden)]
     pub fn cutoffs(&self, times: &LogTimes) -> [Option<Timestamp>; 2] {
-        let instant =
-            |end: Option<LogMoment>| end.filter(|end| end.is_time()).and_then(|end| Some((end, times.of(end).ok()?)));
+        let instant = |end: Option<LogMoment>| match end {
+            Some(end) if end.is_time() => Some((end, times.of(end).ok()?)),
+            _ => None,
+        };
         [
             instant(self.since).map(|(since, time)| since.cutoff_as_start(time)),
             instant(self.until).map(|(until, time)| until.cutoff_as_end(time)),
@@ -331,29 +341,27 @@ impl Range {
                 notes.note(format!("there is no entry {n}; the last one, {last}, is used{}", unix_hint(n)));
                 last
             }
-            Some(until) => until.last(times, bounds, &mut notes)?,
+            Some(until) => until.resolve_as_end(times, bounds, &mut notes)?,
             None => last,
         };
         let Some(since) = self.since else { return Ok(Some((oldest, to))) };
-        let Some(from) = since.first(times, bounds, &mut notes)? else { return Ok(None) };
+        let Some(from) = since.resolve_as_start(times, bounds, &mut notes)? else { return Ok(None) };
         if matches!(since, LogMoment::AtMost(n) if n > last.0) {
             notes.note(format!("there is no entry {since}; the last one, {last}, is used"));
         }
         let from = from.max(oldest);
-        match self.until {
-            _ if from <= to => Ok(Some((from, to))),
-            Some(LogMoment::At(_)) if matches!(since, LogMoment::At(_) | LogMoment::AtMost(_)) => {
-                Err(Error::Usage(format!("--since {from} is after --until {to}; swap them")))
-            }
-            _ => {
-                notes.note(format!("no entries: the range begins at {from} and ends at {to}"));
-                Ok(None)
-            }
+        if from <= to {
+            return Ok(Some((from, to)));
         }
+        if matches!(since, LogMoment::At(_) | LogMoment::AtMost(_)) && matches!(self.until, Some(LogMoment::At(_))) {
+            return Err(Error::Usage(format!("--since {from} is after --until {to}; swap them")));
+        }
+        notes.note(format!("no entries: the range begins at {from} and ends at {to}"));
+        Ok(None)
     }
 }
 
-/// Reads times only if somebody asked for one.
+/// Reads the times of the entries. It is called only if the range needs them.
 type TimesReader<'r> = &'r mut dyn FnMut() -> Result<LogTimes, Error>;
 
 #[cfg(test)]
@@ -371,7 +379,7 @@ mod tests {
 
     fn resolved(text: &str, log: &Seconds) -> Result<u64, Error> {
         let moment: LogMoment = text.parse().unwrap();
-        moment.last(&times(log)?, EntryBounds::since(Index(1)), ()).map(|index| index.0)
+        moment.resolve_as_end(&times(log)?, EntryBounds::since(Index(1)), ()).map(|index| index.0)
     }
 
     /// The first index of `--since` with this text, or `None` for an empty range.
@@ -439,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slip_is_answered_with_what_to_type() {
+    fn a_mistyped_moment_is_refused_with_advice() {
         let refused = |text: &str| text.parse::<LogMoment>().expect_err(text);
         assert_eq!(refused("15:3O"), "invalid time \"15:3O\"; try 15:30 or 2026-11-30T15:30:00Z");
         for text in

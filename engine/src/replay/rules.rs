@@ -1,4 +1,8 @@
-//! The rules to replay by: those that somebody names, or those that the evidence shows (docs/reference.md).
+//! Describes the rules that a replay uses. The user names them, or they are inferred from the evidence
+//! (docs/reference.md).
+//!
+//! After an upgrade, a log has several *stretches*, each with its version. Several releases usually *fit* a stretch. A
+//! *dissent* lists the entries that some of them would treat differently from the version in use.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,25 +86,25 @@ impl RulesName {
     }
 }
 
-/// The rules of a version, or of the nearest one whose rules are known.
+/// Returns the rules of a version. If they are unknown, it warns and returns those of the nearest known version.
 pub fn of_version(version: Version, mut notes: impl Notes) -> Rules {
-    let known = version.clamp(Version::OLDEST, Version::NEWEST);
-    if version != known {
-        let than = if version > known { "newer" } else { "older" };
-        notes.warn(format!("Nomad {version} is {than} than the rules that are known; those of {known} are used"));
+    let nearest = version.clamp(Version::OLDEST, Version::NEWEST);
+    if version != nearest {
+        let than = if version > nearest { "newer" } else { "older" };
+        notes.warn(format!("Nomad {version} is {than} than the rules that are known; those of {nearest} are used"));
     }
-    Rules::for_version(known)
+    Rules::for_version(nearest)
 }
 
-/// What decided on the rules.
+/// The source of the choice of rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RulesFrom {
     Flag,
     /// A snapshot that not all candidates reproduce, or the keys of a snapshot without a log.
     Snapshot,
-    /// The entries: their keys, and what they show of earlier ones.
+    /// The keys in the entries, and what those entries show of earlier ones.
     Writer,
-    /// Nothing in the evidence: the newest version that is known.
+    /// The evidence shows nothing, so the newest known version is used.
     Default,
 }
 
@@ -145,7 +149,10 @@ pub(super) struct OldWriter {
 impl fmt::Display for OldWriter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the log is older than Nomad {}", Version::OLDEST)?;
-        self.client.map_or(Ok(()), |client| write!(f, "; a node reports {client}"))
+        if let Some(client) = self.client {
+            write!(f, "; a node reports {client}")?;
+        }
+        Ok(())
     }
 }
 
@@ -166,8 +173,10 @@ impl VersionStretch {
 
     /// Returns the first term of each run of terms that the same releases fit.
     fn parts(&self) -> Vec<&TermFit> {
-        let runs = self.terms.chunk_by(|a, b| a.fitting == b.fitting);
-        runs.filter_map(<[TermFit]>::first).filter(|_| self.too_old.is_none()).collect()
+        if self.too_old.is_some() {
+            return Vec::new();
+        }
+        self.terms.chunk_by(|a, b| a.fitting == b.fitting).filter_map(<[TermFit]>::first).collect()
     }
 
     /// Returns every release that can have written any entry of the stretch, oldest first.
@@ -196,13 +205,13 @@ impl VersionStretch {
         self.dissents.iter().flat_map(|dissent| &dissent.entries).all(|(_, kind)| *kind == DissentKind::JobStatus)
     }
 
-    /// What to say if other fitting versions would answer differently. `scope` says which entries are meant.
+    /// Returns a sentence if other fitting versions would answer differently. `scope` says which entries are meant.
     fn doubt(&self, scope: &str) -> Option<String> {
-        let mut camps: BTreeMap<(Index, DissentKind), Vec<Version>> = BTreeMap::new();
+        let mut versions_by_dissent: BTreeMap<(Index, DissentKind), Vec<Version>> = BTreeMap::new();
         for dissent in &self.dissents {
             let refusal =
                 dissent.entries.iter().find(|(_, kind)| matches!(kind, DissentKind::Refuses | DissentKind::Accepts));
-            camps.entry(*refusal.or(dissent.entries.first())?).or_default().extend(&dissent.versions);
+            versions_by_dissent.entry(*refusal.or(dissent.entries.first())?).or_default().extend(&dissent.versions);
         }
         let clause = |((index, kind), versions): ((Index, DissentKind), Vec<Version>)| {
             let verb = match kind {
@@ -213,7 +222,7 @@ impl VersionStretch {
             };
             format!("{} would {verb} entry {index}", ranges(&versions))
         };
-        let clauses = camps.into_iter().map(clause).collect::<Vec<_>>().join("; ");
+        let clauses = versions_by_dissent.into_iter().map(clause).collect::<Vec<_>>().join("; ");
         (!clauses.is_empty()).then(|| format!("replaying {scope}as Nomad {self}; {clauses}, see --rules"))
     }
 }
@@ -230,9 +239,9 @@ impl fmt::Display for VersionStretch {
             [first, later @ ..] if self.lists_parts() => {
                 let verb = if first.fitting.len() == 1 { "fits" } else { "fit" };
                 write!(f, " ({} {verb} ", ranges(&first.fitting))?;
-                match later.first().filter(|_| self.first_index == Index(0)) {
-                    Some(second) => write!(f, "before entry {}", second.first_index)?,
-                    None => write!(f, "from entry {}", self.first_index)?,
+                match later.first() {
+                    Some(second) if self.first_index == Index(0) => write!(f, "before entry {}", second.first_index)?,
+                    _ => write!(f, "from entry {}", self.first_index)?,
                 }
                 for part in later {
                     write!(f, "; {} from entry {}", ranges(&part.fitting), part.first_index)?;
@@ -265,8 +274,8 @@ impl Serialize for VersionStretch {
         fields.serialize_field("oldest", fitting.first().unwrap_or(&self.version))?;
         fields.serialize_field("newest", fitting.last().unwrap_or(&self.version))?;
         if parts.len() > 1 {
-            let parts = parts.iter().enumerate().map(|(place, part)| PartRange {
-                first_index: if place == 0 { self.first_index } else { part.first_index },
+            let parts = parts.iter().enumerate().map(|(position, part)| PartRange {
+                first_index: if position == 0 { self.first_index } else { part.first_index },
                 oldest: part.fitting.first(),
                 newest: part.fitting.last(),
             });
@@ -296,14 +305,14 @@ pub(super) enum DissentKind {
 /// The rules in force, and why.
 #[derive(Clone, Debug)]
 pub struct Chosen {
-    /// Those at the end of the log.
+    /// The rules at the end of the log.
     pub rules: Rules,
     pub from: RulesFrom,
     /// Other versions that the evidence allows and that would answer differently, newest first.
     pub also_possible: Vec<Version>,
-    /// In order; more than one after an upgrade.
+    /// The stretches, in order. There is more than one after an upgrade.
     pub stretches: Vec<VersionStretch>,
-    /// Snapshots that another release wrote than the leader's.
+    /// The snapshots that were written by another release than the leader's.
     pub foreign_snapshots: Vec<Index>,
 }
 
@@ -339,7 +348,7 @@ impl Chosen {
         if self.rules.reset_child_status {
             return format!("{} with {RESET_CHILD_STATUS}", self.rules.version);
         }
-        let words = self.stretches.iter().enumerate().map(|(place, stretch)| match place {
+        let words = self.stretches.iter().enumerate().map(|(position, stretch)| match position {
             0 => stretch.to_string(),
             _ if stretch.lists_parts() => format!(", then {stretch}"),
             _ => format!(", then {stretch} from entry {}", stretch.first_index),
@@ -369,7 +378,7 @@ impl Chosen {
         }
     }
 
-    /// The first index of each stretch but the first.
+    /// Returns the index of each upgrade, which is where a later stretch begins.
     pub(super) fn upgrades(&self) -> impl DoubleEndedIterator<Item = Index> {
         self.stretches.iter().skip(1).map(|stretch| stretch.first_index)
     }
@@ -458,11 +467,11 @@ impl fmt::Display for Chosen {
 }
 
 /// Infers the rules from the evidence, as a replay does. This decodes the snapshots.
-pub fn choose(evidence: &Evidence, held: &Holdings, types: &MessageTypes) -> Result<Chosen, EvidenceError> {
-    infer::infer(evidence, held, infer::LogSurvey::new(types), &mut SnapshotCache::default())
+pub fn choose(evidence: &Evidence, holdings: &Holdings, types: &MessageTypes) -> Result<Chosen, EvidenceError> {
+    infer::infer(evidence, holdings, infer::LogSurvey::new(types), &mut SnapshotCache::default())
 }
 
-/// The newest version of each set of rules that the keys around an entry allow; empty if they show nothing.
+/// Returns the newest version of each set of rules that the keys around an entry allow, or none if they show nothing.
 pub fn possible_at(evidence: &Evidence, index: Index) -> Result<Vec<Version>, EvidenceError> {
     Ok(distinct(&infer::writers_at(evidence, index)?))
 }
@@ -481,7 +490,7 @@ fn has_same_rules(a: Version, b: Version) -> bool {
     crate::fsm::rules::SWITCHES.iter().all(|switch| switch.is_on(a) == switch.is_on(b))
 }
 
-/// `1.6.6 to 1.6.10 and 1.7.3`
+/// Formats versions as ranges, as in `1.6.6 to 1.6.10 and 1.7.3`.
 fn ranges(versions: &[Version]) -> String {
     let mut versions = versions.to_vec();
     versions.sort();
@@ -515,9 +524,9 @@ mod tests {
     }
 
     #[test]
-    fn each_set_of_rules_stands_once() {
+    fn each_set_of_rules_is_listed_once() {
         let range = Version::new(1, 0, 0)..Version::new(1, 1, 3);
-        let found = distinct(&releases().filter(|version| range.contains(version)).collect::<Vec<_>>());
-        assert_eq!(found, [Version::new(1, 1, 2), Version::new(1, 0, 18), Version::new(1, 0, 3)]);
+        let versions = distinct(&releases().filter(|version| range.contains(version)).collect::<Vec<_>>());
+        assert_eq!(versions, [Version::new(1, 1, 2), Version::new(1, 0, 18), Version::new(1, 0, 3)]);
     }
 }

@@ -48,18 +48,21 @@ impl ReplaySource {
             return Ok(None);
         };
 
-        let planned = PlannedReplay { purpose: plan.purpose, base, last: range.1 };
+        let (first, end) = range;
+        let planned = PlannedReplay { purpose: plan.purpose, base, last: end };
         let (mut chosen, trial) = match named_rules {
             Some(rules) => (Chosen::new(rules, RulesFrom::Flag), None),
             None if infers_lazily => infer_lazily(&evidence, &holdings, survey, &mut snapshots, planned)?,
             None => (infer(&evidence, &holdings, survey, &mut snapshots)?, None),
         };
         chosen.rules.restart_type = plan.types.lookup(restart::NAME);
-        chosen.keep_dissents_in(base.index().next()..=range.1);
+        chosen.keep_dissents_in(base.index().next()..=end);
         chosen.explain(&mut notes);
-        let required_base = holdings.required_base(&evidence, range.1).map(Base::index);
-        let required_base = required_base.filter(|index| *index <= range.1).unwrap_or_default();
-        request.explain_base(base, range.0, &mut notes);
+        let required_base = match holdings.required_base(&evidence, end) {
+            Some(required) if required.index() <= end => required.index(),
+            _ => Index(0),
+        };
+        request.explain_base(base, first, &mut notes);
         if base.index() < required_base {
             notes.note(format!(
                 "after a restore or a gap, the replay goes on from the snapshot at index {required_base}"
@@ -130,16 +133,22 @@ impl RangeRequest<'_> {
         let end = plan.range.until.and_then(|until| until.entry_among(&times));
         let oldest = self.oldest_base(end.unwrap_or(last), &mut notes)?;
         let earliest = self.earliest_index(oldest);
-        if let Some(end) = end.filter(|end| *end < earliest && holdings.run_start(*end).is_some()) {
+        if let Some(end) = end
+            && end < earliest
+            && holdings.run_start(end).is_some()
+        {
             return Err(holdings.before_base(end, earliest));
         }
-        let missing_at_end = match plan.range.until.zip(end) {
-            Some((until, end)) => until.missing_after(evidence, end)?,
-            None => None,
+        let missing_at_end = match (plan.range.until, end) {
+            (Some(until), Some(end)) => until.missing_after(evidence, end)?,
+            _ => None,
         };
         let bounds = EntryBounds::of(&*evidence.log, earliest.max(Index(1)));
         let Some(range) = plan.range.within(&times, bounds, notes)? else {
-            return missing_at_end.map_or(Ok(None), |gap| Err(Error::OutOfEvidence(gap.detail)));
+            return match missing_at_end {
+                Some(gap) => Err(Error::OutOfEvidence(gap.detail)),
+                None => Ok(None),
+            };
         };
         let base = match (oldest, plan.purpose) {
             (Base::Empty | Base::Snapshot(_), Purpose::State) => holdings.base_for(range.1)?,
@@ -164,7 +173,7 @@ impl RangeRequest<'_> {
         }
         match (oldest, self.plan.purpose) {
             (Base::Nothing(index), _) => index.next(),
-            (_, Purpose::State) => self.holdings.reachable().first().map_or(oldest.index(), |run| run.0),
+            (_, Purpose::State) => self.holdings.reachable().first().map_or(oldest.index(), |(first, _)| *first),
             (_, Purpose::History) if self.lookback == Lookback::Counts => first_known,
             (_, Purpose::History) => oldest.index(),
         }

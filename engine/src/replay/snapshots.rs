@@ -73,13 +73,15 @@ impl DecodedSnapshot {
         if !unknown.is_empty() {
             faults.push(format!("records that no known release writes are left out: {}", listed(&unknown)));
         }
-        faults.extend(broken.map(|problem| problem.detail));
+        if let Some(problem) = broken {
+            faults.push(problem.detail);
+        }
         let path = snapshot.info().path.clone();
         let damage = (!faults.is_empty()).then(|| format!("{path}: the snapshot is incomplete: {}", faults.join("; ")));
         Ok(DecodedSnapshot { state, damage, rules: rules.clone(), path, community, enterprise })
     }
 
-    /// Whether a server with these rules knows every type of record, apart from Enterprise's.
+    /// Returns true if a server with these rules knows every type of record in the snapshot, apart from Enterprise's.
     pub fn is_known_to(&self, rules: &Rules) -> bool {
         self.community.keys().all(|kind| rules.knows_record(*kind))
     }
@@ -168,16 +170,20 @@ impl SnapshotCache {
         Ok(self.kept.entry(index).or_insert(decoded))
     }
 
-    /// For the last use of a snapshot: the cache forgets it.
+    /// Returns a decoded snapshot for its last use, and removes it from the cache.
     pub(super) fn take(
         &mut self,
         evidence: &Evidence,
         index: Index,
         rules: &Rules,
     ) -> Result<DecodedSnapshot, EvidenceError> {
-        let kept = self.kept.remove(&index).filter(|kept| kept.rules.restores_like(rules));
-        let decoded = kept.map_or_else(|| DecodedSnapshot::read(evidence, index, rules), Ok)?;
-        self.damage.extend(decoded.damage.clone().map(|damage| (index, damage)));
+        let decoded = match self.kept.remove(&index) {
+            Some(cached) if cached.rules.restores_like(rules) => cached,
+            _ => DecodedSnapshot::read(evidence, index, rules)?,
+        };
+        if let Some(damage) = &decoded.damage {
+            self.damage.insert(index, damage.clone());
+        }
         Ok(decoded)
     }
 

@@ -1,5 +1,5 @@
-//! Brings a replay to its base: reads what the evidence holds, restores the snapshot that
-//! [`crate::replay::base`] chose, and keeps the later ones to hold the replay against.
+//! Brings a replay to its base, which is the state that it starts from. It lists what the evidence holds, restores the
+//! snapshot that [`crate::replay::base`] chose, and supplies the later snapshots for comparison with the replay.
 
 use std::borrow::Cow;
 use std::ops::ControlFlow;
@@ -20,7 +20,7 @@ use crate::types::{Index, Position, Term, Version};
 /// A server deletes all but its newest snapshots.
 const SNAPSHOTS_KEPT: usize = 2;
 
-/// Checks each snapshot's checksum; where there are snapshots, looks through the log for holes.
+/// Lists what the evidence holds. It verifies each snapshot, and scans the log for holes if any snapshot is usable.
 pub fn holdings(evidence: &Evidence, notes: impl Notes) -> Result<Holdings, EvidenceError> {
     holdings_with(evidence, None, notes)
 }
@@ -33,22 +33,22 @@ pub(super) fn holdings_with(
     mut observe: Option<ScanObserver<'_>>,
     mut notes: impl Notes,
 ) -> Result<Holdings, EvidenceError> {
-    let mut held = Holdings { bounds: evidence.log.bounds(), ..Holdings::default() };
+    let mut holdings = Holdings { bounds: evidence.log.bounds(), ..Holdings::default() };
     if evidence.log.facts().excerpt.is_some() {
         // The entries before an excerpt count as if they had changed nothing, like those in its gaps.
-        held.bounds = held.bounds.map(|(_, last)| (Index(1), last));
+        holdings.bounds = holdings.bounds.map(|(_, last)| (Index(1), last));
     }
     for snapshot in &evidence.snapshots {
         match snapshot.verify() {
             Integrity::Bad(why) => notes.warn(format!("a snapshot is left out: {why}")),
-            Integrity::Good | Integrity::NoChecksum => held.snapshots.push(snapshot.info().index),
+            Integrity::Good | Integrity::NoChecksum => holdings.snapshots.push(snapshot.info().index),
         }
     }
-    held.snapshots.sort();
-    held.snapshots.dedup();
+    holdings.snapshots.sort();
+    holdings.snapshots.dedup();
     // Without snapshots there is only one place to start from, and the replay finds the first hole itself.
-    let has_snapshots = !held.snapshots.is_empty();
-    if let Some((first, last)) = held.bounds
+    let has_snapshots = !holdings.snapshots.is_empty();
+    if let Some((first, last)) = holdings.bounds
         && (has_snapshots || observe.is_some())
     {
         let end = if has_snapshots { Index(u64::MAX) } else { last };
@@ -56,7 +56,11 @@ pub(super) fn holdings_with(
             match &scanned {
                 Scanned::Entry(record) if record.index > last => return ControlFlow::Continue(()),
                 Scanned::Entry(_) => {}
-                Scanned::Damaged(damage) => held.holes.extend(Hole::of(damage)),
+                Scanned::Damaged(damage) => {
+                    if let Some(hole) = Hole::of(damage) {
+                        holdings.holes.push(hole);
+                    }
+                }
             }
             if let Some(observe) = &mut observe {
                 observe(&scanned);
@@ -64,7 +68,7 @@ pub(super) fn holdings_with(
             ControlFlow::Continue(())
         })?;
     }
-    Ok(held)
+    Ok(holdings)
 }
 
 /// Decodes the unverified snapshots that a replay is likely to need. That verifies them too, so each is read only once.
@@ -81,14 +85,15 @@ pub(super) fn decode_ahead(evidence: &Evidence, plan: &ReplayPlan) -> SnapshotCa
     let surplus = evidence.snapshots.len().saturating_sub(SNAPSHOTS_KEPT);
     let needed = evidence.snapshots.iter().skip(surplus).filter(|snapshot| {
         let index = snapshot.info().index;
-        index >= oldest_needed && snapshot.is_unverified() && indexes().filter(|own| *own == index).count() == 1
+        let is_only_one_at_index = indexes().filter(|candidate| *candidate == index).count() == 1;
+        index >= oldest_needed && snapshot.is_unverified() && is_only_one_at_index
     });
     let mut cache = SnapshotCache::default();
     cache.preload(needed.collect(), &|snapshot| rules.clone().unwrap_or_else(|| infer::likely_rules(snapshot)));
     cache
 }
 
-/// A state machine at `base`, and the index and term where it stands.
+/// Returns a state machine at `base`, with its index and term.
 pub fn at(
     evidence: &Evidence,
     base: Base,
@@ -134,13 +139,13 @@ pub(super) fn with_state(chosen: &Chosen, base: Base, state: State, index: Index
     fsm
 }
 
-/// The snapshots above a base, to hold the replay against.
+/// The snapshots after a base, which the replay is compared with.
 pub struct Later<'e> {
     evidence: &'e Evidence,
     chosen: Cow<'e, Chosen>,
     /// The indexes of all usable snapshots, in order.
     usable: Vec<Index>,
-    /// The last one that was loaded, or the base.
+    /// The index of the last snapshot that was loaded, or that of the base.
     passed: Index,
     /// The holes up to this index are harmless.
     pub(super) required_base: Index,
@@ -162,7 +167,7 @@ impl<'e> Later<'e> {
     }
 
     /// The indexes of the usable snapshots that this server wrote or received, in order.
-    fn own(&self) -> Vec<Index> {
+    fn server_snapshots(&self) -> Vec<Index> {
         self.usable.iter().copied().filter(|index| backup_at(self.evidence, *index).is_none()).collect()
     }
 }
@@ -192,7 +197,8 @@ impl Checkpoints for Later<'_> {
 
     fn spans_upgrade(&self, snapshot: Index) -> bool {
         // A backup can come from a server that was upgraded earlier than this one.
-        let earlier = if backup_at(self.evidence, snapshot).is_some() { self.usable.clone() } else { self.own() };
+        let earlier =
+            if backup_at(self.evidence, snapshot).is_some() { self.usable.clone() } else { self.server_snapshots() };
         let since = earlier.into_iter().rfind(|earlier| *earlier < snapshot).unwrap_or_default();
         self.chosen.foreign_snapshots.contains(&snapshot)
             || self.chosen.upgrades().any(|first| since < first && first <= snapshot)
@@ -223,12 +229,14 @@ impl Checkpoints for Later<'_> {
     }
 
     fn upgraded_state(&mut self, entry: Index) -> Option<State> {
-        self.chosen.upgrades().find(|first| *first == entry)?;
-        let own = self.own();
-        let base = match own.iter().rfind(|snapshot| **snapshot < entry) {
+        if !self.chosen.upgrades().any(|first| first == entry) {
+            return None;
+        }
+        let snapshots = self.server_snapshots();
+        let base = match snapshots.iter().rfind(|snapshot| **snapshot < entry) {
             Some(&index) => Base::Snapshot(index),
             // The server may have started from a snapshot that it has deleted since.
-            None if own.len() >= SNAPSHOTS_KEPT => return None,
+            None if snapshots.len() >= SNAPSHOTS_KEPT => return None,
             None => Base::Empty,
         };
         let (mut fsm, start) = at(self.evidence, base, &self.chosen.rules_at(entry), ()).ok()?;

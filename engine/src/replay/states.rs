@@ -1,4 +1,4 @@
-//! Hands out the state of a replay only for its own index.
+//! Returns the state of a replay only for the index that it belongs to.
 //!
 //! A replay that has stopped at a hole still holds the state from before it. That state must not pass for a later one.
 
@@ -43,7 +43,8 @@ impl Replay {
         (self.reached.stopped_by.is_some() && age > 0).then_some(OlderState { index, age })
     }
 
-    /// The entries that an excerpt leaves out change nothing, so its state lasts until its next entry.
+    /// Returns true if the current state is that at `index`. The entries that an excerpt leaves out change nothing, so
+    /// its state lasts until its next entry.
     fn is_at(&self, index: Index) -> bool {
         let log = &self.evidence.log;
         if index <= self.reached.index || log.facts().excerpt.is_none() {

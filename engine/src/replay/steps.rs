@@ -1,4 +1,7 @@
-//! The one loop that moves the state machine through a log. Whoever wants to know something subscribes.
+//! The loop that applies the entries of a log to the state machine, and passes each of them to the subscribers.
+//!
+//! The loop also compares its state with the *checkpoints*, which are the snapshots along the log. It continues from a
+//! checkpoint after a hole, and wherever the two disagree.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -24,7 +27,7 @@ use crate::types::{Index, Position, Term};
 #[derive(Clone, Copy)]
 pub struct Replayed<'a> {
     pub record: &'a Record<'a>,
-    /// Its message; `None` for raft's own entries and for an empty command.
+    /// The decoded message. It is `None` for raft's own entries and for an empty command.
     pub message: Option<&'a Decoded<Message<'a>>>,
     pub step: &'a FsmStep,
     pub net: &'a Net<'a>,
@@ -65,7 +68,7 @@ fn enterprise_type(command: &Record<'_>) -> Option<u8> {
     split(command.data).map(|command| command.kind).filter(|number| is_enterprise(*number))
 }
 
-/// A snapshot that the replay goes on from, since the two disagree or entries before it are lost.
+/// A snapshot that the replay continues from, because the two disagree or because entries before it are lost.
 #[derive(Clone, Copy)]
 pub struct Rebased<'a> {
     /// The state that the replay had come to.
@@ -74,13 +77,13 @@ pub struct Rebased<'a> {
     pub state: &'a State,
     pub index: Index,
     pub term: Term,
-    /// Where the two disagree; empty after a hole or an upgrade. It omits what a stated doubt explains.
+    /// The differences between the two states that no stated doubt explains. It is empty after a hole or an upgrade.
     pub differences: &'a [String],
 }
 
 /// A subscriber receives every entry of a replay, in order of index.
 pub trait Subscriber {
-    /// The state that the replay starts from, and its index and term; 0 for a server before its first entry.
+    /// Receives the state that the replay starts from. Its index and term are 0 for a server before its first entry.
     fn base(&mut self, _state: &State, _index: Index, _term: Term) {}
 
     fn entry(&mut self, entry: Replayed<'_>);
@@ -98,11 +101,12 @@ pub trait Subscriber {
         false
     }
 
-    /// An entry without a state to apply it to. Those up to the base come before [`Subscriber::base`], and those after
-    /// a hole before [`Subscriber::rebase`].
+    /// Receives an entry that has no state to be applied to. The entries up to the base come before
+    /// [`Subscriber::base`], and the entries after a hole come before [`Subscriber::rebase`].
     fn unreplayed(&mut self, _record: &Record<'_>) {}
 
-    /// Entries are missing here, and the replay ends or goes on from a later snapshot; or one cannot be decoded.
+    /// Reports an entry that cannot be decoded, or a hole. At a hole, the replay ends or continues from a later
+    /// snapshot.
     fn damage(&mut self, _damage: &Damage) {}
 
     /// A followed log has changed. Older evidence lacks the new terms and snapshots, and holds deleted files open.
@@ -120,29 +124,30 @@ pub trait Subscriber {
 
 /// Snapshots along the log, to compare the replay with.
 pub trait Checkpoints {
-    /// The index of the next one that has not been loaded, in order.
+    /// Returns the index of the next snapshot that has not been loaded.
     fn next(&self) -> Option<Index> {
         None
     }
 
-    /// Loads the next one and its term; `None` if it cannot be read, or if the rules refuse it and it is not `needed`.
+    /// Loads the next snapshot and its term. Returns `None` if it cannot be read, or if the rules refuse it and it is
+    /// not `needed`.
     fn load(&mut self, _needed: bool) -> Option<(State, Term)> {
         None
     }
 
-    /// Whether a restore left this hole.
+    /// Returns true if a restore left this hole.
     fn is_restore(&self, _hole: &Damage) -> bool {
         false
     }
 
-    /// Returns true if the answer would be sure without any state before this hole, so that the hole leaves it sure.
+    /// Returns true if the answer needs no state from before this hole, so that the hole does not make it unsure.
     #[doc(hidden)]
     fn is_harmless(&self, _hole: &Damage) -> bool {
         false
     }
 
-    /// Whether the server changed its version since the snapshot before this one. The log does not show exactly when,
-    /// so the replay need not reproduce this snapshot.
+    /// Returns true if the server changed its version since the snapshot before this one. The log does not show exactly
+    /// when, so the replay need not reproduce this snapshot.
     fn spans_upgrade(&self, _snapshot: Index) -> bool {
         false
     }
@@ -153,7 +158,7 @@ pub trait Checkpoints {
         None
     }
 
-    /// The one that was loaded last disagrees with the replay.
+    /// The snapshot that was loaded last disagrees with the replay.
     #[doc(hidden)]
     fn note_mismatch(&mut self, _mismatch: StateMismatch) {}
 
@@ -189,14 +194,14 @@ impl Checkpoints for UncomparedSnapshots<'_> {
 /// How far a replay came, and what makes its answers unsure.
 #[derive(Clone, Debug, Default)]
 pub struct Reached {
-    /// The last entry that was replayed; the base's index where there was none.
+    /// The last entry that was replayed, or the base's index before the first one.
     pub index: Index,
     pub term: Term,
     /// The hole that ended the replay early.
     pub stopped_by: Option<Damage>,
-    /// Holes after which it went on from a snapshot, and damaged snapshots.
+    /// The holes after which the replay continued from a snapshot, and the damaged snapshots.
     pub passed: Vec<Damage>,
-    /// Entries whose body cannot be decoded, and commands without a byte.
+    /// The entries whose body cannot be decoded, and the empty commands.
     pub undecodable: Vec<Index>,
     /// Entries of a type that the rules do not know and that has no ignore flag.
     pub unknown_type: Vec<Index>,
@@ -217,13 +222,15 @@ impl Reached {
             Outcome::Undecodable(_) | Outcome::Empty => self.undecodable.push(record.index),
             Outcome::UnknownType { ignored: false } => {
                 self.unknown_type.push(record.index);
-                self.enterprise.extend(enterprise_type(record).map(|_| record.index));
+                if enterprise_type(record).is_some() {
+                    self.enterprise.push(record.index);
+                }
             }
             _ => {}
         }
     }
 
-    /// Adds what a further run came to.
+    /// Adds the result of a further run.
     pub(super) fn go_on_to(&mut self, next: Reached) {
         let Reached { index, term, stopped_by, passed, undecodable, unknown_type, enterprise } = next;
         self.index = index;
@@ -235,33 +242,41 @@ impl Reached {
         self.enterprise.extend(enterprise);
     }
 
-    /// The reasons for which the answer is not sure, a sentence each.
+    /// Returns a sentence for each reason why the answer is not sure.
     pub fn reasons(&self) -> Vec<String> {
-        let entries = |indexes: &[Index], what: &str| {
-            const SHOWN: usize = 5;
-            let shown: Vec<String> = indexes.iter().take(SHOWN).map(ToString::to_string).collect();
-            let more = indexes.len().saturating_sub(SHOWN);
-            let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-            let shown = shown.join(", ");
-            (!indexes.is_empty())
-                .then(|| format!("entries {what}, at index {shown}{more}: what they did is not in the answer"))
-        };
-        let undecodable = entries(&self.undecodable, "that cannot be decoded");
-        let enterprise = entries(&self.enterprise, "of Nomad Enterprise");
-        let others = self.unknown_type.iter().copied().filter(|index| self.enterprise.binary_search(index).is_err());
-        let unknown = entries(&others.collect::<Vec<_>>(), "of a type that these rules do not know");
-        let hole = self.stopped_by.as_ref();
-        let hole = hole.map(|hole| format!("the replay ends at index {}: {}", self.index, hole.detail));
-        let passed = self.passed.iter().map(|hole| hole.detail.clone());
-        undecodable.into_iter().chain(enterprise).chain(unknown).chain(passed).chain(hole).collect()
+        let is_community = |index: &Index| self.enterprise.binary_search(index).is_err();
+        let unknown: Vec<Index> = self.unknown_type.iter().copied().filter(is_community).collect();
+        let mut reasons = Vec::new();
+        for (indexes, what) in [
+            (&self.undecodable, "that cannot be decoded"),
+            (&self.enterprise, "of Nomad Enterprise"),
+            (&unknown, "of a type that these rules do not know"),
+        ] {
+            if !indexes.is_empty() {
+                reasons.push(describe_unreadable(indexes, what));
+            }
+        }
+        reasons.extend(self.passed.iter().map(|hole| hole.detail.clone()));
+        if let Some(hole) = &self.stopped_by {
+            reasons.push(format!("the replay ends at index {}: {}", self.index, hole.detail));
+        }
+        reasons
     }
 }
 
-/// Replays the entries behind `base`, up to and with `last`, and tells the subscribers of each.
+fn describe_unreadable(indexes: &[Index], what: &str) -> String {
+    const SHOWN: usize = 5;
+    let shown = indexes.iter().take(SHOWN).map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let more = indexes.len().saturating_sub(SHOWN);
+    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+    format!("entries {what}, at index {shown}{more}: what they did is not in the answer")
+}
+
+/// Replays the entries after `base`, up to and including `last`, and passes each to the subscribers.
 ///
-/// `base` is the index and term of the state in `fsm`. Entries after a hole would be applied to a state that
-/// never was: there the replay goes on from the next of the `checkpoints`, or ends. It is compared with each that it
-/// comes to, and goes on from it where the two disagree.
+/// `base` is the index and term of the state in `fsm`. Entries after a hole would be applied to a state that never
+/// existed, so at a hole the replay continues from the next of the `checkpoints`, or ends. It is also compared with
+/// each checkpoint that it reaches, and continues from that checkpoint if the two disagree.
 pub fn replay(
     log: &dyn Log,
     fsm: &mut Fsm,
@@ -270,8 +285,9 @@ pub fn replay(
     checkpoints: &mut dyn Checkpoints,
     subscribers: &mut [&mut dyn Subscriber],
 ) -> Result<Reached, EvidenceError> {
-    for s in subscribers.iter_mut() {
-        s.base(fsm.state(), base.0, base.1);
+    let (index, term) = base;
+    for subscriber in subscribers.iter_mut() {
+        subscriber.base(fsm.state(), index, term);
     }
     resume(log, fsm, base, last, checkpoints, subscribers)
 }
@@ -290,16 +306,16 @@ pub(super) fn resume(
     while reached.index < last {
         reached.stopped_by = missing_front(log, reached.index, last);
         if reached.stopped_by.is_none() {
-            run(log, fsm, last, checkpoints, subscribers, &mut reached)?;
+            run_to_next_hole(log, fsm, last, checkpoints, subscribers, &mut reached)?;
         }
         let Some(mut hole) = reached.stopped_by.take() else { return Ok(reached) };
         let is_restore = checkpoints.is_restore(&hole);
-        let snapshot = match after(&hole, last, checkpoints) {
+        let snapshot = match checkpoint_after(&hole, last, checkpoints) {
             Some((state, index, term)) if is_restore && hole.last == Some(index) => {
                 let before = fsm.go_on_from(state);
                 let restored = Rebased { before: &before, state: fsm.state(), index, term, differences: &[] };
-                for s in subscribers.iter_mut() {
-                    s.restore(restored);
+                for subscriber in subscribers.iter_mut() {
+                    subscriber.restore(restored);
                 }
                 reached.index = index;
                 reached.term = term;
@@ -307,14 +323,14 @@ pub(super) fn resume(
             }
             Some((state, index, term)) if checkpoints.is_harmless(&hole) => {
                 reached.passed.extend(unreplayed::scan(log, reached.index.next()..=index, subscribers)?);
-                go_on_from((state, index, term), &[], fsm, subscribers);
+                rebase_onto((state, index, term), &[], fsm, subscribers);
                 reached.index = index;
                 reached.term = term;
                 continue;
             }
             snapshot => snapshot,
         };
-        if let Some(index) = hole.last.filter(|_| is_restore) {
+        if is_restore && let Some(index) = hole.last {
             hole.detail = format!("a backup was restored at index {index}, and its snapshot is not in the evidence");
         }
         if let Some((_, index, _)) = snapshot {
@@ -323,8 +339,8 @@ pub(super) fn resume(
             hole.detail +=
                 &format!("; what {lost} did is unknown, and the replay goes on from the snapshot at {index}");
         }
-        for s in subscribers.iter_mut() {
-            s.damage(&hole);
+        for subscriber in subscribers.iter_mut() {
+            subscriber.damage(&hole);
         }
         let end = snapshot.as_ref().map_or(last, |(_, index, _)| *index);
         unreplayed::scan(log, reached.index.next()..=end, subscribers)?;
@@ -332,7 +348,7 @@ pub(super) fn resume(
             reached.stopped_by = Some(hole);
             return Ok(reached);
         };
-        go_on_from((state, index, term), &[], fsm, subscribers);
+        rebase_onto((state, index, term), &[], fsm, subscribers);
         reached.index = index;
         reached.term = term;
         reached.passed.push(hole);
@@ -340,7 +356,7 @@ pub(super) fn resume(
     Ok(reached)
 }
 
-/// The entries between a state and a log that begins later. A scan of the log does not miss them.
+/// Returns the gap between a state and a log that begins later. A scan of the log does not report that gap.
 pub(super) fn missing_front(log: &dyn Log, state: Index, last: Index) -> Option<Damage> {
     let from = state.next();
     let (first, _) = log.bounds()?;
@@ -351,8 +367,8 @@ pub(super) fn missing_front(log: &dyn Log, state: Index, last: Index) -> Option<
     Some(Damage { detail: format!("{}: the log begins at {first}", gap.detail), ..gap })
 }
 
-/// Replays up to the next hole.
-fn run(
+/// Replays up to the next hole, which it leaves in `reached.stopped_by`, or up to `last`.
+fn run_to_next_hole(
     log: &dyn Log,
     fsm: &mut Fsm,
     last: Index,
@@ -362,7 +378,7 @@ fn run(
 ) -> Result<(), EvidenceError> {
     let range = reached.index.next()..=last;
     let rules = fsm.rules().clone();
-    let mut take = |scanned: Scanned<'_>, message: Option<&Decoded<Message<'_>>>| match scanned {
+    let mut on_scanned = |scanned: Scanned<'_>, message: Option<&Decoded<Message<'_>>>| match scanned {
         Scanned::Entry(record) => {
             if let Some(state) = checkpoints.upgraded_state(record.index) {
                 fsm.reload(state);
@@ -370,15 +386,17 @@ fn run(
             let step = excerpt::apply(fsm, &record, message, &LogLookup::new(log, checkpoints.snapshots()));
             publish(fsm, &record, message, &step, subscribers);
             reached.add_entry(&record, &step.outcome);
-            compare(fsm, record.index, checkpoints, subscribers);
+            compare_with_checkpoints(fsm, record.index, checkpoints, subscribers);
             stop_if_done(subscribers)
         }
-        // The entry is there, whatever it was: the answer is unsure from here on, but there is no hole.
+        // The entry exists, so this is not a hole. The replay continues, but its answer is unsure.
         Scanned::Damaged(damage) if damage.kind == DamageKind::UndecodableEntry => {
-            for s in subscribers.iter_mut() {
-                s.damage(&damage);
+            for subscriber in subscribers.iter_mut() {
+                subscriber.damage(&damage);
             }
-            reached.undecodable.extend(damage.first);
+            if let Some(index) = damage.first {
+                reached.undecodable.push(index);
+            }
             ControlFlow::Continue(())
         }
         Scanned::Damaged(damage) => {
@@ -386,21 +404,22 @@ fn run(
             ControlFlow::Break(())
         }
     };
-    ahead::scan(log, range, &rules, &mut take)
+    ahead::scan(log, range, &rules, &mut on_scanned)
 }
 
-/// The first checkpoint that holds all that was lost in a hole.
-fn after(hole: &Damage, last: Index, checkpoints: &mut dyn Checkpoints) -> Option<(State, Index, Term)> {
+/// Loads the first checkpoint up to `last` that includes all entries of the hole.
+fn checkpoint_after(hole: &Damage, last: Index, checkpoints: &mut dyn Checkpoints) -> Option<(State, Index, Term)> {
     while let Some(index) = checkpoints.next().filter(|index| *index <= last) {
-        let loaded = checkpoints.load(true).filter(|_| hole.last.is_none_or(|lost| lost <= index));
-        if let Some((state, term)) = loaded {
+        if let Some((state, term)) = checkpoints.load(true)
+            && hole.last.is_none_or(|lost| lost <= index)
+        {
             return Some((state, index, term));
         }
     }
     None
 }
 
-/// Applies one entry that belongs to no log, and tells the subscribers of it.
+/// Applies one entry that belongs to no log, and passes it to the subscribers.
 pub fn apply<'a>(
     fsm: &mut Fsm,
     record: &Record<'a>,
@@ -422,15 +441,20 @@ pub(super) fn publish<'a>(
 ) {
     let net = Net::of(step, fsm.state());
     let entry = Replayed { record, message, step, net: &net, state: fsm.state(), rules: fsm.rules() };
-    for s in subscribers.iter_mut() {
-        s.entry(entry);
+    for subscriber in subscribers.iter_mut() {
+        subscriber.entry(entry);
     }
 }
 
 pub(super) fn stop_if_done(subscribers: &[&mut dyn Subscriber]) -> ControlFlow<()> {
-    if subscribers.iter().any(|s| s.is_done()) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    if subscribers.iter().any(|subscriber| subscriber.is_done()) {
+        ControlFlow::Break(())
+    } else {
+        ControlFlow::Continue(())
+    }
 }
 
+/// Returns one list of subscribers, with `first` before the `others`.
 #[doc(hidden)]
 pub fn preceded_by<'s>(
     first: &'s mut dyn Subscriber,
@@ -441,16 +465,24 @@ pub fn preceded_by<'s>(
     all
 }
 
-/// Holds the state after an entry against the checkpoint at its index. Checkpoints that the log
-/// has no entry for are passed over: a restored backup's index has none (`docs/nomad/storage.md` 7, 2).
-fn compare(fsm: &mut Fsm, index: Index, checkpoints: &mut dyn Checkpoints, subscribers: &mut [&mut dyn Subscriber]) {
+/// Compares the state after an entry with the checkpoint at its index. A checkpoint whose index has no entry is
+/// skipped, such as that of a restored backup (`docs/nomad/storage.md` 7, 2).
+fn compare_with_checkpoints(
+    fsm: &mut Fsm,
+    index: Index,
+    checkpoints: &mut dyn Checkpoints,
+    subscribers: &mut [&mut dyn Subscriber],
+) {
     while checkpoints.next().is_some_and(|next| next <= index) {
-        let here = checkpoints.next() == Some(index);
-        if here && checkpoints.pass_if_matched() {
+        let is_at_index = checkpoints.next() == Some(index);
+        if is_at_index && checkpoints.pass_if_matched() {
             fsm.settle_doubts();
             continue;
         }
-        let Some((mut state, term)) = checkpoints.load(false).filter(|_| here) else { continue };
+        let Some((mut state, term)) = checkpoints.load(false) else { continue };
+        if !is_at_index {
+            continue;
+        }
         let Some(mismatch) = fsm.state().mismatch(&state, index, fsm.rules()) else {
             checkpoints.note_match();
             fsm.settle_doubts();
@@ -466,12 +498,12 @@ fn compare(fsm: &mut Fsm, index: Index, checkpoints: &mut dyn Checkpoints, subsc
             fsm.go_on_from(state);
         } else {
             let unexplained = if is_expected { Vec::new() } else { fsm.state().unexplained_differences(&state) };
-            go_on_from((state, index, term), &unexplained, fsm, subscribers);
+            rebase_onto((state, index, term), &unexplained, fsm, subscribers);
         }
     }
 }
 
-fn go_on_from(
+fn rebase_onto(
     (state, index, term): (State, Index, Term),
     differences: &[String],
     fsm: &mut Fsm,
@@ -479,7 +511,7 @@ fn go_on_from(
 ) {
     let before = fsm.go_on_from(state);
     let rebased = Rebased { before: &before, state: fsm.state(), index, term, differences };
-    for s in subscribers.iter_mut() {
-        s.rebase(rebased);
+    for subscriber in subscribers.iter_mut() {
+        subscriber.rebase(rebased);
     }
 }

@@ -15,7 +15,7 @@ use crate::rows::LogBodies;
 use crate::rows::variables::{may_have_variables, submissions_in};
 use crate::types::Index;
 
-/// It keeps only places, so a command that prints no rows decodes no submission.
+/// The origins of the submissions that a replay has seen. A command that prints no rows never decodes them.
 #[derive(Clone, Debug)]
 pub(super) struct SubmissionTrail {
     origins: HashSet<Origin, FixedState>,

@@ -2,13 +2,14 @@
 //!
 //! A server keeps more entries than its oldest snapshot needs. Entries after a hole lack a state as well.
 
-use std::ops::{ControlFlow, RangeInclusive};
+use std::ops::RangeInclusive;
 
 use super::Subscriber;
+use super::steps::stop_if_done;
 use crate::evidence::{Damage, EvidenceError, Log, Scanned};
 use crate::types::Index;
 
-/// Hands the entries of `range` to the subscribers, and returns the unreadable places between them.
+/// Passes the entries of `range` to the subscribers, and returns the damaged parts of the file between them.
 pub(super) fn scan(
     log: &dyn Log,
     range: RangeInclusive<Index>,
@@ -27,9 +28,10 @@ pub(super) fn scan(
                     subscriber.unreplayed(&record);
                 }
             }
-            Scanned::Damaged(damage) => unreadable.extend(Some(damage).filter(|damage| damage.offset.is_some())),
+            Scanned::Damaged(damage) if damage.offset.is_some() => unreadable.push(damage),
+            Scanned::Damaged(_) => {}
         }
-        if subscribers.iter().any(|s| s.is_done()) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        stop_if_done(subscribers)
     })?;
     Ok(unreadable)
 }

@@ -12,7 +12,7 @@ use crate::evidence::{Damage, DamageKind, LogType};
 use crate::fsm::outcome::Outcome;
 use crate::types::{Index, JobKey};
 
-/// The same entry can be added twice, as after a rewind.
+/// The entries that had no effect, or not the intended one. Adding an entry twice, as after a rewind, is harmless.
 #[derive(Clone, Debug, Default)]
 pub struct UnusedEntries {
     is_enabled: bool,
@@ -46,7 +46,9 @@ impl UnusedEntries {
                 (Some(job), None) if job.is_parent() || job.parent_id.is_empty() => {
                     self.removed.insert(row.key.clone());
                 }
-                (None, Some(_)) => _ = self.missing_parents.remove(row.key),
+                (None, Some(_)) => {
+                    self.missing_parents.remove(row.key);
+                }
                 _ => {}
             }
         }
@@ -71,7 +73,9 @@ impl Subscriber for UnusedEntries {
             Outcome::Refused(_) | Outcome::PartiallyApplied(_) | Outcome::Crashed(_) => {
                 self.refused.insert(index, entry.detail().unwrap_or_default());
             }
-            Outcome::Undecodable(_) => _ = self.undecodable.insert(index, entry.detail().unwrap_or_default()),
+            Outcome::Undecodable(_) => {
+                self.undecodable.insert(index, entry.detail().unwrap_or_default());
+            }
             _ => {}
         }
         if entry.record.kind == LogType::Command {

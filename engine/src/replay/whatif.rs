@@ -1,7 +1,7 @@
-//! Histories that did not happen: a log with entries left out or changed, or one that ended earlier.
+//! Alters a log to answer "what if": it leaves entries out, changes them, or ends the log earlier.
 //!
-//! The altered log is a log like any other, so everything that replays can replay it. Nothing of it is evidence:
-//! whoever prints what came of it says so.
+//! The altered log can be replayed like any other. Its history did not happen, so a command that prints the results
+//! must say so.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -17,12 +17,12 @@ use crate::replay::notes::Notes;
 use crate::replay::range::LogMoment;
 use crate::types::{Index, IndexSpan};
 
-/// Makes another body of an entry's.
+/// Rewrites the body of an entry.
 pub trait Patch {
-    /// As the user wrote it.
+    /// Returns the patch as the user wrote it.
     fn code(&self) -> &str;
 
-    /// The new body, as JSON. Messages may quote only `hidden`, the body with its secrets replaced.
+    /// Returns the new body as JSON. An error may quote only `hidden`, which is the body with its secrets replaced.
     fn apply(&self, body: &[u8], hidden: &[u8]) -> Result<Vec<u8>, String>;
 }
 
@@ -38,7 +38,7 @@ impl<P: Patch> Alterations<P> {
         self.skip.is_empty() && self.patch.is_empty()
     }
 
-    /// Puts the altered log in the place of the evidence's own, with a warning. Returns what was altered.
+    /// Replaces the evidence's log with the altered one, and warns of that. Returns a phrase for each alteration.
     pub fn apply(&self, evidence: &mut Evidence, mut notes: impl Notes) -> Result<Vec<String>, Error> {
         if self.is_empty() {
             return Ok(Vec::new());
@@ -50,31 +50,31 @@ impl<P: Patch> Alterations<P> {
         for (at, patch) in &self.patch {
             altered.patch(altered.resolve(*at)?, patch)?;
         }
-        // What a server kept further on belongs to the history that did happen.
+        // The later snapshots belong to the real history, and not to the altered one.
         if let Some(first) = altered.patched.keys().chain(&altered.skipped).min() {
             evidence.snapshots.retain(|snapshot| snapshot.info().index < *first);
         }
-        let told = altered.told.clone();
-        notes.warn(format!("this history did not happen ({}); what is printed is no evidence", told.join("; ")));
+        let alterations = altered.told.clone();
+        notes.warn(format!("this history did not happen ({}); what is printed is no evidence", alterations.join("; ")));
         evidence.log = Box::new(altered);
-        Ok(told)
+        Ok(alterations)
     }
 }
 
 pub struct Altered<L> {
     log: L,
-    /// Entries behind this one are left out.
+    /// The entries after this one are left out.
     last: Index,
     /// The payloads that entries have instead of their own.
     patched: BTreeMap<Index, Vec<u8>>,
     /// A no-op takes the place of each of these entries.
     skipped: Vec<Index>,
-    /// What was altered, a phrase each, in the order in which it was asked for: `skip 5`.
+    /// A phrase for each alteration, such as `skip 5`, in the order in which they were made.
     pub told: Vec<String>,
 }
 
 impl<L: Log> Altered<L> {
-    /// The log as it is.
+    /// Wraps a log without altering it yet.
     pub fn new(log: L) -> Self {
         let skipped = log.facts().skipped.to_vec();
         Altered { log, last: Index(u64::MAX), patched: BTreeMap::new(), skipped, told: Vec::new() }
@@ -85,7 +85,7 @@ impl<L: Log> Altered<L> {
         Altered { last, ..Altered::new(log) }
     }
 
-    /// Leaves an entry out: its index is kept by a noop of raft's.
+    /// Leaves an entry out. A raft no-op takes its index.
     pub fn skip(&mut self, index: Index) -> Result<(), Error> {
         self.entry("--skip", index)?;
         if self.skipped.contains(&index) || self.patched.contains_key(&index) {
@@ -96,7 +96,7 @@ impl<L: Log> Altered<L> {
         Ok(())
     }
 
-    /// Replaces an entry's body by what the patch makes of it. Patches of one entry follow each other.
+    /// Replaces an entry's body with the result of the patch. Several patches of one entry are applied in order.
     pub fn patch(&mut self, index: Index, patch: &dyn Patch) -> Result<(), Error> {
         let fault = |text: String| Error::Usage(format!("--patch {index}: {text}"));
         let (kind, data) = self.entry("--patch", index)?;
@@ -130,11 +130,11 @@ impl<L: Log> Altered<L> {
         at.resolve(self, first, last)
     }
 
-    /// The type and payload of an entry as it stands now.
+    /// Returns the type and payload of an entry, with the alterations so far.
     fn entry(&self, option: &str, index: Index) -> Result<(LogType, Vec<u8>), Error> {
-        let mut found = None;
-        self.entries(index..=index, &mut |record| found = Some((record.kind, record.data.to_vec())))?;
-        found.ok_or_else(|| {
+        let mut entry = None;
+        self.entries(index..=index, &mut |record| entry = Some((record.kind, record.data.to_vec())))?;
+        entry.ok_or_else(|| {
             let reach = self.bounds().map(|(first, last)| format!(", which reaches from {first} to {last}"));
             let reach = reach.unwrap_or_default();
             Error::Usage(format!("{option} {index}: there is no such entry in the log{reach}"))
@@ -168,8 +168,10 @@ impl<L: Log> Log for Altered<L> {
     }
 
     fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
+        if index > self.last {
+            return Ok(None);
+        }
         match self.patched.get(&index) {
-            _ if index > self.last => Ok(None),
             Some(payload) => Ok(Some(payload.clone())),
             None if self.skipped.contains(&index) => Ok(Some(Vec::new())),
             None => self.log.data(index),

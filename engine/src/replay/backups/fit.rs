@@ -120,11 +120,14 @@ impl<'e> LogOutline<'e> {
                 Some(run) if run.end().next() == record.index => *run = *run.start()..=record.index,
                 _ => runs.push(record.index..=record.index),
             }
-            ids.extend(cluster_id_in(&record).map(|id| KnownId { index: record.index, id }));
+            if let Some(id) = cluster_id_in(&record) {
+                ids.push(KnownId { index: record.index, id });
+            }
         })?;
         for snapshot in evidence.snapshots.iter().filter(|snapshot| snapshot.is_usable()) {
-            let id = SnapshotMarks::read(snapshot)?.cluster_id;
-            ids.extend(id.map(|id| KnownId { index: snapshot.info().index, id }));
+            if let Some(id) = SnapshotMarks::read(snapshot)?.cluster_id {
+                ids.push(KnownId { index: snapshot.info().index, id });
+            }
         }
         let restores = runs.iter().map(|run| run.start().prev()).filter(|index| evidence.restored_at(*index)).collect();
         Ok(LogOutline { evidence, runs, restores, ids })
@@ -142,16 +145,14 @@ impl<'e> LogOutline<'e> {
         let index = backup.info().index;
         let marks = SnapshotMarks::read(backup)?;
         let run = self.runs.iter().find(|run| (run.start().prev()..=*run.end()).contains(&index));
-        if let Some(other) = self.other_cluster(&marks, index, run.is_some()) {
-            return Ok(BackupFit::Foreign(other));
+        if let Some(conflict) = self.cluster_conflict(&marks, index, run.is_some()) {
+            return Ok(BackupFit::Foreign(conflict));
         }
         if let Some(run) = run {
-            return Ok(self.other_history(backup, &marks, run)?.map_or(BackupFit::Fits, BackupFit::Foreign));
+            return Ok(self.history_conflict(backup, &marks, run)?.map_or(BackupFit::Fits, BackupFit::Foreign));
         }
-        let skipped = self.runs.iter().map(|run| run.start().prev());
-        if let Some(restore) =
-            skipped.filter(|skipped| *skipped > index).find(|skipped| self.is_restore(*skipped, backup))
-        {
+        let mut before_runs = self.runs.iter().map(|run| run.start().prev());
+        if let Some(restore) = before_runs.find(|skipped| *skipped > index && self.is_restore(*skipped, backup)) {
             return Ok(BackupFit::Foreign(BackupConflict::Restore { backup: index, restore }));
         }
         let next = self.runs.iter().find(|run| *run.start() > index);
@@ -162,23 +163,26 @@ impl<'e> LogOutline<'e> {
         }))
     }
 
-    /// Whether a restore skipped `index`, if `backup` is a state at or before that index.
+    /// Returns true if a restore skipped `index`. The backup must be a state at or before that index.
     fn is_restore(&self, index: Index, backup: &Snapshot) -> bool {
         self.restores.contains(&index) || self.evidence.begins_after_restore(index, backup.info().term)
     }
 
-    fn other_cluster(&self, marks: &SnapshotMarks, index: Index, is_in_log: bool) -> Option<BackupConflict> {
+    fn cluster_conflict(&self, marks: &SnapshotMarks, index: Index, is_in_log: bool) -> Option<BackupConflict> {
         let of_backup = marks.cluster_id.as_ref()?;
         // A restore replaces the cluster's ID, so an ID says nothing about the entries on the other side of one.
         let restores_up_to = |index: Index| self.restores.partition_point(|restore| *restore <= index);
         let applies = |known: &&KnownId| !is_in_log || restores_up_to(known.index) == restores_up_to(index);
-        let known: Vec<&KnownId> = self.ids.iter().filter(applies).collect();
-        let newest = known.last().filter(|_| known.iter().all(|known| known.id != *of_backup))?;
+        let ids_in_log: Vec<&KnownId> = self.ids.iter().filter(applies).collect();
+        if ids_in_log.iter().any(|known| known.id == *of_backup) {
+            return None;
+        }
+        let newest = ids_in_log.last()?;
         Some(BackupConflict::Cluster { of_backup: of_backup.clone(), of_log: newest.id.clone() })
     }
 
     /// Compares a backup with the run of entries that includes its last entry, or begins right after it.
-    fn other_history(
+    fn history_conflict(
         &self,
         backup: &Snapshot,
         marks: &SnapshotMarks,
@@ -203,24 +207,31 @@ impl<'e> LogOutline<'e> {
             && let Some(payload) = self.evidence.log.data(eval.created)?
             && matches!(Message::read(&payload), Some(Ok(_)))
         {
-            let is_there = payload.windows(eval.id.len()).any(|bytes| bytes == eval.id.as_bytes());
-            return Ok((!is_there).then_some(BackupConflict::Row { entry: eval.created }));
+            if payload.windows(eval.id.len()).any(|bytes| bytes == eval.id.as_bytes()) {
+                return Ok(None);
+            }
+            return Ok(Some(BackupConflict::Row { entry: eval.created }));
         }
         // Clocks can be wrong, so they decide only where no evaluation does. A backup is taken after its last entry, or
         // after the restore at its index.
         let precedes_backup = entry.index == index || self.is_restore(index, backup);
-        let times = taken_at(backup.info()).zip(entry.appended_at).filter(|_| precedes_backup);
-        let early = times.filter(|(taken, appended)| appended.duration_since(taken.time) > CLOCK_TOLERANCE);
-        Ok(early.map(|(taken, appended)| BackupConflict::Time { taken: taken.time, entry: entry.index, appended }))
+        if precedes_backup
+            && let Some(taken) = taken_at(backup.info())
+            && let Some(appended) = entry.appended_at
+            && appended.duration_since(taken.time) > CLOCK_TOLERANCE
+        {
+            return Ok(Some(BackupConflict::Time { taken: taken.time, entry: entry.index, appended }));
+        }
+        Ok(None)
     }
 
     /// The entry at `index`, without its payload.
     fn entry(&self, index: Index) -> Result<Option<Record<'static>>, EvidenceError> {
-        let mut found = None;
+        let mut entry = None;
         self.evidence.log.entries(index..=index, &mut |Record { index, term, kind, appended_at, .. }| {
-            found = Some(Record { index, term, kind, data: &[], appended_at });
+            entry = Some(Record { index, term, kind, data: &[], appended_at });
         })?;
-        Ok(found)
+        Ok(entry)
     }
 }
 

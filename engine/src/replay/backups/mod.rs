@@ -69,17 +69,18 @@ impl Replay {
     /// Replays from a backup to the next snapshot if the range ends before that, and warns if the two disagree.
     pub(super) fn check_backup(&self, notes: impl Notes) -> Result<(), EvidenceError> {
         let base = self.base.index();
-        let end = self.range.1;
-        let next = self.holdings.snapshots.iter().copied().find(|snapshot| *snapshot > base);
-        let unchecked = next.filter(|next| (base..*next).contains(&end) && self.holdings.reaches(self.base, *next));
-        if let Some(next) = unchecked
+        let (_, end) = self.range;
+        let next_snapshot = self.holdings.snapshots.iter().copied().find(|snapshot| *snapshot > base);
+        if let Some(next) = next_snapshot
+            && (base..next).contains(&end)
+            && self.holdings.reaches(self.base, next)
             && backup_at(&self.evidence, base).is_some()
         {
-            let mut trial = self.fork();
-            trial.run_to(next, &mut [])?;
+            let mut fork = self.fork();
+            fork.run_to(next, &mut [])?;
             // The replay itself states the doubts of its range.
-            trial.doubts_stated_up_to = next;
-            trial.warn_of_mismatches(notes);
+            fork.doubts_stated_up_to = next;
+            fork.warn_of_mismatches(notes);
         }
         Ok(())
     }
@@ -112,9 +113,9 @@ pub(super) fn fitting(evidence: &Evidence, paths: &[PathBuf], mut notes: impl No
     let outline = LogOutline::read(evidence)?;
     for path in paths {
         for backup in fitting_in(path, &outline, &mut notes)? {
-            let mut known = evidence.snapshots.iter().chain(&backups);
+            let mut snapshots = evidence.snapshots.iter().chain(&backups);
             // Rows refer to a snapshot by its index, so each index can have only one.
-            if !known.any(|known| known.info().index == backup.info().index && known.is_usable()) {
+            if !snapshots.any(|snapshot| snapshot.info().index == backup.info().index && snapshot.is_usable()) {
                 backups.push(backup.into_backup(path));
             }
         }
@@ -134,7 +135,9 @@ fn fitting_in(path: &Path, outline: &LogOutline<'_>, mut notes: impl Notes) -> R
     if near.is_empty() {
         // The nearest backup shows best why none of them helps.
         far.sort_by_key(|file| std::cmp::Reverse(distance(file)));
-        near.extend(far.pop());
+        if let Some(nearest) = far.pop() {
+            near.push(nearest);
+        }
     }
     if !far.is_empty() {
         let count = if far.len() == 1 { "1 backup".to_owned() } else { format!("{} backups", far.len()) };
@@ -165,7 +168,10 @@ fn fitting_in(path: &Path, outline: &LogOutline<'_>, mut notes: impl Notes) -> R
     for why in refusals {
         notes.warn(format!("a backup is left out: {why}"));
     }
-    fatal.map_or(Ok(fitting), |why| Err(refuse(why)))
+    match fatal {
+        Some(why) => Err(refuse(why)),
+        None => Ok(fitting),
+    }
 }
 
 fn listed(names: &[String]) -> String {

@@ -1,4 +1,4 @@
-//! Finds what the entries of an excerpt take for granted, and makes the state that its replay starts from.
+//! Finds the rows that the entries of an excerpt need but do not create, and builds a first state with those rows.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -20,7 +20,7 @@ use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::types::{Index, JobKey, LaunchKind, Position, Term};
 
-/// A payload begins with its type, and that of a job's registration suits the assumed rows.
+/// Every payload begins with a message type. The payload with the assumed rows uses that of a job's registration.
 const JOB_REGISTER: u8 = 4;
 
 wire_struct! {
@@ -63,6 +63,7 @@ pub(in crate::replay) fn first_state(log: &dyn Log, rules: &Rules) -> State {
 
 /// The names in one table that the entries have created, and those that they have used without doing so.
 struct UsedNames {
+    /// All names that exist by now: the built-in, the created and the assumed ones.
     known: HashSet<String>,
     assumed: BTreeSet<String>,
 }

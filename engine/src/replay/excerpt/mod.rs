@@ -1,8 +1,9 @@
-//! Replays a filtered or hand-written log as if its missing entries changed nothing (docs/internals/evidence.md).
+//! Replays an *excerpt*, which is a filtered or hand-written log, as if its missing entries changed nothing
+//! (docs/internals/evidence.md).
 //!
-//! The state machine stays as Nomad's is, and two steps come before it. `assumptions` finds the rows that the entries
-//! need and do not create, among them the older `parents`, and the replay starts from a state with those rows. `narrow`
-//! removes from an entry the parts that are about objects outside the excerpt.
+//! The state machine works as Nomad's does, so two steps prepare its input. `assumptions` finds the rows that the
+//! entries need but do not create, and the replay starts from a state with those rows. `parents` finds the parent jobs
+//! among them. `narrow` removes from an entry the parts that are about objects outside the excerpt.
 
 mod assumptions;
 mod narrow;

@@ -1,4 +1,4 @@
-//! Applies an entry that also names objects outside the excerpt to those that exist.
+//! Narrows the entries of an excerpt: it removes the parts that are about objects which the state lacks.
 
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
 use crate::entry::body::deployment::DeploymentDelete;
@@ -50,7 +50,7 @@ fn has_job(state: &State, namespace: &str, id: &str) -> bool {
     state.job(&JobKey::canonical(namespace, id)).is_some()
 }
 
-/// A collection of only unknown jobs stays whole, so that the answer reports its refusal.
+/// A garbage collection that names only unknown jobs is not narrowed, so that the answer reports its refusal.
 fn narrow_collection<'a>(request: &JobBatchDeregister<'a>, state: &State) -> Option<JobBatchDeregister<'a>> {
     let mut narrowed = request.clone();
     narrowed.jobs.0.retain(|(job, _)| has_job(state, &job.namespace, &job.id));

@@ -13,7 +13,7 @@ use crate::types::{ChildId, Index, JobKey, LaunchKind};
 
 #[derive(Default)]
 pub(super) struct ParentSurvey {
-    /// No job can be older than an excerpt that has had every entry so far.
+    /// True once an entry has been missing. Until then, no job can be older than the excerpt.
     pub follows_gap: bool,
     /// The first entry that registered or purged each job. From then on, the excerpt shows whether that job exists.
     known_since: HashMap<JobKey, Index>,
@@ -99,8 +99,11 @@ impl ParentSurvey {
     fn add_child(&mut self, child: &JobBody<'_>, is_launch: bool) {
         let parent = JobKey::canonical(&child.namespace, &child.parent_id);
         // A periodic parent would refuse a child whose ID has no time.
-        let id = ChildId::with_parent(&child.id, &child.parent_id).filter(|id| id.launch_second.is_some());
-        self.kinds.entry(parent.clone()).or_insert(id.map_or(LaunchKind::Dispatch, |id| id.kind));
+        let kind = match ChildId::with_parent(&child.id, &child.parent_id) {
+            Some(id) if id.launch_second.is_some() => id.kind,
+            _ => LaunchKind::Dispatch,
+        };
+        self.kinds.entry(parent.clone()).or_insert(kind);
         // A launch is a copy of its parent, and still has the index at which that parent was created.
         let is_older = match self.known_since.get(&parent) {
             Some(since) => self.follows_gap && is_launch && (1..since.0).contains(&child.create_index),

@@ -61,7 +61,10 @@ fn date_with_month_name<'w>(words: &'w [&'w str]) -> Option<(Date, &'w [&'w str]
 
 /// Reads `2026` or `'26`.
 fn year(word: &str) -> Option<i16> {
-    let digits = word.strip_prefix(['\'', '’']).map_or_else(|| word.to_owned(), |short| format!("20{short}"));
+    let digits = match word.strip_prefix(['\'', '’']) {
+        Some(short) => format!("20{short}"),
+        None => word.to_owned(),
+    };
     digits.parse().ok().filter(|year| *year >= 1000 && digits.len() == 4)
 }
 
@@ -93,7 +96,10 @@ fn time_of_day(text: &str) -> Option<Time> {
 fn offset(zone: &str) -> Option<Offset> {
     // Go prints both the offset and the name: `+0100 CET`.
     let is_name = |word: &str| word.len() > 2 && word.chars().all(char::is_alphabetic);
-    let number = zone.split_once(' ').filter(|(_, name)| is_name(name)).map_or(zone, |(number, _)| number);
+    let number = match zone.split_once(' ') {
+        Some((number, name)) if is_name(name) => number,
+        _ => zone,
+    };
     // `8:00-9:00` is meant as a range.
     let is_range =
         number.strip_prefix('-').is_some_and(|rest| rest.split(':').next().is_some_and(|hour| hour.len() == 1));

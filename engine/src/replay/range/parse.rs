@@ -93,10 +93,13 @@ pub fn parse_number(text: &str) -> Option<u64> {
     text.parse().ok().or_else(|| digits(text)?.parse().ok())
 }
 
-/// `0x29`, as a Go stack trace prints it: with a `?` if the value may be outdated.
+/// Reads `0x29`, as a Go stack trace prints it. A `?` follows it there if the value may be outdated.
 fn hexadecimal(text: &str) -> Option<u64> {
     let digits = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"))?.trim_end_matches('?');
-    u64::from_str_radix(digits, 16).ok().filter(|_| !digits.starts_with('+'))
+    if digits.starts_with('+') {
+        return None;
+    }
+    u64::from_str_radix(digits, 16).ok()
 }
 
 /// The digits of a whole number, without its thousands separators.
@@ -145,10 +148,14 @@ fn duration(text: &str) -> Option<SignedDuration> {
         Some(("a" | "an", unit)) => format!("1 {unit}"),
         _ => text,
     };
-    let span: Span = text.parse().ok().filter(|_| text.starts_with(|c: char| c.is_ascii_digit()))?;
+    if !text.starts_with(|c: char| c.is_ascii_digit()) {
+        return None;
+    }
+    let span: Span = text.parse().ok()?;
     span.abs().to_duration(SpanRelativeTo::days_are_24_hours()).ok()
 }
 
+/// Returns the error message for text that is not a moment.
 fn explain(text: &str) -> String {
     let first_word = text.split(' ').next().unwrap_or_default();
     if Path::new(text).exists() {

@@ -36,7 +36,9 @@ impl LogTimes {
         }
         let mut times = Vec::new();
         log.entries(Index(0)..=last, &mut |record| {
-            times.extend(EntryTime::of_record(&record).map(|at| (record.index, at.time)));
+            if let Some(at) = EntryTime::of_record(&record) {
+                times.push((record.index, at.time));
+            }
         })?;
         Ok(LogTimes { times, last })
     }
@@ -68,12 +70,13 @@ impl LogTimes {
         ))
     }
 
-    /// Whether all entries are before `time`. `cutoff` is the end of the second that `time` stands for.
+    /// Returns true if all entries are before `time`. `cutoff` is the end of the second that `time` stands for.
     pub(super) fn end_before(&self, time: Timestamp, cutoff: Timestamp) -> bool {
         self.first_after(cutoff).is_none() && self.times.last().is_none_or(|(_, at)| *at < time)
     }
 
-    /// Compares whole seconds, because people copy times that are shown in seconds.
+    /// Returns true if the first entry is after `time`. It compares whole seconds, because people copy times in
+    /// seconds.
     pub(super) fn begin_after(&self, time: Timestamp) -> bool {
         self.times.first().is_none_or(|(_, at)| at.as_second() > time.as_second())
     }
