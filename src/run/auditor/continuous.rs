@@ -96,7 +96,9 @@ impl ContinuousAudit<'_> {
         let mut ledger = None;
         let mut summary = None;
         while let Some(mut replay) = log.start()? {
-            if let (Some(path), None) = (self.request.options.db, &ledger) {
+            if ledger.is_none()
+                && let Some(path) = self.request.options.db
+            {
                 if !wait_for_readers(path, log, &mut notes) {
                     break;
                 }
@@ -114,7 +116,7 @@ impl ContinuousAudit<'_> {
                 continue;
             }
             ledger = auditor.recorder.take().map(|recorder| recorder.stop(replay.state())).transpose()?;
-            // The files can be gone if the replay starts over; the next one then brings the summary.
+            // The files can be gone if the replay starts over. The next replay then replaces this error with a summary.
             summary = Some(auditor.so_far(&replay));
         }
         summary.transpose()
@@ -141,8 +143,8 @@ impl ContinuousAudit<'_> {
             if let Some(recorder) = &mut auditor.recorder {
                 if let Some(server) = self.metrics {
                     let is_due = turn != Turn::Unknown && server.wants_observation();
-                    let observation = is_due.then(|| observe(recorder, watch, replay));
-                    server.publish(observation.transpose()?, log.failed_reads());
+                    let observation = if is_due { Some(observe(recorder, watch, replay)?) } else { None };
+                    server.publish(observation, log.failed_reads());
                 }
                 recorder.flush_if_due(replay)?;
             }
@@ -156,8 +158,9 @@ impl ContinuousAudit<'_> {
                 }
             }
             if let Some(first) = replay.evidence.window.first_index
-                && first_entry.replace(first) != Some(first)
+                && first_entry != Some(first)
             {
+                first_entry = Some(first);
                 listener.compacted(first, &auditor.audit.remembered_findings());
             }
         }

@@ -21,7 +21,11 @@ impl Auditor<'_> {
         self.audit.proven = self.audit.proven.max(replay.proven);
         let changed = self.audit.take_changes();
         let saved = self.save(&changed, state, notes)?;
-        let news = changed.has_new.then(|| saved.unwrap_or_else(|| self.audit.changed_results(&changed, state)));
+        let news = if changed.has_new {
+            Some(saved.unwrap_or_else(|| self.audit.changed_results(&changed, state)))
+        } else {
+            None
+        };
         self.audit.forget_settled(state);
         self.audit.forget_old_guilty_entries();
         Ok(news)
@@ -35,9 +39,12 @@ impl Auditor<'_> {
         notes: impl Notes,
     ) -> Result<Option<AuditResults>, Error> {
         let Some(recorder) = &mut self.recorder else { return Ok(None) };
-        let changed = (!recorder.needs_all_findings()).then_some(changed);
+        let changed = if recorder.needs_all_findings() { None } else { Some(changed) };
         let mut results = match changed {
-            Some(changed) if changed.is_empty() => return recorder.commit_batch(state, None, notes).map(|()| None),
+            Some(changed) if changed.is_empty() => {
+                recorder.commit_batch(state, None, notes)?;
+                return Ok(None);
+            }
             Some(changed) => self.audit.changed_results(changed, state),
             None => self.audit.results_so_far(state),
         };
@@ -84,12 +91,13 @@ impl Auditor<'_> {
         whole.into_answer(request, replay)
     }
 
-    /// The check finds new tokens. Its error is ignored, because compaction can remove a name that was valid.
+    /// Checks the filter again, so that it finds new tokens. An error is ignored, because compaction can remove a name
+    /// that was valid.
     fn renew_filter(&self, replay: &Replay) {
         let _ = self.request.plan.filter.check(&replay.evidence);
     }
 
-    /// Renews a list of the open faults, and of at least those that have healed since the last call.
+    /// Updates `faults`, so that it has the open faults and at least those that have healed since the last call.
     pub fn renew_faults(&mut self, faults: &mut Vec<Fault>, state: &State) {
         let changed = self.audit.take_changes();
         faults.retain(|fault| fault.wrong_now && !changed.jobs.contains(&fault.key()));

@@ -4,9 +4,9 @@
 //! start → replay → prove the causes → read older copies → save to the ledger → try the remedy → filter → verdict
 //! ```
 //!
-//! [`crate::audit`] finds the faults, and [`crate::ledger::record`] saves them. This module puts those steps in order. `running.rs`
-//! has an audit in progress, which the commands that drive their own replay use too. `unfiltered.rs` has the last two steps.
-//! `continuous.rs` follows a running server, with the steps in `following.rs`.
+//! [`crate::audit`] finds the faults, and [`crate::ledger::record`] saves them. This module puts those steps in order.
+//! `running.rs` has an audit in progress, which is also used by the commands that drive a replay themselves.
+//! `unfiltered.rs` has the last two steps. `continuous.rs` follows a running server, with the steps in `following.rs`.
 
 #[doc(hidden)]
 pub mod continuous;

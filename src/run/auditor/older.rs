@@ -28,7 +28,10 @@ pub(super) fn find(
     let mut copies = Vec::new();
     for path in paths {
         let source = ReplaySource::open_unverified(path, ())?;
-        let Some(last) = source.evidence.window.last_index.filter(|last| *last < first) else { continue };
+        let Some(last) = source.evidence.window.last_index else { continue };
+        if last >= first {
+            continue;
+        }
         let Ok(Some(mut older)) = source.replay(&plan, ()) else { continue };
         let AuditResults { audited, children, .. } = audit(&mut older, &plan)?;
         if older.state().cluster_id() != replay.state().cluster_id() {

@@ -35,7 +35,9 @@ impl UnfilteredAudit {
     pub fn into_answer(mut self, request: &AuditRequest<'_>, replay: &Replay) -> Result<AuditAnswer, Error> {
         let filter = request.plan.filter;
         let json_log = JsonLogScope::after_replay(replay);
-        self.draft.doubts.extend(json_log.doubt(filter));
+        if let Some(doubt) = json_log.doubt(filter) {
+            self.draft.doubts.push(doubt);
+        }
         let mut answer = self.into_brief_answer(request, replay)?;
 
         let AuditAnswer { report, scope, .. } = &mut answer;

@@ -3,7 +3,7 @@
 use crate::doctor::{DoctorReport, Incident, IncidentView, ViewClock};
 
 impl DoctorReport {
-    /// Notes that the question has a name, which decides the jobs that a running cluster is asked for.
+    /// Notes that a running cluster was asked only for the jobs that the question's name selects.
     pub(super) fn limit_to_named_object(&mut self) {
         if !self.is_live() {
             return;
@@ -37,8 +37,10 @@ impl DoctorReport {
     /// Returns true if the evidence lacks something that could change the answer. Nearly every answer of a running
     /// cluster lacks a table that does not matter, such as the root keys.
     pub(crate) fn has_relevant_gap(&self) -> bool {
+        if self.complete {
+            return false;
+        }
         match &self.coverage {
-            _ if self.complete => false,
             Some(limits) if self.is_live() => !limits.answered || !limits.short_text.is_empty(),
             _ => true,
         }

@@ -35,18 +35,18 @@ pub enum DiagnosisSource<'s> {
 }
 
 pub struct DiagnosisQuestion<'q> {
-    /// Chooses the problems, and can name the one object that gets a status summary.
+    /// The filter chooses the problems, and can name the one object that gets a status summary.
     pub filter: &'q Filter,
     /// The path of the log or ledger, for suggested commands.
     pub path: &'q Path,
     pub wants_summary: bool,
     pub wants_metrics: bool,
     pub wants_stops: bool,
-    /// The values stay hidden if metrics are wanted, and a ledger has none.
+    /// Says whether secret values are shown. They stay hidden if metrics are wanted, and a ledger has none.
     pub secret_values: SecretValues,
     /// Chooses the problems of a page or an incident, or one problem.
     pub id: Option<&'q IdPrefix>,
-    /// Whether the ID of a page also stands for the object's earlier incidents.
+    /// True if the ID of a page also selects the object's earlier incidents.
     pub wants_earlier_pages: bool,
     /// The results of health checks, if the evidence is that of a running cluster.
     pub checks: Option<&'q Arc<LiveChecks>>,
@@ -59,7 +59,7 @@ pub struct ClusterDiagnosis {
     pub unlisted: usize,
     /// The first entry of the range that was asked for.
     pub since: Option<Index>,
-    /// What a ledger lacks apart from its gaps, a sentence each.
+    /// A sentence for each thing that a ledger lacks, apart from its gaps.
     pub doubts: Vec<String>,
     /// Only a log has an audit.
     pub audit: Option<AuditAnswer>,
@@ -71,83 +71,104 @@ pub struct ClusterDiagnosis {
 #[derive(Debug, PartialEq, Eq)]
 pub enum UnmatchedId {
     Unknown,
-    /// A page with the ID is named after this job or node, and the report has the status summary of that.
+    /// The ID is that of a page about this job or node, and the report has that object's status summary.
     PageOf(Subject),
 }
 
 pub fn diagnose(
     source: DiagnosisSource<'_>,
     question: &DiagnosisQuestion<'_>,
-    mut driver: impl ReplayDriver,
+    driver: impl ReplayDriver,
 ) -> Result<ClusterDiagnosis, Error> {
     match source {
         DiagnosisSource::Log { replay, request, companion } => {
-            let evidence = replay.evidence.clone();
-            let bodies = LogBodies::of(&evidence);
-            let mut doctor = Doctor::new(replay, &bodies);
-            doctor.know_checks(question.checks.cloned());
-            if !question.wants_metrics {
-                doctor.set_secret_values(question.secret_values);
-            }
-            doctor.stops = question.wants_stops.then(StopLog::default);
-            let subject = question.subject(|name, namespace| subject::find_job(name, namespace, Haystack::Log(replay)));
-            let paged = question.paged_object(|| jobs_and_nodes(replay, &bodies))?;
-            let subject = subject.or(paged.clone());
-            if let Some(subject) = &subject {
-                doctor.watch(subject);
-            }
-            let mut companions: Vec<&mut dyn Subscriber> = vec![&mut doctor];
-            if let Some(companion) = companion {
-                companions.push(companion);
-            }
-            // The doctor gets the whole audit, because a filter that matches no count leaves the evidence complete.
-            let whole_audit = auditor::audit_all_jobs(replay, &request, &mut companions, driver)?;
-            let asked = DoctorQuestion { scope: question.filter.scope(), subject: subject.as_ref() };
-            let mut report = doctor.report(replay, &whole_audit.draft, asked, question.path);
-            let mut audit = whole_audit.into_answer(&request, replay)?;
-            doctor.forget_resolved();
-            report.stops = doctor.stops.take().map(StopLog::finish).unwrap_or_default();
-            let summary = subject.and_then(|subject| doctor.summary(subject, replay.state()));
-            let answer = question.answer(report, summary, paged, ProblemSource::Log(replay))?;
-            // The diagnosis needs more tables than the audit.
-            audit.scope.coverage.clone_from(&answer.report.coverage);
-            let observe = || Observation::of_replay(answer.report.clone(), &doctor, replay, question.filter);
-            let metrics = question.wants_metrics.then(observe);
-            Ok(ClusterDiagnosis { since: replay.since(), audit: Some(audit), metrics, ..answer })
+            diagnose_log(replay, &request, companion, question, driver)
         }
         DiagnosisSource::Ledger { ledger, span, has_ended_too } => {
-            let (first, last) = span.entries.unwrap_or_default();
-            // What is open depends on the last state alone.
-            let unexamined = ledger.unexamined(if has_ended_too { first } else { last }, last)?;
-            let complete = span.entries.is_some() && span.is_sure() && unexamined.is_none();
-            let mut doubts: Vec<_> = unexamined.or(ledger.unrecorded_revisions(last)?).into_iter().collect();
-            for doubt in &doubts {
-                driver.warn(doubt.clone());
-            }
-            // The caller warns of these entries, as it does of the gaps.
-            doubts.extend(span.unreadable.reasons());
-            let mut report =
-                DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, question.path);
-            for job in report.jobs_with_repeats() {
-                if ledger.status(&Subject::Job(job.clone()), last)?.is_some_and(|status| status.is_taken_down()) {
-                    report.taken_down.insert(job);
-                }
-            }
-            if question.wants_stops {
-                report.stops = ledger.stops(last)?;
-            }
-            let paged = question.paged_object(|| Ok([ledger.jobs()?, ledger.nodes()?].concat()))?;
-            let summary = match question.subject(|name, namespace| ledger.find_job(name, namespace)).or(paged.clone()) {
-                Some(subject) => StatusSummary::new(subject.clone(), ledger.status(&subject, last)?),
-                None => None,
-            };
-            let answer = question.answer(report, summary, paged, ProblemSource::Ledger(ledger))?;
-            let observe = || Observation::of_ledger(answer.report.clone(), ledger);
-            let metrics = question.wants_metrics.then(observe).transpose()?;
-            let metrics = metrics.map(|observation| observation.with_unreadable(&span.unreadable));
-            Ok(ClusterDiagnosis { since: span.entries.map(|_| first), doubts, metrics, ..answer })
+            diagnose_ledger(ledger, span, has_ended_too, question, driver)
         }
     }
+}
+
+fn diagnose_log(
+    replay: &mut Replay,
+    request: &AuditRequest<'_>,
+    companion: Option<&mut dyn Subscriber>,
+    question: &DiagnosisQuestion<'_>,
+    driver: impl ReplayDriver,
+) -> Result<ClusterDiagnosis, Error> {
+    let evidence = replay.evidence.clone();
+    let bodies = LogBodies::of(&evidence);
+    let mut doctor = Doctor::new(replay, &bodies);
+    doctor.know_checks(question.checks.cloned());
+    if !question.wants_metrics {
+        doctor.set_secret_values(question.secret_values);
+    }
+    doctor.stops = question.wants_stops.then(StopLog::default);
+    let subject = question.subject(|name, namespace| subject::find_job(name, namespace, Haystack::Log(replay)));
+    let paged = question.paged_object(|| jobs_and_nodes(replay, &bodies))?;
+    let subject = subject.or(paged.clone());
+    if let Some(subject) = &subject {
+        doctor.watch(subject);
+    }
+    let mut companions: Vec<&mut dyn Subscriber> = vec![&mut doctor];
+    if let Some(companion) = companion {
+        companions.push(companion);
+    }
+    // The doctor gets the whole audit, because a filter that matches no count leaves the evidence complete.
+    let whole_audit = auditor::audit_all_jobs(replay, request, &mut companions, driver)?;
+    let asked = DoctorQuestion { scope: question.filter.scope(), subject: subject.as_ref() };
+    let mut report = doctor.report(replay, &whole_audit.draft, asked, question.path);
+    let mut audit = whole_audit.into_answer(request, replay)?;
+    doctor.forget_resolved();
+    report.stops = doctor.stops.take().map(StopLog::finish).unwrap_or_default();
+    let summary = subject.and_then(|subject| doctor.summary(subject, replay.state()));
+    let answer = question.answer(report, summary, paged, ProblemSource::Log(replay))?;
+    // The diagnosis needs more tables than the audit.
+    audit.scope.coverage.clone_from(&answer.report.coverage);
+    let metrics =
+        question.wants_metrics.then(|| Observation::of_replay(answer.report.clone(), &doctor, replay, question.filter));
+    Ok(ClusterDiagnosis { since: replay.since(), audit: Some(audit), metrics, ..answer })
+}
+
+fn diagnose_ledger(
+    ledger: &LedgerFile,
+    span: &LedgerSpan,
+    has_ended_too: bool,
+    question: &DiagnosisQuestion<'_>,
+    mut driver: impl ReplayDriver,
+) -> Result<ClusterDiagnosis, Error> {
+    let (first, last) = span.entries.unwrap_or_default();
+    // What is open depends on the last state alone.
+    let unexamined = ledger.unexamined(if has_ended_too { first } else { last }, last)?;
+    let complete = span.entries.is_some() && span.is_sure() && unexamined.is_none();
+    let mut doubts: Vec<_> = unexamined.or(ledger.unrecorded_revisions(last)?).into_iter().collect();
+    for doubt in &doubts {
+        driver.warn(doubt.clone());
+    }
+    // The caller warns of these entries, as it does of the gaps.
+    doubts.extend(span.unreadable.reasons());
+    let mut report = DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, question.path);
+    for job in report.jobs_with_repeats() {
+        if ledger.status(&Subject::Job(job.clone()), last)?.is_some_and(|status| status.is_taken_down()) {
+            report.taken_down.insert(job);
+        }
+    }
+    if question.wants_stops {
+        report.stops = ledger.stops(last)?;
+    }
+    let paged = question.paged_object(|| Ok([ledger.jobs()?, ledger.nodes()?].concat()))?;
+    let summary = match question.subject(|name, namespace| ledger.find_job(name, namespace)).or(paged.clone()) {
+        Some(subject) => StatusSummary::new(subject.clone(), ledger.status(&subject, last)?),
+        None => None,
+    };
+    let answer = question.answer(report, summary, paged, ProblemSource::Ledger(ledger))?;
+    let metrics = if question.wants_metrics {
+        Some(Observation::of_ledger(answer.report.clone(), ledger)?.with_unreadable(&span.unreadable))
+    } else {
+        None
+    };
+    Ok(ClusterDiagnosis { since: span.entries.map(|_| first), doubts, metrics, ..answer })
 }
 
 /// Counts the problems that an answer leaves out, as in `2 open problems and 1 that ended`.
@@ -192,8 +213,13 @@ impl<'q> DiagnosisQuestion<'q> {
 
     /// The object that the name or the filter asks about, if it is to get a status summary.
     fn subject(&self, find_job: impl FnOnce(&str, Option<&str>) -> Result<JobKey, Error>) -> Option<Subject> {
-        let filter = Some(self.filter).filter(|_| self.wants_summary)?;
-        filter.subject().cloned().or_else(|| find_job(filter.one_job()?, filter.one_namespace()).ok().map(Subject::Job))
+        if !self.wants_summary {
+            return None;
+        }
+        if let Some(subject) = self.filter.subject() {
+            return Some(subject.clone());
+        }
+        find_job(self.filter.one_job()?, self.filter.one_namespace()).ok().map(Subject::Job)
     }
 
     /// The job or node after which the page with the question's ID is named.
@@ -204,13 +230,14 @@ impl<'q> DiagnosisQuestion<'q> {
             Subject::Node(_, name) => Some((page_id(ProblemObject::Node, "", name), object)),
             _ => None,
         };
-        let mut found: Vec<_> = objects()?.into_iter().filter_map(with_page).collect();
-        found.retain(|(page, _)| prefix.matches(page));
-        prefix.check_unique(found.iter().map(|(page, _)| page))?;
-        Ok(found.pop().map(|(_, object)| object))
+        let mut pages: Vec<_> = objects()?.into_iter().filter_map(with_page).collect();
+        pages.retain(|(page, _)| prefix.matches(page));
+        prefix.check_unique(pages.iter().map(|(page, _)| page))?;
+        Ok(pages.pop().map(|(_, object)| object))
     }
 
-    /// If the evidence lacks the incident of a page, the answer is the status summary of the `paged` object.
+    /// Selects the problems that were asked for. If the evidence lacks the incident of a page, the answer is the status
+    /// summary of the `paged` object.
     fn answer(
         &self,
         mut report: DoctorReport,

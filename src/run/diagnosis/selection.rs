@@ -25,10 +25,10 @@ impl ProblemSource<'_> {
             ProblemSource::Log(replay) => Some(replay),
             ProblemSource::Ledger(_) => None,
         };
-        let others = filter.without_sender();
-        report.filter(&others, replay)?;
+        let without_sender = filter.without_sender();
+        report.filter(&without_sender, replay)?;
         // That call has kept every problem of a named token or volume.
-        if let Some(conditions) = others.conditions_beside_object() {
+        if let Some(conditions) = without_sender.conditions_beside_object() {
             report.filter(&conditions, replay)?;
         }
         if filter.needs_sender() {

@@ -1,4 +1,4 @@
-//! One line for each act as it happens, and one more if a new leader takes it back.
+//! Produces a line for each act as it happens, and another line if a new leader overwrites the act's entry.
 
 use serde::Serialize;
 
@@ -68,14 +68,14 @@ pub struct ActFeed {
     since: Index,
     /// The last line of an earlier run.
     after: Option<LineId>,
-    /// The acts that wait until the log shows what became of that line.
+    /// The acts that are held back until the log shows what became of the earlier run's last line.
     withheld: Option<Vec<Candidate>>,
     printed: PrintedLines<EventId, FeedLine>,
     ids: UsedIds,
 }
 
 impl ActFeed {
-    /// Begins at the entry `since`, and there after the line `after`.
+    /// Creates a feed that begins at the entry `since`. Within that entry, it begins after the line `after`.
     pub fn new(wanted: Wanted, namespace: Option<String>, since: Index, after: Option<LineId>) -> Self {
         let withheld = after.map(|_| Vec::new());
         ActFeed {
@@ -90,7 +90,7 @@ impl ActFeed {
         }
     }
 
-    /// A gap, if the server has compacted entries that the feed should begin with.
+    /// Returns a line for the gap, if the server has compacted entries that the feed should begin with.
     pub fn missed(&self, replay: &Replay) -> Option<FeedLine> {
         let from = if self.after.is_some() { self.since.next() } else { self.since };
         let last = replay.holdings.bounds.map_or(replay.last(), |(first, _)| first.prev());
@@ -115,7 +115,9 @@ impl ActFeed {
             }
             StartCause::Replaced => {
                 self.ids.end_cluster();
-                (self.since, self.after, self.withheld) = Default::default();
+                self.since = Index(0);
+                self.after = None;
+                self.withheld = None;
             }
             StartCause::First | StartCause::Reinterpreted => {}
         }
@@ -130,14 +132,15 @@ impl ActFeed {
         let candidates = self.candidates(acts, replay.last());
         let candidates = self.resume(candidates, replay, &mut news);
         let after = self.after.map(|after| after.event);
-        let resumed = candidates.iter().position(|act| Some(act.id) == after).map_or(0, |place| place + 1);
-        for (place, Candidate { id, event, validity, is_wanted }) in candidates.into_iter().enumerate() {
-            // Also the acts that this run skips: another one can have printed them.
+        let first_unprinted =
+            candidates.iter().position(|act| Some(act.id) == after).map_or(0, |position| position + 1);
+        for (position, Candidate { id, event, validity, is_wanted }) in candidates.into_iter().enumerate() {
+            // Assign an ID even if this run skips the act, because another run can have printed it.
             let line_id = self.ids.assign(id, event.time.map(|at| at.time));
-            if place < resumed || id.index < self.since || !is_wanted || self.printed.contains(&id) {
+            if position < first_unprinted || id.index < self.since || !is_wanted || self.printed.contains(&id) {
                 continue;
             }
-            let validity = Some(validity).filter(|validity| *validity != ActValidity::Current);
+            let validity = if validity == ActValidity::Current { None } else { Some(validity) };
             let line = FeedLine { validity, ..FeedLine::new(line_id, event) };
             self.printed.insert(id, id.index, line.clone());
             self.printed.keep_last(RETRACTABLE);
@@ -162,13 +165,14 @@ impl ActFeed {
         acts.into_iter().zip(events).zip(ids).map(candidate).collect()
     }
 
-    /// Settles where the earlier run left off, and withholds all acts until then.
+    /// Finds out where the earlier run left off, and holds back all acts until that is known.
     fn resume(&mut self, new: Vec<Candidate>, replay: &Replay, news: &mut ActNews) -> Vec<Candidate> {
-        let Some((after, mut acts)) = self.after.zip(self.withheld.take()) else { return new };
+        let (Some(after), Some(mut acts)) = (self.after, self.withheld.take()) else { return new };
         let id = after.event;
         let is_found = new.iter().any(|act| act.id == id);
         acts.extend(new);
-        match if is_found { ActFate::Kept } else { ActFate::of_missing(id, replay, self.wanted.scope()) } {
+        let fate = if is_found { ActFate::Kept } else { ActFate::of_missing(id, replay, self.wanted.scope()) };
+        match fate {
             ActFate::Kept => {}
             ActFate::Pending => self.withheld = Some(std::mem::take(&mut acts)),
             ActFate::Overwritten(first) => {

@@ -1,4 +1,4 @@
-//! A finding is news if it is another one, or the same at another entry.
+//! Decides which findings are new. A finding that recurs at another entry counts as new.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -52,7 +52,8 @@ impl FindingFeed {
         self.printed.remove_if(|key, index| index.next() < first && !remembered.contains(key));
     }
 
-    /// True once for each finding. Other rules can reveal one in an entry that was replayed before.
+    /// Returns true only the first time that it sees a finding. Other rules can reveal one in an entry that was
+    /// replayed before.
     pub fn is_new(&mut self, finding: &Finding) -> bool {
         self.printed.insert(key(finding), finding.at.index, ()).is_none()
     }

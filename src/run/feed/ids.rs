@@ -1,4 +1,4 @@
-//! The IDs of lines. A rebuilt cluster reuses indexes and terms, so its acts can have the IDs of earlier ones.
+//! Assigns the IDs of lines. A rebuilt cluster reuses indexes and terms, so its acts can have the IDs of earlier ones.
 
 use std::collections::{HashMap, VecDeque};
 use std::fmt;
@@ -14,7 +14,8 @@ const REMEMBERED: usize = 1 << 16;
 
 const RETRACTED: &str = "-retracted";
 
-/// `1609-3-9f2c41ab77d0`, then `-r1` if one earlier cluster used that, then `-retracted` for a retraction.
+/// The ID of a line, such as `1609-3-9f2c41ab77d0`. It gets the suffix `-r1` if one earlier cluster used the same ID,
+/// and then `-retracted` if the line is a retraction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LineId {
     pub event: EventId,

@@ -1,4 +1,4 @@
-//! What a feed has printed, and what of that still holds when the replay starts over.
+//! Remembers the lines that a feed has printed, and which of them still hold when the replay starts over.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -7,8 +7,9 @@ use crate::replay::follow::StartCause;
 use crate::types::Index;
 
 struct Line<V> {
-    /// The entry that it rests on.
+    /// The entry that the line is about.
     index: Index,
+    /// The position of the line in the order of printing.
     number: u64,
     value: V,
 }
@@ -17,30 +18,30 @@ struct Line<V> {
 pub(super) struct PrintedLines<K, V = ()> {
     lines: HashMap<K, Line<V>>,
     count: u64,
-    heard: Index,
+    last_reported: Index,
     /// A replay that has just started over repeats the entries up to this one.
     repeated: Index,
 }
 
 impl<K, V> Default for PrintedLines<K, V> {
     fn default() -> Self {
-        PrintedLines { lines: HashMap::new(), count: 0, heard: Index(0), repeated: Index(0) }
+        PrintedLines { lines: HashMap::new(), count: 0, last_reported: Index(0), repeated: Index(0) }
     }
 }
 
 impl<K: Eq + Hash, V> PrintedLines<K, V> {
-    /// The last entry whose news were printed.
-    pub fn heard(&self) -> Index {
-        self.heard
+    /// Returns the last entry whose lines have been printed.
+    pub fn last_reported(&self) -> Index {
+        self.last_reported
     }
 
-    /// Ends a round of news.
+    /// Notes that the lines up to the entry `index` have been printed.
     pub fn reach(&mut self, index: Index) {
-        self.heard = index;
+        self.last_reported = index;
         self.repeated = Index(0);
     }
 
-    /// Whether an earlier replay covered this entry. Its lines can be forgotten by now.
+    /// Returns true if an earlier replay covered this entry. Its lines may have been forgotten by now.
     pub fn is_repeated(&self, index: Index) -> bool {
         index <= self.repeated
     }
@@ -53,8 +54,8 @@ impl<K: Eq + Hash, V> PrintedLines<K, V> {
             StartCause::Overwritten(first) => first,
             StartCause::Replaced => Index(0),
         };
-        self.heard = self.heard.min(first_lost.prev());
-        self.repeated = self.heard;
+        self.last_reported = self.last_reported.min(first_lost.prev());
+        self.repeated = self.last_reported;
         self.remove_if(|_, index| index >= first_lost)
     }
 

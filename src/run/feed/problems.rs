@@ -1,4 +1,4 @@
-//! A problem is news when it opens, when its severity or its check changes, and when it ends.
+//! Decides when to print a problem: when it opens, when its severity or its check changes, and when it ends.
 
 use std::collections::HashSet;
 
@@ -15,9 +15,9 @@ pub struct ProblemFeed {
 
 impl ProblemFeed {
     /// Creates a feed that does not announce problems that had ended by the given entry.
-    pub fn after(heard: Index) -> Self {
+    pub fn after(last_reported: Index) -> Self {
         let mut open = PrintedLines::default();
-        open.reach(heard);
+        open.reach(last_reported);
         ProblemFeed { open, ended_early: HashSet::new() }
     }
 
@@ -30,18 +30,7 @@ impl ProblemFeed {
 
     pub fn news(&mut self, problems: Vec<Problem>, now: Mark) -> Vec<Problem> {
         let (open, mut news): (Vec<_>, Vec<_>) = problems.into_iter().partition(|problem| problem.open);
-        let heard = self.open.heard();
-        let told = std::mem::take(&mut self.ended_early);
-        news.retain(|problem| {
-            let until = problem.closed().unwrap_or(now.index);
-            if now.index != heard {
-                return until > heard && !told.contains(&problem.id);
-            }
-            let was_open = self.open.get(&problem.key()).is_some_and(|known| known.id == problem.id);
-            let is_news = was_open && open.iter().all(|other| other.id != problem.id);
-            self.ended_early.extend((is_news || told.contains(&problem.id)).then(|| problem.id.clone()));
-            is_news
-        });
+        self.keep_newly_ended(&mut news, &open, now.index);
         let [ended, listed] = [&news, &open].map(|problems| problems.iter().map(Problem::key).collect::<HashSet<_>>());
         self.open.remove_if(|key, _| ended.contains(key));
         for mut gone in self.open.remove_if(|key, _| !listed.contains(key)) {
@@ -50,12 +39,36 @@ impl ProblemFeed {
             news.push(gone);
         }
         for problem in open {
-            let known = self.open.insert(problem.key(), now.index, problem.clone());
-            if known.is_none_or(|known| (known.severity, &known.check) != (problem.severity, &problem.check)) {
+            let previous = self.open.insert(problem.key(), now.index, problem.clone());
+            if previous.is_none_or(|previous| previous.severity != problem.severity || previous.check != problem.check)
+            {
                 news.push(problem);
             }
         }
         self.open.reach(now.index);
         news
+    }
+
+    /// Removes the problems from `ended` whose end needs no line, because it is old or has been printed already.
+    fn keep_newly_ended(&mut self, ended: &mut Vec<Problem>, open: &[Problem], now: Index) {
+        let last_reported = self.open.last_reported();
+        let already_printed = std::mem::take(&mut self.ended_early);
+        if now != last_reported {
+            ended.retain(|problem| {
+                problem.closed().unwrap_or(now) > last_reported && !already_printed.contains(&problem.id)
+            });
+            return;
+        }
+        // No entry has arrived, so only the passing of time can have ended a problem.
+        for problem in std::mem::take(ended) {
+            let was_open = self.open.get(&problem.key()).is_some_and(|printed| printed.id == problem.id);
+            let has_just_ended = was_open && open.iter().all(|still_open| still_open.id != problem.id);
+            if has_just_ended || already_printed.contains(&problem.id) {
+                self.ended_early.insert(problem.id.clone());
+            }
+            if has_just_ended {
+                ended.push(problem);
+            }
+        }
     }
 }

@@ -10,9 +10,9 @@ const MOST_UNCOMMITTED: u64 = 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ActFate {
-    /// The log has not come that far.
+    /// The log has not reached the act's entry yet.
     Pending,
-    /// Nothing shows that the log lacks it.
+    /// Nothing shows that the log has lost the act.
     Kept,
     /// A new leader overwrote this entry and all later ones.
     Overwritten(Index),
@@ -21,7 +21,8 @@ pub(super) enum ActFate {
 }
 
 impl ActFate {
-    /// For an ID that is not among the log's acts of `scope`. In doubt, lines are repeated rather than lost or retracted.
+    /// Judges an ID that is not among the log's acts of `scope`. In doubt, lines are repeated rather than lost or
+    /// retracted.
     pub fn of_missing(id: EventId, replay: &Replay, scope: Scope) -> Self {
         let evidence = &*replay.evidence;
         let Some((first, last)) = evidence.log.bounds() else { return ActFate::Pending };
@@ -32,10 +33,12 @@ impl ActFate {
         if is_rebuilt_by(id.index, first, replay) {
             return ActFate::OtherCluster;
         }
-        // A server that changes its store can fall back to an earlier term.
-        let begun = evidence.window.terms.iter().rev().skip_while(|span| span.first_index > id.index);
-        let others = begun.take_while(|span| span.term > id.term || span.term < id.term && span.last_index >= id.index);
-        match others.last() {
+        // Go back from the act's entry through the terms that contradict its ID, and take the earliest of them. Such a
+        // term is usually later, but a server that changes its store can fall back to an earlier term.
+        let terms_up_to_act = evidence.window.terms.iter().rev().skip_while(|span| span.first_index > id.index);
+        let contradicting = terms_up_to_act
+            .take_while(|span| span.term > id.term || (span.term < id.term && span.last_index >= id.index));
+        match contradicting.last() {
             Some(span) if span.term > id.term && can_overwrite(evidence, span.first_index, id.index) => {
                 ActFate::Overwritten(span.first_index)
             }
@@ -51,23 +54,23 @@ impl ActFate {
     }
 }
 
-/// Whether the log got to `index` by restoring a backup, without having had the entries that led to the backup.
+/// Returns true if the log reached `index` by restoring a backup, without having had the entries that led to it.
 fn is_rebuilt_by(index: Index, first: Index, replay: &Replay) -> bool {
     let evidence = &replay.evidence;
     let mut jumps = replay.holdings.holes.iter().filter(|hole| hole.first <= index && hole.first < hole.last);
     evidence.restored_at(first.prev()) || jumps.any(|hole| !hole.is_damage && evidence.restore_explains_gap(hole.last))
 }
 
-/// Whether a leader whose term begins at `first` can have overwritten the entry `index`.
+/// Returns true if a leader whose term begins at `first` can have overwritten the entry `index`.
 fn can_overwrite(evidence: &Evidence, first: Index, index: Index) -> bool {
     index.0 - first.0 < MOST_UNCOMMITTED && has_entry(evidence, first.prev())
 }
 
 fn has_entry(evidence: &Evidence, index: Index) -> bool {
-    at_or_after(&*evidence.log, index).is_some_and(|(found, _)| found == index)
+    at_or_after(&*evidence.log, index).is_some_and(|(next_entry, _)| next_entry == index)
 }
 
-/// Whether the server went on from a snapshot, with an election at `index`. The log begins at `first`.
+/// Returns true if the server continued from a snapshot, with an election at `index`. The log begins at `first`.
 fn is_elected_after_snapshot(evidence: &Evidence, index: Index, first: Index) -> bool {
     let mut is_election = false;
     // The replay reports a log that cannot be read.

@@ -1,4 +1,4 @@
-//! The new steps of job restarts.
+//! Decides which steps of job restarts are new.
 
 use std::collections::HashSet;
 
@@ -20,7 +20,7 @@ struct StepKey {
 
 #[derive(Default)]
 pub struct StepFeed {
-    /// Of the restarts that are still remembered.
+    /// The printed steps of the restarts that are still remembered.
     printed: PrintedLines<StepKey>,
 }
 
@@ -29,7 +29,7 @@ impl StepFeed {
         self.printed.start_over(cause);
     }
 
-    /// `restarts` are all that are remembered after the entry `now`.
+    /// Returns the steps that have not been printed. `restarts` must have every restart that is remembered at `now`.
     pub fn news<'r>(&mut self, restarts: &'r [ListedRestart], now: Index) -> Vec<(&'r Restart, RestartStep)> {
         let mut news = Vec::new();
         let mut listed = HashSet::new();
