@@ -1,4 +1,4 @@
-//! Hands the cluster's nodes, allocations and volumes to the comparison in `health/fit`.
+//! Hands the cluster's nodes, allocations and volumes to the comparison in `cluster/placement`.
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -118,8 +118,8 @@ impl DoctorCommand {
                 return Err(Error::Usage("--wait cannot print metrics; leave out --format prometheus".into()));
             }
             let options = GateOptions { limit, submitted: self.submitted.as_deref() };
-            let (source, summary) = request.wait_for_deploy(options, &mut self.selection, reporter)?;
-            self.gate = Some(summary);
+            let (source, verdict) = request.wait_for_deploy(options, &mut self.selection, reporter)?;
+            self.gate = Some(verdict);
             source
         } else {
             request.or_cluster(&self.live, LiveNeed::Diagnosis).resolve(&mut self.selection, reporter)?
@@ -252,12 +252,12 @@ impl DoctorCommand {
             return self.print_metrics(observation);
         }
         let listing = ProblemListing { all: self.all || id.is_some(), limit: self.selection.limit, live };
-        let summary = match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
+        let verdict = match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
             // `halt` in a jq expression must not turn a failed deploy into a success.
             (Err(Error::Halt(0)), Some(gate)) => verdict_of(gate),
             (printed, _) => printed?,
         };
-        Ok(source.exit(summary))
+        Ok(source.exit(verdict))
     }
 }
 
