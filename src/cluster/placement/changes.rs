@@ -6,7 +6,7 @@ use crate::cluster::health::nodes::TrackedNode;
 use crate::cluster::model::needs::GroupNeeds;
 
 impl GroupNeeds {
-    /// Whether the node did not fit before this change.
+    /// Returns true if the change shows that the node did not fit the group before it.
     pub fn was_unfit_before(&self, change: &NodeChange, node: &TrackedNode) -> bool {
         match change {
             NodeChange::Driver { name, .. } => self.tasks.iter().any(|task| task.driver == *name),
@@ -17,7 +17,7 @@ impl GroupNeeds {
         }
     }
 
-    /// Whether this change of the node raised the objection.
+    /// Returns true if this change of the node is why it does not meet the need `objection`.
     pub fn is_due_to(&self, objection: NodeNeed<'_>, change: &NodeChange, node: &TrackedNode) -> bool {
         match (objection, change) {
             (NodeNeed::Driver(needed), NodeChange::Driver { name, state }) => {
@@ -30,7 +30,7 @@ impl GroupNeeds {
         }
     }
 
-    /// Returns `None` if the change does not show that.
+    /// Returns whether the node met the need before the change, or `None` if the change does not show that.
     fn was_met_before(&self, need: NodeNeed<'_>, change: &NodeChange, node: &TrackedNode) -> Option<bool> {
         let NodeChange::Value { field, from, .. } = change else { return None };
         let old = match from {
@@ -50,7 +50,7 @@ impl GroupNeeds {
     }
 }
 
-/// As constraints and tasks write it.
+/// Returns the name by which constraints and tasks refer to a field of a node.
 pub fn property_name(field: &NodeField) -> String {
     match field {
         NodeField::Name => "node.unique.name".to_owned(),

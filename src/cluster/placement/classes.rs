@@ -21,7 +21,8 @@ use crate::types::Index;
 const MAX_MEMBERS: usize = 100_000;
 const MAX_GROUPS: usize = 1024;
 
-/// Everything is forgotten after this many changes for each node, which bounds the list of changes.
+/// All classes are forgotten once the list of changes has this many for each node of the cluster, which bounds that
+/// list.
 const CHANGES_PER_NODE: usize = 16;
 
 /// Everything that a comparison depends on, apart from the node and its allocations.
@@ -33,9 +34,10 @@ pub struct ComparisonKey {
     pub is_canary: bool,
 }
 
+/// The classes of nodes for each group that has been compared with all nodes.
 #[derive(Default)]
 pub struct NodeClasses {
-    of_groups: RefCell<HashMap<ComparisonKey, GroupClasses>>,
+    by_group: RefCell<HashMap<ComparisonKey, GroupClasses>>,
     /// The nodes that have changed, or whose allocations have, in the order of the changes.
     changes: Vec<Id>,
 }
@@ -45,9 +47,11 @@ struct GroupClasses {
     /// How many of the changes these classes include. It is `None` until all nodes have been compared.
     known_changes: Option<usize>,
     members: HashMap<Id, Rc<Member>>,
+    /// The members of each class, by the hash from [`class_of`].
     classes: HashMap<u64, BTreeSet<Rc<Member>>>,
 }
 
+/// A node in a class. The members of a class sort by their names.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Member {
     name: String,
@@ -59,33 +63,34 @@ impl NodeClasses {
     pub fn note_change(&mut self, node: &Id, cluster_size: usize) {
         if self.changes.len() > CHANGES_PER_NODE * cluster_size {
             *self = NodeClasses::default();
-        } else if !self.of_groups.get_mut().is_empty() {
+        } else if !self.by_group.get_mut().is_empty() {
             self.changes.push(node.clone());
         }
     }
 
-    /// Returns a weighted sample of the comparisons with all `nodes`. `compare` returns `None` for a node that is left out.
+    /// Returns the comparisons with the first few nodes of each class, weighted so that they stand for all `nodes`.
+    /// `compare` returns `None` for a node that is left out.
     pub fn sample<'n>(
         &self,
         key: ComparisonKey,
         nodes: &HashMap<Id, TrackedNode>,
         compare: &dyn Fn(&Id) -> Option<NodeFit<'n>>,
     ) -> Vec<NodeFit<'n>> {
-        let mut of_groups = self.of_groups.borrow_mut();
+        let mut by_group = self.by_group.borrow_mut();
         let limit = MAX_GROUPS.min(MAX_MEMBERS / nodes.len().max(1));
-        if of_groups.len() > limit {
-            of_groups.clear();
-        } else if of_groups.len() == limit {
+        if by_group.len() > limit {
+            by_group.clear();
+        } else if by_group.len() == limit {
             // A group that has missed this many changes is probably no longer blocked.
             let oldest = self.changes.len().saturating_sub(nodes.len());
-            of_groups.retain(|_, group| group.known_changes.is_some_and(|known| known >= oldest));
+            by_group.retain(|_, group| group.known_changes.is_some_and(|included| included >= oldest));
         }
-        if of_groups.len() == limit && !of_groups.contains_key(&key) {
+        if by_group.len() == limit && !by_group.contains_key(&key) {
             return nodes.keys().filter_map(compare).collect();
         }
-        let group = of_groups.entry(key).or_default();
+        let group = by_group.entry(key).or_default();
         let changed: HashSet<&Id> = match group.known_changes.replace(self.changes.len()) {
-            Some(known) => self.changes.iter().skip(known).collect(),
+            Some(included) => self.changes.iter().skip(included).collect(),
             None => nodes.keys().collect(),
         };
         for id in changed {
@@ -96,7 +101,9 @@ impl NodeClasses {
             // A reason can name any of these nodes. The first of them also counts for those that are left out.
             let mut shown = members.iter().take(SHOWN).filter_map(|member| compare(&member.id));
             let weight = 1 + members.len().saturating_sub(SHOWN);
-            fits.extend(shown.next().map(|fit| NodeFit { weight, ..fit }));
+            if let Some(first) = shown.next() {
+                fits.push(NodeFit { weight, ..first });
+            }
             fits.extend(shown);
         }
         fits
@@ -124,7 +131,7 @@ impl GroupClasses {
     }
 }
 
-/// Returns a hash of all that `NearestNodes` and the doctor's `broken_node` read, apart from the node's name.
+/// Returns a hash of everything that `NearestNodes` and the doctor's `broken_node` read, apart from the node's name.
 fn class_of(fit: &NodeFit<'_>) -> u64 {
     let mut hasher = DefaultHasher::new();
     (fit.node.is_down, fit.node.lacks_every_driver(), &fit.unknown).hash(&mut hasher);

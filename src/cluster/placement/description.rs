@@ -1,4 +1,5 @@
-//! Names each need that a node's own description decides, and finds what a node has instead.
+//! Adds to a request the needs that a node's description alone decides, such as its pool, properties and drivers. For
+//! each unmet need, it finds what the node has instead.
 
 use super::need::{Lack, Need};
 use super::reason::LONGEST_COMPARED;
@@ -13,7 +14,8 @@ use crate::cluster::model::needs::GroupNeeds;
 const TYPO_DISTANCE: usize = 2;
 
 impl GroupNeeds {
-    /// Names a need of the allocation with this number. Without the `group`, every constraint counts as the author's.
+    /// Returns the stored form of a need of the allocation with this number. Without the `group`, every constraint
+    /// counts as one that the job's author wrote, rather than one that Nomad added.
     pub fn name_of(&self, need: NodeNeed<'_>, group: Option<GroupModel<'_>>, number: i64) -> Need {
         match need {
             NodeNeed::Pool => Need::Pool { name: self.pool.clone() },
@@ -46,7 +48,7 @@ impl PlacementRequest<'_> {
     pub(super) fn require_description(&mut self, group: GroupModel<'_>) {
         let needs = self.needs;
         let context = self.context;
-        for need in needs.of_node() {
+        for need in needs.node_needs() {
             let name = needs.name_of(need, Some(group), context.number);
             let is_derived = matches!(name, Need::Feature { .. });
             self.require(name, move |node, usage| match (need, needs.is_met(need, node)) {
@@ -56,8 +58,8 @@ impl PlacementRequest<'_> {
                 (_, Some(true)) => NeedAnswer::Met,
                 (NodeNeed::Pool, _) => NeedAnswer::unmet(Lack::Different, [&*node.pool]),
                 (NodeNeed::Datacenter, _) => NeedAnswer::unmet(Lack::Different, [&node.datacenter]),
-                (NodeNeed::Constraint(constraint), _) => property(constraint, is_derived, node),
-                (NodeNeed::Driver(name), _) => driver(name, node),
+                (NodeNeed::Constraint(constraint), _) => unmet_constraint(constraint, is_derived, node),
+                (NodeNeed::Driver(name), _) => unmet_driver(name, node),
                 (NodeNeed::NetworkMode(_), _) => NeedAnswer::unmet(
                     Lack::Missing,
                     node.equipment.network_modes.iter().filter(|mode| !mode.is_empty()),
@@ -73,31 +75,35 @@ impl PlacementRequest<'_> {
     }
 }
 
-fn property<'n>(constraint: &Constraint, is_derived: bool, node: &'n TrackedNode) -> NeedAnswer<'n> {
+/// Says what the node has instead of what a constraint asks for. `is_derived` is true if Nomad added the constraint.
+fn unmet_constraint<'n>(constraint: &Constraint, is_derived: bool, node: &'n TrackedNode) -> NeedAnswer<'n> {
     let Some(name) = constraint.property() else { return NeedAnswer::lacking(Lack::Different) };
     match node.property(name) {
         Some(value) => NeedAnswer::unmet(Lack::Different, [value]),
         None if is_derived => NeedAnswer::lacking(Lack::Missing),
-        None => NeedAnswer::unmet(Lack::Missing, node.property_names().filter(|own| may_be_meant(own, name))),
+        None => NeedAnswer::unmet(Lack::Missing, node.property_names().filter(|existing| may_be_meant(existing, name))),
     }
 }
 
-/// Returns true if `asked` may be a mistake for `own`, as `meta.rakc` and `attr.rack` are for `meta.rack`.
-pub(super) fn may_be_meant(own: &str, asked: &str) -> bool {
-    let [own, asked] = [own, asked].map(|name| {
+/// Returns true if `asked` may be a mistake for `existing`, as `meta.rakc` and `attr.rack` are for `meta.rack`.
+pub(super) fn may_be_meant(existing: &str, asked: &str) -> bool {
+    let [existing, asked] = [existing, asked].map(|name| {
         let key = name.split_once('.').map_or(name, |(_, key)| key);
         key.strip_prefix("unique.").unwrap_or(key)
     });
     let allowed = TYPO_DISTANCE.min(asked.len() / 3);
-    own.len() <= LONGEST_COMPARED
-        && own.len().abs_diff(asked.len()) <= allowed
-        && strsim::osa_distance(own, asked) <= allowed
+    existing.len() <= LONGEST_COMPARED
+        && existing.len().abs_diff(asked.len()) <= allowed
+        && strsim::osa_distance(existing, asked) <= allowed
 }
 
-fn driver<'n>(name: &str, node: &'n TrackedNode) -> NeedAnswer<'n> {
+fn unmet_driver<'n>(name: &str, node: &'n TrackedNode) -> NeedAnswer<'n> {
     match node.driver(name) {
         Some(driver) if driver.is_detected => NeedAnswer::unmet(Lack::Unhealthy, &driver.description),
         Some(driver) if driver.description.is_some() => NeedAnswer::unmet(Lack::Undetected, &driver.description),
-        _ => NeedAnswer::unmet(Lack::Missing, node.drivers.iter().map(|own| &own.name).filter(|own| node.can_run(own))),
+        _ => {
+            let names = node.drivers.iter().map(|driver| &driver.name);
+            NeedAnswer::unmet(Lack::Missing, names.filter(|name| node.can_run(name)))
+        }
     }
 }

@@ -10,12 +10,13 @@ use crate::cluster::model::constraints::{Constraint, resolve};
 use crate::cluster::model::devices::DeviceNeed;
 use crate::cluster::model::needs::GroupNeeds;
 
-/// Returns true if the node has enough such devices, whether or not they are healthy and free.
+/// Returns whether the node has enough such devices, even if they are unhealthy or in use. The result is `None` if only
+/// Nomad can judge a constraint.
 pub(super) fn is_installed(need: &DeviceNeed, node: &TrackedNode) -> Option<bool> {
     Some(suitable(need, node)?.iter().any(|model| model.installed >= need.count))
 }
 
-/// Adds up the blocks of the group that ask for the very same devices.
+/// Adds up the counts of the group's `device` blocks that have the same name and constraints as this one.
 pub(super) fn total_count(need: &DeviceNeed, group: &GroupNeeds) -> usize {
     group.devices.iter().filter(|other| is_alike(need, other)).map(|other| other.count).fold(0, usize::saturating_add)
 }
@@ -24,6 +25,7 @@ fn is_alike(a: &DeviceNeed, b: &DeviceNeed) -> bool {
     a.name == b.name && a.constraints.iter().map(ToString::to_string).eq(b.constraints.iter().map(ToString::to_string))
 }
 
+/// Checks in turn that the devices exist, are enough, are healthy and are free, and reports the first step that fails.
 pub(super) fn answer<'n>(
     need: &DeviceNeed,
     group: &GroupNeeds,
@@ -31,11 +33,12 @@ pub(super) fn answer<'n>(
     usage: &NodeUsage,
 ) -> NeedAnswer<'n> {
     let Some(models) = suitable(need, node) else { return NeedAnswer::Unknown };
-    let has_enough = |count: &dyn Fn(&DeviceModel) -> usize| {
-        let counts = models.iter().map(|model| count(model));
-        counts.clone().any(|own| own >= need.count) && counts.sum::<usize>() >= total_count(need, group)
+    // One model must have enough for this block, and all models together enough for all such blocks.
+    let has_enough = |count_of: &dyn Fn(&DeviceModel) -> usize| {
+        let counts = models.iter().map(|model| count_of(model));
+        counts.clone().any(|count| count >= need.count) && counts.sum::<usize>() >= total_count(need, group)
     };
-    let is_free = |id: &&String| usage.occupants().all(|one| !one.devices.contains(id));
+    let is_free = |id: &&String| usage.occupants().all(|occupant| !occupant.devices.contains(id));
     if selected(need, node).next().is_none() {
         return NeedAnswer::unmet(Lack::Missing, node.equipment.devices.iter().map(DeviceModel::name));
     }
@@ -46,9 +49,10 @@ pub(super) fn answer<'n>(
         return NeedAnswer::unmet(Lack::Unhealthy, models.iter().filter_map(|model| model.complaint.as_ref()));
     }
     if !has_enough(&|model| model.healthy.iter().filter(is_free).count()) {
-        let holds =
-            |one: &&Occupant| models.iter().any(|model| model.healthy.iter().any(|id| one.devices.contains(id)));
-        return NeedAnswer::unmet(Lack::InUse, usage.occupants().filter(holds).map(|one| job_name(&one.job)));
+        let holds = |occupant: &&Occupant| {
+            models.iter().any(|model| model.healthy.iter().any(|id| occupant.devices.contains(id)))
+        };
+        return NeedAnswer::unmet(Lack::InUse, usage.occupants().filter(holds).map(|occupant| job_name(&occupant.job)));
     }
     // If two different blocks can take the same devices, the result depends on the scheduler's choice for the first.
     let mut others = group.devices.iter().filter(|other| !is_alike(need, other));
@@ -59,6 +63,7 @@ pub(super) fn answer<'n>(
     }
 }
 
+/// Returns the models that match the name of the `device` block.
 fn selected<'n>(need: &DeviceNeed, node: &'n TrackedNode) -> impl Iterator<Item = &'n DeviceModel> {
     node.equipment.devices.iter().filter(|model| model.is_selected_by(need))
 }
@@ -87,7 +92,8 @@ impl DeviceModel {
     /// Returns a text such as `2 × nvidia/gpu/T4 with memory 16 GiB`, with the attributes that the need reads.
     fn summary(&self, need: &DeviceNeed) -> String {
         let mut text = format!("{} × {}", self.installed, self.name());
-        for name in need.constraints.iter().filter_map(|own| own.property()?.strip_prefix("device.attr.")) {
+        for name in need.constraints.iter().filter_map(|constraint| constraint.property()?.strip_prefix("device.attr."))
+        {
             text += &match self.attributes.get(name) {
                 Some(Some(value)) => format!(" with {name} {value}"),
                 _ => format!(" without {name}"),
@@ -105,19 +111,26 @@ impl DeviceModel {
         }
     }
 
+    /// Returns `None` if only Nomad can judge the constraint.
     fn meets(&self, constraint: &Constraint) -> Option<bool> {
         let attribute = constraint.property().and_then(|name| self.attributes.get(name.strip_prefix("device.attr.")?));
-        if constraint.reads("device.ids") || attribute == Some(&None) {
+        let is_secret = attribute.is_some_and(Option::is_none);
+        if constraint.reads("device.ids") || is_secret {
             return None;
         }
-        let sides = [&constraint.left, &constraint.right].map(|side| resolve(side, |name| self.property(name)));
-        match sides.map(|side| side.map(Quantity::parse)) {
-            [Some(Some(left)), Some(Some(right))] if left.base_unit == right.base_unit => {
-                constraint.admits_order(left.amount.total_cmp(&right.amount))
+        let [left, right] = [&constraint.left, &constraint.right].map(|side| resolve(side, |name| self.property(name)));
+        if let (Some(left), Some(right)) = (left, right) {
+            match (Quantity::parse(left), Quantity::parse(right)) {
+                (Some(left), Some(right)) if left.base_unit == right.base_unit => {
+                    return constraint.admits_order(left.amount.total_cmp(&right.amount));
+                }
+                (None, None) => {}
+                // A quantity is compared with a text, or with a quantity of another unit.
+                _ if !constraint.right.is_empty() => return None,
+                _ => {}
             }
-            [Some(Some(_)), Some(_)] | [Some(_), Some(Some(_))] if !constraint.right.is_empty() => None,
-            _ => constraint.admits(|name| self.property(name)),
         }
+        constraint.admits(|name| self.property(name))
     }
 }
 
@@ -138,7 +151,8 @@ impl Quantity {
             "k" => 1000.0,
             prefix => {
                 let (letter, step) = prefix.strip_suffix('i').map_or((prefix, 1000_f64), |letter| (letter, 1024.0));
-                step.powi(1 + ["K", "M", "G", "T", "P", "E"].iter().position(|own| *own == letter)? as i32)
+                let position = ["K", "M", "G", "T", "P", "E"].iter().position(|candidate| *candidate == letter)?;
+                step.powi(1 + position as i32)
             }
         };
         Some(Quantity { amount: number.trim().parse::<f64>().ok()? * factor, base_unit })

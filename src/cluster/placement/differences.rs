@@ -1,4 +1,4 @@
-//! Decides whether the changes of nodes in one entry can change their comparison with a group.
+//! Decides whether the changes of nodes in one entry can change how those nodes fit a group.
 
 use std::collections::BTreeSet;
 
@@ -53,11 +53,12 @@ fn is_same_driver(a: &NodeDriver, b: &NodeDriver) -> bool {
     (&a.name, a.is_detected, a.is_healthy, &a.description) == (&b.name, b.is_detected, b.is_healthy, &b.description)
 }
 
+/// Returns true if a comparison of the group with a node may read this property of the node.
 fn may_read(needs: &GroupNeeds, property: &str) -> bool {
     let networks = needs.networks.host_networks.iter().chain(&needs.borrowed_networks.host_networks);
     let operands = needs.constraints.iter().flat_map(|constraint| [&constraint.left, &constraint.right]);
     let mut texts = networks.chain(operands).chain(needs.distinct.iter().map(|rule| &rule.property));
-    // The reason for a missing property names the similar ones that the nodes have.
+    // If nodes lack a property that a constraint asks for, the explanation names the similar ones that they have.
     let mut asked = needs.constraints.iter().filter_map(|constraint| constraint.property());
     property.starts_with("attr.driver.")
         || texts.any(|text| text.contains(property))

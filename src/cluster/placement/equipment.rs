@@ -13,7 +13,7 @@ use crate::entry::body::equipment::{DeviceAttribute, OfferedDevice, TopologyDeta
 #[derive(PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeEquipment {
     pub read_only_volumes: Vec<String>,
-    /// Such as `bridge` and `cni/blue`.
+    /// The network modes, such as `bridge` and `cni/blue`.
     pub network_modes: Vec<String>,
     pub addresses: Vec<HostAddress>,
     /// The ports that the node reserves on all its addresses, such as `22,8000-8100`.
@@ -68,10 +68,10 @@ impl NodeEquipment {
     pub fn of(node: &NodeDetails<'_>) -> Self {
         let resources = &node.resources;
         let read_only = node.host_volumes.0.iter().filter(|(_, volume)| volume.is_read_only);
-        let addresses = resources.networks.iter().flat_map(|network| &network.addresses).map(|own| HostAddress {
-            network: own.alias.to_string(),
-            address: own.address.to_string(),
-            reserved_ports: own.reserved_ports.to_string(),
+        let addresses = resources.networks.iter().flat_map(|network| &network.addresses).map(|address| HostAddress {
+            network: address.alias.to_string(),
+            address: address.address.to_string(),
+            reserved_ports: address.reserved_ports.to_string(),
         });
         let plugins = node.plugins.0.iter().map(|(id, plugin)| StoragePlugin {
             id: id.to_string(),
@@ -102,9 +102,11 @@ impl NodeEquipment {
         self.addresses.iter().filter(move |address| address.network == network)
     }
 
+    /// Returns true if the node reserves the port on this address, or on all its addresses.
     pub fn reserves(&self, port: i64, address: &str) -> bool {
-        let own = self.addresses.iter().filter(|own| own.address == address).map(|own| &own.reserved_ports);
-        let lists = own.chain([&self.reserved_ports]).filter(|list| !list.is_empty());
+        let hosts = self.addresses.iter().filter(|host| host.address == address);
+        let lists =
+            hosts.map(|host| &host.reserved_ports).chain([&self.reserved_ports]).filter(|list| !list.is_empty());
         lists.flat_map(|list| list.split(',')).any(|range| {
             let (first, last) = range.split_once('-').unwrap_or((range, range));
             first.trim().parse().is_ok_and(|first: i64| first <= port)
@@ -125,8 +127,17 @@ impl DeviceModel {
             kind: offer.kind.to_string(),
             model: offer.model.to_string(),
             installed: offer.instances.len(),
-            healthy: offer.instances.iter().filter(|one| one.is_healthy).map(|one| one.id.to_string()).collect(),
-            complaint: offer.instances.iter().find(|one| !one.is_healthy).and_then(|one| message(&one.description)),
+            healthy: offer
+                .instances
+                .iter()
+                .filter(|device| device.is_healthy)
+                .map(|device| device.id.to_string())
+                .collect(),
+            complaint: offer
+                .instances
+                .iter()
+                .find(|device| !device.is_healthy)
+                .and_then(|device| message(&device.description)),
             attributes: attributes
                 .map(|(name, value)| (name.to_string(), shown_property(name, &text_of(value))))
                 .collect(),
@@ -164,6 +175,6 @@ impl Topology {
 
     pub(super) fn words(&self) -> String {
         let segments = self.0.iter().map(|(key, value)| format!("{key} {}", value.as_deref().unwrap_or("(hidden)")));
-        segments.into_iter().collect::<Vec<_>>().join(", ")
+        segments.collect::<Vec<_>>().join(", ")
     }
 }

@@ -1,9 +1,9 @@
 //! Compares what a group needs with what a node has. `docs/nomad/scheduler.md` has the rules.
 //!
-//! - This file judges the needs that a node's own description decides. That is cheap enough for every entry of a log.
+//! - This file judges the needs that a node's description alone decides. That is cheap enough for every entry of a log.
 //! - [`request::PlacementRequest`] adds the needs that depend on volumes and on other allocations, and says what a node
-//!   has instead. `description.rs`, `volumes.rs`, `devices.rs` and `room.rs` have its tests.
-//! - `nearest.rs` chooses the nodes that take the least to make fit, and `reason.rs` sums up what several nodes have.
+//!   has instead. `description.rs`, `volumes.rs`, `devices.rs` and `room.rs` judge one kind of need each.
+//! - `nearest.rs` chooses the nodes that come nearest to fitting, and `reason.rs` sums up what several nodes have.
 //! - `differences.rs` decides whether a change of a node calls for a new comparison. It must know every field that a
 //!   comparison reads.
 //! - `classes.rs` keeps a new comparison from visiting every node.
@@ -31,7 +31,7 @@ use crate::cluster::model::devices::DeviceNeed;
 use crate::cluster::model::needs::{GroupNeeds, VolumeNeed};
 use crate::cluster::model::networks::NetworkNeeds;
 
-/// A need that a node's own description decides. One that a node does not meet is an objection to that node.
+/// A need that a node's description alone decides. A need that a node does not meet is an *objection* to that node.
 #[derive(Clone, Copy, Debug)]
 pub enum NodeNeed<'n> {
     Pool,
@@ -45,34 +45,34 @@ pub enum NodeNeed<'n> {
 }
 
 impl VolumeNeed {
-    /// The name and ID of each host volume of the node that has the right name.
+    /// Returns the name and the ID of each host volume of the node that has the right name.
     pub fn offers<'s>(&'s self, node: &'s TrackedNode) -> impl Iterator<Item = (&'s str, &'s str)> {
         node.host_volumes.iter().map(|(name, id)| (&**name, &**id)).filter(|(name, _)| self.is_met_by(name))
     }
 
     fn has_access(&self, name: &str, node: &TrackedNode) -> bool {
-        self.is_read_only || !node.equipment.read_only_volumes.iter().any(|own| own == name)
+        self.is_read_only || !node.equipment.read_only_volumes.iter().any(|read_only| read_only == name)
     }
 }
 
 impl NetworkNeeds {
-    fn of_node(&self) -> impl Iterator<Item = NodeNeed<'_>> {
+    fn node_needs(&self) -> impl Iterator<Item = NodeNeed<'_>> {
         let modes = self.modes.iter().map(|mode| NodeNeed::NetworkMode(mode));
         modes.chain(self.host_networks.iter().map(|name| NodeNeed::HostNetwork(name)))
     }
 }
 
 impl GroupNeeds {
-    /// Returns the needs by which the job chooses its nodes.
+    /// Returns the needs by which the job's author chooses its nodes: the pool, the datacenters and the constraints.
     fn choices(&self) -> impl Iterator<Item = NodeNeed<'_>> {
         [NodeNeed::Pool, NodeNeed::Datacenter].into_iter().chain(self.constraints.iter().map(NodeNeed::Constraint))
     }
 
-    fn of_node(&self) -> impl Iterator<Item = NodeNeed<'_>> {
+    fn node_needs(&self) -> impl Iterator<Item = NodeNeed<'_>> {
         self.choices()
             .chain(self.tasks.iter().map(|task| NodeNeed::Driver(&task.driver)))
             .chain(self.host_volumes.iter().map(NodeNeed::HostVolume))
-            .chain(self.networks.of_node())
+            .chain(self.networks.node_needs())
             .chain(self.devices.iter().map(NodeNeed::Device))
     }
 
@@ -84,7 +84,7 @@ impl GroupNeeds {
             NodeNeed::Constraint(constraint) => constraint.admits(|name| node.property(name))?,
             NodeNeed::Driver(name) => node.can_run(name),
             NodeNeed::HostVolume(volume) => volume.offers(node).any(|(name, _)| volume.has_access(name, node)),
-            NodeNeed::NetworkMode(mode) => node.equipment.network_modes.iter().any(|own| own == mode),
+            NodeNeed::NetworkMode(mode) => node.equipment.network_modes.iter().any(|offered| offered == mode),
             NodeNeed::HostNetwork(name) => {
                 node.resolve(name).and_then(|name| node.equipment.addresses_in(name).next()).is_some()
             }
@@ -92,17 +92,18 @@ impl GroupNeeds {
         })
     }
 
-    /// Whether the node is in the job's datacenters and pool.
+    /// Returns true if the node is in the job's datacenters and pool.
     pub fn reaches(&self, node: &TrackedNode) -> bool {
         self.has_pool(&node.pool) && self.has_datacenter(&node.datacenter)
     }
 
     /// Returns the needs that the node certainly does not meet.
     pub fn objections<'s>(&'s self, node: &'s TrackedNode) -> impl Iterator<Item = NodeNeed<'s>> {
-        self.of_node().filter(|need| self.is_met(*need, node) == Some(false))
+        self.node_needs().filter(|need| self.is_met(*need, node) == Some(false))
     }
 
-    /// Whether a node without objections is certainly of the right kind, as long as `distinct_property` has room.
+    /// Returns true if the lack of objections proves that the node is of the right kind, apart from the limits of
+    /// `distinct_property`.
     pub fn is_decidable(&self, node: &TrackedNode) -> bool {
         self.csi_volumes.is_empty()
             && self.devices.is_empty()
@@ -111,26 +112,29 @@ impl GroupNeeds {
             && self.has_known_constraints(node)
     }
 
-    /// Only a dynamic host volume has an ID. Whether it fits also depends on its state and its other users.
+    /// Returns true if the group would use a dynamic host volume, which is one with an ID. Whether that fits also
+    /// depends on its state and its other users.
     fn has_dynamic_volume(&self, node: &TrackedNode) -> bool {
         self.host_volumes.iter().flat_map(|need| need.offers(node)).any(|(_, id)| !id.is_empty())
     }
 
+    /// Nomad may judge a group without a network by the network of another group. Returns true if the node has all
+    /// networks that can be applied in that way.
     fn has_borrowed_networks(&self, node: &TrackedNode) -> bool {
-        self.borrowed_networks.of_node().all(|need| self.is_met(need, node) == Some(true))
+        self.borrowed_networks.node_needs().all(|need| self.is_met(need, node) == Some(true))
     }
 
-    /// False if only Nomad can judge one of them.
+    /// Returns false if only Nomad can judge one of the constraints.
     pub fn has_known_constraints(&self, node: &TrackedNode) -> bool {
-        self.constraints.iter().all(|c| c.admits(|name| node.property(name)).is_some())
+        self.constraints.iter().all(|constraint| constraint.admits(|name| node.property(name)).is_some())
     }
 
-    /// Whether no objection is known.
+    /// Returns true if no objection to the node is known.
     pub fn may_fit(&self, node: &TrackedNode) -> bool {
         self.objections(node).next().is_none()
     }
 
-    /// The pool, datacenter or constraint that excludes the node.
+    /// Returns the pool, the datacenter or the constraint that excludes the node.
     pub fn exclusion<'s>(&'s self, node: &'s TrackedNode) -> Option<NodeNeed<'s>> {
         self.choices().find(|need| self.is_met(*need, node) == Some(false))
     }

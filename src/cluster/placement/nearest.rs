@@ -1,8 +1,10 @@
-//! Finds the nodes that take the least to make fit, and folds equal nodes.
+//! Explains why a group fits no node: it finds the nodes that come nearest to fitting, and joins equal nodes into sets.
 //!
-//! Nodes are ranked first by how many of the author's own choices exclude them, so a constraint that other nodes meet is
-//! not the reason. Next comes how much equipment they lack. A node that is only full is as near as one that is only out
-//! of service, because either can be the one to mend.
+//! Nodes are ranked first by how many of the job's pool, datacenters and constraints exclude them, so a constraint that
+//! other nodes meet is not given as the reason. Next comes how much equipment they lack. A node that is only full is as
+//! near as one that is only out of service, because the operator can mend either.
+//!
+//! A node is *of the right kind* if it is at worst full or out of service.
 
 use std::cmp::Reverse;
 
@@ -14,7 +16,7 @@ use super::request::{NodeFit, UnmetNeed};
 use crate::cluster::model::resources::Resource;
 
 const SHOWN_SETS: usize = 2;
-/// If a table would have more sets of nodes than this, nodes that differ only in their values are folded too.
+/// If a table would have more sets of nodes than this, nodes that differ only in their values are joined too.
 const TABLE_SETS: usize = 12;
 
 /// Why a group fits no node. Ledgers store this type, and JSON shows it.
@@ -41,6 +43,7 @@ pub struct OtherNodes {
     pub lack: Lack,
 }
 
+/// How far a node is from fitting. The fields are compared in this order, and less is nearer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Distance {
     exclusions: usize,
@@ -78,8 +81,9 @@ impl NodeFit<'_> {
     }
 }
 
-/// Returns the nearest set first, and of equally near ones the largest. `None` means more sets than `limit`.
-fn fold<'f>(
+/// Joins equal nodes into sets, the nearest first, and of equally near ones the largest. Returns `None` if that gives
+/// more than `limit` sets.
+fn into_sets<'f>(
     fits: &'f [NodeFit<'f>],
     limit: usize,
     are_equal: impl Fn(&NodeFit<'_>, &NodeFit<'_>) -> bool,
@@ -101,42 +105,46 @@ fn fold<'f>(
     Some(sets)
 }
 
-/// Folds the nodes for a table.
+/// Joins the nodes into the sets that a table shows as one row each.
 pub fn equal_nodes<'f>(fits: &'f [NodeFit<'f>]) -> Vec<EqualNodes<'f>> {
     let are_alike =
         |a: &NodeFit<'_>, b: &NodeFit<'_>| a.is_like(b) && a.is_certain == b.is_certain && a.unknown == b.unknown;
-    if let Some(sets) = fold(fits, TABLE_SETS, |a, b| are_alike(a, b) && a.has_same_values(b)) {
+    if let Some(sets) = into_sets(fits, TABLE_SETS, |a, b| are_alike(a, b) && a.has_same_values(b)) {
         return sets;
     }
-    fold(fits, usize::MAX, are_alike).unwrap_or_default()
+    into_sets(fits, usize::MAX, are_alike).unwrap_or_default()
 }
 
 /// Which nodes a comparison is about.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum ComparedNodes {
-    /// They are all nodes of the cluster, and the group needs one of them.
+    /// The nodes are all those of the cluster, and the group needs one of them.
     AllForOne,
-    /// They are all nodes of the cluster, and the group belongs on each one of the right kind.
+    /// The nodes are all those of the cluster, and the group belongs on each one of the right kind.
     AllForEach,
-    /// They are the nodes that do not yet have a system job.
+    /// The nodes are those on which a system job does not run yet.
     Remaining,
 }
 
 impl NearestNodes {
-    /// Returns `None` if a node has no need that is known to be unmet.
+    /// Returns `None` if a node may fit, or if none of the `Remaining` nodes is of the right kind.
     pub fn among<'f>(fits: &'f [NodeFit<'f>], compared: ComparedNodes) -> Option<Self> {
         let has_nothing_left = compared == ComparedNodes::Remaining && !fits.iter().any(NodeFit::is_right_kind);
         if has_nothing_left || fits.iter().any(|fit| fit.unmet.is_empty()) {
             return None;
         }
-        let sets = fold(fits, usize::MAX, |a, b| a.is_like(b))?;
+        let sets = into_sets(fits, usize::MAX, |a, b| a.is_like(b))?;
         let shown = nearest_sets(&sets, compared);
         let nearest = shown.iter().map(|set| NearestSet {
             nodes: NodeSample::of(&set.all),
             unmet: set.example.unmet.iter().map(|unmet| reason(unmet, &shown, &sets, compared)).collect(),
         });
-        let has_narrowed = compared == ComparedNodes::AllForOne && shown.iter().all(|set| set.example.is_right_kind());
-        Some(NearestNodes { nearest: nearest.collect(), others: if has_narrowed { other_nodes(&sets) } else { None } })
+        let mentions_others =
+            compared == ComparedNodes::AllForOne && shown.iter().all(|set| set.example.is_right_kind());
+        Some(NearestNodes {
+            nearest: nearest.collect(),
+            others: if mentions_others { other_nodes(&sets) } else { None },
+        })
     }
 
     /// Returns true if some of the nearest nodes lack the resource, and would have enough if they were empty.
@@ -164,14 +172,16 @@ impl NearestNodes {
     }
 }
 
+/// Chooses the few sets to show among those that are equally near. `sets` must be sorted by distance.
 fn nearest_sets<'s, 'f>(sets: &'s [EqualNodes<'f>], compared: ComparedNodes) -> Vec<&'s EqualNodes<'f>> {
     let equally_near = sets.chunk_by(|a, b| a.example.distance() == b.example.distance()).next().unwrap_or_default();
-    let needs_more = |own: &NodeFit<'_>| {
+    let has_more_unmet_than_another = |fit: &NodeFit<'_>| {
         let mut others = equally_near.iter().map(|set| set.example);
-        others.any(|other| other.hurdle() == own.hurdle() && other.unmet.len() < own.unmet.len())
+        others.any(|other| other.hurdle() == fit.hurdle() && other.unmet.len() < fit.unmet.len())
     };
-    let is_needed_anyway = |own: &NodeFit<'_>| compared != ComparedNodes::AllForOne && own.is_usable();
-    let nearest = equally_near.iter().filter(|set| is_needed_anyway(set.example) || !needs_more(set.example));
+    let is_needed_anyway = |fit: &NodeFit<'_>| compared != ComparedNodes::AllForOne && fit.is_usable();
+    let nearest =
+        equally_near.iter().filter(|set| is_needed_anyway(set.example) || !has_more_unmet_than_another(set.example));
     let mut shown: Vec<_> = nearest.take(SHOWN_SETS).collect();
     // Making room does not help on a node that is too small, so a larger one is shown even if it takes more steps.
     let is_too_small = |set: &EqualNodes<'_>| set.all.iter().all(|fit| fit.is_too_small());
@@ -193,13 +203,16 @@ fn reason<'f>(
     sets: &[EqualNodes<'f>],
     compared: ComparedNodes,
 ) -> NeedReason {
-    let is_in_pool = |set: &&EqualNodes<'_>| !set.example.unmet.iter().any(|own| matches!(own.need, Need::Pool { .. }));
+    let is_in_pool =
+        |set: &&EqualNodes<'_>| !set.example.unmet.iter().any(|other| matches!(other.need, Need::Pool { .. }));
     let shares = |set: &EqualNodes<'_>| set.example.find(unmet).is_some();
+    let is_unmet_in_whole_pool =
+        || shown.iter().filter(|set| shares(set)).all(is_in_pool) && sets.iter().filter(is_in_pool).all(shares);
     let (scope, described) = if compared == ComparedNodes::Remaining || unmet.hurdle() == Hurdle::Full {
         (ReasonScope::Some, shown.to_vec())
     } else if sets.iter().all(shares) {
         (ReasonScope::Cluster, sets.iter().collect())
-    } else if shown.iter().filter(|set| shares(set)).all(is_in_pool) && sets.iter().filter(is_in_pool).all(shares) {
+    } else if is_unmet_in_whole_pool() {
         (ReasonScope::Pool, sets.iter().filter(is_in_pool).collect())
     } else {
         (ReasonScope::Some, shown.to_vec())
@@ -209,15 +222,15 @@ fn reason<'f>(
     NeedReason { elsewhere: elsewhere.map(Box::new), ..reason }
 }
 
-/// Finds nodes that have the missing thing, if their place is news: they are in another pool or datacenter, or the thing
-/// is one that few nodes have.
+/// Returns what keeps the group from the nearest nodes that do have the missing thing. That is worth saying only if
+/// they are in another pool or datacenter, or if the thing is one that few nodes have.
 fn elsewhere(unmet: &UnmetNeed<'_>, sets: &[EqualNodes<'_>]) -> Option<NeedReason> {
     // A node without the plugin is not asked for its topology.
     if !matches!(unmet.has.lack, Lack::Missing | Lack::Different) || matches!(unmet.need, Need::Topology { .. }) {
         return None;
     }
     let meets = |fit: &NodeFit<'_>| {
-        !fit.unknown.contains(&unmet.need) && !fit.unmet.iter().any(|own| own.need.covers(unmet.need))
+        !fit.unknown.contains(&unmet.need) && !fit.unmet.iter().any(|other| other.need.covers(unmet.need))
     };
     let set = sets.iter().find(|set| set.all.iter().all(|fit| meets(fit)))?;
     let obstacle = set.example.unmet.first()?;
@@ -227,12 +240,13 @@ fn elsewhere(unmet: &UnmetNeed<'_>, sets: &[EqualNodes<'_>]) -> Option<NeedReaso
         .then(|| NeedReason::of(obstacle, set.all.iter().copied(), ReasonScope::Some))
 }
 
+/// Returns the most common first obstacle among the nodes in the job's pool and datacenters that are of the wrong kind.
 fn other_nodes(sets: &[EqualNodes<'_>]) -> Option<OtherNodes> {
     let others = sets.iter().filter(|set| set.example.is_reached() && !set.example.is_right_kind());
     let count = |unmet: &UnmetNeed<'_>| -> usize {
         others.clone().filter(|set| set.example.find(unmet).is_some()).map(EqualNodes::count).sum()
     };
     let needs = others.clone().filter_map(|set| set.example.unmet.first());
-    let commonest = needs.max_by_key(|own| (count(own), Reverse(own.identity())))?;
+    let commonest = needs.max_by_key(|unmet| (count(unmet), Reverse(unmet.identity())))?;
     Some(OtherNodes { count: count(commonest), lack: commonest.common_lack(), need: commonest.need.clone() })
 }

@@ -1,5 +1,7 @@
 //! What a group can need, and how a node can fall short of it. Ledgers store these types, and JSON shows them.
 
+use std::slice;
+
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::model::derived::JobFeature;
@@ -80,7 +82,8 @@ pub enum Need {
     AllocationSlot,
 }
 
-/// How a node falls short of a need. It also decides what the node's values are.
+/// How a node falls short of a need. Each shortcoming comes with *values*: texts that say what the node has instead.
+/// Their meaning depends on the variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Lack {
@@ -101,12 +104,13 @@ pub enum Lack {
     NoController,
     /// The value is the state of the node or of the volume.
     Unavailable,
-    /// The values are the holders.
+    /// The values say who holds the thing.
     InUse,
+    /// The node has too little of a resource left. It has amounts instead of values.
     Exhausted,
 }
 
-/// How much it takes to meet an unmet need, the most first.
+/// How much it takes to meet an unmet need. The hardest sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Hurdle {
     /// The job's author has excluded the node.
@@ -142,10 +146,10 @@ impl Need {
 
     /// Returns the texts that the nodes' values are compared with, to put the most similar first.
     pub(super) fn wanted(&self, lack: Lack) -> &[String] {
-        std::slice::from_ref(match self {
-            Need::Datacenter { names } | Need::Topology { any_of: names, .. } => return names,
-            Need::Constraint { property: Some(property), .. } if lack == Lack::Missing => property,
-            Need::Constraint { value, .. } | Need::Feature { value, .. } => value,
+        match self {
+            Need::Datacenter { names } | Need::Topology { any_of: names, .. } => names,
+            Need::Constraint { property: Some(property), .. } if lack == Lack::Missing => slice::from_ref(property),
+            Need::Constraint { value, .. } | Need::Feature { value, .. } => slice::from_ref(value),
             Need::Pool { name }
             | Need::Driver { name }
             | Need::HostVolume { name, .. }
@@ -153,9 +157,9 @@ impl Need {
             | Need::CsiPlugin { name, .. }
             | Need::NetworkMode { name }
             | Need::HostNetwork { name }
-            | Need::Device { name, .. } => name,
-            _ => return &[],
-        })
+            | Need::Device { name, .. } => slice::from_ref(name),
+            _ => &[],
+        }
     }
 
     /// Returns true if the other need adds nothing for a node that does not meet this one.

@@ -1,4 +1,5 @@
-//! Sums up what several nodes have instead of one need, without secrets. Ledgers store these types, and JSON shows them.
+//! Sums up what several nodes have instead of one need, without secrets. Ledgers store these types, and JSON shows
+//! them.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -14,6 +15,7 @@ pub(super) const SHOWN: usize = 3;
 /// Only this many characters count for the similarity of two texts, which bounds the time.
 pub(super) const LONGEST_COMPARED: usize = 100;
 
+/// One unmet need, and what a set of nodes has instead.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NeedReason {
     pub need: Need,
@@ -21,8 +23,9 @@ pub struct NeedReason {
     /// The nodes that the values are from.
     pub nodes: NodeSample,
     pub scope: ReasonScope,
-    /// The most similar value is first.
+    /// What the nodes have instead. The value that is most similar to the wanted one is first.
     pub has: Vec<CountedValue>,
+    /// The nodes have more values than `has` lists.
     pub has_more: bool,
     /// How many of the nodes lack the property for which the others have the values.
     pub unset: usize,
@@ -41,6 +44,7 @@ pub enum ReasonScope {
     Cluster,
     /// The reason holds for every node of the job's pool.
     Pool,
+    /// The reason is given only for the nodes that it names.
     Some,
 }
 
@@ -71,7 +75,7 @@ impl NodeSample {
 }
 
 impl NeedReason {
-    /// Sums up those of the nodes that fall short in the same way as the example.
+    /// Sums up the nodes among `fits` that fall short in the same way as the example.
     pub fn of<'f>(
         example: &UnmetNeed<'_>,
         fits: impl IntoIterator<Item = &'f NodeFit<'f>>,
@@ -80,24 +84,30 @@ impl NeedReason {
         let need = example.need;
         let (nodes, shortcomings): (Vec<_>, Vec<_>) =
             fits.into_iter().filter_map(|fit| Some((fit, &fit.find(example)?.has))).unzip();
-        let lack =
-            if shortcomings.iter().any(|own| own.lack == Lack::Different) { Lack::Different } else { example.has.lack };
-        let capacity = shortcomings.iter().filter_map(|own| own.amounts).map(|amounts| amounts.capacity).max();
+        let lack = if shortcomings.iter().any(|shortcoming| shortcoming.lack == Lack::Different) {
+            Lack::Different
+        } else {
+            example.has.lack
+        };
+        let capacity =
+            shortcomings.iter().filter_map(|shortcoming| shortcoming.amounts).map(|amounts| amounts.capacity).max();
         let mut counts = BTreeMap::<&str, usize>::new();
         let mut unset = 0;
-        for (fit, own) in nodes.iter().zip(&shortcomings) {
-            if own.lack != lack {
+        for (fit, shortcoming) in nodes.iter().zip(&shortcomings) {
+            if shortcoming.lack != lack {
                 unset += fit.weight;
                 continue;
             }
-            for value in &own.values {
+            for value in &shortcoming.values {
                 *counts.entry(value).or_default() += fit.weight;
             }
         }
         let mut has = without_secrets(counts, need, lack);
-        has.sort_by_cached_key(|one| {
-            let distances = one.value.iter().flat_map(|value| need.wanted(lack).iter().map(|own| distance(value, own)));
-            (one.value.is_none(), distances.min(), Reverse(one.nodes))
+        has.sort_by_cached_key(|counted| {
+            let wanted = need.wanted(lack);
+            let least_distance =
+                counted.value.as_ref().and_then(|value| wanted.iter().map(|text| distance(value, text)).min());
+            (counted.value.is_none(), least_distance, Reverse(counted.nodes))
         });
         let has_more = has.len() > SHOWN;
         has.truncate(SHOWN);
@@ -119,7 +129,8 @@ impl NeedReason {
     }
 }
 
-/// Only the value of a property can be secret. Other values are names, or messages that were searched when they were read.
+/// Hides the values that may be secret. Only the value of a property can be; other values are names, or messages whose
+/// secrets were removed when they were read.
 fn without_secrets(counts: BTreeMap<&str, usize>, need: &Need, lack: Lack) -> Vec<CountedValue> {
     let mut shown = BTreeMap::<Option<String>, usize>::new();
     for (value, count) in counts {
@@ -143,7 +154,7 @@ fn distance(a: &str, b: &str) -> u32 {
 
 /// Keeps the names that a reason would show, and one more, which shows that there are others.
 pub(super) fn most_similar<'t>(names: impl Iterator<Item = &'t str>, wanted: &str) -> Vec<String> {
-    let mut names: Vec<_> = names.into_iter().collect();
+    let mut names: Vec<_> = names.collect();
     names.sort_by_cached_key(|name| (distance(name, wanted), *name));
     names.into_iter().take(SHOWN + 1).map(str::to_owned).collect()
 }

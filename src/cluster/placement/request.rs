@@ -1,4 +1,4 @@
-//! Everything that one more allocation of a group needs, and the comparison of that with a node.
+//! Lists everything that one more allocation of a group needs, and compares that list with a node.
 
 use std::borrow::Cow;
 
@@ -52,7 +52,7 @@ pub(super) enum NeedAnswer<'n> {
     Unmet(Shortcoming<'n>),
 }
 
-/// What a node has instead of a need. The values are not yet searched for secrets.
+/// What a node has instead of a need. The values can still contain secrets.
 #[derive(Clone)]
 pub struct Shortcoming<'n> {
     pub lack: Lack,
@@ -77,7 +77,7 @@ pub struct UnmetNeed<'n> {
 /// The comparison of a request with one node. The node fits if nothing is unmet and the result is certain.
 pub struct NodeFit<'n> {
     pub node: &'n TrackedNode,
-    /// The highest hurdle is first.
+    /// The unmet needs, the hardest to meet first.
     pub unmet: Vec<UnmetNeed<'n>>,
     /// The needs that could not be judged.
     pub unknown: Vec<&'n Need>,
@@ -98,6 +98,7 @@ impl<'n> NeedAnswer<'n> {
         NeedAnswer::Unmet(Shortcoming { lack, values: Vec::new(), amounts: None })
     }
 
+    /// Compares the wanted `amount` with what is left of a `capacity` of which `held` is in use.
     pub(super) fn if_enough(amount: i64, capacity: i64, held: i64) -> Self {
         let free = capacity.saturating_sub(held).max(0);
         if free >= amount {
@@ -112,7 +113,7 @@ impl<'n> NeedAnswer<'n> {
 }
 
 impl<'r> PlacementRequest<'r> {
-    /// `group` and `needs` are of the same version of the job.
+    /// `group` and `needs` must be from the same version of the job.
     pub fn new(group: GroupModel<'_>, needs: &'r GroupNeeds, context: &'r PlacementContext<'r>) -> Self {
         let mut request = PlacementRequest { needs, context, requirements: Vec::new() };
         request.require_description(group);
@@ -148,9 +149,9 @@ impl<'r> PlacementRequest<'r> {
         // An allocation shares its ports with its successor while it stops, which matters only if nothing else does.
         if unmet.len() > 1
             && usage.collision.is_some()
-            && usage.without(node, |one| one.is_stopping).collision.is_none()
+            && usage.without(node, |occupant| occupant.is_stopping).collision.is_none()
         {
-            unmet.retain(|own| *own.need != Need::NoPortCollision);
+            unmet.retain(|unmet| *unmet.need != Need::NoPortCollision);
         }
         unmet.sort_by_key(UnmetNeed::hurdle);
         let is_certain = unknown.is_empty() && self.context.knows_all_allocs && self.needs.has_borrowed_networks(node);
@@ -163,34 +164,35 @@ impl UnmetNeed<'_> {
         self.need.hurdle(self.has.lack)
     }
 
-    /// Two nodes fall short in the same way if this is equal.
+    /// Returns a key that is equal for two nodes if they fall short of the same need in the same way.
     pub(super) fn identity(&self) -> impl Ord + Copy + use<> {
         (self.position, self.common_lack())
     }
 
-    /// A constraint excludes a node alike, whether its property has another value or none.
+    /// Returns the lack by which nodes are grouped. It is the same whether the property that a constraint reads has
+    /// another value or none.
     pub(super) fn common_lack(&self) -> Lack {
         if let Need::Constraint { .. } = self.need { Lack::Different } else { self.has.lack }
     }
 }
 
 impl<'n> NodeFit<'n> {
-    /// Returns `None` if no need is known to be unmet.
+    /// Returns the hurdle of the hardest unmet need, or `None` if no need is known to be unmet.
     pub fn hurdle(&self) -> Option<Hurdle> {
         self.unmet.first().map(UnmetNeed::hurdle)
     }
 
-    /// Returns true if the node lacks at most room, or is out of service.
+    /// Returns true if the node is at worst full or out of service.
     pub fn is_right_kind(&self) -> bool {
         self.hurdle().is_none_or(|hurdle| hurdle >= Hurdle::OutOfService)
     }
 
-    /// Returns true if the node lacks at most room.
+    /// Returns true if the node is at worst full.
     pub fn is_usable(&self) -> bool {
         self.hurdle().is_none_or(|hurdle| hurdle == Hurdle::Full)
     }
 
-    /// Returns true if the node has less of a resource in all than one allocation needs.
+    /// Returns true if the node would lack a resource for one allocation even if it were empty.
     pub fn is_too_small(&self) -> bool {
         self.unmet.iter().any(|unmet| match (unmet.need, unmet.has.amounts) {
             (Need::Resource { amount, .. }, Some(amounts)) => amounts.capacity < *amount,
@@ -207,7 +209,7 @@ impl<'n> NodeFit<'n> {
 
     /// Returns true if the node is in the job's pool and datacenters.
     pub fn is_reached(&self) -> bool {
-        !self.unmet.iter().any(|own| own.need.is_location())
+        !self.unmet.iter().any(|unmet| unmet.need.is_location())
     }
 
     /// Returns true if both nodes fall short of the same needs in the same ways, whatever their values are.
@@ -215,7 +217,8 @@ impl<'n> NodeFit<'n> {
         self.unmet.iter().map(UnmetNeed::identity).eq(other.unmet.iter().map(UnmetNeed::identity))
     }
 
+    /// Returns the unmet need in which this node falls short in the same way as the example.
     pub fn find(&self, example: &UnmetNeed<'_>) -> Option<&UnmetNeed<'n>> {
-        self.unmet.iter().find(|own| own.identity() == example.identity())
+        self.unmet.iter().find(|unmet| unmet.identity() == example.identity())
     }
 }

@@ -1,4 +1,5 @@
-//! The needs that other allocations can take away: resources, ports, and the limits that keep allocations apart.
+//! Judges the needs that depend on a node's other allocations: resources, ports, and the limits that keep allocations
+//! apart.
 
 use std::borrow::Cow;
 
@@ -20,11 +21,12 @@ impl PlacementRequest<'_> {
         let needs = self.needs;
         let demand = self.context.demand;
         let rules = self.context.rules;
-        self.require_distance();
+        self.require_distinct();
         for port in &needs.ports.fixed {
             self.require(Need::Port { number: port.number }, move |node, usage| static_port(port, rules, node, usage));
         }
-        if let count @ 1.. = needs.ports.dynamic {
+        let count = needs.ports.dynamic;
+        if count > 0 {
             self.require(Need::DynamicPorts { count }, move |node, usage| dynamic_ports(count, node, usage));
         }
         self.require(Need::NoPortCollision, collision);
@@ -38,16 +40,17 @@ impl PlacementRequest<'_> {
         });
     }
 
-    fn require_distance(&mut self) {
+    /// Adds the needs from `distinct_hosts` and `distinct_property`.
+    fn require_distinct(&mut self) {
         let needs = self.needs;
         let context = self.context;
         if let Some(rule) = needs.distinct_hosts
             && !context.is_on_every_node
         {
-            let is_peer = move |one: &Occupant| {
-                one.job == *context.job
-                    && !one.is_stopping
-                    && (rule == DistinctHosts::OfJob || *one.group == *needs.name)
+            let is_peer = move |occupant: &Occupant| {
+                occupant.job == *context.job
+                    && !occupant.is_stopping
+                    && (rule == DistinctHosts::OfJob || *occupant.group == *needs.name)
             };
             self.require(Need::DistinctHosts, move |_, usage| {
                 if usage.occupants().any(is_peer) { NeedAnswer::lacking(Lack::InUse) } else { NeedAnswer::Met }
@@ -78,10 +81,10 @@ impl PlacementRequest<'_> {
         let usage = usage();
         let fit = self.compare(node, &usage);
         // Only the volumes of one allocation were compared, and another allocation can have its own on this node.
-        let has_own_volumes = self.needs.csi_volumes.iter().any(|volume| volume.is_per_alloc);
+        let has_volumes_per_alloc = self.needs.csi_volumes.iter().any(|volume| volume.is_per_alloc);
         let is_in_the_way = |need: &Need| match need {
             Need::ReadyNode | Need::DistinctProperty { .. } | Need::HostVolume { per_alloc: true, .. } => false,
-            Need::CsiVolume { .. } | Need::Topology { .. } => !has_own_volumes,
+            Need::CsiVolume { .. } | Need::Topology { .. } => !has_volumes_per_alloc,
             _ => true,
         };
         if fit.unmet.iter().any(|unmet| is_in_the_way(unmet.need)) {
@@ -93,16 +96,16 @@ impl PlacementRequest<'_> {
         let limits = Resource::ALL
             .into_iter()
             .filter_map(|name| usage.amounts(name, node)?.free.checked_div(self.context.demand.of(name)));
-        let of_ports = self.needs.ports.fixed.iter().map(|port| {
+        let port_limits = self.needs.ports.fixed.iter().map(|port| {
             holders_by_address(port, self.context.rules, node, &usage).filter(Vec::is_empty).count().max(1) as i64
         });
-        limits.chain(of_ports).min().unwrap_or(i64::MAX)
+        limits.chain(port_limits).min().unwrap_or(i64::MAX)
     }
 }
 
 impl GroupNeeds {
-    /// Returns false if it certainly makes no difference to the group whether the node has the usage `least` or `most`.
-    /// That is far cheaper than a request.
+    /// Returns false if the group certainly fits the node equally well with the usage `least` as with `most`. That is
+    /// far cheaper than two comparisons with a [`PlacementRequest`].
     pub fn may_depend_on_usage(
         &self,
         demand: ResourceAmounts,
@@ -112,8 +115,10 @@ impl GroupNeeds {
         most: &NodeUsage,
     ) -> bool {
         let equipment = &node.equipment;
-        let is_at_stake = |name: &Resource| !matches!(resource(*name, demand, node, least), NeedAnswer::Unmet(_));
-        let resources = Resource::ALL.into_iter().filter(is_at_stake).map(|name| resource(name, demand, node, most));
+        let may_fit_with_least =
+            |name: &Resource| !matches!(resource(*name, demand, node, least), NeedAnswer::Unmet(_));
+        let resources =
+            Resource::ALL.into_iter().filter(may_fit_with_least).map(|name| resource(name, demand, node, most));
         let ports = self.ports.fixed.iter().map(|port| static_port(port, rules, node, most));
         let mut answers = resources.chain(ports).chain([dynamic_ports(self.ports.dynamic, node, most)]);
         answers.any(|answer| matches!(answer, NeedAnswer::Unmet(_)))
@@ -140,18 +145,21 @@ fn resource(name: Resource, demand: ResourceAmounts, node: &TrackedNode, usage: 
     let Some(amounts) = usage.amounts(name, node) else { return NeedAnswer::Unknown };
     let answer = NeedAnswer::if_enough(demand.of(name), amounts.capacity, usage.held(name));
     let cores = demand.cores.saturating_add(usage.held(Resource::Cores));
-    if !matches!((name, &answer), (Resource::Cpu | Resource::Cores, NeedAnswer::Met)) || cores == 0 {
+    let is_processor = matches!(name, Resource::Cpu | Resource::Cores);
+    if !is_processor || !matches!(answer, NeedAnswer::Met) || cores == 0 {
         return answer;
     }
     // A reserved core also takes its share of the CPU, which depends on the core that the scheduler picks.
-    let of_cores = cores.saturating_mul(node.capacity.cpu) / node.capacity.cores.max(1);
-    let total = of_cores.saturating_add(demand.cpu).saturating_add(usage.held(Resource::Cpu));
+    let cpu_of_cores = cores.saturating_mul(node.capacity.cpu) / node.capacity.cores.max(1);
+    let total = cpu_of_cores.saturating_add(demand.cpu).saturating_add(usage.held(Resource::Cpu));
     if total > node.capacity.cpu || node.equipment.reservable_cores.is_none() { NeedAnswer::Unknown } else { answer }
 }
 
+/// Returns who holds the port with this number on an address: the names of jobs, and the node's reservation.
 fn holders(number: i64, address: &str, node: &TrackedNode, usage: &NodeUsage) -> Vec<String> {
-    let holds = |one: &&Occupant| one.ports.iter().any(|port| port.number == number && *port.address == *address);
-    let mut holders: Vec<_> = usage.occupants().filter(holds).map(|one| job_name(&one.job)).collect();
+    let holds =
+        |occupant: &&Occupant| occupant.ports.iter().any(|port| port.number == number && *port.address == *address);
+    let mut holders: Vec<_> = usage.occupants().filter(holds).map(|occupant| job_name(&occupant.job)).collect();
     holders.sort();
     if node.equipment.reserves(number, address) {
         holders.push("the node's reservation".to_owned());
@@ -168,18 +176,18 @@ fn holders_by_address<'n>(
 ) -> impl Iterator<Item = Vec<String>> {
     let addresses = node.resolve(&port.host_network).into_iter().flat_map(|name| node.equipment.addresses_in(name));
     let tried = if port.can_use_any_address(rules) { usize::MAX } else { 1 };
-    addresses.take(tried).map(|own| holders(port.number, &own.address, node, usage))
+    addresses.take(tried).map(|host| holders(port.number, &host.address, node, usage))
 }
 
 fn static_port(port: &StaticPort, rules: SchedulerRules, node: &TrackedNode, usage: &NodeUsage) -> NeedAnswer<'static> {
-    let mut all = Vec::new();
+    let mut all_holders = Vec::new();
     for holders in holders_by_address(port, rules, node, usage) {
         if holders.is_empty() {
             return NeedAnswer::Met;
         }
-        all.extend(holders);
+        all_holders.extend(holders);
     }
-    if all.is_empty() { NeedAnswer::Unknown } else { NeedAnswer::unmet(Lack::InUse, all) }
+    if all_holders.is_empty() { NeedAnswer::Unknown } else { NeedAnswer::unmet(Lack::InUse, all_holders) }
 }
 
 fn dynamic_ports(count: usize, node: &TrackedNode, usage: &NodeUsage) -> NeedAnswer<'static> {
@@ -192,7 +200,7 @@ fn dynamic_ports(count: usize, node: &TrackedNode, usage: &NodeUsage) -> NeedAns
     if node.equipment.addresses.iter().any(|address| address.network != "default") {
         return NeedAnswer::Unknown;
     }
-    let held = usage.occupants().flat_map(|one| &one.ports).filter(|port| range.contains(&port.number));
+    let held = usage.occupants().flat_map(|occupant| &occupant.ports).filter(|port| range.contains(&port.number));
     // Each address has the range once more.
     let capacity = size.saturating_mul(node.equipment.addresses.len().max(1) as i64);
     NeedAnswer::if_enough(count as i64, capacity, held.count() as i64)

@@ -1,4 +1,4 @@
-//! What the allocations on a node hold.
+//! Adds up the resources, ports and devices that the allocations on a node hold, and caches the result.
 
 use std::borrow::Cow;
 use std::cell::{Cell, OnceCell};
@@ -36,8 +36,8 @@ pub struct NodeUsage {
 impl NodeUsage {
     pub fn new(node: &TrackedNode, occupants: Vec<Rc<Occupant>>) -> Self {
         let [memory, cpu, cores, disk] = [Resource::Memory, Resource::Cpu, Resource::Cores, Resource::Disk]
-            .map(|resource| occupants.iter().map(|one| one.demand.of(resource)).fold(0, i64::saturating_add));
-        let mut ports: Vec<_> = occupants.iter().flat_map(|one| &one.ports).collect();
+            .map(|resource| occupants.iter().map(|occupant| occupant.demand.of(resource)).fold(0, i64::saturating_add));
+        let mut ports: Vec<_> = occupants.iter().flat_map(|occupant| &occupant.ports).collect();
         ports.sort_unstable();
         let collision = ports.chunk_by(|a, b| a == b).find_map(|holders| {
             let port = *holders.first()?;
@@ -52,14 +52,17 @@ impl NodeUsage {
     }
 
     pub fn without(&self, node: &TrackedNode, is_left_out: impl Fn(&Occupant) -> bool) -> Cow<'_, Self> {
-        if !self.occupants.iter().any(|one| is_left_out(one)) {
+        if !self.occupants.iter().any(|occupant| is_left_out(occupant)) {
             return Cow::Borrowed(self);
         }
-        Cow::Owned(NodeUsage::new(node, self.occupants.iter().filter(|one| !is_left_out(one)).cloned().collect()))
+        Cow::Owned(NodeUsage::new(
+            node,
+            self.occupants.iter().filter(|occupant| !is_left_out(occupant)).cloned().collect(),
+        ))
     }
 
     pub fn occupants(&self) -> impl ExactSizeIterator<Item = &Occupant> {
-        self.occupants.iter().map(|one| &**one)
+        self.occupants.iter().map(|occupant| &**occupant)
     }
 
     pub fn held(&self, resource: Resource) -> i64 {
@@ -67,7 +70,7 @@ impl NodeUsage {
     }
 
     pub(super) fn has(&self, alloc: &Id) -> bool {
-        self.occupants.iter().any(|one| one.id == *alloc)
+        self.occupants.iter().any(|occupant| occupant.id == *alloc)
     }
 }
 
@@ -92,10 +95,12 @@ impl UsageCache {
         if let Some(usage) = outdated {
             usage.changed.insert(alloc.clone());
         }
+        // With more changes than occupants, reading all allocations again is cheaper.
         outdated.take_if(|usage| usage.changed.len() > usage.occupants.len());
     }
 
-    /// Returns the usage of `node`, which has these allocations. `read` returns `None` for one that holds no room there.
+    /// Returns the usage of `node`, which has these allocations. `read` returns `None` for one that holds no room
+    /// there.
     pub fn get<'i, I: Iterator<Item = &'i Id>>(
         &self,
         node: &TrackedNode,
@@ -106,7 +111,7 @@ impl UsageCache {
             let Some(OutdatedUsage { mut occupants, changed }) = self.outdated.take() else {
                 return NodeUsage::new(node, allocs().filter_map(read).collect());
             };
-            occupants.retain(|one| !changed.contains(&one.id));
+            occupants.retain(|occupant| !changed.contains(&occupant.id));
             occupants.extend(changed.iter().filter_map(read));
             NodeUsage::new(node, occupants)
         })

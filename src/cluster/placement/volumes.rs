@@ -12,7 +12,7 @@ use crate::fsm::csi::{Plugin, Volume};
 use crate::fsm::id::Id;
 use crate::fsm::table::{HostVolume, RowKey, VolumeClaim};
 
-/// The volumes that bear on a group, from all namespaces.
+/// The volumes that a group could use or may have meant, from all namespaces.
 #[derive(Default)]
 pub struct KnownVolumes<'c> {
     pub csi: Vec<CsiVolumeFacts<'c>>,
@@ -23,7 +23,7 @@ pub struct KnownVolumes<'c> {
     pub claims: Vec<&'c VolumeClaim>,
 }
 
-/// The plugin, the topologies and the writers are given only for a volume that the group asks for.
+/// A CSI volume. The plugin, the topologies and the writers are set only if the group asks for the volume.
 pub struct CsiVolumeFacts<'c> {
     pub key: &'c RowKey,
     pub row: &'c Volume,
@@ -59,8 +59,8 @@ pub(super) fn host_volume<'n>(
     usage: &NodeUsage,
 ) -> NeedAnswer<'n> {
     let name = need.name_for(context.number);
-    let Some((_, id)) = need.offers(node).find(|(own, _)| *own == name) else {
-        return NeedAnswer::unmet(Lack::Missing, node.host_volumes.iter().map(|(own, _)| &**own));
+    let Some((_, id)) = need.offers(node).find(|(offered, _)| *offered == name) else {
+        return NeedAnswer::unmet(Lack::Missing, node.host_volumes.iter().map(|(offered, _)| &**offered));
     };
     // Any number of allocations can share a static volume, which has no ID.
     if id.is_empty() {
@@ -95,10 +95,11 @@ fn dynamic_volume(
     if access == "single-node-reader-only" && !need.is_read_only {
         return NeedAnswer::lacking(Lack::ReadOnly);
     }
+    // A group with a claim on another sticky volume goes back there, unless one of its allocations still uses that.
     let KnownVolumes { claims, dynamic, .. } = &context.volumes;
     let claimed: Vec<_> =
         claims.iter().filter(|claim| claim.volume_name == volume.row.name).map(|claim| &*claim.volume_id).collect();
-    let is_vacant = |id: &&str| !dynamic.iter().any(|own| *own.key.id == **id && own.is_used_by_group);
+    let is_vacant = |id: &&str| !dynamic.iter().any(|other| *other.key.id == **id && other.is_used_by_group);
     if need.is_sticky && !claimed.contains(&&*volume.key.id) && claimed.iter().any(is_vacant) {
         return NeedAnswer::lacking(Lack::Unclaimed);
     }
@@ -120,12 +121,14 @@ impl PlacementRequest<'_> {
         for need in &self.needs.csi_volumes {
             let name = need.name_for(context.number);
             let is_asked =
-                |own: &&CsiVolumeFacts<'_>| own.key.namespace == context.job.namespace && *own.key.id == *name;
+                |volume: &&CsiVolumeFacts<'_>| volume.key.namespace == context.job.namespace && *volume.key.id == *name;
             let volume = context.volumes.csi.iter().find(is_asked);
-            let answer = volume.map_or_else(|| unregistered(&name, context), |volume| csi_volume(need, volume));
-            self.require(Need::CsiVolume { name: name.clone(), per_alloc: need.is_per_alloc }, move |_, _| {
-                answer.clone()
-            });
+            let answer = match volume {
+                Some(volume) => csi_volume(need, volume),
+                None => unregistered(&name, context),
+            };
+            let volume_need = Need::CsiVolume { name: name.clone(), per_alloc: need.is_per_alloc };
+            self.require(volume_need, move |_, _| answer.clone());
             let Some(volume) = volume else { continue };
             let plugin = Need::CsiPlugin { name: volume.row.plugin_id.to_string(), volume: name.clone() };
             self.require(plugin, move |node, usage| node_plugin(volume, &context.volumes, node, usage));
@@ -171,7 +174,7 @@ fn csi_volume(need: &VolumeNeed, volume: &CsiVolumeFacts<'_>) -> NeedAnswer<'sta
 
 fn node_plugin<'n>(
     volume: &CsiVolumeFacts<'_>,
-    all: &KnownVolumes<'_>,
+    volumes: &KnownVolumes<'_>,
     node: &'n TrackedNode,
     usage: &NodeUsage,
 ) -> NeedAnswer<'n> {
@@ -181,25 +184,30 @@ fn node_plugin<'n>(
     if !plugin.is_healthy {
         return NeedAnswer::unmet(Lack::Unhealthy, &plugin.complaint);
     }
-    if !(1..=all.csi.len() as i64).contains(&plugin.max_volumes) {
+    // A limit that is not positive, or is above the number of all volumes, cannot be reached.
+    if !(1..=volumes.csi.len() as i64).contains(&plugin.max_volumes) {
         return NeedAnswer::Met;
     }
-    let of_plugin = all.csi.iter().map(|other| other.row).filter(|row| row.plugin_id == volume.row.plugin_id);
+    let of_plugin = volumes.csi.iter().map(|other| other.row).filter(|row| row.plugin_id == volume.row.plugin_id);
     let attached = of_plugin.filter(|row| row.read_allocs.iter().chain(&row.write_allocs).any(|id| usage.has(id)));
     NeedAnswer::if_enough(1, plugin.max_volumes, attached.count() as i64)
 }
 
 fn topology(volume: &CsiVolumeFacts<'_>, node: &TrackedNode) -> NeedAnswer<'static> {
     // A node without the plugin has no topology, and its lack of the plugin is reported.
-    let Some(own) = node.equipment.plugin(&volume.row.plugin_id).map(|plugin| &plugin.topology) else {
+    let Some(node_topology) = node.equipment.plugin(&volume.row.plugin_id).map(|plugin| &plugin.topology) else {
         return NeedAnswer::Met;
     };
-    if volume.topologies.is_empty() || (own.is_known() && volume.topologies.contains(own)) {
+    if volume.topologies.is_empty() || (node_topology.is_known() && volume.topologies.contains(node_topology)) {
         return NeedAnswer::Met;
     }
     // Only some versions of Nomad accept a node that has further segments.
-    if volume.topologies.iter().any(|asked| own.includes(asked)) {
+    if volume.topologies.iter().any(|asked| node_topology.includes(asked)) {
         return NeedAnswer::Unknown;
     }
-    if own.is_empty() { NeedAnswer::lacking(Lack::Missing) } else { NeedAnswer::unmet(Lack::Different, [own.words()]) }
+    if node_topology.is_empty() {
+        NeedAnswer::lacking(Lack::Missing)
+    } else {
+        NeedAnswer::unmet(Lack::Different, [node_topology.words()])
+    }
 }

@@ -1,4 +1,4 @@
-//! The words for what a group needs, and for what the nodes have instead.
+//! Builds the sentences that say what a group needs, and what the nodes have instead.
 
 use super::nearest::{NearestNodes, OtherNodes};
 use super::need::{Lack, Need};
@@ -58,7 +58,7 @@ impl Need {
         }
     }
 
-    /// Returns the noun, and for a need that Nomad derived also the least version and the block that asks for it.
+    /// Returns the noun. For a need that Nomad added, this also gives the least version and the block that asks for it.
     pub(crate) fn label(&self) -> String {
         match self {
             Need::Feature { name, value, .. } if value.starts_with('>') => {
@@ -113,8 +113,9 @@ fn block(feature: JobFeature) -> &'static str {
 struct ClauseStyle {
     /// The word for the job, such as `it`.
     subject: &'static str,
+    /// The possessive for the job, such as `its`.
     owner: &'static str,
-    /// Full nodes are named rather than counted if the sentence is about other nodes too.
+    /// True if full nodes are named rather than counted, because the sentence is about other nodes too.
     names_nodes: bool,
 }
 
@@ -150,7 +151,7 @@ impl Verbs {
 }
 
 impl NeedReason {
-    /// Returns the words for several jobs that have this reason. Where else a job could run is its own matter.
+    /// Returns the words for several jobs that have this reason. They leave out where else each job could run.
     pub(crate) fn shared_words(&self) -> String {
         self.clause(Tense::Past, ClauseStyle { subject: "each", owner: "each one's", names_nodes: false })
     }
@@ -168,22 +169,23 @@ impl NeedReason {
         self.full_clause(tense, true)
     }
 
+    /// Returns the clause, followed by what keeps the group from the nodes that do meet the need.
     fn full_clause(&self, tense: Tense, names_nodes: bool) -> String {
         let clause = self.clause(tense, ClauseStyle { subject: "it", owner: "its", names_nodes });
-        let Some(other) = &self.elsewhere else { return clause };
-        let verbs = Verbs::new(tense, other.nodes.count);
+        let Some(elsewhere) = &self.elsewhere else { return clause };
+        let verbs = Verbs::new(tense, elsewhere.nodes.count);
         let meets = if self.need.is_location() {
             format!("{} in {}", verbs.be, self.need.noun())
         } else {
             format!("{} what it asks for", verbs.have)
         };
-        let obstacle = match other.need {
-            Need::Pool { .. } => format!("{} in the node pool {}", verbs.be, other.values("or")),
-            Need::Datacenter { .. } => format!("{} in the datacenter {}", verbs.be, other.values("or")),
-            Need::ReadyNode => format!("{} {}", verbs.be, other.values("or")),
-            _ => verbs.lack(&other.need, other.lack),
+        let obstacle = match elsewhere.need {
+            Need::Pool { .. } => format!("{} in the node pool {}", verbs.be, elsewhere.values("or")),
+            Need::Datacenter { .. } => format!("{} in the datacenter {}", verbs.be, elsewhere.values("or")),
+            Need::ReadyNode => format!("{} {}", verbs.be, elsewhere.values("or")),
+            _ => verbs.lack(&elsewhere.need, elsewhere.lack),
         };
-        format!("{clause}; {} {meets}, but {obstacle}", other.subject())
+        format!("{clause}; {} {meets}, but {obstacle}", elsewhere.subject())
     }
 
     fn mismatch(&self, tense: Tense, style: ClauseStyle) -> String {
@@ -250,21 +252,21 @@ impl NeedReason {
         let has = tense.has();
         let values = self.values("and");
         let is_csi = matches!(self.need, Need::CsiVolume { .. });
-        let place = if is_csi { String::new() } else { format!(" on {}", self.subject()) };
+        let location = if is_csi { String::new() } else { format!(" on {}", self.subject()) };
         match self.lack {
             Lack::Missing if !is_csi => self.absence(&volume, tense),
             Lack::Missing if self.has.is_empty() => {
                 format!("{volume} {is} not registered, and the namespace {has} no CSI volumes")
             }
             Lack::Missing => format!("{volume} {is} not registered, and the namespace {has} {values}"),
-            Lack::OtherNamespace => format!("{volume}{place} {is} not in the job's namespace, but in {values}"),
+            Lack::OtherNamespace => format!("{volume}{location} {is} not in the job's namespace, but in {values}"),
             Lack::ReadOnly => {
-                format!("{volume} {is} read-only{place}, but the job {} to write", tense.pick("asks", "asked"))
+                format!("{volume} {is} read-only{location}, but the job {} to write", tense.pick("asks", "asked"))
             }
-            Lack::Different => format!("{volume}{place} {has} other modes than the volume block: {values}"),
-            Lack::Unclaimed => format!("{volume}{place} {is} not the one that the group has claimed (sticky)"),
+            Lack::Different => format!("{volume}{location} {has} other modes than the volume block: {values}"),
+            Lack::Unclaimed => format!("{volume}{location} {is} not the one that the group has claimed (sticky)"),
             Lack::NoController => format!("the CSI plugin {values} {has} no healthy controller for {volume}"),
-            _ => format!("{volume}{place} {is} {values}"),
+            _ => format!("{volume}{location} {is} {values}"),
         }
     }
 
@@ -326,16 +328,16 @@ impl NeedReason {
         if self.nodes.count == 1 {
             return format!("{clause}, only {}", self.values("and"));
         }
-        let parts = self.has.chunk_by(|a, b| [a.nodes, b.nodes] == [self.nodes.count; 2]).filter_map(|values| {
+        // The values that all the nodes have share one part of the sentence, and each other value gets a part by
+        // itself.
+        let is_on_all = |value: &CountedValue| value.nodes == self.nodes.count;
+        let parts = self.has.chunk_by(|a, b| is_on_all(a) && is_on_all(b)).filter_map(|values| {
             let count = values.first()?.nodes;
-            let names: Vec<_> = values.iter().map(|one| self.value(one)).collect();
+            let names: Vec<_> = values.iter().map(|counted_value| self.value(counted_value)).collect();
             Some(format!("{count} {} {}", Verbs::new(tense, count).have, joined(&names)))
         });
-        format!(
-            "{clause}; {}{}",
-            parts.into_iter().collect::<Vec<_>>().join(", "),
-            if self.has_more { ", among others" } else { "" }
-        )
+        let parts = parts.collect::<Vec<_>>().join(", ");
+        format!("{clause}; {parts}{}", if self.has_more { ", among others" } else { "" })
     }
 
     /// Says what the nodes have, for a table. `free` is the most that one of them has free of a resource.
@@ -372,6 +374,7 @@ impl NeedReason {
         }
     }
 
+    /// Returns the words for the nodes, such as `all 4 nodes in the pool` or `birch and cedar`.
     fn subject(&self) -> String {
         let count = self.nodes.count;
         let names = &self.nodes.names;
@@ -384,8 +387,8 @@ impl NeedReason {
         }
     }
 
-    fn value(&self, one: &CountedValue) -> String {
-        match one.value.as_deref() {
+    fn value(&self, counted_value: &CountedValue) -> String {
+        match counted_value.value.as_deref() {
             None => "a hidden value".to_owned(),
             Some("") => "an empty value".to_owned(),
             Some(name) if self.lack == Lack::Missing && matches!(self.need, Need::Constraint { .. }) => {
@@ -396,15 +399,17 @@ impl NeedReason {
     }
 
     fn values(&self, conjunction: &str) -> String {
-        let mut values: Vec<_> = self.has.iter().map(|one| self.value(one)).collect();
-        values.extend(self.has_more.then(|| "others".to_owned()));
+        let mut values: Vec<_> = self.has.iter().map(|counted_value| self.value(counted_value)).collect();
+        if self.has_more {
+            values.push("others".to_owned());
+        }
         joined_by(&values, conjunction)
     }
 
     /// Quotes the most common message of the nodes in parentheses, or returns nothing.
     fn quotes(&self) -> String {
-        let Some(first) = self.has.iter().max_by_key(|one| one.nodes) else { return String::new() };
-        let share = if first.nodes < self.nodes.count { format!(" on {}", first.nodes) } else { String::new() };
-        format!(" (\"{}\"{share})", self.value(first))
+        let Some(commonest) = self.has.iter().max_by_key(|value| value.nodes) else { return String::new() };
+        let share = if commonest.nodes < self.nodes.count { format!(" on {}", commonest.nodes) } else { String::new() };
+        format!(" (\"{}\"{share})", self.value(commonest))
     }
 }
