@@ -1,4 +1,4 @@
-//! The last few acts on each job, node, variable, key, volume and setting.
+//! Keeps the last few acts on each job, node, variable, key, volume and setting, as possible causes of a problem.
 
 use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
@@ -15,17 +15,18 @@ use crate::fsm::id::Id;
 use crate::fsm::table::RowKey;
 use crate::types::{Index, JobKey};
 
-/// As many as a node has events, and more than a job has versions.
-const PER_TARGET: usize = 10;
-/// Beyond this many targets, the half that was left alone longest is forgotten.
-const TARGETS: usize = 50_000;
+/// Each target keeps this many acts. Nomad keeps as many events of a node, and fewer versions of a job.
+const ACTS_PER_TARGET: usize = 10;
+/// Beyond this many targets, the half with the oldest last acts is forgotten.
+const MAX_TARGETS: usize = 50_000;
 
+/// The object that an act has changed, or one aspect of that object.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ActTarget {
     Job(JobKey),
     Deployment(Id),
     Node(Id),
-    /// What a node says of itself when it registers.
+    /// The properties that a node reports when it registers.
     NodeSetup(Id),
     /// The entries that marked a node as down.
     NodeLoss(Id),
@@ -50,13 +51,13 @@ pub struct RecentAct {
     pub reason: Option<ActReason>,
 }
 
-/// What the entry says beside the act.
+/// The details of an act that its entry gives.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ActReason {
     Message(String),
     PlansRejected,
     NodeChanged(Vec<NodeChange>),
-    /// With the name of the node.
+    /// The value is the name of the node.
     NodePurged(String),
     RevertedTo(u64),
     JobStopped,
@@ -64,6 +65,7 @@ pub enum ActReason {
     Intervention(Intervention),
 }
 
+/// A request that makes Nomad go on with a job, or try it again, without changing the job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Intervention {
@@ -77,23 +79,23 @@ pub enum Intervention {
 
 impl Intervention {
     fn of(action: &Action) -> Option<(&JobKey, Self)> {
-        let (job, how) = match action {
+        let (job, intervention) = match action {
             Action::Job(job, JobAction::Evaluated) => (&job.key, Self::Evaluation),
             Action::Job(job, JobAction::Resubmitted) => (&job.key, Self::Resubmission),
-            Action::Alloc(part, AllocAction::Restarted) => (part.job.as_ref()?, Self::Restart),
-            Action::Alloc(part, AllocAction::Stopped | AllocAction::Rescheduled) => {
-                (part.job.as_ref()?, Self::Replacement)
+            Action::Alloc(alloc, AllocAction::Restarted) => (alloc.job.as_ref()?, Self::Restart),
+            Action::Alloc(alloc, AllocAction::Stopped | AllocAction::Rescheduled) => {
+                (alloc.job.as_ref()?, Self::Replacement)
             }
-            Action::Deployment(part, DeploymentAction::Promoted) => (part.job.as_ref()?, Self::Promotion),
-            Action::Deployment(part, DeploymentAction::Resumed) => (part.job.as_ref()?, Self::Resumption),
+            Action::Deployment(deployment, DeploymentAction::Promoted) => (deployment.job.as_ref()?, Self::Promotion),
+            Action::Deployment(deployment, DeploymentAction::Resumed) => (deployment.job.as_ref()?, Self::Resumption),
             _ => return None,
         };
-        Some((job, how))
+        Some((job, intervention))
     }
 }
 
 impl RecentAct {
-    /// One that only its effect shows.
+    /// Returns an act without a sender or a reason, for a change that only its effect shows.
     pub fn anonymous(at: Mark) -> Self {
         RecentAct { at, by: None, is_deletion: false, is_certain: true, reason: None }
     }
@@ -111,7 +113,7 @@ impl RecentAct {
 pub struct RecentActs(#[serde(with = "crate::cluster::acts::pairs")] HashMap<ActTarget, Vec<RecentAct>>);
 
 impl RecentActs {
-    /// Oldest first.
+    /// Returns the acts on a target, the oldest first.
     pub fn on(&self, target: &ActTarget) -> &[RecentAct] {
         self.0.get(target).map(Vec::as_slice).unwrap_or_default()
     }
@@ -128,16 +130,18 @@ impl RecentActs {
     /// The act that deleted something that no longer exists: the first deletion after the last write.
     pub fn deletion(&self, target: &ActTarget) -> Option<&RecentAct> {
         let deletions = self.on(target).rsplit(|act| !act.is_deletion).next()?;
-        deletions.first().filter(|act| act.is_certain || deletions.len() == 1)
+        let first = deletions.first()?;
+        // If an uncertain deletion was followed by another, either of them can have taken effect.
+        (first.is_certain || deletions.len() == 1).then_some(first)
     }
 
     /// Keeps an act of the entry `at`, if it can cause or end a problem. Returns what the act changed.
     pub fn note(&mut self, act: Act, at: Mark) -> Option<ActTarget> {
-        let by = Some(act.sender).filter(Sender::is_user);
+        let by = act.sender.is_user().then_some(act.sender);
         let is_certain = act.effect != Effect::Unknown;
         let mut recent = RecentAct { by, is_certain, ..RecentAct::anonymous(at) };
-        if let Some((job, how)) = Intervention::of(&act.action) {
-            let reason = Some(ActReason::Intervention(how));
+        if let Some((job, intervention)) = Intervention::of(&act.action) {
+            let reason = Some(ActReason::Intervention(intervention));
             self.add(ActTarget::Interventions(job.clone()), RecentAct { reason, ..recent.clone() });
         }
         match &act.action {
@@ -163,24 +167,29 @@ impl RecentActs {
             }
             _ => {}
         }
-        let (target, is_deletion) = change(act.action)?;
+        let TargetChange { target, is_deletion } = TargetChange::of(act.action)?;
         self.add(target.clone(), RecentAct { is_deletion, ..recent });
         Some(target)
     }
 
     fn add(&mut self, target: ActTarget, act: RecentAct) {
         let acts = self.0.entry(target).or_default();
-        if acts.len() == PER_TARGET {
+        if acts.len() == ACTS_PER_TARGET {
             acts.remove(0);
         }
         acts.reserve_exact(1);
         acts.push(act);
-        if self.0.len() > TARGETS {
-            let last = |acts: &Vec<RecentAct>| acts.last().map(|act| act.at.index);
-            let mut indexes: Vec<_> = self.0.values().map(last).collect();
-            let median = *indexes.select_nth_unstable(TARGETS / 2).1;
-            self.0.retain(|_, acts| last(acts) >= median);
+        if self.0.len() > MAX_TARGETS {
+            self.forget_older_half();
         }
+    }
+
+    fn forget_older_half(&mut self) {
+        // Every target has at least one act, so none of these indexes is `None`.
+        let last_index = |acts: &Vec<RecentAct>| acts.last().map(|act| act.at.index);
+        let mut indexes: Vec<_> = self.0.values().map(last_index).collect();
+        let (_, &mut median, _) = indexes.select_nth_unstable(MAX_TARGETS / 2);
+        self.0.retain(|_, acts| last_index(acts) >= median);
     }
 }
 
@@ -196,38 +205,52 @@ fn named_target(object: &ClusterObject, action: &ObjectAction) -> Option<ActTarg
     }
 }
 
-/// What an action changes, and whether it deletes that.
-fn change(action: Action) -> Option<(ActTarget, bool)> {
-    use {DeploymentAction as D, JobAction as J, NodeAction as N, ObjectAction as O};
-    Some(match action {
-        Action::Job(
-            job,
-            J::Registered(_) | J::RegisteredOrUpdated(_) | J::Changed(..) | J::ScaledTo(_) | J::Stopped,
-        ) => (ActTarget::Job(job.key), false),
-        Action::Job(job, J::Purged) => (ActTarget::Job(job.key), true),
-        Action::Deployment(part, D::Paused | D::Resumed | D::MarkedFailed) => (ActTarget::Deployment(part.id), false),
-        Action::Deployment(part, D::Ended { status, .. })
-            if DeploymentStatus::named(status.as_str()) == DeploymentStatus::Failed =>
-        {
-            (ActTarget::Deployment(part.id), false)
+struct TargetChange {
+    target: ActTarget,
+    is_deletion: bool,
+}
+
+impl TargetChange {
+    /// Returns `None` for an action that can neither cause nor end a problem.
+    fn of(action: Action) -> Option<Self> {
+        use {DeploymentAction as D, JobAction as J, NodeAction as N, ObjectAction as O};
+        let changed = |target| Some(TargetChange { target, is_deletion: false });
+        let deleted = |target| Some(TargetChange { target, is_deletion: true });
+        match action {
+            Action::Job(
+                job,
+                J::Registered(_) | J::RegisteredOrUpdated(_) | J::Changed(..) | J::ScaledTo(_) | J::Stopped,
+            ) => changed(ActTarget::Job(job.key)),
+            Action::Job(job, J::Purged) => deleted(ActTarget::Job(job.key)),
+            Action::Deployment(deployment, D::Paused | D::Resumed | D::MarkedFailed) => {
+                changed(ActTarget::Deployment(deployment.id))
+            }
+            Action::Deployment(deployment, D::Ended { status, .. })
+                if DeploymentStatus::named(status.as_str()) == DeploymentStatus::Failed =>
+            {
+                changed(ActTarget::Deployment(deployment.id))
+            }
+            Action::Node(
+                node,
+                N::DrainStarted { .. } | N::DrainDisabled { .. } | N::Eligibility(_) | N::PlansRejected,
+            ) => changed(ActTarget::Node(node.id)),
+            Action::Node(node, N::Rejoined { changes, .. }) if !changes.is_empty() => {
+                changed(ActTarget::NodeSetup(node.id))
+            }
+            Action::Node(node, N::Status(status)) if NodeStatus::named(status.as_str()) == NodeStatus::Down => {
+                changed(ActTarget::NodeLoss(node.id))
+            }
+            Action::Node(node, N::Purged) => deleted(ActTarget::Node(node.id)),
+            Action::Object(object, action) => match (object.kind, action) {
+                (ObjectKind::Variable, O::Created | O::Changed(_) | O::Written) => {
+                    changed(ActTarget::Variable(object.key))
+                }
+                (ObjectKind::Variable, O::Deleted) => deleted(ActTarget::Variable(object.key)),
+                (ObjectKind::RootKey, O::KeyRemoved { .. }) => deleted(ActTarget::RootKey(object.key.id.to_string())),
+                (ObjectKind::HostVolume, O::Deleted) => deleted(ActTarget::Volume(object.key)),
+                _ => None,
+            },
+            _ => None,
         }
-        Action::Node(node, N::DrainStarted { .. } | N::DrainDisabled { .. } | N::Eligibility(_) | N::PlansRejected) => {
-            (ActTarget::Node(node.id), false)
-        }
-        Action::Node(node, N::Rejoined { changes, .. }) if !changes.is_empty() => {
-            (ActTarget::NodeSetup(node.id), false)
-        }
-        Action::Node(node, N::Status(status)) if NodeStatus::named(status.as_str()) == NodeStatus::Down => {
-            (ActTarget::NodeLoss(node.id), false)
-        }
-        Action::Node(node, N::Purged) => (ActTarget::Node(node.id), true),
-        Action::Object(object, action) => match (object.kind, action) {
-            (ObjectKind::Variable, O::Created | O::Changed(_) | O::Written) => (ActTarget::Variable(object.key), false),
-            (ObjectKind::Variable, O::Deleted) => (ActTarget::Variable(object.key), true),
-            (ObjectKind::RootKey, O::KeyRemoved { .. }) => (ActTarget::RootKey(object.key.id.to_string()), true),
-            (ObjectKind::HostVolume, O::Deleted) => (ActTarget::Volume(object.key), true),
-            _ => return None,
-        },
-        _ => return None,
-    })
+    }
 }

@@ -1,6 +1,10 @@
-//! When each allocation was placed, started and stopped, and how its tasks have fared.
+//! Records when each allocation was placed, started and stopped, and what became of its tasks.
+//!
+//! Plans and the reports of clients fill the record entry by entry, and each snapshot adds what those have not shown.
+//! A [`Mark`] is a moment: an entry with its time. With `or_earlier`, it is only an upper bound.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use foldhash::{HashMap, HashSet};
 use serde::{Deserialize, Serialize};
@@ -10,7 +14,7 @@ use super::counts::AllocPhase;
 use super::live_checks::{AllocChecks, CheckHealth};
 use super::nodes::NodeTurnKind;
 use super::recount::is_finished_run;
-use super::stored::{StoredValues, read_at};
+use super::stored::{StoredValue, StoredValues, read_at};
 use super::tasks::{EventContext, TrackedTask};
 use super::thresholds::UNRELATED_FAILURES;
 use super::{HealthRecord, TrackedRequest};
@@ -32,7 +36,7 @@ use crate::types::{Index, JobKey};
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct TrackedAlloc {
     pub name: Arc<str>,
-    /// At index 0 until a plan or a snapshot shows it.
+    /// When it was placed. The index is 0 until a plan or a snapshot shows the placement.
     pub placed: Mark,
     /// The last change of its client status.
     pub changed: Mark,
@@ -55,7 +59,7 @@ pub struct TrackedAlloc {
     pub devices: Box<[String]>,
     pub has_run: bool,
     pub tasks: Vec<TrackedTask>,
-    /// How its job counts it; `None` if its job does not.
+    /// The phase in which the counts of its job have it, or `None` if they do not include it.
     pub phase: Option<AllocPhase>,
     /// The entry at which it last began to work, or 0 if it never has.
     pub began_working: Index,
@@ -68,7 +72,7 @@ pub struct TrackedAlloc {
     has_health_report: bool,
     status: Word,
     version: u64,
-    /// For reports without a state.
+    /// Where its version of the job is stored. Without a state, no row shows that.
     #[serde(skip)]
     pub(super) job: Option<Origin>,
 }
@@ -80,19 +84,25 @@ pub struct HeldPort {
 }
 
 impl TrackedAlloc {
-    /// Since when it has not worked, if it does not.
+    /// Returns since when the allocation has not worked. The result means nothing while it works.
     pub fn idle_since(&self) -> Mark {
         self.interrupted.unwrap_or(self.placed)
     }
 
-    /// Since when it has run in its current version.
+    /// Returns since when all its running tasks have run in the allocation's current version.
     pub fn running_since(&self) -> Option<Mark> {
         self.tasks.iter().filter_map(|task| task.running_since).chain(self.updated).max_by_key(|at| at.time)
     }
 
-    /// Since when its checks have failed, if they fail now. A result has no start, unless they have never passed.
+    /// Returns since when its checks have failed, given that they fail now. The result of a check does not say when
+    /// the failures began, so `now` is only a bound, unless the checks have never passed.
     pub fn failing_checks_since(&self, now: Mark) -> Mark {
-        self.failed_checks.as_ref().and(self.running_since()).unwrap_or(now.at_the_latest())
+        if self.failed_checks.is_some()
+            && let Some(started) = self.running_since()
+        {
+            return started;
+        }
+        now.at_the_latest()
     }
 
     /// Returns true if it has never been healthy, and still has time to pass its checks. An update in place erases
@@ -107,13 +117,16 @@ impl TrackedAlloc {
                 && earlier.job_version < self.version
                 && earlier.indexes.modify > row.indexes.create
         });
-        row.health.and_then(|health| health.healthy).is_none()
-            && self.tasks.iter().all(|task| task.check_window().is_none())
-            && ((is_recent(self.placed) && !was_healthy)
-                || (is_recent(updated) && checks.unsound().all(|check| check.response.is_empty())))
+        let has_health_report = row.health.is_some_and(|health| health.healthy.is_some());
+        if has_health_report || self.tasks.iter().any(|task| task.check_window().is_some()) {
+            return false;
+        }
+        let is_new = is_recent(self.placed) && !was_healthy;
+        is_new || (is_recent(updated) && checks.unsound().all(|check| check.response.is_empty()))
     }
 
-    /// Returns when it will have run long enough to pass the checks that it or a predecessor failed; `None` if none failed.
+    /// Returns when the allocation will have run long enough to pass the checks that it or a predecessor has failed.
+    /// The result is `None` if no check has failed.
     pub(super) fn end_of_trial(&self, now: Mark) -> Option<Mark> {
         if self.version_with_failed_checks() == Some(self.version) {
             // Outside a deployment, the deadline of the group's `update` block does not apply.
@@ -130,19 +143,23 @@ impl TrackedAlloc {
         }
     }
 
-    /// When its essential tasks will have run long enough to count as steady; `None` if none of them has failed.
+    /// Returns when its essential tasks will have run long enough to count as steady, or `None` if none has failed.
     /// A client can still call a task running when it has exited again. Such a task counts from `recovered`.
     pub(super) fn steady_from(&self, recovered: Mark, is_essential: impl Fn(&str) -> bool) -> Option<Mark> {
-        let of_task = |task: &TrackedTask| {
-            let probation = task.probation(self.version).or(task.check_window().filter(|_| self.healthy.is_none()))?;
-            Some(task.running_since.unwrap_or(recovered).after(probation))
-        };
-        let on_probation = self.tasks.iter().filter_map(|task| Some((task, of_task(task)?)));
-        let essential = on_probation.filter(|(task, _)| is_essential(&task.name));
-        essential.map(|(_, steady)| steady).max_by_key(|steady| steady.time)
+        let ends_of_probation = self.tasks.iter().filter_map(|task| {
+            let probation = self.probation_of(task)?;
+            is_essential(&task.name).then(|| task.running_since.unwrap_or(recovered).after(probation))
+        });
+        ends_of_probation.max_by_key(|end| end.time)
     }
 
-    /// Since when the allocation, and those that it replaces, have not worked steadily.
+    /// Returns how long a task must run to show that it has recovered, or `None` if it has nothing to show.
+    fn probation_of(&self, task: &TrackedTask) -> Option<Duration> {
+        let probation = task.probation(self.version);
+        if self.healthy.is_some() { probation } else { probation.or(task.check_window()) }
+    }
+
+    /// Returns since when the allocation, and those that it replaces, have not worked steadily.
     pub(super) fn down_since(&self, now: Mark) -> Option<Mark> {
         // A poststop task waits for its turn while the allocation works.
         let is_down = |task: &&TrackedTask| {
@@ -153,7 +170,7 @@ impl TrackedAlloc {
         self.stopped.into_iter().chain(marks).reduce(Mark::earliest)
     }
 
-    /// Whether the client stopped a task that was still at work, or one that had yet to start.
+    /// Returns true if the client stopped a task that was still at work, or one that had yet to start.
     pub(super) fn was_killed(&self, was_told_to_stop: bool) -> bool {
         self.kill_message().is_some() || (was_told_to_stop && !self.has_run && !self.tasks.is_empty())
     }
@@ -169,32 +186,32 @@ impl TrackedAlloc {
         ClientStatus::named(self.status.as_str())
     }
 
-    /// What the client said when it began to stop a task of this allocation.
+    /// Returns what the client said when it began to stop a task of this allocation.
     pub fn kill_message(&self) -> Option<&ClientMessage> {
         self.tasks.iter().find_map(|task| task.killed.as_ref())
     }
 
-    /// Why the client called this allocation unhealthy.
+    /// Returns why the client called this allocation unhealthy.
     pub fn unhealthy_message(&self) -> Option<&ClientMessage> {
         self.tasks.iter().find_map(|task| task.unhealthy.as_ref())
     }
 
-    /// The 2 of `web.app[2]`.
+    /// Returns the number in the allocation's name, such as 2 for `web.app[2]`.
     pub fn number(&self) -> Option<i64> {
         self.name.strip_suffix(']')?.rsplit_once('[')?.1.parse().ok()
     }
 
-    /// If `at` is inexact, each event keeps its own time.
-    fn read(&mut self, mut tasks: AllocTasks<'_>, at: Mark, was_never_healthy: bool, stored: &StoredValues<'_>) {
+    /// Reads the states of the tasks from a report or a snapshot. If `at` is only a bound, each event keeps its time.
+    fn read_tasks(&mut self, tasks: AllocTasks<'_>, at: Mark, was_never_healthy: bool, stored: &StoredValues<'_>) {
         let TrackedAlloc { placed, version, job, .. } = *self;
         let context = EventContext { at, placed, was_never_healthy, version, job, alloc_name: &self.name, stored };
-        tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
-        if !tasks.tasks.0.is_empty() {
-            // A new version can lack a task that was handed down.
-            let is_reported = |task: &TrackedTask| tasks.tasks.0.iter().any(|(name, _)| **name == *task.name);
-            self.tasks.retain(is_reported);
+        let mut states = tasks.tasks.0;
+        states.sort_by(|(a, _), (b, _)| a.cmp(b));
+        if !states.is_empty() {
+            // A new version of the job can lack a task whose record came from the previous allocation.
+            self.tasks.retain(|task| states.iter().any(|(name, _)| **name == *task.name));
         }
-        for (name, state) in &tasks.tasks.0 {
+        for (name, state) in &states {
             if self.tasks.iter().all(|task| *task.name != **name) {
                 self.tasks.reserve_exact(1);
                 self.tasks.push(TrackedTask::named(name));
@@ -205,16 +222,18 @@ impl TrackedAlloc {
         }
     }
 
-    fn describe(&mut self, details: &AllocDetails<'_>) {
-        let of_group = details.resources.shared.ports.iter().filter(|port| !port.is_shared);
+    fn read_details(&mut self, details: &AllocDetails<'_>) {
+        let group_ports = details.resources.shared.ports.iter().filter(|port| !port.is_shared);
         let mut ports: Vec<_> =
-            of_group.map(|port| HeldPort { number: port.number, address: (*port.address).into() }).collect();
+            group_ports.map(|port| HeldPort { number: port.number, address: (*port.address).into() }).collect();
         let tasks = details.resources.tasks.0.iter().map(|(_, task)| task);
         // The scheduler counts the ports of tasks only if the group has none.
         if details.resources.shared.ports.is_empty() {
             for network in tasks.clone().flat_map(|task| &task.networks) {
-                let own = network.static_ports.iter().chain(&network.dynamic_ports);
-                ports.extend(own.map(|port| HeldPort { number: port.number, address: (*network.address).into() }));
+                let task_ports = network.static_ports.iter().chain(&network.dynamic_ports);
+                ports.extend(
+                    task_ports.map(|port| HeldPort { number: port.number, address: (*network.address).into() }),
+                );
             }
         }
         self.ports = ports.into();
@@ -223,8 +242,8 @@ impl TrackedAlloc {
         self.name = (*details.name).into();
     }
 
-    /// Completes a record that only reports have filled.
-    fn adopt(&mut self, placed: Mark) {
+    /// Completes a record that only reports have filled, once a snapshot shows the allocation's placement and version.
+    fn set_placement(&mut self, placed: Mark) {
         self.placed = placed;
         for task in &mut self.tasks {
             if let Some(run) = &mut task.run {
@@ -235,13 +254,15 @@ impl TrackedAlloc {
             }
             if let Some(good) = &mut task.good {
                 good.placed = placed.index;
-                good.started = if good.lasted.is_some() { good.started } else { placed };
+                if good.lasted.is_none() {
+                    good.started = placed;
+                }
             }
         }
     }
 
-    /// A failure that was reported before the job was known has no message yet.
-    fn word_failures(&mut self, stored: &StoredValues<'_>) {
+    /// Adds the details that need the job to the failures that were reported before the job was known.
+    fn complete_failures(&mut self, stored: &StoredValues<'_>) {
         for task in &mut self.tasks {
             if let Some(run) = task.run.as_mut().filter(|run| run.message().is_none()) {
                 run.issue = TaskIssue::of_failure(&run.failure, || stored.secrets(self.job?));
@@ -265,7 +286,7 @@ impl TrackedAlloc {
                 let has_run_long_enough = |group: &GroupNeeds, task: &TrackedTask| {
                     let ran = task.last_start().and_then(|start| at.since(start));
                     group.lifecycle_phase(&task.name) != Some(LifecyclePhase::Main)
-                        || (!task.has_failed_here && ran > Some(group.min_healthy_time))
+                        || (!task.has_failed_here && ran.is_some_and(|ran| ran > group.min_healthy_time))
                 };
                 let is_due_to_checks = needs.group(&row.task_group).is_some_and(|group| {
                     group.is_judged_by_checks && self.tasks.iter().all(|task| has_run_long_enough(group, task))
@@ -278,6 +299,40 @@ impl TrackedAlloc {
         }
     }
 
+    /// Completes the record from the allocation's row in a snapshot.
+    fn load_row(&mut self, row: &Alloc, value: &StoredValue, details: &AllocDetails<'_>, stored: &StoredValues<'_>) {
+        let changed = Mark::at(row.indexes.modify, row.modify_time).at_the_latest();
+        self.read_details(details);
+        self.job = row.job.as_ref().map(|job| job.origin);
+        self.version = row.job.as_ref().map_or(0, |job| job.version);
+        if self.placed.index == Index(0) {
+            self.set_placement(Mark::at(row.indexes.create, details.create_time));
+        }
+        self.complete_failures(stored);
+        self.set_status(row.client_status.as_str(), changed);
+        if self.stopped.is_none() && row.is_server_terminal() {
+            self.stopped = Some(Mark { index: row.alloc_modify_index, ..changed });
+        }
+        if self.healthy.is_none()
+            && let Some(health) = row.health
+            && health.healthy == Some(true)
+            && !health.timestamp.is_zero()
+        {
+            self.healthy = Some(Mark::at(health.modify_index, health.timestamp.unix_nanos()));
+        }
+        let was_never_healthy = !row.deployment_id.is_empty() && self.healthy.is_none();
+        self.read_tasks(value.read(), changed, was_never_healthy, stored);
+        let reported_at = row.health.map(|health| Mark::of_go_time(health.modify_index, health.timestamp));
+        self.note_health_report(row, reported_at.unwrap_or(changed), stored);
+        if self.failed_checks.is_some() && self.updated.is_none() {
+            // The checks may have passed until an update in place gave the allocation this version.
+            let submitted = self.job.map_or(0, |job| stored.needs(job).submit_time);
+            if submitted > details.create_time {
+                self.updated = Some(Mark::at(row.alloc_modify_index, submitted));
+            }
+        }
+    }
+
     fn set_status(&mut self, status: &str, at: Mark) {
         if !status.is_empty() && self.status != status {
             self.status = Word::new(status);
@@ -287,10 +342,15 @@ impl TrackedAlloc {
 }
 
 impl HealthRecord {
-    fn place(&mut self, id: Id, previous: &Id, at: Mark) -> &mut TrackedAlloc {
-        let before = self.alloc(previous);
-        let tasks = before.tasks.iter().map(|task| task.handed_down(before.placed.index, before.stopped, at)).collect();
-        let unhealthy_version = before.version_with_failed_checks();
+    /// Returns the record of an allocation. A new record takes over the history of the `previous` allocation's tasks.
+    fn insert_alloc(&mut self, id: Id, previous: &Id, at: Mark) -> &mut TrackedAlloc {
+        let previous = self.alloc(previous);
+        let tasks = previous
+            .tasks
+            .iter()
+            .map(|task| task.for_replacement(previous.placed.index, previous.stopped, at))
+            .collect();
+        let unhealthy_version = previous.version_with_failed_checks();
         self.allocs.entry(id).or_insert(TrackedAlloc {
             placed: at,
             tasks,
@@ -302,11 +362,11 @@ impl HealthRecord {
     /// A replacement does not continue the failures of an earlier outage. That matters for a system job, which can
     /// recover while a node is drained, and replaces the allocation there only when the node returns. The job
     /// is short of that node then, so a new outage has begun.
-    fn place_replacement(&mut self, id: Id, previous: &Id, job: &JobKey) -> &mut TrackedAlloc {
+    fn insert_replacement(&mut self, id: Id, previous: &Id, job: &JobKey) -> &mut TrackedAlloc {
         let stopped = self.alloc(previous).stopped;
         let outage = self.job(job).timeline.outage();
         let is_later_outage = outage.zip(stopped).is_some_and(|(outage, stopped)| stopped.index < outage.since.index);
-        let tracked = self.place(id, previous, self.now);
+        let tracked = self.insert_alloc(id, previous, self.now);
         if is_later_outage {
             for task in &mut tracked.tasks {
                 task.run = None;
@@ -315,22 +375,31 @@ impl HealthRecord {
         tracked
     }
 
-    /// Nomad does not link a failed allocation to a replacement that had to wait for room.
+    /// Returns the allocation that a new one replaces, or an empty ID. That is the `linked` one, if the plan has a
+    /// link. Nomad does not link a failed allocation to a replacement that had to wait for room, so the name decides
+    /// then.
     fn predecessor(&self, linked: Id, job: &JobKey, name: &str, state: Option<&State>) -> Id {
-        let Some(state) = state.filter(|_| linked.is_empty()) else { return linked };
-        let last = self.job(job).allocs.last_named(name).and_then(|id| state.alloc(id));
-        let last = last.map(|last| kept_original(last, |id| state.alloc(id)).unwrap_or(last));
-        last.filter(|last| last.client_status() == ClientStatus::Failed).map_or(linked, |last| last.id.clone())
+        if linked.is_empty()
+            && let Some(state) = state
+            && let Some(last) = self.job(job).allocs.last_named(name).and_then(|id| state.alloc(id))
+        {
+            let last = kept_original(last, |id| state.alloc(id)).unwrap_or(last);
+            if last.client_status() == ClientStatus::Failed {
+                return last.id.clone();
+            }
+        }
+        linked
     }
 
-    /// A run of failures may have begun in an allocation that was collected before the evidence begins.
+    /// Turns the time of a task's first failure into a bound if it closely follows a reschedule. The failures may then
+    /// have begun in an allocation that was collected before the evidence begins.
     fn doubt_first_failures(&mut self, id: &Id, reschedules: &RescheduleTracker<'_>) {
         let is_unseen = |alloc: &TrackedAlloc| {
             alloc.placed.index == Index(0)
                 || alloc.tasks.iter().filter_map(|task| task.run.as_ref()).any(|run| run.first.or_earlier)
         };
         let unseen = reschedules.events.iter().filter(|event| is_unseen(self.alloc(&Id::new(&event.previous))));
-        let times: Vec<i64> = unseen.map(|event| event.time).collect();
+        let reschedule_times: Vec<i64> = unseen.map(|event| event.time).collect();
         let tasks = self.allocs.get_mut(id).into_iter().flat_map(|alloc| &mut alloc.tasks);
         for run in tasks.filter_map(|task| task.run.as_mut()) {
             let is_just_before = |time: &i64| {
@@ -338,24 +407,25 @@ impl HealthRecord {
                     (0..UNRELATED_FAILURES.as_nanos()).contains(&first.saturating_sub(*time).into())
                 })
             };
-            run.first.or_earlier |= times.iter().any(is_just_before);
+            run.first.or_earlier |= reschedule_times.iter().any(is_just_before);
         }
     }
 
+    /// Joins the failures of an allocation's tasks to those in the `previous` allocation, if that one has failed.
     fn continue_failures(&mut self, id: &Id, previous: &Id) {
         if self.alloc(previous).client_status() != ClientStatus::Failed {
             return;
         }
-        let earlier = self.alloc(previous).tasks.clone();
+        let earlier_tasks = self.alloc(previous).tasks.clone();
         for task in self.allocs.get_mut(id).into_iter().flat_map(|alloc| &mut alloc.tasks) {
-            if let Some(predecessor) = earlier.iter().find(|other| other.name == task.name) {
+            if let Some(predecessor) = earlier_tasks.iter().find(|earlier_task| earlier_task.name == task.name) {
                 task.continue_failures(predecessor);
             }
         }
     }
 
-    /// The plan that stops an allocation does not name the drain, so the drain's mark is remembered.
-    pub(super) fn transitions(&mut self, transitions: &DesiredTransitions<'_>) {
+    /// Marks the allocations that a drain migrates, because the plan that stops them does not name the drain.
+    pub(super) fn note_transitions(&mut self, transitions: &DesiredTransitions<'_>) {
         let is_drain = transitions.evals.iter().any(|eval| eval.triggered_by == "node-drain");
         for (id, _) in &transitions.allocs.0 {
             if let Some(tracked) = self.allocs.get_mut(&Id::new(id)) {
@@ -364,15 +434,15 @@ impl HealthRecord {
         }
     }
 
-    /// Without a state, nothing shows the job of most allocations, so they are all followed.
-    fn is_followed(&self, id: &str, state: Option<&State>) -> bool {
-        state.is_none_or(|state| state.alloc(&Id::new(id)).is_some_and(|alloc| self.covers(&alloc.job_key)))
+    /// Without a state, nothing shows the job of most allocations, so they are all tracked.
+    fn tracks_alloc(&self, id: &str, state: Option<&State>) -> bool {
+        state.is_none_or(|state| state.alloc(&Id::new(id)).is_some_and(|alloc| self.tracks_job(&alloc.job_key)))
     }
 
-    pub(super) fn plan(&mut self, plan: &ApplyPlanResults<'_>, request: TrackedRequest<'_>) {
+    pub(super) fn note_plan(&mut self, plan: &ApplyPlanResults<'_>, request: TrackedRequest<'_>) {
         let now = self.now;
         for body in plan.stopped.iter().chain(&plan.preempted) {
-            if !self.is_followed(&body.id, request.state) {
+            if !self.tracks_alloc(&body.id, request.state) {
                 continue;
             }
             let tracked = self.allocs.entry(Id::new(&body.id)).or_default();
@@ -380,7 +450,7 @@ impl HealthRecord {
             tracked.set_status(&body.client_status, now);
         }
         for body in plan.updated.iter().chain(&plan.allocs) {
-            if !self.is_followed(&body.id, request.state) {
+            if !self.tracks_alloc(&body.id, request.state) {
                 continue;
             }
             let is_new = body.alloc_modify_index == 0;
@@ -388,14 +458,14 @@ impl HealthRecord {
             let tracked = if is_new {
                 let job = JobKey::canonical(&body.namespace, &body.job_id);
                 let previous = self.predecessor(Id::new(&body.previous_allocation), &job, &details.name, request.state);
-                self.place_replacement(Id::new(&body.id), &previous, &job)
+                self.insert_replacement(Id::new(&body.id), &previous, &job)
             } else {
                 self.allocs.entry(Id::new(&body.id)).or_default()
             };
             if is_new || body.client_status() == ClientStatus::Disconnected {
                 tracked.set_status(&body.client_status, now);
             }
-            tracked.describe(&details);
+            tracked.read_details(&details);
             if let Some(job) = body.job.as_ref().or(plan.job.as_ref()) {
                 if !is_new && tracked.version != job.version {
                     tracked.updated = Some(now);
@@ -407,20 +477,23 @@ impl HealthRecord {
         }
     }
 
-    pub(super) fn report(&mut self, body: &AllocBody<'_>, request: TrackedRequest<'_>) {
-        if !self.is_followed(&body.id, request.state) {
+    /// Takes a client's report about one allocation.
+    pub(super) fn note_report(&mut self, body: &AllocBody<'_>, request: TrackedRequest<'_>) {
+        if !self.tracks_alloc(&body.id, request.state) {
             return;
         }
         let id = Id::new(&body.id);
         let row = request.state.and_then(|state| state.alloc(&id));
         let tracked = self.allocs.entry(id).or_default();
-        tracked.job = row.and_then(|row| row.job.as_ref()).map(|job| job.origin).or(tracked.job);
+        if let Some(job) = row.and_then(|row| row.job.as_ref()) {
+            tracked.job = Some(job.origin);
+        }
         // The first report about an allocation that is older than the log repeats old events.
         let at = Mark { or_earlier: tracked.placed.index == Index(0) && tracked.tasks.is_empty(), ..self.now };
         tracked.set_status(&body.client_status, at);
         let is_healthy = body.deployment_status.is_some_and(|health| health.healthy == Some(true));
-        tracked.healthy = is_healthy.then(|| tracked.healthy.unwrap_or(at));
-        tracked.read(read_at(request.data, body.at), at, false, request.stored);
+        tracked.healthy = if is_healthy { tracked.healthy.or(Some(at)) } else { None };
+        tracked.read_tasks(read_at(request.data, body.at), at, false, request.stored);
         if let Some(row) = row {
             tracked.note_health_report(row, at, request.stored);
         }
@@ -451,6 +524,7 @@ impl HealthRecord {
         }
     }
 
+    /// Completes the records of the allocations in a snapshot, the oldest first, so that each has its predecessor.
     pub(super) fn load_allocs(&mut self, state: &State, stored: &StoredValues<'_>) {
         // Runs whose allocations all succeeded are most of a large state, and nothing needs their tasks.
         let is_eventful = |alloc: &&Arc<Alloc>| {
@@ -459,7 +533,8 @@ impl HealthRecord {
                 || state.job(&alloc.job_key).is_some_and(|job| !is_finished_run(job))
         };
         let jobs = state.allocs().filter(is_eventful).map(|alloc| &alloc.job_key);
-        let jobs: HashSet<_> = jobs.filter(|job| self.covers(job)).collect();
+        let jobs: HashSet<_> = jobs.filter(|job| self.tracks_job(job)).collect();
+        // These are the failed allocations that nothing has replaced yet, by their job and name.
         let mut last_failed: HashMap<(&JobKey, Arc<str>), &Id> = HashMap::default();
         let mut allocs: Vec<_> = state.allocs().filter(|alloc| jobs.contains(&alloc.job_key)).collect();
         allocs.sort_by_key(|alloc| alloc.indexes.create);
@@ -467,43 +542,29 @@ impl HealthRecord {
             let value = stored.value(alloc.origin);
             let details: AllocDetails<'_> = value.read();
             let placed = Mark::at(alloc.indexes.create, details.create_time);
-            let changed = Mark::at(alloc.indexes.modify, alloc.modify_time).at_the_latest();
             let slot = (&alloc.job_key, Arc::from(&*details.name));
-            let failed = if is_withdrawn(alloc) { None } else { last_failed.remove(&slot) };
-            let unlinked = if alloc.previous.is_empty() { failed } else { None };
+            let failed_in_slot = if is_withdrawn(alloc) { None } else { last_failed.remove(&slot) };
+            let previous = match failed_in_slot {
+                Some(failed) if alloc.previous.is_empty() => failed,
+                _ => &alloc.previous,
+            };
             if alloc.client_status() == ClientStatus::Failed && alloc.job.as_ref().is_some_and(|job| !job.system) {
                 last_failed.insert(slot, &alloc.id);
             }
-            let drain = self.nodes.get(&alloc.node_id).and_then(|node| node.last(&[NodeTurnKind::DrainStarted]));
-            let is_drained = alloc.transition.migrate == Some(true)
-                && drain.is_some_and(|drain| (alloc.indexes.create..=alloc.indexes.modify).contains(&drain.at.index));
-            let tracked = self.place(alloc.id.clone(), unlinked.unwrap_or(&alloc.previous), placed);
+            let is_drained = self.is_migrated_by_drain(alloc);
+            let tracked = self.insert_alloc(alloc.id.clone(), previous, placed);
             tracked.is_drained |= is_drained;
-            tracked.describe(&details);
-            tracked.job = alloc.job.as_ref().map(|job| job.origin);
-            tracked.version = alloc.job.as_ref().map_or(0, |job| job.version);
-            if tracked.placed.index == Index(0) {
-                tracked.adopt(placed);
-            }
-            tracked.word_failures(stored);
-            tracked.set_status(alloc.client_status.as_str(), changed);
-            let stopped = alloc.is_server_terminal().then_some(Mark { index: alloc.alloc_modify_index, ..changed });
-            tracked.stopped = tracked.stopped.or(stopped);
-            let health = alloc.health.filter(|health| health.healthy == Some(true) && !health.timestamp.is_zero());
-            let healthy = health.map(|health| Mark::at(health.modify_index, health.timestamp.unix_nanos()));
-            tracked.healthy = tracked.healthy.or(healthy);
-            let was_never_healthy = !alloc.deployment_id.is_empty() && tracked.healthy.is_none();
-            tracked.read(value.read(), changed, was_never_healthy, stored);
-            let reported_at = alloc.health.map(|health| Mark::of_go_time(health.modify_index, health.timestamp));
-            tracked.note_health_report(alloc, reported_at.unwrap_or(changed), stored);
-            if tracked.failed_checks.is_some() && tracked.updated.is_none() {
-                // The checks may have passed until an update in place gave the allocation this version.
-                let submitted = tracked.job.map_or(0, |job| stored.needs(job).submit_time);
-                tracked.updated =
-                    (submitted > details.create_time).then(|| Mark::at(alloc.alloc_modify_index, submitted));
-            }
+            tracked.load_row(alloc, &value, &details, stored);
             self.doubt_first_failures(&alloc.id, &details.reschedules);
             self.continue_failures(&alloc.id, &alloc.previous);
         }
+    }
+
+    /// Returns true if an allocation in a snapshot is marked for migration, and its node's last drain began between
+    /// its placement and its last change.
+    fn is_migrated_by_drain(&self, alloc: &Alloc) -> bool {
+        let drain = self.nodes.get(&alloc.node_id).and_then(|node| node.last(&[NodeTurnKind::DrainStarted]));
+        alloc.transition.migrate == Some(true)
+            && drain.is_some_and(|drain| (alloc.indexes.create..=alloc.indexes.modify).contains(&drain.at.index))
     }
 }

@@ -1,4 +1,4 @@
-//! Prepares the record for a checkpoint, and completes a record that was read from one.
+//! Prepares the [`HealthRecord`] for a ledger's checkpoint, and completes a record that was read from one.
 //!
 //! A checkpoint holds no secret and no position in the log. The fields that it leaves out for those reasons follow from
 //! the state alone, so any replay that has come to the same entry has them.
@@ -10,7 +10,7 @@ use super::stored::StoredValues;
 use crate::fsm::state::State;
 
 impl HealthRecord {
-    /// Gives each message of a client the form without secrets, which is the only one that is serialized.
+    /// Removes the secrets from each message of a client. Only that form of a message is serialized.
     pub fn redact_messages(&mut self, state: &State, stored: &StoredValues<'_>) {
         for (id, alloc) in &mut self.allocs {
             let secrets = || stored.secrets(state.alloc(id)?.job.as_ref()?.origin);
@@ -39,8 +39,9 @@ impl HealthRecord {
         self.unreplayed = replayed.unreplayed;
     }
 
-    /// Keeps only what stays true while entries without a state change the cluster: what the requests have shown, and
-    /// what happened in the past. The next snapshot supplies the rest, as it does after the first entries of any log.
+    /// Prepares the record for entries that have no state to be applied to. It keeps only what stays true during those:
+    /// what the requests have shown, and what happened in the past. The next snapshot supplies the counts again, as it
+    /// does after the first entries of any log.
     pub fn without_counts(self) -> HealthRecord {
         let HealthRecord {
             mut allocs,
@@ -62,11 +63,11 @@ impl HealthRecord {
         }
         graph.retain(|withdrawn| withdrawn.is_some());
         for job in jobs.values_mut() {
-            let old = take(&mut **job);
-            job.unplaced = old.unplaced;
-            job.failed_evals = old.failed_evals;
-            job.worked_before_collection = old.worked_before_collection;
-            job.steady_version = old.steady_version;
+            let previous = take(&mut **job);
+            job.unplaced = previous.unplaced;
+            job.failed_evals = previous.failed_evals;
+            job.worked_before_collection = previous.worked_before_collection;
+            job.steady_version = previous.steady_version;
         }
         HealthRecord {
             allocs,

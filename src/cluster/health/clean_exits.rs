@@ -1,4 +1,5 @@
-//! Tells a task that exits with 0 by design from one that has begun to.
+//! Distinguishes a task that exits with 0 by design from one that used to keep running, and now exits because of a
+//! fault.
 
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
@@ -16,15 +17,17 @@ pub struct CleanExits {
 }
 
 impl CleanExits {
-    /// Adds the exit that ended a run of the length `lasted`. `run_before` is the last run that the task did not end.
+    /// Adds the exit that ended a run of the length `lasted`. `run_before` is the length of the last run that the task
+    /// did not end by itself.
     pub(super) fn with(
         earlier: Option<Self>,
         lasted: SignedDuration,
         run_before: Option<SignedDuration>,
         at: Mark,
     ) -> Self {
-        let own = Some(lasted).filter(|run| *run >= UNRELATED_FAILURES);
-        let steady_run = own.max(run_before.filter(|run| *run >= TRIAL_RUN));
+        let this_run = (lasted >= UNRELATED_FAILURES).then_some(lasted);
+        let run_before = run_before.filter(|run| *run >= TRIAL_RUN);
+        let steady_run = [this_run, run_before].into_iter().flatten().max();
         CleanExits {
             count: earlier.map_or(0, |earlier| earlier.count) + 1,
             last: at,
@@ -52,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn only_exits_that_began_and_that_cost_most_of_the_time_are_failures() {
+    fn exits_are_failures_only_if_they_are_new_and_cost_most_of_the_time() {
         assert!(is_regression(Some(600), &[12]), "after an update");
         assert!(is_regression(None, &[7200, 12]), "after a long run");
         assert!(is_regression(None, &[300, 7200, 12]), "after an earlier exit");

@@ -18,7 +18,8 @@ pub struct ClientClock {
 impl ClientClock {
     /// Learns from a report that has new events. `oldest` and `newest` are the client's times of its events.
     pub fn observe(&mut self, oldest: i64, newest: i64, placed: Mark, reported: Mark) {
-        // Each report shows anew whether a clock is ahead, but only the first events show that it is behind.
+        // Each report shows anew whether the client's clock is ahead, so a negative lag is forgotten. Only the first
+        // events show that it is behind, so a positive lag is kept.
         let mut lag = self.lag.max(0);
         if let Some(placed) = placed.nanos() {
             lag = lag.max(placed.saturating_sub(oldest));

@@ -1,5 +1,9 @@
-//! What each group of a job wants, and what works. The counts follow the rows that an entry changes, so a large job
-//! costs no more than a small one.
+//! Counts the allocations of each group of a job, and compares them with what the group wants.
+//!
+//! An entry updates the counts only for the rows that it changes, so a large job costs no more than a small one. A
+//! *slot* is the position that an allocation fills, and its replacement after it: a name such as `web.app[2]`, or a
+//! node for a system job. An allocation is *settled* if it works without an issue, or has ended and needs no
+//! replacement any more. The doctor's checks read only the unsettled ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -80,12 +84,12 @@ pub struct JobAllocs {
     pub groups: Vec<GroupTally>,
     #[serde(with = "crate::cluster::acts::pairs")]
     slots: HashMap<SlotKey, Slot>,
-    /// Those that a check may have something to say about. The others work, or were replaced.
+    /// The allocations that one of the doctor's checks may have something to say about.
     pub unsettled: HashSet<Id>,
     pub last_placed: Index,
-    /// How many work on each node.
+    /// How many allocations work on each node.
     pub working_on: HashMap<Id, usize>,
-    /// Those on a node that the job excludes, and since when.
+    /// The allocations on a node that the job excludes, and since when it has done so.
     pub misplaced: BTreeMap<Id, Mark>,
     /// The unsettled allocations that have failed, have a task that has failed, or are disconnected.
     #[serde(rename = "troubled", default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -98,7 +102,7 @@ pub struct JobAllocs {
     /// dropped when it reaches the front, so the first one still runs.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub starts: BTreeSet<AllocStart>,
-    /// Those that run an older version.
+    /// The allocations that run an older version of the job.
     pub outdated: HashSet<Id>,
     /// The first allocation with a failed task in the newest deployment that has one. If that task could not start,
     /// and its replacement started and crashed, this is the replacement.
@@ -106,18 +110,20 @@ pub struct JobAllocs {
     /// The allocations whose past a later report can correct.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) doubts: BTreeMap<Id, Doubt>,
-    /// What the current entry corrects.
+    /// The corrections that the current entry makes to the job's timeline.
     #[serde(skip)]
     pub(super) corrections: Vec<Correction>,
-    /// The jobs that have preempted its allocations since it last lacked nothing. Garbage collection can remove those.
+    /// The jobs that have preempted allocations of this job since it last lacked nothing. They are kept here because
+    /// garbage collection can remove the allocations that show it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub preemptors: Vec<JobKey>,
+    /// The fault that has repeatedly taken allocations from the job, if any.
     pub(super) recurrence: Option<Box<Recurrence>>,
     /// Since when everything that the job wants has worked without a restart; `None` while something does not work.
     pub whole_since: Option<Mark>,
     /// The live allocations with a task that was restarted again and again without a request.
     pub restarting_often: BTreeSet<Id>,
-    /// The restarts of those that were restarting often when they ended.
+    /// The restarts of the allocations that were restarting often when they ended.
     pub ended_restarts: Option<Box<RestartTally>>,
     /// The allocation in which a task was last restarted.
     pub last_restarted: Option<Id>,
@@ -129,7 +135,9 @@ pub struct JobAllocs {
     pub(super) has_restarted: bool,
     /// The entry that reported the last restart.
     restarted: Index,
+    /// The job is a system or a sysbatch job.
     is_on_every_node: bool,
+    /// One of the job's allocations has left the status `pending`.
     has_started: bool,
 }
 
@@ -144,7 +152,7 @@ pub struct DeploymentFailure {
     pub deployment: Id,
     pub alloc: Id,
     placed: Index,
-    /// These outlast the garbage collection of the allocation.
+    /// A copy of the task's failure, which outlasts the garbage collection of the allocation.
     pub facts: FailedTaskFacts,
 }
 
@@ -154,11 +162,11 @@ pub struct GroupTally {
     pub count: PhaseCounts,
     /// Since when fewer allocations have worked than the job asks for. A system job has `lacking` instead.
     pub short_since: Option<Mark>,
-    /// The last time in which no allocation of the group worked.
+    /// The current or last period in which no allocation of the group worked.
     pub downtime: Option<Downtime>,
     /// The nodes that should run a system job, and those that take no work but still run it.
     pub nodes: HashSet<Id>,
-    /// Those on which it does not work, and since when.
+    /// The members of `nodes` on which the group does not work, and since when.
     pub lacking: BTreeMap<Id, Mark>,
     /// The members of `nodes` that drain or are ineligible. They count only while the job works there.
     #[serde(default)]
@@ -168,7 +176,7 @@ pub struct GroupTally {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhaseCounts {
     pub pending: i64,
-    /// As Nomad counts them, without those that were told to stop.
+    /// The allocations that Nomad calls running, without those that were told to stop.
     pub running: i64,
     pub working: i64,
     pub unknown: i64,
@@ -194,7 +202,7 @@ pub struct Downtime {
     pub until: Option<Mark>,
 }
 
-/// The place that an allocation fills, and its replacement after it. Nomad does not always link the two.
+/// Identifies a slot. Nomad does not always link an allocation to its replacement, but the two have the same key.
 #[derive(Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 enum SlotKey {
     Name(Arc<str>),
@@ -207,11 +215,12 @@ enum SlotKey {
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Slot {
-    /// Oldest first.
+    /// The allocations that have filled the slot, the oldest first.
     pub allocs: Vec<Id>,
     pub count: PhaseCounts,
-    /// When the newest was placed, and the newest that has begun to run. A withdrawn replacement does not count.
+    /// The entry that placed the newest allocation. A replacement that Nomad has withdrawn does not count.
     pub placed: Index,
+    /// The entry that placed the newest allocation that has begun to run.
     pub started: Index,
 }
 
@@ -220,7 +229,7 @@ impl JobAllocs {
         self.groups.iter().find(|group| *group.name == *name)
     }
 
-    fn key(&self, row: &Alloc, tracked: &TrackedAlloc) -> SlotKey {
+    fn slot_key(&self, row: &Alloc, tracked: &TrackedAlloc) -> SlotKey {
         if self.is_on_every_node {
             SlotKey::Node { group: row.task_group.clone(), node: row.node_id.clone() }
         } else {
@@ -229,7 +238,7 @@ impl JobAllocs {
     }
 
     pub fn slot(&self, row: &Alloc, tracked: &TrackedAlloc) -> Option<&Slot> {
-        self.slots.get(&self.key(row, tracked))
+        self.slots.get(&self.slot_key(row, tracked))
     }
 
     pub fn slot_on(&self, group: &GroupTally, node: &Id) -> Option<&Slot> {
@@ -240,13 +249,13 @@ impl JobAllocs {
         self.slots.get(&SlotKey::Name(name.into()))?.allocs.last()
     }
 
-    /// Since when less has worked than the job asks for, without a break.
+    /// Returns since when less has worked than the job asks for, without a break.
     pub fn short_since(&self) -> Option<Mark> {
         let marks = self.groups.iter().flat_map(|group| group.short_since.iter().chain(group.lacking.values()));
         marks.min_by_key(|at| (at.time, at.index)).copied()
     }
 
-    /// A snapshot reports no event, although counting its allocations looks like many.
+    /// Forgets the losses and restarts that counting a snapshot has noted, because none of them has just happened.
     pub(super) fn forget_events(&mut self) {
         self.loss = None;
         self.has_restarted = false;
@@ -255,8 +264,10 @@ impl JobAllocs {
 
     /// Returns the numbers of a service or a system job for its timeline. A stopped job has none.
     pub(super) fn group_counts(&self, job: &Job) -> Box<[GroupAllocs]> {
-        let groups = self.groups.iter().zip(job.groups.iter()).filter(|_| !job.stop && !job.is_parent());
-        let counts = groups.filter_map(|(group, spec)| {
+        if job.stop || job.is_parent() {
+            return Box::default();
+        }
+        let counts = self.groups.iter().zip(job.groups.iter()).filter_map(|(group, spec)| {
             let name = group.name.clone();
             let PhaseCounts { working, unknown, running, .. } = group.count;
             match job.job_type() {
@@ -299,27 +310,28 @@ impl JobAllocs {
         self.slots.is_empty()
     }
 
-    /// Whether an allocation, live or not, is there for each that a short group wants.
+    /// Returns true if the state has an allocation, live or not, for each slot that a short group wants.
     pub(super) fn has_every_slot(&self, job: &Job) -> bool {
         self.groups.iter().zip(job.groups.iter()).all(|(group, spec)| {
-            let is_there = |number| self.last_named(&format!("{}.{}[{number}]", job.key.id, group.name)).is_some();
-            (group.short_since.is_none() || (0..spec.count).all(is_there))
+            let has_slot = |number| self.last_named(&format!("{}.{}[{number}]", job.key.id, group.name)).is_some();
+            (group.short_since.is_none() || (0..spec.count).all(has_slot))
                 && group.lacking.keys().all(|node| self.slot_on(group, node).is_some())
         })
     }
 
     /// Sets all counts to 0 for a new version of the job, and keeps the times.
     pub(super) fn reset(&mut self, job: &Job) {
-        let mut old = std::mem::take(&mut self.groups);
-        self.groups = job
-            .groups
-            .iter()
-            .map(|group| {
-                let kept = old.iter().position(|old| old.name == group.name).map(|at| old.swap_remove(at));
-                GroupTally { name: group.name.clone(), count: PhaseCounts::default(), ..kept.unwrap_or_default() }
-            })
-            .collect();
-        (self.slots, self.unsettled, self.working_on, self.outdated) = Default::default();
+        let mut old_groups = std::mem::take(&mut self.groups);
+        self.groups.reserve_exact(job.groups.len());
+        for spec in job.groups.iter() {
+            let position = old_groups.iter().position(|old| old.name == spec.name);
+            let old = position.map(|position| old_groups.swap_remove(position)).unwrap_or_default();
+            self.groups.push(GroupTally { name: spec.name.clone(), count: PhaseCounts::default(), ..old });
+        }
+        self.slots = HashMap::default();
+        self.unsettled = HashSet::default();
+        self.working_on = HashMap::default();
+        self.outdated = HashSet::default();
         self.with_issues.clear();
         self.without_health_report.clear();
         self.starts.clear();
@@ -334,7 +346,7 @@ impl JobAllocs {
         old: Option<AllocPhase>,
         new: Option<AllocPhase>,
     ) {
-        let key = self.key(row, tracked);
+        let key = self.slot_key(row, tracked);
         let slot = self.slots.entry(key).or_default();
         let mut group = self.groups.iter_mut().find(|group| group.name == row.task_group);
         for (phase, step) in [(old, -1), (new, 1)] {
@@ -348,11 +360,13 @@ impl JobAllocs {
         if new.is_none() {
             slot.allocs.retain(|id| *id != row.id);
             if slot.allocs.is_empty() {
-                self.slots.remove(&self.key(row, tracked));
+                self.slots.remove(&self.slot_key(row, tracked));
             }
             self.unsettled.remove(&row.id);
         } else {
-            slot.allocs.extend(old.is_none().then(|| row.id.clone()));
+            if old.is_none() {
+                slot.allocs.push(row.id.clone());
+            }
             slot.placed = slot.placed.max(placed);
             if row.client_status() != ClientStatus::Pending || tracked.has_run {
                 slot.started = slot.started.max(placed);
@@ -367,19 +381,22 @@ impl JobAllocs {
         if is_lost && !self.is_on_every_node && !self.lost_on.contains(&row.node_id) {
             self.lost_on.push(row.node_id.clone());
         }
-        match [old, new].map(|phase| phase == Some(AllocPhase::Working)) {
-            [false, true] => *self.working_on.entry(row.node_id.clone()).or_default() += 1,
-            [true, false] => match self.working_on.get_mut(&row.node_id) {
-                Some(count @ 2..) => *count -= 1,
+        let worked = old == Some(AllocPhase::Working);
+        let works = new == Some(AllocPhase::Working);
+        if works && !worked {
+            *self.working_on.entry(row.node_id.clone()).or_default() += 1;
+        } else if worked && !works {
+            match self.working_on.get_mut(&row.node_id) {
+                Some(count) if *count > 1 => *count -= 1,
                 _ => _ = self.working_on.remove(&row.node_id),
-            },
-            _ => {}
+            }
         }
     }
 
-    /// Gives the slot of a withdrawn replacement back to the original, unless a later allocation has taken it.
+    /// Gives the slot back to the original allocation after Nomad has kept that one and stopped its replacement, unless
+    /// a later allocation has taken the slot.
     pub(super) fn return_slot(&mut self, withdrawn: &Alloc, tracked: &TrackedAlloc, original: &Alloc) {
-        let key = self.key(withdrawn, tracked);
+        let key = self.slot_key(withdrawn, tracked);
         let Some(slot) = self.slots.get_mut(&key) else { return };
         for newest in [&mut slot.placed, &mut slot.started] {
             if *newest <= withdrawn.indexes.create {
@@ -389,35 +406,35 @@ impl JobAllocs {
     }
 
     fn note_restarts(&mut self, row: &Alloc, tracked: &TrackedAlloc, phase: Option<AllocPhase>) {
-        let restarts = || tracked.tasks.iter().filter_map(|task| task.restart_history.as_deref());
-        if phase.is_some() && !row.is_terminal() && tracked.tasks.iter().any(|task| task.frequent_restarts().is_some())
-        {
+        let is_live = phase.is_some() && !row.is_terminal();
+        let frequent = tracked.tasks.iter().filter_map(TrackedTask::frequent_restarts);
+        if is_live && frequent.clone().next().is_some() {
             self.restarting_often.insert(row.id.clone());
-        } else if self.restarting_often.remove(&row.id) {
-            let frequent = tracked.tasks.iter().filter_map(TrackedTask::frequent_restarts);
-            if let Some(own) = frequent.map(RestartTally::of).reduce(RestartTally::plus) {
-                self.ended_restarts = Some(Box::new(own.with_earlier(self.ended_restarts.as_deref().copied())));
-            }
+        } else if self.restarting_often.remove(&row.id)
+            && let Some(tally) = frequent.map(RestartTally::of).reduce(RestartTally::plus)
+        {
+            self.ended_restarts = Some(Box::new(tally.with_earlier(self.ended_restarts.as_deref().copied())));
         }
-        let restarted = restarts().map(|history| history.started.index).max();
-        if let Some(restarted) = restarted.filter(|restarted| *restarted > self.restarted) {
+        let histories = tracked.tasks.iter().filter_map(|task| task.restart_history.as_deref());
+        if let Some(restarted) = histories.map(|history| history.started.index).max()
+            && restarted > self.restarted
+        {
             self.restarted = restarted;
             self.last_restarted = Some(row.id.clone());
             self.has_restarted = !row.health.is_some_and(|health| health.canary);
         }
     }
 
+    /// Makes this allocation the `first_failure` if it has a failed task, and that field has no better candidate.
     fn note_failure(&mut self, row: &Alloc, tracked: &TrackedAlloc) {
         if row.deployment_id.is_empty() {
             return;
         }
-        let failed = |task: &&TrackedTask| task.has_failed_here;
-        let Some((task, run)) = tracked.tasks.iter().filter(failed).find_map(|task| Some((task, task.run.as_ref()?)))
-        else {
-            return;
-        };
+        let mut failed_tasks = tracked.tasks.iter().filter(|task| task.has_failed_here);
+        let Some((task, run)) = failed_tasks.find_map(|task| Some((task, task.run.as_ref()?))) else { return };
         let placed = row.indexes.create;
-        let is_newer = |first: &DeploymentFailure| first.deployment != row.deployment_id && first.placed <= placed;
+        let is_of_newer_deployment =
+            |first: &DeploymentFailure| first.deployment != row.deployment_id && first.placed <= placed;
         // A replacement that has started the same task shows that the obstacle to its start is gone.
         let has_got_further = |first: &DeploymentFailure| {
             matches!(first.facts.issue, TaskIssue::NotStarted { .. })
@@ -426,7 +443,7 @@ impl JobAllocs {
                 && *first.facts.task == *task.name
                 && self.slot(row, tracked).is_some_and(|slot| slot.allocs.contains(&first.alloc))
         };
-        if self.first_failure.as_deref().is_none_or(|first| is_newer(first) || has_got_further(first)) {
+        if self.first_failure.as_deref().is_none_or(|first| is_of_newer_deployment(first) || has_got_further(first)) {
             let deployment = row.deployment_id.clone();
             let alloc = row.id.clone();
             let facts = run.facts(&task.name);
@@ -434,7 +451,7 @@ impl JobAllocs {
         }
     }
 
-    /// Whether no check can have anything to say about the allocation, until it changes.
+    /// Returns true if none of the doctor's checks can have anything to say about the allocation until it changes.
     pub(super) fn is_settled(&self, row: &Alloc, tracked: &TrackedAlloc, now: Mark) -> bool {
         let Some(slot) = self.slot(row, tracked) else { return true };
         if row.is_terminal() {
@@ -450,7 +467,7 @@ impl JobAllocs {
             && !tracked.tasks.iter().any(|task| task.has_issue(now))
     }
 
-    /// Notes the differences that begin or end now.
+    /// Compares each group with what the job wants, and notes the shortfalls and downtimes that begin or end now.
     pub(super) fn compare(&mut self, job: &Job, now: Mark) {
         // A batch job lacks nothing once it has begun to run.
         let is_waiting = job.status() != JobStatus::Dead && !self.has_started;
@@ -461,26 +478,31 @@ impl JobAllocs {
                 JobType::System => false,
                 _ => is_waiting && wanted.count > 0 && (job.status() == JobStatus::Pending || group.count.pending > 0),
             };
-            group.short_since = is_short.then(|| group.short_since.unwrap_or(now));
-            match (&mut group.downtime, group.count.working) {
-                (Some(downtime), 1..) => _ = downtime.until.get_or_insert(now),
-                (Some(Downtime { until: None, .. }), _) | (None, 1..) => {}
-                (downtime, _) => *downtime = Some(Downtime { from: now, until: None }),
+            group.short_since = if is_short { group.short_since.or(Some(now)) } else { None };
+            let is_in_downtime = group.downtime.is_some_and(|downtime| downtime.until.is_none());
+            if group.count.working > 0 {
+                if let Some(downtime) = &mut group.downtime {
+                    downtime.until.get_or_insert(now);
+                }
+            } else if !is_in_downtime {
+                group.downtime = Some(Downtime { from: now, until: None });
             }
         }
     }
 
-    /// Notes whether a node counts for a group of a system job, and runs it. Returns whether that has changed.
-    /// `node` is `None` if it is gone, or if the caller cannot tell that Nomad would choose it.
-    pub(super) fn cover(&mut self, needs: &GroupNeeds, id: &Id, node: Option<&TrackedNode>, now: Mark) -> bool {
+    /// Notes whether a group of a system job belongs on a node, and whether it works there. Returns true if either has
+    /// changed, or if the node lacks the group. `node` is `None` if it is gone, or if Nomad might not choose it.
+    pub(super) fn note_node(&mut self, needs: &GroupNeeds, id: &Id, node: Option<&TrackedNode>, now: Mark) -> bool {
         let Some(group) = self.groups.iter_mut().find(|group| *group.name == *needs.name) else { return false };
         let slot = self.slots.get(&SlotKey::Node { group: group.name.clone(), node: id.clone() });
-        let is_known = slot.is_some() || group.nodes.contains(id);
+        let has_counted_before = slot.is_some() || group.nodes.contains(id);
         let works = slot.is_some_and(|slot| slot.count.working > 0);
         let is_wanted = node.is_some_and(|node| {
             // A job can choose its nodes by a driver, but a driver that breaks is not such a choice.
             let is_broken = |name| {
-                is_known || node.lacks_every_driver() || node.driver(name).is_some_and(|driver| driver.is_detected)
+                has_counted_before
+                    || node.lacks_every_driver()
+                    || node.driver(name).is_some_and(|driver| driver.is_detected)
             };
             // A node that drains or is ineligible gets no new allocation, but the one that it has still serves.
             (node.takes_work || (works && !node.is_down))

@@ -19,8 +19,8 @@ use crate::fsm::row::{Eval, Job};
 use crate::fsm::state::State;
 use crate::types::{Index, JobKey};
 
-/// So many evaluations of one job within [`FLOOD_WINDOW`] are a flood.
-const FLOOD: usize = 50;
+/// This many evaluations of one job within [`FLOOD_WINDOW`] are a flood.
+const FLOOD_SIZE: usize = 50;
 
 /// Evaluations that the scheduler gave up, without a complete one after them.
 #[derive(Debug, Serialize, Deserialize)]
@@ -36,19 +36,19 @@ pub struct Unplaced {
     pub since: Mark,
     pub last: Mark,
     pub latest: Id,
-    /// It outlives the others.
+    /// The blocked evaluation, which outlives the complete ones.
     pub blocked: Id,
     /// A later evaluation reported no failure. It may not have tried, as after a failed deployment.
     pub is_superseded: bool,
-    /// The last entry of the superseded failures before these.
+    /// The entry of the last failed placement before `since`, if a later evaluation had superseded it.
     pub earlier_failure: Option<Index>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct EvalRate {
-    /// When those of the last minute were made, up to [`FLOOD`] of them.
+    /// When the evaluations of the last [`FLOOD_WINDOW`] were made. At most [`FLOOD_SIZE`] are kept.
     pub recent: VecDeque<Mark>,
-    /// The nodes whose changes made the latest ones.
+    /// The nodes whose changes triggered the latest evaluations, the newest first.
     nodes: VecDeque<Id>,
     pub flood: Option<Flood>,
 }
@@ -77,7 +77,7 @@ impl StatusHold {
 }
 
 impl TrackedJob {
-    fn note_placement(&mut self, id: Id, status: EvalStatus, at: Mark) {
+    fn note_failed_placement(&mut self, id: Id, status: EvalStatus, at: Mark) {
         let earlier_failure =
             self.unplaced.take_if(|unplaced| unplaced.is_superseded).map(|earlier| earlier.last.index);
         let unplaced = self.unplaced.get_or_insert(Unplaced { since: at, earlier_failure, ..Unplaced::default() });
@@ -89,10 +89,14 @@ impl TrackedJob {
     }
 
     fn note_outcome(&mut self, id: Id, status: EvalStatus, has_failed_groups: bool, at: Mark) {
-        self.failed_evals.take_if(|_| status == EvalStatus::Complete);
+        if status == EvalStatus::Complete {
+            self.failed_evals = None;
+        }
         match status {
             EvalStatus::Failed => self.note_failure(id, at),
-            EvalStatus::Blocked | EvalStatus::Complete if has_failed_groups => self.note_placement(id, status, at),
+            EvalStatus::Blocked | EvalStatus::Complete if has_failed_groups => {
+                self.note_failed_placement(id, status, at)
+            }
             EvalStatus::Complete => {
                 if let Some(unplaced) = &mut self.unplaced {
                     unplaced.is_superseded = true;
@@ -109,6 +113,7 @@ impl TrackedJob {
         failed.latest = id;
     }
 
+    /// Counts a new evaluation towards a flood.
     pub(super) fn note_new_eval(&mut self, eval: &Eval, at: Mark) {
         // A large rollout or drain makes many evaluations, and so do many nodes that each change once.
         if eval.triggered_by == "deployment-watcher" || eval.triggered_by == "node-drain" {
@@ -116,46 +121,53 @@ impl TrackedJob {
         }
         let EvalRate { recent, nodes, flood } = &mut **self.evals.get_or_insert_default();
         if eval.triggered_by == "node-update" {
-            let times = nodes.iter().filter(|node| **node == eval.node_id).count();
+            let earlier_updates = nodes.iter().filter(|node| **node == eval.node_id).count();
             nodes.push_front(eval.node_id.clone());
-            nodes.truncate(FLOOD);
-            if times < 2 {
+            nodes.truncate(FLOOD_SIZE);
+            if earlier_updates < 2 {
                 return;
             }
         }
         recent.push_back(at);
-        while recent.len() > FLOOD || recent.front().is_some_and(|old| !at.is_within(FLOOD_WINDOW, *old)) {
+        while recent.len() > FLOOD_SIZE || recent.front().is_some_and(|old| !at.is_within(FLOOD_WINDOW, *old)) {
             recent.pop_front();
         }
-        let trigger = || eval.triggered_by.to_string();
-        *flood = recent.front().filter(|_| recent.len() == FLOOD).map(|&since| match flood.take() {
-            Some(flood) => Flood { count: flood.count + 1, trigger: trigger(), ..flood },
-            None => Flood { since, count: FLOOD, trigger: trigger() },
-        });
+        let earlier_flood = flood.take();
+        if recent.len() == FLOOD_SIZE
+            && let Some(&since) = recent.front()
+        {
+            let trigger = eval.triggered_by.to_string();
+            *flood = Some(match earlier_flood {
+                Some(earlier) => Flood { count: earlier.count + 1, trigger, ..earlier },
+                None => Flood { since, count: FLOOD_SIZE, trigger },
+            });
+        }
     }
 }
 
 impl HealthRecord {
-    /// Returns the runs of a parent that an evaluation is most likely to hold: one that has finished without being dead,
-    /// and the launch that keeps others from starting.
+    /// Returns the runs of a parent that an evaluation is most likely to keep pending: one that has finished without
+    /// being dead, and the launch that keeps others from starting.
     pub fn runs_that_may_be_held(&self, parent: &JobKey) -> impl Iterator<Item = &JobKey> + use<'_> {
         let runs = self.job(parent).runs();
         runs.ended_early.first().into_iter().chain(&runs.live_launch)
     }
 
-    pub(super) fn evaluated(&mut self, eval: &EvalBody<'_>) {
+    pub(super) fn note_eval_update(&mut self, eval: &EvalBody<'_>) {
         let key = JobKey::canonical(&eval.namespace, &eval.job_id);
         let now = self.now;
         let is_refusal = eval.failed_groups.0 && matches!(eval.status(), EvalStatus::Blocked | EvalStatus::Complete);
-        if self.jobs.contains_key(&key) || (is_refusal && self.covers(&key)) {
+        if self.jobs.contains_key(&key) || (is_refusal && self.tracks_job(&key)) {
             self.job_mut(&key).note_outcome(Id::new(&eval.id), eval.status(), eval.failed_groups.0, now);
         }
     }
 
+    /// Reads a job's evaluations in a snapshot, and merges what they show with what the entries before it have shown.
     pub(super) fn load_evals(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
-        let mut evals: Vec<_> = state.evals_of(&job.key).filter(|e| e.indexes.create >= job.indexes.create).collect();
+        let mut evals: Vec<_> =
+            state.evals_of(&job.key).filter(|eval| eval.indexes.create >= job.indexes.create).collect();
         evals.sort_by_key(|eval| (eval.indexes.modify, &eval.id));
-        let mut tracked = TrackedJob::default();
+        let mut in_snapshot = TrackedJob::default();
         for eval in evals
             .iter()
             .filter(|eval| matches!(eval.status(), EvalStatus::Blocked | EvalStatus::Complete | EvalStatus::Failed))
@@ -167,26 +179,30 @@ impl HealthRecord {
             } else {
                 Mark::at(eval.indexes.modify, body.modify_time)
             };
-            tracked.note_outcome(eval.id.clone(), eval.status(), body.failed_groups.0, at);
+            in_snapshot.note_outcome(eval.id.clone(), eval.status(), body.failed_groups.0, at);
         }
-        // Garbage collection may have removed earlier ones, unless the job's first evaluation is still there.
+        // Garbage collection may have removed earlier evaluations, unless the job's first one is still there.
         let is_partial = evals.iter().all(|eval| eval.indexes.create > job.indexes.create);
-        if let Some(found) = &mut tracked.failed_evals {
-            found.since.or_earlier = is_partial;
+        let tracked = self.job_mut(&job.key);
+        match in_snapshot.failed_evals {
+            Some(mut failed) => {
+                failed.since.or_earlier = is_partial;
+                tracked.failed_evals.get_or_insert(failed);
+            }
+            None => tracked.failed_evals = None,
         }
-        let known = &mut self.job_mut(&job.key).failed_evals;
-        *known = tracked.failed_evals.map(|found| known.take().unwrap_or(found));
-        if let Some(mut found) = tracked.unplaced {
+        if let Some(mut unplaced) = in_snapshot.unplaced {
             // An evaluation that has failed may have been blocked before.
             let mut failed = evals.iter().filter(|eval| eval.status() == EvalStatus::Failed);
-            found.since.or_earlier = is_partial || failed.any(|eval| eval.indexes.create < found.since.index);
-            let known = &mut self.job_mut(&job.key).unplaced;
-            let logged = known.as_ref().map(|known| known.since);
-            found.since =
-                logged.filter(|at| (job.indexes.create..=found.since.index).contains(&at.index)).unwrap_or(found.since);
-            *known = Some(found);
+            unplaced.since.or_earlier = is_partial || failed.any(|eval| eval.indexes.create < unplaced.since.index);
+            if let Some(in_log) = &tracked.unplaced
+                && (job.indexes.create..=unplaced.since.index).contains(&in_log.since.index)
+            {
+                unplaced.since = in_log.since;
+            }
+            tracked.unplaced = Some(unplaced);
         }
-        if evals.len() >= FLOOD && job.parent_id.is_empty() {
+        if evals.len() >= FLOOD_SIZE && job.parent_id.is_empty() {
             evals.sort_by_key(|eval| eval.indexes.create);
             for eval in evals {
                 let at = Mark::at(eval.indexes.create, stored.value(eval.origin).read::<EvalDetails<'_>>().create_time);

@@ -1,7 +1,7 @@
 //! Which jobs provide each service and CSI plugin, and so which jobs another one depends on.
 //!
-//! The graph stores only what jobs offer. What a job needs is read from the version that has the problem, because few
-//! jobs are ever asked, and because the texts that name a service can be secret.
+//! The graph stores only what jobs offer. What a job needs is read from its specification when it has a problem,
+//! because few jobs ever have one, and because the texts that name a service can be secret.
 
 #[cfg(test)]
 mod tests;
@@ -37,7 +37,8 @@ impl DependencyGraph {
     /// Takes the offers of a job's new version. A job that was deleted has none.
     pub fn declare(&mut self, job: &JobKey, offers: &[JobOffer], now: Mark) {
         for dependency in self.offered.remove(job).unwrap_or_default() {
-            for provider in self.providers.get_mut(&dependency).into_iter().flatten().filter(|one| one.job == *job) {
+            let providers = self.providers.get_mut(&dependency).into_iter().flatten();
+            for provider in providers.filter(|provider| provider.job == *job) {
                 provider.withdrawn.get_or_insert(now);
             }
         }
@@ -50,7 +51,7 @@ impl DependencyGraph {
         }
     }
 
-    /// A version that cannot be read shows neither that it provides something, nor that it withdraws it.
+    /// Forgets the offers of a job whose new version cannot be read. That shows neither an offer nor its withdrawal.
     pub fn declare_unknown(&mut self, job: &JobKey) {
         for dependency in self.offered.remove(job).unwrap_or_default() {
             if let Some(providers) = self.providers.get_mut(&dependency) {
@@ -59,7 +60,8 @@ impl DependencyGraph {
         }
     }
 
-    /// Forgets the offers that are not to be kept, which `keep` decides by the time of their withdrawal.
+    /// Keeps the offers for which `keep` returns true. It gets the moment of the withdrawal, or `None` for a current
+    /// offer.
     pub fn retain(&mut self, keep: impl Fn(Option<Mark>) -> bool) {
         if !keep(None) {
             self.offered.clear();
@@ -79,27 +81,29 @@ impl DependencyGraph {
         self.offered.get(job).into_iter().flatten()
     }
 
-    /// Returns those that meet a need in any datacenter, and those that did until their jobs stopped offering it.
+    /// Returns the providers that meet a need in any datacenter, including those whose jobs no longer offer it.
     pub fn providers(&self, need: &DependencyNeed) -> Vec<&Provider> {
         let all = self.providers.get(&need.dependency).into_iter().flatten();
         let mut providers: Vec<_> = all.filter(|provider| provider.offer.may_meet(need)).collect();
-        let current: BTreeSet<_> = providers.iter().filter(|one| one.withdrawn.is_none()).map(|one| &one.job).collect();
+        let current_offers = providers.iter().filter(|provider| provider.withdrawn.is_none());
+        let current: BTreeSet<_> = current_offers.map(|provider| &provider.job).collect();
         providers.retain(|provider| provider.withdrawn.is_none() || !current.contains(&provider.job));
         providers
     }
 
-    /// Returns the jobs that `job` depends on, directly or through others. It is among them if it is part of a cycle.
+    /// Returns the jobs that `job` depends on, directly or through others. That includes `job` if it is part of a
+    /// cycle.
     pub fn upstream_of(&self, job: &JobKey, needs_of: impl Fn(&JobKey) -> Vec<DependencyNeed>) -> BTreeSet<&JobKey> {
-        let mut found = BTreeSet::new();
+        let mut upstream = BTreeSet::new();
         let mut needs = needs_of(job);
         while let Some(need) = needs.pop() {
             for provider in self.providers(&need) {
-                if found.insert(&provider.job) {
+                if upstream.insert(&provider.job) {
                     needs.extend(needs_of(&provider.job));
                 }
             }
         }
-        found
+        upstream
     }
 }
 

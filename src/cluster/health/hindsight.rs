@@ -1,4 +1,7 @@
-//! Corrects how an allocation was counted, once its client has said more.
+//! Corrects how an allocation was counted in its job's timeline, once its client has said more.
+//!
+//! A [`Doubt`] is a period whose count a later report can still change. A *trial* is the time that an allocation must
+//! run to pass a health check that it or its predecessor has failed. These reports lead to a [`Correction`]:
 //!
 //! | it was counted as | and then its client | so it was |
 //! | --- | --- | --- |
@@ -36,6 +39,7 @@ pub struct Doubt {
 pub(super) struct AllocUpdate<'a> {
     pub row: &'a Alloc,
     pub tracked: &'a TrackedAlloc,
+    /// How the allocation was counted before the entry.
     pub was: AllocAvailability,
     pub has_checks: bool,
     pub now: Mark,
@@ -88,54 +92,65 @@ impl AllocUpdate<'_> {
         runs.filter(move |(task, run)| task.has_failed_here && run.latest.index > since.index)
     }
 
-    /// A client that starts again dates the ends of its tasks by the moment at which it notices them.
-    fn is_dated_earlier(&self, run: &FailureRun) -> bool {
-        run.latest.index == self.now.index && self.now.elapsed(run.latest) > Some(TIME_TO_REPORT)
+    /// Returns true if this entry reports a failure that happened a while ago. A client that starts again dates the
+    /// ends of its tasks by the moment at which it notices them.
+    fn is_reported_late(&self, run: &FailureRun) -> bool {
+        run.latest.index == self.now.index && self.now.elapsed(run.latest).is_some_and(|delay| delay > TIME_TO_REPORT)
     }
 
-    /// Returns what the entry corrects of the time in `doubt`.
+    /// Returns how the entry corrects the allocation's past, if it does. `doubt` is the one from before the entry.
     pub fn correction_of(&self, doubt: Option<Doubt>) -> Option<Correction> {
+        if self.row.client_status().is_out_of_contact() {
+            return None;
+        }
         match doubt {
-            _ if self.row.client_status().is_out_of_contact() => None,
             Some(Doubt { since, counted_as: NotWorking, .. }) => self.of_lost(since),
             Some(Doubt { since, counted_as: Unknown, .. }) => self.of_late_failure(since, Unknown),
-            _ if self.was != Working => None,
-            _ => doubt
-                .and_then(|doubt| self.of_failed_checks(doubt.since))
-                .or_else(|| self.of_late_failure(Mark::default(), Working))
-                .or_else(|| self.of_unfinished_trial(doubt?)),
+            _ if self.was == Working => self.of_working(doubt),
+            _ => None,
         }
     }
 
+    /// Returns the first correction that applies to an allocation that was counted as working.
+    fn of_working(&self, doubt: Option<Doubt>) -> Option<Correction> {
+        if let Some(correction) = doubt.and_then(|doubt| self.of_failed_checks(doubt.since)) {
+            return Some(correction);
+        }
+        if let Some(correction) = self.of_late_failure(Mark::default(), Working) {
+            return Some(correction);
+        }
+        let doubt = doubt?;
+        let has_ended_during_trial = self.availability() != Working && doubt.is_on_trial(self.now);
+        has_ended_during_trial.then(|| doubt.as_unknown(self.row))
+    }
+
     fn of_failed_checks(&self, since: Mark) -> Option<Correction> {
-        let from = match self.tracked.phase {
-            Some(AllocPhase::Unhealthy) => since,
-            _ => since.max_by_entry(self.failures_since(since).find_map(|(_, run)| run.check.as_ref()?.refuted_start)?),
+        let from = if self.tracked.phase == Some(AllocPhase::Unhealthy) {
+            since
+        } else {
+            let refuted_start = self.failures_since(since).find_map(|(_, run)| run.check.as_ref()?.refuted_start)?;
+            since.max_by_entry(refuted_start)
         };
         Some(correction(self.row, from, Working, NotWorking, Some(LossKind::FailedChecks)))
     }
 
-    fn of_unfinished_trial(&self, doubt: Doubt) -> Option<Correction> {
-        (self.availability() != Working && doubt.is_on_trial(self.now)).then(|| doubt.as_unknown(self.row))
-    }
-
-    /// Only a task that was gone proves that a client with contact has been away. Otherwise its clock may be wrong.
+    /// Returns the correction for a failure that is reported late. If the client seemed to have contact, only a task
+    /// that it could not restore proves that it has been away. Otherwise its clock may be wrong.
     fn of_late_failure(&self, since: Mark, was: AllocAvailability) -> Option<Correction> {
         let (task, run) = self.failures_since(since).find(|(_, run)| {
-            self.is_dated_earlier(run) && (was == Unknown || run.failure == TaskFailure::NotRestored)
+            self.is_reported_late(run) && (was == Unknown || run.failure == TaskFailure::NotRestored)
         })?;
         let from = Mark { or_earlier: run.failure == TaskFailure::NotRestored, ..run.latest };
         let until = task.last_start().filter(|start| start.elapsed(run.latest).is_some_and(|time| time.is_positive()));
-        Some(Correction {
-            until,
-            ..correction(self.row, from, was, NotWorking, (was == Working).then_some(LossKind::Restart))
-        })
+        let loss = (was == Working).then_some(LossKind::Restart);
+        Some(Correction { until, ..correction(self.row, from, was, NotWorking, loss) })
     }
 
+    /// Returns the correction for a lost allocation whose client reports that it ran on.
     fn of_lost(&self, since: Mark) -> Option<Correction> {
         let ran_on = correction(self.row, since, NotWorking, Unknown, None);
         if let Some((_, run)) = self.failures_since(since).next() {
-            let is_dated = self.is_dated_earlier(run) && run.failure != TaskFailure::NotRestored;
+            let is_dated = self.is_reported_late(run) && run.failure != TaskFailure::NotRestored;
             return is_dated.then_some(Correction { until: Some(run.latest), ..ran_on });
         }
         (self.row.client_status() == ClientStatus::Complete && self.tracked.kill_message().is_some()).then_some(ran_on)
@@ -144,22 +159,22 @@ impl AllocUpdate<'_> {
     /// Returns what remains in doubt after the entry. `is_corrected` is true if it has ended the `earlier` doubt.
     pub fn doubt(&self, earlier: Option<Doubt>, is_corrected: bool) -> Option<Doubt> {
         let availability = self.availability();
-        let earlier = earlier.filter(|_| !is_corrected);
-        let unchanged = earlier.filter(|earlier| earlier.counted_as == availability);
-        let new = || {
+        let unchanged = earlier.filter(|earlier| !is_corrected && earlier.counted_as == availability);
+        let new_doubt = || {
             let end_of_trial = if availability == Working { self.tracked.end_of_trial(self.now) } else { None };
             Doubt { since: self.now, counted_as: availability, end_of_trial }
         };
         let is_now = |at: Option<Mark>| at.is_some_and(|at| at.index == self.now.index);
-        match self.tracked.phase? {
-            _ if self.row.client_status().is_out_of_contact() => {
-                unchanged.or_else(|| (self.was != NotWorking).then(new))
-            }
+        let phase = self.tracked.phase?;
+        if self.row.client_status().is_out_of_contact() {
+            return if unchanged.is_none() && self.was != NotWorking { Some(new_doubt()) } else { unchanged };
+        }
+        match phase {
             // The client of a lost allocation has returned, and has yet to say how its tasks end.
             AllocPhase::Stopping => unchanged.filter(|doubt| self.failures_since(doubt.since).next().is_none()),
             AllocPhase::Working if !self.has_checks || is_now(self.tracked.healthy) => None,
             AllocPhase::Working if self.was == NotWorking || is_corrected || is_now(self.tracked.updated) => {
-                Some(new())
+                Some(new_doubt())
             }
             AllocPhase::Working => unchanged,
             _ => None,

@@ -1,4 +1,4 @@
-//! The working allocations of a node whose tasks ended together although nobody asked for it, as when Docker restarts.
+//! Notices when the tasks of several jobs on one node end together without a request, as when Docker restarts.
 
 use std::collections::BTreeSet;
 
@@ -29,12 +29,12 @@ pub struct JointExit {
 }
 
 impl JointExit {
-    /// Returns true if it took several jobs, and most of what worked on the node.
+    /// Returns true if the exit hit several jobs, and most of the allocations that worked on the node.
     pub fn is_widespread(&self) -> bool {
         self.is_widespread_without(0)
     }
 
-    /// Returns true if it is widespread even without so many of its jobs.
+    /// Returns true if the exit would be widespread even with this many fewer jobs.
     pub fn is_widespread_without(&self, jobs: usize) -> bool {
         self.jobs.len().saturating_sub(jobs) >= FEWEST_JOBS && self.allocs.len() > self.survivors
     }
@@ -44,13 +44,14 @@ impl HealthRecord {
     /// Notes that an allocation of a service or a system job has stopped working.
     pub(super) fn note_exit(&mut self, row: &Alloc, state: &State) {
         let now = self.now;
-        let is_surprise = self.alloc(&row.id).tasks.iter().any(|task| match &task.run {
+        let is_unexpected = self.alloc(&row.id).tasks.iter().any(|task| match &task.run {
             Some(run) => now.is_within(JOINT_EXIT, run.first) && run.follows_steady_run(),
             None => matches!(task.pending, Some(TaskWait::Restart { is_routine: true, .. })),
         });
-        if !is_surprise || row.is_server_terminal() || now.time.is_none() {
+        if !is_unexpected || row.is_server_terminal() || now.time.is_none() {
             return;
         }
+        // A widespread exit stays for a while after it is over, so that a late task does not replace it.
         let is_still_listed = |exit: &JointExit| {
             exit.is_widespread() && !now.is_within(JOINT_EXIT, exit.first) && now.is_within(REPORT_DELAY, exit.last)
         };
@@ -59,7 +60,7 @@ impl HealthRecord {
         }
         let working = self.allocs_on(&row.node_id).filter(|id| self.alloc(id).phase == Some(AllocPhase::Working));
         let survivors =
-            working.filter_map(|id| state.alloc(id)).filter(|other| self.job(&other.job_key).needs.is_some()).count();
+            working.filter_map(|id| state.alloc(id)).filter(|alloc| self.job(&alloc.job_key).needs.is_some()).count();
         let earlier = self.joint_exits.remove(&row.node_id).filter(|exit| now.is_within(JOINT_EXIT, exit.first));
         let mut exit = earlier.unwrap_or(JointExit { first: now, ..JointExit::default() });
         exit.last = now;

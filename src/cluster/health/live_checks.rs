@@ -41,7 +41,7 @@ impl CheckStatus {
     }
 }
 
-/// What a result is about. A node is one of Consul's, by its name there.
+/// The kind of check that a result is from. `node` is the name of a node in Consul.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CheckKind {
@@ -69,14 +69,14 @@ impl CheckKind {
 pub struct CheckReport {
     pub name: String,
     pub service: String,
-    /// It is empty for a service of the group.
+    /// The task with the service. It is empty for a service of the group.
     pub task: String,
     pub kind: CheckKind,
     pub status: CheckStatus,
     pub http_code: Option<u16>,
     /// False if the job says that an allocation is healthy without this check, by `on_update = "ignore"`.
     pub is_required: bool,
-    /// It can hold secrets.
+    /// The output of the check, which can hold secrets.
     pub response: String,
 }
 
@@ -91,17 +91,19 @@ impl CheckReport {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UnreadChecks {
-    /// A service without checks may be on a Consul node that is in trouble.
+    /// A service without checks may be on a Consul node that is not healthy.
     UnseenNode,
     ConsulNotSet,
     /// Consul lacks a check of an allocation that may not have registered it yet.
     NotInConsul,
+    /// The limit on the number of allocations or on the time was reached.
     OverBudget,
     SilentConsul,
     /// Consul lacks a check that should be registered by now.
     HiddenInConsul,
     /// A critical result is [`CheckKind::Ambiguous`].
     Ambiguous,
+    /// Nomad has answered the request with an error.
     Refused,
     /// The client was not asked, because too many others were silent.
     SkippedClient,
@@ -155,7 +157,7 @@ pub struct AllocChecks {
     pub unread: Option<UnreadChecks>,
 }
 
-/// What its checks say of an allocation now.
+/// What the checks of an allocation say of it now.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CheckHealth {
     /// It has no checks, or their results are unknown.
@@ -247,7 +249,7 @@ mod tests {
     use super::CheckStatus::*;
     use super::*;
 
-    /// Each check is its status, and whether it is required.
+    /// Each check is given as its status, and whether it is required.
     fn health(checks: &[(CheckStatus, bool)], unread: Option<UnreadChecks>, is_in_grace: bool) -> CheckHealth {
         let report = |&(status, is_required): &(CheckStatus, bool)| {
             let (name, service, task, kind, response) = Default::default();

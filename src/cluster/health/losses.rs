@@ -1,4 +1,4 @@
-//! What took a working allocation away, and whether the same thing keeps happening.
+//! Says what took a working allocation away from a job, and whether the same fault keeps doing so.
 
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
@@ -77,12 +77,12 @@ enum RecurringFault {
     },
 }
 
-/// The last unplanned losses of a job that lacked nothing, as long as one fault explains them.
+/// The last unplanned losses that each hit a job which lacked nothing, as long as one fault explains them all.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Recurrence {
     fault: RecurringFault,
     series: EventSeries,
-    /// From this many losses on, they are a pattern. A large group has a failure now and then by chance.
+    /// The losses count as a pattern once there are this many. A large group has a failure now and then by chance.
     threshold: usize,
 }
 
@@ -103,7 +103,8 @@ impl Recurrence {
                 let wanted = job.groups.iter().find(|group| group.name == row.task_group)?.count;
                 let fault =
                     RecurringFault::Task { name: task.name.clone(), version: job.version, issue: run.issue.clone() };
-                (fault, (usize::try_from(wanted).ok()? / 2 + 1).max(2))
+                let majority = usize::try_from(wanted).ok()? / 2 + 1;
+                (fault, majority.max(2))
             }
             _ => return None,
         };
@@ -122,7 +123,7 @@ impl Recurrence {
         now.is_within(REPEATED_LOSSES.longest_gap, self.series.last).then_some(node)
     }
 
-    /// How long after its recovery the job must work to show that the fault is gone.
+    /// Returns how long after its recovery the job must work to show that the fault is gone.
     pub(super) fn probation(&self, job: &Job, allocs: &JobAllocs, recovered: Mark) -> SignedDuration {
         let can_recur = match &self.fault {
             RecurringFault::Node(node) => allocs.working_on.contains_key(node),

@@ -1,7 +1,7 @@
 //! Decides whether a task can have worked before its oldest event.
 //!
-//! A client keeps ten events of a task, which three crashes fill. It also counts the restarts, so the events that remain
-//! show how many runs are lost, and how much of the time since the placement those restarts have taken.
+//! A client keeps ten events of a task, which three crashes fill. It also counts the restarts, so the events that
+//! remain show how many runs are lost, and how much of the time since the placement those restarts have taken.
 
 use jiff::SignedDuration;
 
@@ -14,34 +14,38 @@ const LONGEST_ESTIMATE: SignedDuration = SignedDuration::from_mins(5);
 /// What a task did between the placement of its allocation and its oldest event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LostRuns {
+    /// No run is missing from the events.
     None,
     /// The task was started, but its restarts leave no time for a steady run.
     Brief,
+    /// There was enough time for a steady run.
     MaybeSteady,
 }
 
 impl LostRuns {
-    /// `silence` is the time from the placement to the oldest event, and `steady` is the length of a steady run.
+    /// `unseen` is the time from the placement to the oldest event, and `steady` is the length of a steady run.
     /// `is_suspect` says that the task had failed before, or that its allocation has never been healthy. Any other task
-    /// gets the benefit of all the time that its restart delays leave over.
-    pub fn of(task: &TaskState<'_>, silence: SignedDuration, steady: SignedDuration, is_suspect: bool) -> Self {
+    /// is assumed to have run during all the time that its restart delays leave over.
+    pub fn of(task: &TaskState<'_>, unseen: SignedDuration, steady: SignedDuration, is_suspect: bool) -> Self {
         if task.events.first().is_none_or(|oldest| oldest.kind == "Received") {
             // A client that has lost its state receives an allocation again.
-            return if silence > steady { LostRuns::MaybeSteady } else { LostRuns::None };
+            return if unseen > steady { LostRuns::MaybeSteady } else { LostRuns::None };
         }
         let restarts: Vec<_> = task.events.iter().filter(|event| event.kind == "Restarting").collect();
         let lost_restarts = task.restarts.saturating_sub(restarts.len() as u64);
         let mut kinds = task.events.iter().map(|event| &*event.kind);
-        let first_turn = kinds.find(|kind| ["Started", "Driver Failure", "Terminated", "Restarting"].contains(kind));
-        if lost_restarts == 0 && matches!(first_turn, Some("Started" | "Driver Failure")) {
+        let first_start_or_end =
+            kinds.find(|kind| ["Started", "Driver Failure", "Terminated", "Restarting"].contains(kind));
+        if lost_restarts == 0 && matches!(first_start_or_end, Some("Started" | "Driver Failure")) {
             return LostRuns::None;
         }
         let explained = time_of_restarts(lost_restarts.try_into().unwrap_or(0), &restarts, steady, is_suspect);
-        if silence.saturating_sub(explained) < steady { LostRuns::Brief } else { LostRuns::MaybeSteady }
+        if unseen.saturating_sub(explained) < steady { LostRuns::Brief } else { LostRuns::MaybeSteady }
     }
 }
 
-/// Returns the time of `count` restarts like the known ones, or zero unless their attempts are brief.
+/// Estimates how long `count` lost restarts took, from the `restarts` that remain. The result is zero unless the
+/// attempts between those were brief.
 fn time_of_restarts(
     count: i32,
     restarts: &[&TaskEvent<'_>],
@@ -69,7 +73,7 @@ mod tests {
     use super::*;
 
     /// The events show `crashes` attempts that each failed at once, with a delay of 15 seconds after each.
-    fn lost_runs(crashes: i64, restarts: u64, silence: i64, is_suspect: bool) -> LostRuns {
+    fn lost_runs(crashes: i64, restarts: u64, unseen: i64, is_suspect: bool) -> LostRuns {
         const DELAY: i64 = 15_000_000_000;
         let attempt = |number: i64| {
             ["Started", "Terminated", "Restarting"].map(|kind| TaskEvent {
@@ -80,7 +84,7 @@ mod tests {
             })
         };
         let task = TaskState { restarts, events: (0..crashes).flat_map(attempt).collect(), ..TaskState::default() };
-        LostRuns::of(&task, SignedDuration::from_secs(silence), SignedDuration::from_secs(15), is_suspect)
+        LostRuns::of(&task, SignedDuration::from_secs(unseen), SignedDuration::from_secs(15), is_suspect)
     }
 
     #[test]

@@ -7,18 +7,20 @@
 //!   `live_checks.rs` adds the results of health checks, if a running cluster has given them.
 //! - `track_record.rs` decides whether they have worked.
 //! - `counts.rs` counts them for each group, and `recount.rs` keeps those counts up to date.
-//! - `timeline/` keeps the counts over time, and derives outages from them. `outages.rs` gives it its steps, `losses.rs`
-//!   says what took an allocation away, and `hindsight.rs` what a later report corrects.
+//! - `timeline/` keeps the counts over time, and derives outages from them. `outages.rs` gives it its steps,
+//!   `losses.rs` says what took an allocation away, and `hindsight.rs` what a later report corrects.
 //! - `runs.rs` says how the runs of batch jobs ended. `parent_runs.rs` sums them up for each parent, and `run_tally.rs`
 //!   says how often they fail. `restores.rs` keeps the ends that a restore has undone.
 //! - `traces.rs` says what the rows that garbage collection has left prove about a job's past.
 //! - `nodes.rs` reads a node, and `node_contacts.rs` says when it was silent.
-//! - `fit/` compares what a group needs with what a node has.
+//! - `cluster/placement/` compares what a group needs with what a node has.
 //! - `graph.rs` says which jobs provide each service and CSI plugin.
 //!
 //! Requests fill the record, so entries that are older than every snapshot count too. `unreplayed/` keeps what they
 //! show of jobs that are gone by the snapshot, and `backdating.rs` adds what a snapshot shows of the past. A ledger
 //! stores the record in its checkpoints, within the limits of `checkpoint.rs`.
+//!
+//! A [`Mark`] is a moment: an entry with its time. With `or_earlier`, it is only an upper bound.
 
 pub mod acts;
 pub mod allocs;
@@ -83,7 +85,7 @@ use stored::StoredValues;
 use thresholds::{RECENT_CHANGE, WITHDRAWN_SERVICE_MEMORY};
 use unreplayed::{UnreplayedRecord, WorkingTakedown};
 
-/// The timelines settle their old steps once in so many entries.
+/// The timelines settle their old steps at every entry whose index is a multiple of this.
 const SETTLE_ENTRIES: u64 = 1024;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -110,7 +112,7 @@ pub struct HealthRecord {
     on_node: HashMap<Id, HashSet<Id>>,
     /// The last tasks that ended unexpectedly on each node.
     pub joint_exits: HashMap<Id, joint_exits::JointExit>,
-    /// How many nodes have each trait.
+    /// How many nodes have each trait, such as `meta.rack = r7`.
     pub traits: HashMap<Arc<str>, usize>,
     /// The last entry that changed how many nodes have a trait.
     pub traits_changed: Index,
@@ -123,10 +125,10 @@ pub struct HealthRecord {
     pub changes: HealthChanges,
     #[serde(skip)]
     pub node_classes: NodeClasses,
-    /// Gets each shortfall whenever it begins, deepens or ends.
+    /// The queue that gets each shortfall whenever it begins, deepens or ends.
     #[serde(skip)]
     pub listener: Option<ShortfallQueue>,
-    /// Only the state of a running cluster has these.
+    /// The results of health checks. They are known only if the state is that of a running cluster.
     #[serde(skip)]
     pub live_checks: Option<Arc<LiveChecks>>,
     /// The only job to follow, if any. Reading the reports about the others would take time for nothing.
@@ -135,13 +137,14 @@ pub struct HealthRecord {
     now: Mark,
     #[serde(skip)]
     unreplayed: UnreplayedRecord,
+    /// The empty records that [`Self::alloc`] and [`Self::job`] return for an unknown ID.
     #[serde(skip)]
     blank_alloc: TrackedAlloc,
     #[serde(skip)]
     blank_job: TrackedJob,
 }
 
-/// What the current entry has changed, apart from the owners of its rows.
+/// What the current entry has changed, apart from the jobs and nodes that its rows belong to.
 #[derive(Default)]
 pub struct HealthChanges {
     pub jobs: Vec<JobKey>,
@@ -176,7 +179,7 @@ impl HealthRecord {
         self.jobs.get(key).map_or(&self.blank_job, |tracked| tracked)
     }
 
-    /// The last entry or snapshot that the record has seen.
+    /// Returns the last entry or snapshot that the record has seen.
     pub fn now(&self) -> Mark {
         self.now
     }
@@ -185,21 +188,21 @@ impl HealthRecord {
         self.on_node.get(node).map(|allocs| allocs.iter()).unwrap_or_default()
     }
 
-    /// The allocations of a job that still run although they were told to stop.
+    /// Returns the allocations of a job that still run although they were told to stop.
     pub fn stopping(&self, job: &JobKey) -> impl Iterator<Item = &Id> + use<'_> {
         self.stopping.get(job).into_iter().flatten()
     }
 
-    fn covers(&self, job: &JobKey) -> bool {
+    fn tracks_job(&self, job: &JobKey) -> bool {
         self.only_job.as_ref().is_none_or(|only| only == job)
     }
 
-    /// Whether the record has seen every entry up to this one.
+    /// Returns true if this is the last entry that the record has seen.
     pub fn has_reached(&self, index: Index) -> bool {
         self.now.index == index
     }
 
-    /// What came before a gap or a restore says nothing of the time after it.
+    /// Empties the record, because what came before a gap or a restore says nothing of the time after it.
     fn start_over(&mut self) {
         for job in self.jobs.keys().cloned().collect::<Vec<_>>() {
             self.abandon_shortfall(&job);
@@ -217,19 +220,20 @@ impl HealthRecord {
         self.now = entry;
     }
 
+    /// Takes what a command itself shows, whether or not it has a state.
     pub fn request(&mut self, request: TrackedRequest<'_>) {
         self.node_contacts.request(request, self.now);
         match request.message {
-            Message::ApplyPlanResults(plan) => self.plan(plan, request),
+            Message::ApplyPlanResults(plan) => self.note_plan(plan, request),
             Message::AllocClientUpdate(update) => {
                 for alloc in &update.allocs {
-                    self.report(alloc, request);
+                    self.note_report(alloc, request);
                 }
             }
-            Message::AllocUpdateDesiredTransition(transitions) => self.transitions(transitions),
+            Message::AllocUpdateDesiredTransition(transitions) => self.note_transitions(transitions),
             Message::EvalUpdate(update) => {
                 for eval in &update.evals {
-                    self.evaluated(eval);
+                    self.note_eval_update(eval);
                 }
             }
             _ => {}
@@ -239,6 +243,7 @@ impl HealthRecord {
         }
     }
 
+    /// Takes an entry that has been applied to a state.
     pub fn entry(&mut self, entry: &Replayed<'_>, now: Mark, stored: &StoredValues<'_>) {
         self.now = now;
         self.changes = HealthChanges::default();
@@ -247,7 +252,10 @@ impl HealthRecord {
         if now.index.0.is_multiple_of(SETTLE_ENTRIES) {
             self.settle_timelines(state);
         }
-        let Some(Ok(message)) = entry.message.filter(|_| !entry.step.changes.is_empty()) else { return };
+        if entry.step.changes.is_empty() {
+            return;
+        }
+        let Some(Ok(message)) = entry.message else { return };
         self.request(TrackedRequest { message, data, state: Some(state), stored });
         for change in &entry.step.changes {
             if let RowChange::Node { id, before } = change
@@ -259,80 +267,102 @@ impl HealthRecord {
                 self.changes.nodes.push(id.clone());
             }
         }
-        self.job_changes(entry, stored);
+        self.note_job_changes(entry, stored);
         for row in &entry.net.allocs {
-            self.locate(row.before.map(|alloc| &**alloc), row.after.map(|alloc| &**alloc));
+            self.index_alloc(row.before.map(|alloc| &**alloc), row.after.map(|alloc| &**alloc));
             if row.after.is_none() {
                 self.allocs.remove(row.key);
             }
         }
     }
 
-    /// Notes where an allocation runs, and whether it runs on after it was told to stop.
-    fn locate(&mut self, before: Option<&Alloc>, after: Option<&Alloc>) {
+    /// Updates the indexes of allocations by node, and of those that run on after they were told to stop.
+    fn index_alloc(&mut self, before: Option<&Alloc>, after: Option<&Alloc>) {
         if let Some(alloc) = after.or(before)
             && let Some(node) = self.nodes.get_mut(&alloc.node_id)
         {
             node.usage.note_change(&alloc.id);
             self.node_classes.note_change(&alloc.node_id, self.nodes.len());
         }
-        match [before, after].map(|alloc| alloc.filter(|alloc| !alloc.is_client_terminal())) {
-            [None, Some(alloc)] => _ = self.on_node.entry(alloc.node_id.clone()).or_default().insert(alloc.id.clone()),
-            [Some(Alloc { id, node_id: node, .. }), None] => {
-                let was_last = self.on_node.get_mut(node).is_some_and(|allocs| allocs.remove(id) && allocs.is_empty());
-                if was_last {
-                    self.on_node.remove(node);
+        let is_on_node = |alloc: &&Alloc| !alloc.is_client_terminal();
+        match (before.filter(is_on_node), after.filter(is_on_node)) {
+            (None, Some(alloc)) => {
+                self.on_node.entry(alloc.node_id.clone()).or_default().insert(alloc.id.clone());
+            }
+            (Some(alloc), None) => {
+                if let Some(allocs) = self.on_node.get_mut(&alloc.node_id) {
+                    allocs.remove(&alloc.id);
+                    if allocs.is_empty() {
+                        self.on_node.remove(&alloc.node_id);
+                    }
                 }
             }
             _ => {}
         }
         let is_stopping = |alloc: &&Alloc| counts::AllocPhase::of_row(alloc) == counts::AllocPhase::Stopping;
-        match [before, after].map(|alloc| alloc.filter(is_stopping)) {
-            [None, Some(alloc)] => _ = self.stopping.entry(alloc.job_key.clone()).or_default().insert(alloc.id.clone()),
-            [Some(Alloc { id, job_key: job, .. }), None]
-                if self.stopping.get_mut(job).is_some_and(|allocs| allocs.remove(id) && allocs.is_empty()) =>
-            {
-                self.stopping.remove(job);
+        match (before.filter(is_stopping), after.filter(is_stopping)) {
+            (None, Some(alloc)) => {
+                self.stopping.entry(alloc.job_key.clone()).or_default().insert(alloc.id.clone());
+            }
+            (Some(alloc), None) => {
+                if let Some(allocs) = self.stopping.get_mut(&alloc.job_key) {
+                    allocs.remove(&alloc.id);
+                    if allocs.is_empty() {
+                        self.stopping.remove(&alloc.job_key);
+                    }
+                }
             }
             _ => {}
         }
     }
 
+    /// Replaces the record of a node, or removes it for `None`, and updates the indexes of nodes.
     fn set_node(&mut self, id: &Id, mut node: Option<TrackedNode>) {
         self.node_classes.note_change(id, self.nodes.len());
         let before = self.nodes.remove(id);
         self.changes.node_differences.add(before.as_ref(), node.as_ref());
-        if let Some(TrackedNode { name, .. }) = &before
-            && self.node_ids.get_mut(name).is_some_and(|ids| ids.remove(id) && ids.is_empty())
+        if let Some(before) = &before
+            && let Some(ids) = self.node_ids.get_mut(&before.name)
         {
-            self.node_ids.remove(name);
+            ids.remove(id);
+            if ids.is_empty() {
+                self.node_ids.remove(&before.name);
+            }
         }
         if let Some(node) = &node {
             self.node_ids.entry(node.name.clone()).or_default().insert(id.clone());
         }
-        if let Some((before, node)) = before.as_ref().zip(node.as_mut()) {
+        if let (Some(before), Some(node)) = (&before, &mut node) {
             node.contact_regained =
                 if before.is_down && !node.is_down { Some(self.now) } else { before.contact_regained };
         }
-        let old = before.as_ref().map(|old| old.traits.clone()).unwrap_or_default();
-        match before.filter(|_| node.is_none()) {
-            Some(tracked) => self.removed_nodes.insert(id.clone(), RemovedNode::new(tracked, self.now)),
-            None => self.removed_nodes.remove(id),
-        };
-        let new = node.as_ref().map(|node| &node.traits[..]).unwrap_or_default();
-        if old != new {
-            self.traits_changed = self.now.index;
-            for added in new {
-                *self.traits.entry(added.clone()).or_default() += 1;
+        self.recount_traits(before.as_ref(), node.as_ref());
+        match before {
+            Some(removed) if node.is_none() => {
+                self.removed_nodes.insert(id.clone(), RemovedNode::new(removed, self.now))
             }
-            for removed in old {
-                match self.traits.get_mut(&removed) {
-                    Some(count @ 2..) => *count -= 1,
-                    _ => _ = self.traits.remove(&removed),
-                }
+            _ => self.removed_nodes.remove(id),
+        };
+        if let Some(node) = node {
+            self.nodes.insert(id.clone(), node);
+        }
+    }
+
+    fn recount_traits(&mut self, before: Option<&TrackedNode>, after: Option<&TrackedNode>) {
+        let [old, new] = [before, after].map(|node| node.map(|node| &node.traits[..]).unwrap_or_default());
+        if old == new {
+            return;
+        }
+        self.traits_changed = self.now.index;
+        for added in new {
+            *self.traits.entry(added.clone()).or_default() += 1;
+        }
+        for removed in old {
+            match self.traits.get_mut(removed) {
+                Some(count) if *count > 1 => *count -= 1,
+                _ => _ = self.traits.remove(removed),
             }
         }
-        self.nodes.extend(node.map(|node| (id.clone(), node)));
     }
 
     /// Forgets the withdrawn services, removed nodes and exits that are too old to explain a new problem, and the
@@ -357,16 +387,21 @@ impl HealthRecord {
         self.now = now;
         self.replayed_from = now;
         self.node_classes = NodeClasses::default();
-        (self.nodes, self.node_ids, self.traits, self.on_node, self.stopping) = Default::default();
+        self.nodes = HashMap::default();
+        self.node_ids = HashMap::default();
+        self.traits = HashMap::default();
+        self.on_node = HashMap::default();
+        self.stopping = HashMap::default();
         self.load_nodes(state, stored);
         for alloc in state.allocs() {
-            self.locate(None, Some(alloc));
+            self.index_alloc(None, Some(alloc));
         }
         self.load_allocs(state, stored);
         self.judge_live_checks(state, stored);
-        let removed_jobs = self.take_removed_jobs(state);
+        self.note_unreplayed_collections(state);
+        let failed_jobs = self.take_failed_jobs(state);
         self.load_jobs(state, stored);
-        let collected_runs = self.collected_runs(removed_jobs, state);
+        let collected_runs = self.collected_runs(failed_jobs, state);
         let takedowns = self.judge_takedowns(state, stored);
         self.allocs.retain(|id, _| state.alloc(id).is_some());
         self.unreplayed = UnreplayedRecord::default();
@@ -379,9 +414,9 @@ impl HealthRecord {
     }
 }
 
-/// Every report of a client rewrites its node, mostly without news.
+/// Returns true if a node has changed in a way that matters. Every report of a client rewrites its node's row.
 fn is_changed(before: Option<&Node>, after: Option<&Node>) -> bool {
-    let Some((a, b)) = before.zip(after) else { return true };
+    let (Some(a), Some(b)) = (before, after) else { return true };
     (&a.status, &a.eligibility, a.drain, a.origin, &a.events, &a.host_volumes)
         != (&b.status, &b.eligibility, b.drain, b.origin, &b.events, &b.host_volumes)
 }

@@ -1,4 +1,4 @@
-//! When each node fell silent, and when it was back.
+//! Records when each node fell silent, and when it was back. Each of those two changes is a [`NodeTurn`].
 //!
 //! A node's own events are not enough. Nomad keeps only ten, writes none when a disconnected node returns, and writes
 //! another one for each heartbeat that a disconnected node goes on missing. So this record merges the events with what
@@ -26,7 +26,7 @@ use crate::types::Index;
 
 /// Nomad keeps this many events of a node.
 const KEPT_EVENTS: usize = 10;
-/// Each of those events can begin a silence, which also has an end.
+/// Each event of a node can begin a silence, which also has an end.
 const KEPT_TURNS: usize = 2 * KEPT_EVENTS;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -67,7 +67,7 @@ impl NodeContacts {
         let (Message::NodeUpdateStatus(update), None) = (request.message, request.state) else { return };
         let contact = self.contact(&Id::new(&update.node_id), now);
         if NodeStatus::named(&update.status).is_lost() {
-            // A request that gives a node up has an event only if the node has missed its heartbeat.
+            // A request that marks a node as lost has an event only if the node has missed its heartbeat.
             if let Some(offset) = update.event.0 {
                 let event: NodeEventDetails<'_> = read_at(request.data, offset);
                 let at = Mark::of_go_time(now.index, event.timestamp);
@@ -85,13 +85,17 @@ impl NodeContacts {
         self.nodes.entry(node.clone()).or_insert_with(|| NodeContact { horizon, ..NodeContact::default() })
     }
 
-    /// Learns from a node that has just been read, and replaces its missed heartbeats and returns with the merged ones.
+    /// Merges the events of a node that has just been read with the known and the `inferred` turns, and gives the node
+    /// the result in place of its missed heartbeats and returns.
     fn complete(&mut self, row: &Node, node: &mut TrackedNode, mut inferred: Vec<NodeTurn>, now: Mark) {
         let horizon = horizon_of_events(row, node, now);
         let (events, mut turns): (Vec<_>, Vec<_>) = node.turns.iter().copied().partition(is_about_contact);
         let contact = self.contact(&row.id, now);
-        contact.horizon = contact.horizon.zip(horizon).map(|(known, shown)| known.earliest(shown));
-        inferred.extend(contact.first_sign.take().map(sign_of_life));
+        // If either the record or the events have every silence, so does the result.
+        contact.horizon = contact.horizon.zip(horizon).map(|(of_record, of_events)| of_record.earliest(of_events));
+        if let Some(first_sign) = contact.first_sign.take() {
+            inferred.push(sign_of_life(first_sign));
+        }
         contact.merge(&events, inferred);
         turns.extend_from_slice(&contact.turns);
         turns.sort_by_key(|turn| turn.at.index);
@@ -100,18 +104,18 @@ impl NodeContacts {
 }
 
 impl NodeContact {
-    /// If an entry has one of Nomad's `events`, that takes the place of a known or an `inferred` turn.
+    /// Adds Nomad's `events` and the `inferred` turns. An event takes the place of any other turn at the same entry.
     fn merge(&mut self, events: &[NodeTurn], inferred: Vec<NodeTurn>) {
         let has_event = |turn: &NodeTurn| events.iter().any(|event| event.at.index == turn.at.index);
-        let known = std::mem::take(&mut self.turns);
+        let recorded = std::mem::take(&mut self.turns);
         let mut all = events.to_vec();
-        all.extend(known.into_iter().chain(inferred).filter(|turn| !has_event(turn)));
+        all.extend(recorded.into_iter().chain(inferred).filter(|turn| !has_event(turn)));
         all.sort_by_key(|turn| turn.at.index);
         for turn in all {
             let is_silent = self.turns.last().is_some_and(|last| last.kind == MissedHeartbeat);
             // A node can be marked as down without a missed heartbeat, so the event of a return always counts.
-            let is_news = if turn.kind == MissedHeartbeat { !is_silent } else { is_silent || has_event(&turn) };
-            if is_news {
+            let is_change = if turn.kind == MissedHeartbeat { !is_silent } else { is_silent || has_event(&turn) };
+            if is_change {
                 self.turns.push(turn);
             }
         }
@@ -119,13 +123,14 @@ impl NodeContact {
         self.turns.drain(..self.turns.len().saturating_sub(KEPT_TURNS));
     }
 
-    /// The known series can be longer than the turns, and a snapshot can add turns from before that series.
+    /// Updates `silences` to the longer of two series: the recorded one with the later turns, and one from all turns.
+    /// The recorded series can be longer than the turns, and a snapshot can add turns from before that series.
     fn count_silences(&mut self) {
         let starts = self.turns.iter().filter(|turn| turn.kind == MissedHeartbeat).map(|turn| turn.at);
         let recounted = EventSeries::last_of(starts.clone(), NODE_FAILURES);
-        let continued = self.silences.map(|known| {
-            let later = starts.filter(|at| at.index > known.last.index);
-            later.fold(known, |series, at| EventSeries::with(Some(series), at, NODE_FAILURES))
+        let continued = self.silences.map(|recorded| {
+            let later = starts.filter(|at| at.index > recorded.last.index);
+            later.fold(recorded, |series, at| EventSeries::with(Some(series), at, NODE_FAILURES))
         });
         self.silences = continued.into_iter().chain(recounted).max_by_key(|series| series.count);
     }
@@ -170,7 +175,7 @@ fn start_of_absence(row: &Node, node: &TrackedNode) -> Option<Index> {
     (node.is_down && row.last_missed_heartbeat_index > 0).then_some(Index(row.last_missed_heartbeat_index))
 }
 
-/// Returns each two missed heartbeats among the events that have no event of a return between them.
+/// Returns each pair of missed heartbeats among the events that has no event of a return between them.
 fn successive_misses(events: &[NodeTurn]) -> impl Iterator<Item = (Mark, Mark)> {
     let contacts = events.iter().filter(|turn| is_about_contact(turn));
     let pairs = contacts.clone().zip(contacts.skip(1));
@@ -181,8 +186,8 @@ fn successive_misses(events: &[NodeTurn]) -> impl Iterator<Item = (Mark, Mark)> 
 fn horizon_of_events(row: &Node, node: &TrackedNode, now: Mark) -> Option<Mark> {
     let absence = start_of_absence(row, node);
     // Two missed heartbeats can be one silence or two, unless the second is known to belong to the current absence.
-    let seconds = successive_misses(&node.turns).map(|(_, second)| second);
-    if let Some(unclear) = seconds.filter(|at| absence.is_none_or(|start| at.index < start)).last() {
+    let second_misses = successive_misses(&node.turns).map(|(_, second)| second);
+    if let Some(unclear) = second_misses.filter(|at| absence.is_none_or(|start| at.index < start)).last() {
         return Some(unclear);
     }
     if row.events.len() < KEPT_EVENTS {

@@ -1,4 +1,6 @@
-//! A node's properties, and what its last ten events say.
+//! Reads a node's properties, drivers and resources, and what its last ten events say.
+//!
+//! A [`NodeTurn`] is a change of the node's availability, such as a missed heartbeat or the start of a drain.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -25,6 +27,7 @@ pub struct TrackedNode {
     pub name: String,
     pub datacenter: String,
     pub pool: Arc<str>,
+    /// True if the node is ready and eligible, and does not drain.
     pub takes_work: bool,
     /// The word that says why the node takes no work, such as `down` or `draining`.
     #[serde(rename = "standing")]
@@ -37,18 +40,18 @@ pub struct TrackedNode {
     pub capacity: ResourceAmounts,
     #[serde(default, skip_serializing_if = "NodeProperties::is_in_state")]
     pub(super) properties: NodeProperties,
-    /// What it can have in common with other nodes, such as `meta.rack = r7`. None is secret.
+    /// What the node can have in common with other nodes, such as `meta.rack = r7`. No trait is secret.
     pub traits: Vec<Arc<str>>,
-    /// The last so many traits are versions.
+    /// How many of the `traits`, at their end, are versions of software.
     version_count: usize,
-    /// Sorted by name. Empty before Nomad 0.8.
+    /// The drivers, sorted by name. The list is empty before Nomad 0.8.
     pub drivers: Vec<NodeDriver>,
-    /// The name and ID of each.
+    /// The name and the ID of each host volume.
     pub host_volumes: Arc<[(Arc<str>, Arc<str>)]>,
     pub equipment: NodeEquipment,
     #[serde(skip)]
     pub usage: UsageCache,
-    /// Oldest first. `node_contacts.rs` corrects and completes the missed heartbeats and the returns.
+    /// The turns, the oldest first. `node_contacts.rs` corrects and completes the missed heartbeats and the returns.
     pub turns: Vec<NodeTurn>,
 }
 
@@ -63,6 +66,7 @@ pub(super) struct NodeProperties {
 
 impl NodeProperties {
     fn is_in_state(&self) -> bool {
+        // A checkpoint needs the properties only if the state no longer has the node.
         !self.is_node_removed
     }
 }
@@ -109,16 +113,16 @@ impl TrackedNode {
         let equipment = NodeEquipment::of(&details);
         let capacity = capacity(&details);
         let NodeDetails { name, datacenter, class, attributes, meta, .. } = details;
-        let own = [
+        let node_fields = [
             ("unique.id", node.id.to_string().into()),
             ("unique.name", name.clone()),
             ("datacenter", datacenter.clone()),
             ("class", class),
             ("pool", node.node_pool.to_string().into()),
         ];
-        let own = own.into_iter().map(|(key, value)| (key.into(), value)).collect();
+        let node_fields = node_fields.into_iter().map(|(key, value)| (key.into(), value)).collect();
         let mut properties = HashMap::default();
-        for (prefix, pairs) in [("node", own), ("attr", attributes.0), ("meta", meta.0)] {
+        for (prefix, pairs) in [("node", node_fields), ("attr", attributes.0), ("meta", meta.0)] {
             properties.extend(pairs.into_iter().map(|(key, value)| (format!("{prefix}.{key}").into(), value.into())));
         }
         TrackedNode {
@@ -153,12 +157,12 @@ impl TrackedNode {
         self.properties.values.keys().map(|name| &**name)
     }
 
-    /// The value of a text such as `${meta.rack}` on this node. Other text stands for itself.
+    /// Returns the value of a text such as `${meta.rack}` on this node. Any other text is returned as it is.
     pub fn resolve<'s>(&'s self, text: &'s str) -> Option<&'s str> {
         resolve(text, |name| self.property(name))
     }
 
-    /// The traits that are versions of the node's software, such as `kernel.version = 6.14`.
+    /// Returns the traits that are versions of the node's software, such as `kernel.version = 6.14`.
     pub fn versions(&self) -> impl Iterator<Item = &str> {
         self.traits.iter().rev().take(self.version_count).rev().map(|text| &**text)
     }
@@ -174,36 +178,37 @@ impl TrackedNode {
         }
     }
 
-    /// Whether it reports drivers, and none of them works.
+    /// Returns true if the node reports drivers, and none of them works.
     pub fn lacks_every_driver(&self) -> bool {
         !self.drivers.is_empty() && self.drivers.iter().all(|driver| !self.can_run(&driver.name))
     }
 
-    /// The last turn by which it began to take work, among those whose entry is known.
+    /// Returns the last turn by which the node began to take work, among those whose entry is known.
     pub fn last_arrival(&self) -> Option<NodeTurn> {
         use NodeTurnKind::{DrainChanged, Joined, MadeEligible, Returned};
         let mut exact = self.turns.iter().filter(|turn| !turn.at.or_earlier);
         exact.rfind(|turn| matches!(turn.kind, Joined | Returned | MadeEligible | DrainChanged)).copied()
     }
 
-    /// Since when a ready node has taken work. It is a bound if a snapshot shows only that the node has returned.
+    /// Returns since when a ready node has taken work. It is a bound if a snapshot shows only that the node has
+    /// returned.
     pub fn ready_since(&self) -> Option<Mark> {
         let turns = [self.last_arrival(), self.last(&[NodeTurnKind::Returned])].into_iter().flatten();
         turns.map(|turn| turn.at).reduce(|arrival, back| if back.is_after(arrival) { back } else { arrival })
     }
 
-    /// The newest event of one of these kinds.
+    /// Returns the newest turn of one of these kinds.
     pub fn last(&self, kinds: &[NodeTurnKind]) -> Option<NodeTurn> {
         self.turns.iter().rfind(|turn| kinds.contains(&turn.kind)).copied()
     }
 
-    /// The last times that the node fell silent.
+    /// Returns the last moments at which the node fell silent.
     pub fn silences(&self) -> impl Iterator<Item = Mark> {
         self.turns.iter().filter(|turn| turn.kind == NodeTurnKind::MissedHeartbeat).map(|turn| turn.at)
     }
 }
 
-/// The resources of a node, less those that it reserves. An amount that the node does not report is 0.
+/// Returns the resources of a node, less those that it reserves. An amount that the node does not report is 0.
 fn capacity(NodeDetails { resources, reserved, .. }: &NodeDetails<'_>) -> ResourceAmounts {
     ResourceAmounts {
         memory: resources.memory.megabytes.saturating_sub(reserved.memory.megabytes),
@@ -214,20 +219,22 @@ fn capacity(NodeDetails { resources, reserved, .. }: &NodeDetails<'_>) -> Resour
 }
 
 fn status_word(node: &Node) -> &str {
-    match node.drain {
-        _ if node.status() != NodeStatus::Ready => node.status.as_str(),
-        Some(_) => "draining",
-        None => node.eligibility.as_str(),
+    if node.status() != NodeStatus::Ready {
+        node.status.as_str()
+    } else if node.drain.is_some() {
+        "draining"
+    } else {
+        node.eligibility.as_str()
     }
 }
 
-/// The most informative first.
+/// Returns the traits of a node, the most informative first.
 fn traits(node: &Node, details: &NodeDetails<'_>, versions: Vec<String>) -> Vec<Arc<str>> {
-    let own = [("datacenter", &*details.datacenter), ("pool", &node.node_pool), ("class", &details.class)];
-    let own = own.into_iter().filter_map(|(key, value)| Some(format!("{key} = {}", message(value)?)));
+    let node_fields = [("datacenter", &*details.datacenter), ("pool", &node.node_pool), ("class", &details.class)];
+    let node_fields = node_fields.into_iter().filter_map(|(key, value)| Some(format!("{key} = {}", message(value)?)));
     // Each release of Nomad has its own defaults for `connect.`.
     let meta = shown_traits("meta.", &details.meta.0, |key| !key.starts_with("connect."));
-    own.chain(meta).chain(versions).map(Into::into).collect()
+    node_fields.chain(meta).chain(versions).map(Into::into).collect()
 }
 
 fn shown_traits(prefix: &str, pairs: &[(Cow<'_, str>, Cow<'_, str>)], is_trait: fn(&str) -> bool) -> Vec<String> {
@@ -247,9 +254,11 @@ fn drivers(written: Index, details: &NodeDetails<'_>) -> Vec<NodeDriver> {
             name: name.to_string(),
             is_detected: driver.is_detected,
             is_healthy: driver.is_healthy,
-            description: (!driver.is_healthy && !driver.description.is_empty())
-                .then(|| message(&driver.description))
-                .flatten(),
+            description: if driver.is_healthy || driver.description.is_empty() {
+                None
+            } else {
+                message(&driver.description)
+            },
             updated: Mark::of_go_time(written, driver.updated),
         })
         .collect();

@@ -1,4 +1,7 @@
 //! Adds a step to the timeline of a service or a system job whenever its counts change.
+//!
+//! A *shortfall* is an unbroken time in which too few allocations work. An *outage* is one or more shortfalls, and ends
+//! only when the job has worked for a *probation* after its recovery. This module chooses the length of that probation.
 
 use std::cell::RefCell;
 use std::mem::take;
@@ -39,8 +42,11 @@ impl HealthRecord {
         let mut step = Step { at: now, groups, is_by_node, is_registration, loss, is_repeat, ..Step::default() };
         let has_restarted = take(&mut allocs.has_restarted);
         if step.state() == ServiceState::Whole {
-            let whole_since = allocs.whole_since.filter(|_| !has_restarted).unwrap_or(now);
-            allocs.whole_since = (!step.groups.is_empty()).then_some(whole_since);
+            if step.groups.is_empty() {
+                allocs.whole_since = None;
+            } else if has_restarted || allocs.whole_since.is_none() {
+                allocs.whole_since = Some(now);
+            }
             allocs.preemptors.clear();
             self.changes.nodes.append(&mut allocs.lost_on);
             step.probation = self.probation(job, !corrections.is_empty(), state);
@@ -64,16 +70,19 @@ impl HealthRecord {
         let mut tasks = state.allocs_of(&job.key).flat_map(|alloc| &self.alloc(&alloc.id).tasks);
         let is_in_doubt = is_crash_loop && !tasks.any(|task| task.run.as_ref().is_some_and(|run| run.count > 1));
         let Some(tracked) = self.jobs.get_mut(&job.key) else { return };
-        let recovery = tracked.allocs.whole_since.map(|at| Recovery { at, probation: UNRELATED_FAILURES });
-        tracked.timeline.reload_outage(since, recovery.filter(|_| is_crash_loop), now);
+        let doubted_recovery = match tracked.allocs.whole_since {
+            Some(at) if is_crash_loop => Some(Recovery { at, probation: UNRELATED_FAILURES }),
+            _ => None,
+        };
+        tracked.timeline.reload_outage(since, doubted_recovery, now);
         if tracked.timeline.ongoing_outage(now).is_some() {
             tracked.doubted_version = is_in_doubt.then_some(job.version);
             self.follow_timeline(job, state);
         }
     }
 
-    /// How long after its recovery a job that lacks nothing must go on working to end its outage. `is_corrected` is true
-    /// if the current entry shows an outage that the timeline does not have yet.
+    /// Returns how long after its recovery a job that lacks nothing must go on working to end its outage.
+    /// `is_corrected` is true if the current entry shows an outage that the timeline does not have yet.
     fn probation(&mut self, job: &Job, is_corrected: bool, state: &State) -> SignedDuration {
         let now = self.now;
         let tracked = self.job(&job.key);
@@ -85,13 +94,14 @@ impl HealthRecord {
         if tracked.doubted_version == Some(job.version) {
             return UNRELATED_FAILURES;
         }
-        let at = outage.and_then(|outage| outage.recovery).map_or(now, |recovery| recovery.at);
-        let of_recurrence = tracked.allocs.recurrence.as_ref().map(|fault| fault.probation(job, &tracked.allocs, at));
-        self.time_until_steady(job, at, state).max(of_recurrence.unwrap_or_default())
+        let recovered = outage.and_then(|outage| outage.recovery).map_or(now, |recovery| recovery.at);
+        let recurrence = tracked.allocs.recurrence.as_ref();
+        let against_recurrence = recurrence.map(|fault| fault.probation(job, &tracked.allocs, recovered));
+        self.time_until_steady(job, recovered, state).max(against_recurrence.unwrap_or_default())
     }
 
-    /// How long after `at` the job has enough allocations that have run steadily since they last failed, and that
-    /// have outlasted any trial of their health checks.
+    /// Returns how long after `at` the job has enough allocations that have run steadily since they last failed, and
+    /// that have outlasted any trial of their health checks.
     fn time_until_steady(&self, job: &Job, at: Mark, state: &State) -> SignedDuration {
         let allocs = &self.job(&job.key).allocs;
         let needs = self.job(&job.key).needs.as_deref();
@@ -103,29 +113,34 @@ impl HealthRecord {
             let steady = alloc.steady_from(at, is_essential).and_then(|steady| steady.elapsed(at));
             let trial = allocs.doubts.get(&row.id).and_then(|doubt| doubt.end_of_trial?.elapsed(at));
             if alloc.phase == Some(AllocPhase::Working)
-                && let Some(wait) = steady.max(trial)
+                && let Some(wait) = [steady, trial].into_iter().flatten().max()
             {
                 waits_of_groups.entry(&row.task_group).or_default().push(wait);
             }
         }
-        let of_group = allocs.groups.iter().zip(job.groups.iter()).filter_map(|(group, spec)| {
-            let mut waits = waits_of_groups.remove(&*group.name)?;
+        let mut longest_wait = SignedDuration::ZERO;
+        for (group, spec) in allocs.groups.iter().zip(job.groups.iter()) {
+            let Some(mut waits) = waits_of_groups.remove(&*group.name) else { continue };
             waits.sort_unstable();
+            // A group with more working allocations than it wants need not wait for that many of the slowest.
             let spare = if job.job_type() == JobType::System { 0 } else { group.count.working - spec.count };
-            waits.into_iter().nth_back(usize::try_from(spare).unwrap_or(0))
-        });
-        of_group.fold(SignedDuration::ZERO, SignedDuration::max)
+            if let Some(wait) = waits.into_iter().nth_back(usize::try_from(spare).unwrap_or(0)) {
+                longest_wait = longest_wait.max(wait);
+            }
+        }
+        longest_wait
     }
 
-    /// Returns true if the node that caused the job's last outage is down again. The loss of the job's allocations, which
-    /// continues that outage, can come some entries after the first symptom.
+    /// Returns true if the node that caused the job's last outage is down again. The loss of the job's allocations,
+    /// which continues that outage, can come some entries after the first symptom.
     pub fn is_outage_returning(&self, job: &JobKey) -> bool {
         let allocs = &self.job(job).allocs;
         let node = allocs.recurrence.as_ref().and_then(|recurrence| recurrence.node_at_fault(self.now));
         node.is_some_and(|id| allocs.working_on.contains_key(id) && self.nodes.get(id).is_some_and(|node| node.is_down))
     }
 
-    /// Measures the job's outage, with the runs that may yet fail a check as unknown. `None` if it has no such run.
+    /// Measures the job's outage, and counts the allocations that may yet fail a check as unknown. Returns `None` if
+    /// the job has no such allocation.
     pub fn depth_with_trials(&self, job: &JobKey, from: Index, state: &State) -> Option<OutageDepth> {
         let tracked = self.job(job);
         let now = self.now;
@@ -144,12 +159,15 @@ impl HealthRecord {
     }
 
     fn announce(&self, job: &JobKey, news: ShortfallNews) {
-        if let Some(listener) = self.listener.as_ref().filter(|_| !news.shortfalls.is_empty()) {
+        if let Some(listener) = &self.listener
+            && !news.shortfalls.is_empty()
+        {
             listener.borrow_mut().push(JobShortfalls { job: job.clone(), news });
         }
     }
 
-    /// Settles the steps that no later report can correct, and that no problem which is found late can need.
+    /// Settles the steps that no later report can correct, and that are too old for any new problem to need them.
+    /// A timeline keeps only a summary of its settled steps.
     pub(super) fn settle_timelines(&mut self, state: &State) {
         let now = self.now;
         let recent = Mark { time: now.time.and_then(|time| time.checked_sub(2 * UNRELATED_FAILURES).ok()), ..now };
@@ -163,7 +181,7 @@ impl HealthRecord {
         });
     }
 
-    /// The jobs that lost an allocation with this node, and still have fewer than they want.
+    /// Returns the jobs that lost an allocation with this node, and still have fewer than they want.
     pub fn jobs_hurt_by<'r>(&'r self, node: &'r Id) -> impl Iterator<Item = &'r JobKey> {
         self.hurt_jobs.get(node).into_iter().flatten().filter(|key| self.job(key).allocs.lost_on.contains(node))
     }

@@ -1,4 +1,5 @@
-//! What the runs of a periodic or parameterized job have shown.
+//! Sums up the runs of a periodic or parameterized job. A *run* is a child of that job, and its *launch* is the entry
+//! that created it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::types::{Index, JobKey};
 
-/// The children of a job that did not succeed.
+/// The latest runs of a parent that did not succeed.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct FailedRuns {
     pub since: Mark,
@@ -55,7 +56,7 @@ pub struct ChildRun {
 /// What the runs of a periodic or parameterized job have shown.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct ParentRuns {
-    /// The newest children, if none or few of them succeeded.
+    /// The newest runs, if none or few of them succeeded.
     pub failing: Option<FailedRuns>,
     /// The newest child that did not succeed, even if later children did.
     pub last_failed: Option<ChildRun>,
@@ -77,16 +78,16 @@ pub struct ParentRuns {
     pub longest_success: Option<SignedDuration>,
     /// How many children are not dead, without those that are schedules of their own.
     pub(super) live: usize,
-    /// The children that have ended and are counted, although Nomad does not call them dead yet.
+    /// The children whose ends have been counted, although Nomad does not call them dead yet.
     pub(super) ended_early: BTreeSet<JobKey>,
     /// The dispatched children that are periodic and not stopped, so that they launch runs themselves.
     pub schedules: Vec<JobKey>,
-    /// The oldest launch of a periodic job that has not ended.
+    /// The oldest run of a periodic job that has not ended.
     pub live_launch: Option<JobKey>,
-    /// The launch whose end left the job without a live one. It matters only during the entry that ended it.
+    /// The run whose end left the job without a live run. It matters only during the entry that ended it.
     #[serde(skip)]
     pub ended_launch: Option<EndedLaunch>,
-    /// When the job last began or ceased to have a live launch. From a snapshot, this is only an upper bound.
+    /// When the job last began or ceased to have a live run. From a snapshot, this is only an upper bound.
     pub overlap_changed: Option<Mark>,
     /// How many seconds after its time the last scheduled launch came, if it was late.
     pub late_by: Option<i64>,
@@ -95,7 +96,7 @@ pub struct ParentRuns {
 #[derive(Debug)]
 pub struct EndedLaunch {
     pub child: JobKey,
-    /// Since when the job had had a live launch.
+    /// Since when the job had had a live run.
     pub live_since: Option<Mark>,
     entry: Index,
 }
@@ -131,8 +132,11 @@ impl ParentRuns {
         if self.last_failed.as_ref().is_none_or(|failed| failed.launch <= launch) {
             self.last_failed = Some(run.clone());
         }
+        let is_before_success = launch < self.last_success;
+        if is_before_success && !self.tally.is_mostly_failing {
+            return;
+        }
         match &mut self.failing {
-            _ if launch < self.last_success && !self.tally.is_mostly_failing => {}
             Some(failing) => {
                 failing.count += usize::from(failing.last.launch != launch);
                 if failing.last.launch <= launch {
@@ -155,7 +159,7 @@ pub fn parent_while_live(job: Option<&Arc<Job>>) -> Option<JobKey> {
 
 impl HealthRecord {
     fn runs_of_parent(&mut self, child: &Job, state: &State) -> Option<&mut ParentRuns> {
-        let parent = child.parent().filter(|parent| state.job(parent).is_some() && self.covers(parent))?;
+        let parent = child.parent().filter(|parent| state.job(parent).is_some() && self.tracks_job(parent))?;
         Some(self.job_mut(&parent).runs.get_or_insert_default())
     }
 
@@ -172,7 +176,7 @@ impl HealthRecord {
             JobAction::LaunchedLate { seconds } => Some(*seconds),
             _ => return,
         };
-        if self.covers(parent) && self.job(parent).runs().late_by != late_by {
+        if self.tracks_job(parent) && self.job(parent).runs().late_by != late_by {
             self.job_mut(parent).runs.get_or_insert_default().late_by = late_by;
         }
     }
@@ -187,7 +191,9 @@ impl HealthRecord {
         runs.last_launch = runs.last_launch.max(child.indexes.create);
         if child.is_parent() {
             runs.schedules.retain(|schedule| *schedule != child.key);
-            runs.schedules.extend(is_live.then(|| child.key.clone()));
+            if is_live {
+                runs.schedules.push(child.key.clone());
+            }
             return;
         }
         runs.live = if is_live { runs.live + 1 } else { runs.live.saturating_sub(1) };
@@ -236,7 +242,7 @@ impl HealthRecord {
     pub(super) fn count_removed_run(&mut self, removed: RemovedRun, state: &State) {
         let RemovedRun { parent_id, run, ended, lasted, .. } = removed;
         let parent = JobKey::new(run.child.namespace.clone(), parent_id);
-        if !self.covers(&parent) || state.job(&parent).is_none_or(|job| ended < job.indexes.create) {
+        if !self.tracks_job(&parent) || state.job(&parent).is_none_or(|job| ended < job.indexes.create) {
             return;
         }
         let runs = self.job_mut(&parent).runs.get_or_insert_default();
@@ -255,22 +261,25 @@ impl HealthRecord {
         known_after: Index,
         state: &State,
     ) {
-        let mut removed = foldhash::HashMap::<(&str, &str), usize>::default();
-        for RemovedRun { parent_id, run, .. } in removed_runs.iter().filter(|own| state.job(&own.run.child).is_none()) {
-            *removed.entry((&*run.child.namespace, &**parent_id)).or_default() += 1;
+        let mut removed_counts = foldhash::HashMap::<(&str, &str), usize>::default();
+        let missing_runs = removed_runs.iter().filter(|removed| state.job(&removed.run.child).is_none());
+        for RemovedRun { parent_id, run, .. } in missing_runs {
+            *removed_counts.entry((&*run.child.namespace, &**parent_id)).or_default() += 1;
         }
         for parent in jobs.iter().filter(|job| job.is_parent() && job.indexes.create <= known_after) {
             let key = &parent.key;
-            let known = state.children(key).count() + removed.get(&(&*key.namespace, &*key.id)).copied().unwrap_or(0);
+            let seen =
+                state.children(key).count() + removed_counts.get(&(&*key.namespace, &*key.id)).copied().unwrap_or(0);
             let counts = state.summary(key).and_then(|summary| summary.children);
             let launched = counts.map(|counts| counts.as_array().into_iter().fold(0, i64::saturating_add));
-            if launched != i64::try_from(known).ok() {
+            if launched != i64::try_from(seen).ok() {
                 self.job_mut(key).runs.get_or_insert_default().unknown_through = Some(known_after);
             }
         }
     }
 
-    /// Adds the failed runs that an earlier replay had counted by the entry `known_through`, unless one has succeeded since.
+    /// Adds the failed runs that an earlier replay had counted by the entry `known_through`, unless a run has succeeded
+    /// since.
     pub fn reload_failed_runs(&mut self, parent: &JobKey, recorded: FailedRuns, known_through: Index, state: &State) {
         if state.job(parent).is_none_or(|job| job.indexes.create > known_through) {
             return;
@@ -279,21 +288,24 @@ impl HealthRecord {
             self.run_end(child, state)
                 .is_some_and(|end| end.at.index > known_through && child.key != recorded.last.child)
         };
-        let later = state.children(parent).filter(has_ended_since).count();
+        let ended_since = state.children(parent).filter(has_ended_since).count();
         let runs = self.job_mut(parent).runs.get_or_insert_default();
-        let count = recorded.count + later + runs.removed_failures.iter().filter(|end| **end > known_through).count();
-        // Garbage collection removes the oldest runs first, so a run that both replays know leaves none hidden after it.
+        let count =
+            recorded.count + ended_since + runs.removed_failures.iter().filter(|end| **end > known_through).count();
+        // Garbage collection removes the oldest runs first, so a run that both replays know leaves none hidden after
+        // it.
         let has_no_gap = runs.are_known_after(known_through)
-            || runs.failing.as_ref().is_some_and(|own| own.since.index <= known_through);
+            || runs.failing.as_ref().is_some_and(|failing| failing.since.index <= known_through);
         let certainty = if has_no_gap { recorded.certainty } else { RunCountCertainty::WithGaps };
+        let has_succeeded_since = runs.last_success > recorded.since.index;
         match &mut runs.failing {
-            _ if runs.last_success > recorded.since.index => {}
-            Some(own) => {
-                own.since = recorded.since;
-                own.first_launch = own.first_launch.min(recorded.first_launch);
-                if own.count < count || (own.count == count && !own.certainty.is_exact()) {
-                    own.count = count;
-                    own.certainty = certainty;
+            _ if has_succeeded_since => {}
+            Some(failing) => {
+                failing.since = recorded.since;
+                failing.first_launch = failing.first_launch.min(recorded.first_launch);
+                if failing.count < count || (failing.count == count && !failing.certainty.is_exact()) {
+                    failing.count = count;
+                    failing.certainty = certainty;
                 }
             }
             None => runs.failing = Some(FailedRuns { certainty, ..recorded }),
@@ -303,13 +315,15 @@ impl HealthRecord {
         }
     }
 
-    /// A run that is live began with its first live allocation. One that has ended may have been collected since.
+    /// Estimates from a snapshot when a periodic job last began or ceased to have a live run. A live run that has a
+    /// complete allocation became live again with its first live one. A run that has ended may have been collected.
     pub(super) fn last_overlap_change(&self, job: &Job, state: &State) -> Option<Mark> {
         match &self.job(&job.key).runs().live_launch {
             Some(child) => {
-                let has_finished_before =
-                    state.allocs_of(child).any(|alloc| alloc.client_status() == ClientStatus::Complete);
-                let live = state.allocs_of(child).filter(|alloc| has_finished_before && !alloc.is_terminal());
+                if !state.allocs_of(child).any(|alloc| alloc.client_status() == ClientStatus::Complete) {
+                    return None;
+                }
+                let live = state.allocs_of(child).filter(|alloc| !alloc.is_terminal());
                 live.map(|alloc| self.alloc(&alloc.id).placed).min_by_key(|at| at.index)
             }
             None => {

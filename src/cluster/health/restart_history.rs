@@ -10,8 +10,8 @@ use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::tasks::RestartReason;
 use crate::cluster::model::memory::TaskMemory;
 
-/// A task restarts often once it has had this many separate reasons to.
-const FREQUENT: usize = 3;
+/// A task restarts often once this many of its restarts count. [`UnrequestedRestarts`] says which do.
+const FREQUENT_RESTARTS: usize = 3;
 
 /// What ended a run of a task that is to be restarted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -42,8 +42,8 @@ pub struct UnrequestedRestarts {
     pub last: RestartTrigger,
     /// True if all restarts of the series had the reason of the last.
     pub has_one_reason: bool,
-    /// The length of the series without routine restarts by a template. A crash loop, which is a problem of its own,
-    /// counts once, together with the restarts by a template that interrupt it.
+    /// The length of the series without routine restarts by a template. A crash loop is reported as a problem by
+    /// itself, so it counts once, together with the restarts by a template that interrupt it.
     #[serde(rename = "occasions")]
     counted_restarts: usize,
 }
@@ -69,13 +69,17 @@ impl RestartTally {
             count: self.count + other.count,
             first: self.first.earliest(other.first),
             last: std::cmp::max_by_key(self.last, other.last, |at| at.time),
-            reason: self.reason.filter(|_| self.reason == other.reason),
+            reason: if self.reason == other.reason { self.reason } else { None },
         }
     }
 
-    /// Adds the restarts of allocations that have ended, unless those were over before these began.
+    /// Adds the `earlier` restarts, in allocations that have ended, unless they were over before these restarts began.
     pub fn with_earlier(self, earlier: Option<Self>) -> Self {
-        earlier.filter(|earlier| earlier.last.time >= self.first.time).map_or(self, |earlier| self.plus(earlier))
+        match earlier {
+            // An unknown time sorts before every known one.
+            Some(earlier) if earlier.last.time >= self.first.time => self.plus(earlier),
+            _ => self,
+        }
     }
 }
 
@@ -89,6 +93,7 @@ impl RestartTrigger {
         RestartTrigger { reason, at, issue, memory: run.memory, is_repeated_failure: run.count > 1 }
     }
 
+    /// Returns true if this restart counts separately from the `previous` one.
     fn counts_after(&self, previous: &RestartTrigger) -> bool {
         let follows_within = |time| self.at.is_within(time, previous.at);
         if self.reason == RestartReason::Template {
@@ -98,7 +103,7 @@ impl RestartTrigger {
         !self.is_repeated_failure
     }
 
-    /// The clause that follows "because".
+    /// Returns the reason as a clause that can follow "because".
     pub fn words(&self) -> String {
         match &self.issue {
             Some(issue) => format!("the task {}{}", issue.words(), TaskMemory::suffix(self.memory)),
@@ -107,32 +112,40 @@ impl RestartTrigger {
     }
 }
 
+impl UnrequestedRestarts {
+    /// Adds a restart to the `earlier` series, or begins a new series if that one is over.
+    fn with(earlier: Option<Self>, trigger: &RestartTrigger) -> Self {
+        let series = EventSeries::with(earlier.as_ref().map(|earlier| earlier.series), trigger.at, RESTARTS);
+        let last = trigger.clone();
+        match earlier {
+            Some(earlier) if series.count > 1 => UnrequestedRestarts {
+                series,
+                last,
+                has_one_reason: earlier.has_one_reason && earlier.last.reason == trigger.reason,
+                counted_restarts: earlier.counted_restarts + usize::from(trigger.counts_after(&earlier.last)),
+            },
+            _ => UnrequestedRestarts { series, last, has_one_reason: true, counted_restarts: 1 },
+        }
+    }
+}
+
 impl RestartHistory {
     pub(super) fn add(history: &mut Option<Box<Self>>, trigger: RestartTrigger, started: Mark) {
         let mut unrequested = history.take().and_then(|history| history.unrequested);
         if trigger.reason != RestartReason::Request {
-            let series = EventSeries::with(unrequested.as_ref().map(|earlier| earlier.series), trigger.at, RESTARTS);
-            let earlier = unrequested.filter(|_| series.count > 1);
-            unrequested = Some(UnrequestedRestarts {
-                series,
-                has_one_reason: earlier
-                    .as_ref()
-                    .is_none_or(|old| old.has_one_reason && old.last.reason == trigger.reason),
-                counted_restarts: earlier
-                    .map_or(1, |earlier| earlier.counted_restarts + usize::from(trigger.counts_after(&earlier.last))),
-                last: trigger.clone(),
-            });
+            unrequested = Some(UnrequestedRestarts::with(unrequested, &trigger));
         }
         *history = Some(Box::new(RestartHistory { last: trigger, started, unrequested }));
     }
 
-    /// A snapshot has room for only two restarts of a task, so there Nomad's own count of `restarts` shows the third.
+    /// Returns the unrequested restarts if they are frequent. The events in a snapshot have room for only two restarts
+    /// of a task, so there Nomad's count of `restarts` shows the third.
     pub fn frequent(&self, restarts: u64) -> Option<&UnrequestedRestarts> {
         self.unrequested.as_ref().filter(|unrequested| {
             let EventSeries { first, count, .. } = unrequested.series;
             // The unseen restarts are probably like the seen ones, so they count only if all of those do.
             let has_lost_some = first.or_earlier && restarts > count as u64 && unrequested.counted_restarts == count;
-            unrequested.counted_restarts + usize::from(has_lost_some) >= FREQUENT
+            unrequested.counted_restarts + usize::from(has_lost_some) >= FREQUENT_RESTARTS
         })
     }
 }

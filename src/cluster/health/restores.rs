@@ -1,4 +1,6 @@
-//! What a restore has made Nomad forget about batch jobs. The record of health begins anew with a restore, apart from this.
+//! Keeps what a restore has made Nomad forget about batch jobs. The rest of the [`HealthRecord`] begins anew then.
+//!
+//! A job is *revived* if it had ended or was gone before the restore, and the backup has it as unfinished.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +18,7 @@ use crate::types::{Index, JobKey};
 #[derive(Default, Serialize, Deserialize)]
 pub struct LastRestore {
     pub at: Mark,
-    /// The batch jobs that had ended or were gone, and that the backup has as unfinished, each with its end if known.
+    /// The revived batch jobs, each with its end if that is known.
     #[serde(with = "crate::cluster::acts::pairs")]
     revived: BTreeMap<JobKey, Option<RunEnd>>,
     /// The revived runs of each parent that have not ended again.
@@ -51,7 +53,8 @@ impl LastRestore {
 }
 
 impl HealthRecord {
-    /// Compares the states around a restore. The record must not have loaded the new one yet. The caller sets the moment.
+    /// Compares the states before and after a restore. The record must not have loaded the new state yet, and the
+    /// caller must set `at` in the result.
     pub fn compare_with_backup(&self, before: &State, after: &State) -> LastRestore {
         let mut restore = LastRestore::default();
         if before.cluster_id() != after.cluster_id() {
@@ -60,15 +63,18 @@ impl HealthRecord {
         for job in after.jobs().filter(|job| job.job_type().is_batch() && is_live(job)) {
             let earlier = before.job(&job.key).filter(|earlier| earlier.indexes.create == job.indexes.create);
             if job.is_parent() {
-                restore
-                    .successful_parents
-                    .extend(earlier.filter(|own| self.has_successful_run(own)).map(|own| own.key.clone()));
+                if let Some(earlier) = earlier
+                    && self.has_successful_run(earlier)
+                {
+                    restore.successful_parents.insert(earlier.key.clone());
+                }
                 continue;
             }
             let end = match earlier {
                 Some(earlier) if earlier.job_modify_index != job.job_modify_index && !earlier.stop => continue,
                 Some(earlier) if self.has_ended(earlier, before) => self.run_end(earlier, before),
                 Some(earlier) => {
+                    // A job that had not ended is revived only if an earlier restore had revived it already.
                     let Some(revived) = self.revived(earlier) else { continue };
                     revived.end
                 }

@@ -1,4 +1,4 @@
-//! When a job's deployments last came closer to their end, and how often they were rolled back.
+//! Records when a job's deployments last made progress, and how often they were rolled back.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,8 @@ use crate::types::Index;
 pub struct Rollout {
     /// When the newest deployment began, or was resumed.
     pub started: Mark,
-    /// When an allocation last became healthy, or the waiting for one began.
+    /// When an allocation last became healthy or a group was promoted, or else when the deployment began or was
+    /// resumed.
     pub progressed: Mark,
     /// The automatic rollbacks since the last new version that was deployed successfully, or the last resubmission.
     pub rollbacks: Option<Box<Rollbacks>>,
@@ -29,12 +30,16 @@ pub struct Rollbacks {
     pub version: u64,
 }
 
-/// The version to which the servers went back when this deployment failed.
+/// Returns the version to which the servers went back when this deployment failed.
 pub fn rollback_target(deployment: &Deployment) -> Option<u64> {
+    if deployment.status() != DeploymentStatus::Failed {
+        return None;
+    }
     let (_, version) = deployment.description.split_once(" - rolling back to job version ")?;
-    version.trim().parse().ok().filter(|_| deployment.status() == DeploymentStatus::Failed)
+    version.trim().parse().ok()
 }
 
+/// Returns a number that grows with each healthy allocation and each promoted group.
 fn progress(deployment: &Deployment) -> i64 {
     let groups = deployment.groups.iter().map(|(_, group)| group.healthy.saturating_add(group.promoted.into()));
     groups.fold(0, i64::saturating_add)
@@ -72,11 +77,12 @@ impl Rollout {
         self.rollbacks.take_if(|rollbacks| rollbacks.series.last.index < index);
     }
 
-    /// A submission without a change leaves only an evaluation in a snapshot. That of `nomad job eval` looks the same.
+    /// Finds the last submission without a change in a snapshot. It leaves only an evaluation there, which looks the
+    /// same as that of `nomad job eval`.
     pub(super) fn load_resubmission(&mut self, job: &Job, state: &State) {
         let submissions = state.evals_of(&job.key).filter(|eval| eval.triggered_by == "job-register");
-        if let Some(last) =
-            submissions.map(|eval| eval.indexes.create).max().filter(|last| *last > job.job_modify_index)
+        if let Some(last) = submissions.map(|eval| eval.indexes.create).max()
+            && last > job.job_modify_index
         {
             self.note_resubmission(last);
         }
@@ -84,16 +90,24 @@ impl Rollout {
 
     /// Learns from the job's deployments in a snapshot.
     pub(super) fn load<'d>(&mut self, deployments: impl Iterator<Item = &'d Deployment>, submitted: Mark, now: Mark) {
-        let mut deployments: Vec<_> = deployments.into_iter().collect();
+        let mut deployments: Vec<_> = deployments.collect();
         deployments.sort_by_key(|deployment| deployment.indexes.create);
         let Some(last) = deployments.last() else { return };
         self.started = self.started.max_by_entry(submitted);
-        if self.progressed == Mark::default() {
-            let written = Some(Mark::at(last.indexes.modify, last.modify_time)).filter(|at| at.time.is_some());
-            self.progressed = if progress(last) == 0 { self.started } else { written.unwrap_or(now).at_the_latest() };
-            for ended in deployments.into_iter().filter(|deployment| deployment.is_terminal()) {
-                self.note_end(ended, Mark::at(ended.indexes.modify, ended.modify_time).at_the_latest());
-            }
+        if self.progressed != Mark::default() {
+            // The entries before the snapshot have shown the deployments.
+            return;
+        }
+        let written = Mark::at(last.indexes.modify, last.modify_time);
+        self.progressed = if progress(last) == 0 {
+            self.started
+        } else if written.time.is_some() {
+            written.at_the_latest()
+        } else {
+            now.at_the_latest()
+        };
+        for ended in deployments.into_iter().filter(|deployment| deployment.is_terminal()) {
+            self.note_end(ended, Mark::at(ended.indexes.modify, ended.modify_time).at_the_latest());
         }
     }
 }

@@ -1,4 +1,8 @@
-//! How often the runs of a periodic or parameterized job fail, in the order in which they end.
+//! Counts how often the runs of a periodic or parameterized job fail, in the order in which they end.
+//!
+//! Some jobs always have failures, so two things are kept apart. The *usual rate* of failures comes from a few hundred
+//! runs, and shows whether the current *streak* of failures in a row is chance. The outcomes of the last 32 runs show
+//! whether most runs fail, although a success now and then ends each streak.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,8 +23,9 @@ pub struct RunTally {
     pub streak: u32,
     /// Most of the recent runs failed, although some succeeded between them.
     pub is_mostly_failing: bool,
-    /// The runs up to the last success, and the failures among them.
+    /// The runs up to the last success, from which the usual rate is computed.
     ended: u32,
+    /// The failures among the `ended` runs.
     failed: u32,
     /// Each recent run has a bit that is set if it failed. The newest run has the lowest bit.
     recent: u32,
@@ -28,26 +33,39 @@ pub struct RunTally {
 }
 
 impl RunTally {
-    /// Counts the run that the entry `launch` began, unless it was the last to be counted.
+    /// Counts the run that the entry `launch` began, unless it was the last to be counted and had the same outcome.
     pub(super) fn count(&mut self, launch: Index, has_failed: bool) {
-        if std::mem::replace(&mut self.last_counted, launch) == launch && has_failed == (self.streak > 0) {
+        let last_has_failed = self.streak > 0;
+        if self.last_counted == launch && has_failed == last_has_failed {
             return;
         }
+        self.last_counted = launch;
         self.recent = self.recent << 1 | u32::from(has_failed);
         if has_failed {
-            self.streak = self.streak.saturating_add(1);
-            let streaks = (self.recent & !(self.recent >> 1)).count_ones();
-            self.is_mostly_failing |= streaks > 2 && self.have_most_failed();
-            return;
+            self.count_failure();
+        } else {
+            self.count_success();
         }
-        // The failures of an outage must not make the next outage look usual.
+    }
+
+    fn count_failure(&mut self) {
+        self.streak = self.streak.saturating_add(1);
+        // Each streak has one failure whose predecessor is not a failure.
+        let streaks = (self.recent & !(self.recent >> 1)).count_ones();
+        self.is_mostly_failing |= streaks > 2 && self.have_most_failed();
+    }
+
+    fn count_success(&mut self) {
+        // The failures of an outage must not make the next outage look usual, so an unusual streak counts as one.
         if !self.is_mostly_failing {
-            let usual = if self.chance_of_streak() < UNUSUAL_CHANCE { 1 } else { self.streak };
-            self.failed += usual;
-            self.ended += usual + 1;
+            let failures = if self.chance_of_streak() < UNUSUAL_CHANCE { 1 } else { self.streak };
+            self.failed += failures;
+            self.ended += failures + 1;
             if self.streak > LONGEST_REMEMBERED_STREAK {
+                // The bits become the runs before the streak, the shortened streak, and this success.
                 let older = self.recent.checked_shr(self.streak.saturating_add(1)).unwrap_or(0);
-                self.recent = (older << LONGEST_REMEMBERED_STREAK | ((1 << LONGEST_REMEMBERED_STREAK) - 1)) << 1;
+                let shortened_streak = (1 << LONGEST_REMEMBERED_STREAK) - 1;
+                self.recent = (older << LONGEST_REMEMBERED_STREAK | shortened_streak) << 1;
             }
         } else if self.recent.trailing_zeros() >= SUCCESSES_TO_RECOVER {
             self.is_mostly_failing = false;
@@ -65,7 +83,7 @@ impl RunTally {
         (self.recent << (u32::BITS - runs)).count_ones()
     }
 
-    /// Three quarters of 16 runs are enough if few failed before them. Otherwise, it takes two thirds of 32.
+    /// Returns true if three quarters of the last 16 runs failed and few before them did, or two thirds of the last 32.
     fn have_most_failed(self) -> bool {
         let newer = self.failures_in_last(16);
         let older = self.failures_in_last(32) - newer;
@@ -81,8 +99,8 @@ impl RunTally {
 
     /// Returns true if runs have failed before, and the newest failures are no worse than those.
     pub fn fails_as_usual(self) -> bool {
-        let do_most_succeed = 2 * self.failed <= self.ended + 2 && self.failures_in_last(16) < 10;
-        self.failed > 0 && do_most_succeed && !self.is_mostly_failing && self.chance_of_streak() >= UNUSUAL_CHANCE
+        let most_succeed = 2 * self.failed <= self.ended + 2 && self.failures_in_last(16) < 10;
+        self.failed > 0 && most_succeed && !self.is_mostly_failing && self.chance_of_streak() >= UNUSUAL_CHANCE
     }
 }
 
@@ -90,7 +108,7 @@ impl RunTally {
 mod tests {
     use super::*;
 
-    /// Counts a failure for each `x`, and a success for each other letter.
+    /// Counts a failure for each `x`, and a success for each other character.
     fn tally(runs: &str) -> RunTally {
         let mut tally = RunTally::default();
         for (launch, run) in (1..).zip(runs.chars()) {

@@ -1,4 +1,4 @@
-//! Whether a batch job or one run of a parent has ended, and how.
+//! Decides whether a batch job, or one run of a periodic or parameterized job, has ended, and how.
 
 use serde::{Deserialize, Serialize};
 
@@ -42,13 +42,14 @@ impl RunEnd {
         RunEnd { outcome, at, alloc, duplicate: None, resubmitted: None, revived: None, hold: None }
     }
 
-    /// The end with the highest rank decides a run: the last unsuccessful one, or else the last success.
+    /// Orders the ends of a run's allocations. The highest decides the run: the last unsuccessful end, or else the last
+    /// success.
     pub(super) fn rank(&self) -> (bool, Index, Id) {
         (self.outcome != RunOutcome::Succeeded, self.at.index, self.alloc.clone())
     }
 }
 
-/// The facts from a row or from requests that, together with its record, decide how an allocation ended.
+/// The facts from a row or from requests that, together with its `TrackedAlloc`, decide how an allocation ended.
 pub(super) struct AllocEnding<'a> {
     pub id: &'a Id,
     pub node: &'a Id,
@@ -110,7 +111,7 @@ pub enum KillReason {
 }
 
 impl RunOutcome {
-    /// The clause that follows the name of the job: `was killed by the drain of node birch`.
+    /// Returns a clause that can follow the name of the job, such as `was killed by the drain of node birch`.
     pub fn words(&self) -> String {
         match self {
             RunOutcome::Succeeded => "succeeded".to_owned(),
@@ -126,11 +127,15 @@ impl RunOutcome {
     }
 }
 
-/// `task main ended with exit code 3`.
+/// Writes a clause such as `task main ended with exit code 3`.
 impl std::fmt::Display for FailedTaskFacts {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "task {} {}{}", self.task, self.issue.words(), TaskMemory::suffix(self.memory))
     }
+}
+
+fn version_of(alloc: &Alloc) -> Option<u64> {
+    alloc.job.as_ref().map(|job| job.version)
 }
 
 impl HealthRecord {
@@ -139,7 +144,8 @@ impl HealthRecord {
     }
 
     /// Returns true if Nomad will run no more of a batch job. Its status can lag behind its allocations: an evaluation
-    /// that waits for a disconnected client keeps the job pending until its time is up, even if the client has returned.
+    /// that waits for a disconnected client keeps the job pending until its time is up, even if the client has
+    /// returned.
     pub fn has_ended(&self, job: &Job, state: &State) -> bool {
         if job.status() == JobStatus::Dead {
             return true;
@@ -150,52 +156,57 @@ impl HealthRecord {
         let state = KnownState::new(state);
         let is_done = state.known(|| {
             let allocs = || state.allocs_of(&job.key);
-            let current = || allocs().filter(|alloc| alloc.alloc_modify_index > job.job_modify_index);
-            let has_done_its_work = || {
-                job.job_type() == JobType::Batch
-                    && job.groups.iter().all(|group| {
-                        let own = current().filter(|alloc| {
-                            alloc.task_group == group.name
-                                && !has_replacement(alloc, |id| state.alloc(id))
-                                && !alloc.is_server_terminal()
-                        });
-                        own.filter(|alloc| alloc.client_status() == ClientStatus::Complete).count() as i64
-                            >= group.count
-                    })
-            };
-            current().next().is_some()
-                && allocs().all(|alloc| alloc.is_client_terminal())
-                && (state.unfinished_evals(&job.key).all(|eval| eval.triggered_by == "max-disconnect-timeout")
-                    || has_done_its_work())
+            let current_allocs = || allocs().filter(|alloc| alloc.alloc_modify_index > job.job_modify_index);
+            if current_allocs().next().is_none() || !allocs().all(|alloc| alloc.is_client_terminal()) {
+                return false;
+            }
+            if state.unfinished_evals(&job.key).all(|eval| eval.triggered_by == "max-disconnect-timeout") {
+                return true;
+            }
+            // Another evaluation is unfinished, but has nothing to place if every group has done its work.
+            job.job_type() == JobType::Batch
+                && job.groups.iter().all(|group| {
+                    let completed = current_allocs().filter(|alloc| {
+                        alloc.task_group == group.name
+                            && !has_replacement(alloc, |id| state.alloc(id))
+                            && !alloc.is_server_terminal()
+                            && alloc.client_status() == ClientStatus::Complete
+                    });
+                    completed.count() as i64 >= group.count
+                })
         });
         is_done == Some(true)
     }
 
-    /// How a batch job has ended. `None` while it may still run, and if garbage collection has hidden its outcome.
+    /// Returns how a batch job has ended, or `None` if it may still run or garbage collection has hidden its outcome.
     pub fn run_end(&self, job: &Job, state: &State) -> Option<RunEnd> {
         if job.is_parent() || !job.job_type().is_batch() || !self.has_ended(job, state) {
             return None;
         }
-        let traces = self.traces(job, state);
-        match self.end_of_rows(job, state) {
-            Some(end) if end.outcome != RunOutcome::Succeeded => Some(end),
-            _ if traces.has_group(&GroupPast::Ambiguous) => traces.failure(),
-            success => traces.failure().or(success),
+        let end = self.end_of_rows(job, state);
+        if end.as_ref().is_some_and(|end| end.outcome != RunOutcome::Succeeded) {
+            return end;
+        }
+        match self.traces(job, state).worst_batch_past() {
+            GroupPast::Failed(failure) => Some(*failure),
+            GroupPast::Ambiguous => None,
+            _ => end,
         }
     }
 
-    /// Returns how an ended batch job's remaining allocations have ended.
+    /// Returns how an ended batch job's remaining allocations have ended. An allocation that did not succeed counts
+    /// only if no later one has taken its slot, and if the job still wants that slot.
     pub(super) fn end_of_rows(&self, job: &Job, state: &State) -> Option<RunEnd> {
         let allocs: Vec<_> = state.allocs_of(&job.key).filter(|alloc| super::recount::belongs_to(alloc, job)).collect();
-        let version = |alloc: &Alloc| alloc.job.as_ref().map(|job| job.version);
-        let newest_version = allocs.iter().map(|alloc| version(alloc)).max()?;
-        // All allocations of a sysbatch job have one name, so each node is a place of its own.
-        let place_of = |alloc: &Alloc| {
+        // An allocation without a job sorts before all versions.
+        let newest_version = allocs.iter().map(|alloc| version_of(alloc)).max()?;
+        // All allocations of a sysbatch job have one name, so each node is a slot.
+        let slot_of = |alloc: &Alloc| {
             (&self.alloc(&alloc.id).name, (job.job_type() != JobType::Batch).then(|| alloc.node_id.clone()))
         };
         let mut last_placed = foldhash::HashMap::<_, Index>::default();
         for alloc in allocs.iter().filter(|alloc| !is_withdrawn(alloc)) {
-            let last = last_placed.entry(place_of(alloc)).or_default();
+            let last = last_placed.entry(slot_of(alloc)).or_default();
             *last = alloc.indexes.create.max(*last);
         }
         let is_superseded = |alloc: &Alloc| {
@@ -203,16 +214,17 @@ impl HealthRecord {
             let count = job.groups.iter().find(|group| group.name == alloc.task_group).map_or(0, |group| group.count);
             has_replacement(alloc, |id| state.alloc(id))
                 || is_withdrawn(alloc)
-                || (alloc.is_server_terminal() && version(alloc) < newest_version)
+                || (alloc.is_server_terminal() && version_of(alloc) != newest_version)
                 || tracked.number().is_some_and(|number| number >= count.max(1))
-                || last_placed.get(&place_of(alloc)).is_some_and(|last| *last > alloc.indexes.create)
+                || last_placed.get(&slot_of(alloc)).is_some_and(|last| *last > alloc.indexes.create)
         };
         let mut ends = Vec::new();
         for alloc in &allocs {
             match self.end_of(AllocEnding::of_row(alloc, state)) {
                 Some(end) if end.outcome == RunOutcome::Succeeded => ends.push(end),
                 _ if is_superseded(alloc) => {}
-                end => ends.push(end?),
+                Some(end) => ends.push(end),
+                None => return None,
             }
         }
         let duplicates = ends.iter().filter(|end| self.was_repeated(end, state));
@@ -224,10 +236,9 @@ impl HealthRecord {
     /// Returns true if an allocation succeeded, and so did one that replaced it with the same version of the job.
     fn was_repeated(&self, end: &RunEnd, state: &State) -> bool {
         let Some(mut alloc) = state.alloc(&end.alloc) else { return false };
-        let version = |alloc: &Alloc| alloc.job.as_ref().map(|job| job.version);
         while let Some(next) = state.alloc(&alloc.next)
             && next.indexes.create > alloc.indexes.create
-            && version(next) == version(alloc)
+            && version_of(next) == version_of(alloc)
         {
             if self.end_of(AllocEnding::of_row(next, state)).is_some_and(|end| end.outcome == RunOutcome::Succeeded) {
                 return end.outcome == RunOutcome::Succeeded;
@@ -237,17 +248,13 @@ impl HealthRecord {
         false
     }
 
-    /// `None` until the client has reported the end of the allocation.
+    /// Returns how an allocation has ended, or `None` until its client has reported that.
     pub(super) fn end_of(&self, alloc: AllocEnding<'_>) -> Option<RunEnd> {
         let tracked = self.alloc(alloc.id);
         let failing = tracked.tasks.iter().find_map(|task| Some((task, task.run.as_deref()?)));
-        let mut at = tracked.changed;
         let outcome = match alloc.status {
             ClientStatus::Complete | ClientStatus::Failed if alloc.has_timed_out => RunOutcome::TimedOut,
-            ClientStatus::Failed => {
-                at = failing.map_or(at, |(_, run)| run.first);
-                RunOutcome::Failed(failing.map(|(task, run)| run.facts(&task.name)))
-            }
+            ClientStatus::Failed => RunOutcome::Failed(failing.map(|(task, run)| run.facts(&task.name))),
             ClientStatus::Lost => RunOutcome::Killed(KillReason::LostNode(self.node_name(alloc.node))),
             ClientStatus::Complete if !tracked.was_killed(alloc.was_told_to_stop) => RunOutcome::Succeeded,
             ClientStatus::Complete => RunOutcome::Killed(match alloc.preemption {
@@ -256,6 +263,10 @@ impl HealthRecord {
                 None => KillReason::Stop,
             }),
             _ => return None,
+        };
+        let at = match (&outcome, failing) {
+            (RunOutcome::Failed(_), Some((_, run))) => run.first,
+            _ => tracked.changed,
         };
         let at = if at.index == Index(0) { alloc.last_change } else { at };
         Some(RunEnd::new(outcome, at, alloc.id.clone()))

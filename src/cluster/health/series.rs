@@ -18,12 +18,14 @@ pub struct EventSeries {
 impl EventSeries {
     /// Adds an event to the `earlier` series, or begins a new series if that one is over.
     pub fn with(earlier: Option<Self>, at: Mark, limits: SeriesLimits) -> Self {
-        match earlier.and_then(|earlier| Some((earlier, at.elapsed(earlier.last)?))) {
-            Some((earlier, gap)) if gap <= limits.longest_gap => {
-                EventSeries { last: at, count: earlier.count + 1, longest_gap: earlier.longest_gap.max(gap), ..earlier }
-            }
-            _ => EventSeries { first: at, last: at, count: 1, longest_gap: SignedDuration::ZERO, limits },
+        if let Some(earlier) = earlier
+            && let Some(gap) = at.elapsed(earlier.last)
+            && gap <= limits.longest_gap
+        {
+            let longest_gap = earlier.longest_gap.max(gap);
+            return EventSeries { last: at, count: earlier.count + 1, longest_gap, ..earlier };
         }
+        EventSeries { first: at, last: at, count: 1, longest_gap: SignedDuration::ZERO, limits }
     }
 
     /// Returns the last series among these events, which are in order.
@@ -31,12 +33,12 @@ impl EventSeries {
         events.into_iter().fold(None, |series, at| Some(EventSeries::with(series, at, limits)))
     }
 
-    /// How long nothing must happen to show that the series is over.
+    /// Returns how long nothing must happen to show that the series is over.
     pub fn calm(&self) -> SignedDuration {
         self.longest_gap.saturating_mul(3).clamp(self.limits.shortest_calm, self.limits.longest_gap)
     }
 
-    /// The nanoseconds from the first event to the last.
+    /// Returns the nanoseconds from the first event to the last.
     pub fn span(&self) -> i64 {
         self.last.since(self.first).unwrap_or(0)
     }

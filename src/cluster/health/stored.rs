@@ -1,4 +1,6 @@
-//! Reads the parts of rows that the state leaves in the log or the snapshot.
+//! Reads and caches the parts of rows that the state does not decode, such as the specification of a job.
+//!
+//! The state keeps only an [`Origin`] for those: the position of their bytes in the log or the snapshot.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -34,9 +36,9 @@ pub struct StoredValues<'b> {
     /// The credentials that are attached to the rows of jobs. They must be learned before a row is built.
     pub variables: CredentialVariables,
     pub secret_values: SecretValues,
-    /// This must be set before the first demand is read.
+    /// The rules by which the demand of an allocation is computed. They must be set before the first demand is read.
     pub scheduler: SchedulerRules,
-    /// The copies of jobs in the current state's snapshot. Without them, each copy is read by itself.
+    /// Which jobs in the current state's snapshot are copies of each other. Without this, each copy is read by itself.
     pub copies: JobCopies,
     secrets: JobSecretsCache,
     needs: Cache<Origin, Rc<JobNeeds>, 256>,
@@ -54,7 +56,7 @@ pub struct StoredValues<'b> {
     has_failed: Cell<bool>,
 }
 
-/// Empty if it cannot be read.
+/// The bytes of one value. If they cannot be read, the value decodes to the default of its type.
 pub struct StoredValue(Option<Body>);
 
 impl StoredValue {
@@ -98,7 +100,7 @@ impl<'b> StoredValues<'b> {
         StoredValue(origin.into().and_then(|origin| self.body(origin).ok()))
     }
 
-    /// A job as it was submitted.
+    /// Returns a job as it was submitted.
     pub fn job(&self, origin: Origin) -> Option<Rc<Row>> {
         let origin = self.copies.first(origin);
         self.jobs.get(origin, || self.with_variables(canonical::job_of(origin, None, self)))
@@ -131,7 +133,8 @@ impl<'b> StoredValues<'b> {
 
     /// Returns what one allocation of a group asks for, or `None` if the job cannot be read.
     pub fn demand(&self, job: Origin, group: &Arc<str>) -> Option<ResourceAmounts> {
-        self.demands.get((self.copies.first(job), group.clone()), || Some(self.demand_in(&*self.job(job)?, group)))
+        let read = || self.job(job).map(|row| self.demand_in(&row, group));
+        self.demands.get((self.copies.first(job), group.clone()), read)
     }
 
     /// Returns what one allocation of a group asks for. A version that lacks the group asks for nothing.
@@ -166,7 +169,8 @@ impl<'b> StoredValues<'b> {
         self.needs.get(self.copies.first(job), read)
     }
 
-    /// The row does not enter the cache of jobs, because the credentials of its variables may not be known yet.
+    /// Returns the services and plugins that a job provides. The job's row does not enter the cache of jobs, because
+    /// the credentials of its variables may not be known yet.
     pub fn offers(&self, job: Origin) -> Rc<[JobOffer]> {
         let read = || canonical::job_of(job, None, self).map(|row| JobModel::of(&row).offers());
         self.offers.get(self.copies.first(job), || read().unwrap_or_default().into())

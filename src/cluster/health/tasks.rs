@@ -1,7 +1,12 @@
-//! How one task has fared. The task of a replacement takes over the record of the task before it.
+//! Follows one task through the events that its client reports: its starts, its failures and its restarts.
 //!
-//! That takes two steps. `handed_down` runs at the placement, because a replacement is on probation before it has failed.
-//! `continue_failures` runs at each snapshot, which can be the first evidence of the predecessor.
+//! A *run* lasts from a start of the task to its end, and is *steady* if it is long enough to show that the task works.
+//! After a failure, that length is the task's *probation*. A [`FailureRun`] is not one run, but a streak of failures
+//! without a steady run between them.
+//!
+//! The task of a replacement takes over the record of the task before it, in two steps. `for_replacement` runs at the
+//! placement, because a replacement is on probation before it has failed. `continue_failures` runs at each snapshot,
+//! which can be the first evidence of the predecessor.
 
 use std::time::Duration;
 
@@ -30,22 +35,24 @@ use crate::types::Index;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct TrackedTask {
     pub name: Box<str>,
-    /// In this allocation, for any reason.
+    /// How often the task was restarted in this allocation, for any reason.
     pub restarts: u64,
     pub running_since: Option<Mark>,
+    /// Set while a template keeps the task from starting.
     pub waiting: Option<Box<TemplateWait>>,
     /// Set while the client calls it pending. The time of a restart is by the servers' clock.
     pub pending: Option<TaskWait>,
     /// The last run that did not fail.
     pub good: Option<TaskRun>,
+    /// The task's latest failures, in this allocation and those before it.
     pub run: Option<Box<FailureRun>>,
-    /// In this allocation, not only in those before it.
+    /// The task has failed in this allocation, not only in those before it.
     pub has_failed_here: bool,
     /// When the task last failed in this allocation. Unlike `run`, this outlasts a recovery.
     pub last_failure: Option<Box<Mark>>,
     /// The restarts in this allocation whose reasons are known.
     pub restart_history: Option<Box<RestartHistory>>,
-    /// What the client said when it began to stop the task at its work.
+    /// What the client said when it began to stop the task while that was still at work.
     pub killed: Option<ClientMessage>,
     /// Why the client called the task's allocation unhealthy.
     pub unhealthy: Option<ClientMessage>,
@@ -59,8 +66,9 @@ pub struct TrackedTask {
     trigger: Option<Box<RestartTrigger>>,
     reader: TaskReader,
     clock: ClientClock,
-    /// By the client's clock.
+    /// When the task was last started, in nanoseconds by the client's clock.
     started: i64,
+    /// The last signal that the client has sent to the task.
     signal: Option<Box<Signal>>,
     /// The restart by a template that began the current run.
     reloaded: Option<Box<Mark>>,
@@ -69,7 +77,7 @@ pub struct TrackedTask {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Signal {
     reported: Mark,
-    /// By the client's clock.
+    /// When the signal was sent, in nanoseconds by the client's clock.
     sent: i64,
 }
 
@@ -137,7 +145,8 @@ impl FailureRun {
         self.memory = if self.failure == TaskFailure::OutOfMemory { memory() } else { None };
     }
 
-    /// Notes what the job's checks say of the last failure. `attempt` is the run that it has ended.
+    /// Notes whether a health check caused the last failure. `attempt` is the run that ended with it, and `window`
+    /// reads from the job how soon a failing check stops the task.
     pub(super) fn judge_check(&mut self, attempt: Option<TaskRun>, window: impl FnOnce() -> Option<SignedDuration>) {
         // A task that could not start has shown nothing about the check that stopped it before.
         if self.failure.is_at_start() {
@@ -146,15 +155,14 @@ impl FailureRun {
             }
             return;
         }
-        self.check = self.failure.is_by_check().then(window).flatten().map(|window| CheckFailure {
-            window,
-            refuted_start: attempt
-                .filter(|run| run.lasted.is_some_and(|lasted| lasted <= window))
-                .map(|run| run.started),
+        let window = if self.failure.is_by_check() { window() } else { None };
+        self.check = window.map(|window| {
+            let refuted = attempt.filter(|run| run.lasted.is_some_and(|lasted| lasted <= window));
+            CheckFailure { window, refuted_start: refuted.map(|run| run.started) }
         });
     }
 
-    /// What the client said of the last failure, without secrets.
+    /// Returns what the client said of the last failure, without secrets.
     pub fn message(&self) -> Option<&str> {
         self.issue.message()
     }
@@ -175,17 +183,17 @@ impl FailureRun {
 }
 
 impl TaskIssue {
-    /// What the client said of a failure, if it said anything.
+    /// Returns what the client said of a failure, if it said anything.
     pub(crate) fn message(&self) -> Option<&str> {
         let (TaskIssue::Killed { message } | TaskIssue::NotStarted { message, .. }) = self else { return None };
         message.as_deref().filter(|message| !message.is_empty())
     }
 }
 
-/// Where a task's events were read.
+/// The report or the snapshot from which a task's events are read, and the allocation that they belong to.
 #[derive(Clone, Copy)]
 pub struct EventContext<'c> {
-    /// If it is inexact, each event keeps its own time.
+    /// The moment of the report or the snapshot. If it is only a bound, each event keeps its own time.
     pub at: Mark,
     pub placed: Mark,
     /// A snapshot shows that the allocation has not become healthy in its deployment.
@@ -201,35 +209,22 @@ impl TrackedTask {
         TrackedTask { name: name.into(), ..TrackedTask::default() }
     }
 
-    /// Reads a report of its client. Returns whether that shows that the task has run.
+    /// Reads the task's state from a report or a snapshot. Returns true if its new events show that the task has run.
     pub(super) fn read(&mut self, state: &TaskState<'_>, context: EventContext<'_>) -> bool {
         let has_restarted = state.restarts > self.restarts;
         self.restarts = state.restarts;
         self.pending = TaskWait::of(state);
         let all_news = self.reader.read(state);
-        let mut lost_runs = None;
-        if let (false, Some(oldest), Some(newest)) = (all_news.is_empty(), state.events.first(), state.events.last()) {
-            self.clock.observe(oldest.time, newest.time, context.placed, context.at);
-            if self.started == 0 && !self.has_failed_here {
-                let oldest = Mark::at(context.at.index, self.clock.server_time(oldest.time));
-                let is_suspect = context.was_never_healthy || self.run.is_some();
-                lost_runs = oldest
-                    .elapsed(context.placed)
-                    .map(|silence| LostRuns::of(state, silence, self.time_to_work_unseen(), is_suspect));
-            }
-            if context.at.or_earlier && lost_runs == Some(LostRuns::MaybeSteady) {
-                self.may_have_worked_unseen = true;
-                self.down_since = None;
-                self.run = None;
-            }
-        }
+        let mut lost_runs = if all_news.is_empty() { None } else { self.read_span_of_events(state, &context) };
         if let Some(TaskWait::Restart { due, .. }) = &mut self.pending {
             *due = self.clock.server_time(*due);
         }
         let mut has_run = false;
         for news in all_news {
-            // The run that was last seen may have ended at any time among the events that are lost.
-            self.running_since.take_if(|_| has_restarted && news.step == TaskStep::Missed);
+            if has_restarted && news.step == TaskStep::Missed {
+                // The run that was last seen may have ended at any time among the events that are lost.
+                self.running_since = None;
+            }
             has_run |= matches!(news.step, TaskStep::Started | TaskStep::Missed);
             let happened = Mark::at(context.at.index, self.clock.server_time(news.time));
             let at = if context.at.or_earlier { happened.at_the_latest() } else { context.at };
@@ -237,8 +232,12 @@ impl TrackedTask {
                 continue;
             }
             self.note(news, &EventContext { at, ..context });
-            if self.has_failed_here && lost_runs.take() == Some(LostRuns::Brief) && at.or_earlier {
-                self.include_lost_failures(context.placed);
+            // Only the first failure that the events show can continue the runs before them.
+            if self.has_failed_here {
+                if lost_runs == Some(LostRuns::Brief) && at.or_earlier {
+                    self.include_lost_failures(context.placed);
+                }
+                lost_runs = None;
             }
         }
         // The task's state decides whether it runs. Its events only explain.
@@ -247,6 +246,26 @@ impl TrackedTask {
             self.run.take_if(|run| run.failure.is_at_start() && self.running_since.is_none());
         }
         has_run
+    }
+
+    /// Corrects the client's clock by the times of the oldest and the newest event. Until the task has been seen to
+    /// start or fail, this also returns what it did before its oldest event.
+    fn read_span_of_events(&mut self, state: &TaskState<'_>, context: &EventContext<'_>) -> Option<LostRuns> {
+        let oldest = state.events.first()?;
+        let newest = state.events.last()?;
+        self.clock.observe(oldest.time, newest.time, context.placed, context.at);
+        if self.started != 0 || self.has_failed_here {
+            return None;
+        }
+        let unseen = Mark::at(context.at.index, self.clock.server_time(oldest.time)).elapsed(context.placed)?;
+        let is_suspect = context.was_never_healthy || self.run.is_some();
+        let lost_runs = LostRuns::of(state, unseen, self.time_to_work_unseen(), is_suspect);
+        if context.at.or_earlier && lost_runs == LostRuns::MaybeSteady {
+            self.may_have_worked_unseen = true;
+            self.down_since = None;
+            self.run = None;
+        }
+        Some(lost_runs)
     }
 
     /// Returns how much time must be unaccounted for before the task may have worked. A replacement of a task that kept
@@ -264,15 +283,16 @@ impl TrackedTask {
             return;
         }
         let attempt = run.first_lasted();
-        let after = |time: SignedDuration| {
+        let after_placement = |time: SignedDuration| {
             run.first.earliest(Mark { time: placed.after(time.unsigned_abs()).time, ..run.first })
         };
-        self.down_since = self.down_since.into_iter().chain([after(attempt)]).reduce(Mark::earliest);
+        let first_end = after_placement(attempt);
+        self.down_since = Some(self.down_since.map_or(first_end, |since| since.earliest(first_end)));
         // The search for a cause needs a time by which the task had started and failed.
-        run.first = after(attempt.max(FIRST_ATTEMPT));
+        run.first = after_placement(attempt.max(FIRST_ATTEMPT));
     }
 
-    /// Gives each message the form without the secrets of the job.
+    /// Removes the secrets of the job from each message.
     pub(super) fn redact_messages(&mut self, secrets: impl Fn() -> Option<JobSecrets>) {
         let step = if let Some(TaskWait::Step(message)) = &mut self.pending { Some(message) } else { None };
         let template = self.waiting.as_mut().map(|wait| &mut wait.message);
@@ -292,27 +312,27 @@ impl TrackedTask {
         self.restart_history.as_ref()?.frequent(self.restarts.saturating_sub(self.trigger.is_some().into()))
     }
 
-    /// How long the task must run to show that it has recovered; `None` if it has nothing to show.
+    /// Returns how long the task must run in this version to show that it has recovered, or `None` if it need not.
     pub fn probation(&self, version: u64) -> Option<Duration> {
+        let run = self.run.as_deref()?;
         // A task that could not start has recovered when it starts, and a new version may be the repair.
-        let is_in_doubt =
-            |run: &&FailureRun| !run.failure.is_at_start() && (self.has_failed_here || version <= run.version);
-        Some(self.run.as_deref().filter(is_in_doubt)?.steady_after().unsigned_abs())
+        let is_in_doubt = !run.failure.is_at_start() && (self.has_failed_here || version <= run.version);
+        is_in_doubt.then(|| run.steady_after().unsigned_abs())
     }
 
-    /// How long the task must run to outlast the check that stopped it or its predecessor, even in another version.
+    /// Returns how long the task must run to outlast the check that stopped it or its predecessor, in any version.
     pub(super) fn check_window(&self) -> Option<Duration> {
         Some(self.run.as_ref()?.check?.window.unsigned_abs())
     }
 
-    /// Nomad calls such a task running until it has exited.
+    /// Returns true if a health check has made the client stop the task. Nomad calls it running until it has exited.
     pub(super) fn is_stopped_by_check(&self) -> bool {
         self.running_since.is_none()
             && self.has_failed_here
             && self.run.as_ref().is_some_and(|run| run.failure.is_by_check())
     }
 
-    /// When the task began its current run, by its client's account.
+    /// Returns when the task began its current run, by the time of its client's event rather than of the report.
     pub(super) fn last_start(&self) -> Option<Mark> {
         Some(Mark::at(self.running_since?.index, self.clock.server_time(self.started)))
     }
@@ -338,10 +358,11 @@ impl TrackedTask {
         }
     }
 
+    /// Takes one event of the task.
     fn note(&mut self, TaskNews { time, step, is_final }: TaskNews, context: &EventContext<'_>) {
-        let since = |earlier: i64| SignedDuration::from_nanos(time.saturating_sub(earlier));
+        let time_since = |earlier: i64| SignedDuration::from_nanos(time.saturating_sub(earlier));
         let placed = context.placed.index;
-        let lasted = Some(since(self.started));
+        let lasted = Some(time_since(self.started));
         let attempt = self.running_since.map(|started| TaskRun::new(started, placed, lasted));
         let finished = attempt.map(|attempt| TaskRun { has_finished: true, ..attempt });
         let is_restarted_after_work = step == TaskStep::Failed(TaskFailure::CLEAN_EXIT)
@@ -392,25 +413,10 @@ impl TrackedTask {
                 self.down_since = None;
             }
             TaskStep::Interrupted(interruption) => {
-                self.end_run(attempt, context.at);
-                self.reloaded = None;
-                match interruption {
-                    Interruption::Restart(reason) => {
-                        self.reloaded = (reason == RestartReason::Template).then(|| Box::new(context.at));
-                        self.trigger = Some(Box::new(RestartTrigger::new(reason, context.at)));
-                    }
-                    Interruption::Kill(message) => self.killed = Some(message),
-                    Interruption::Cleanup => {}
-                }
-                self.running_since = None;
-                let is_looping = self.run.as_ref().is_some_and(|run| run.count > 1 && !run.failure.is_at_start());
-                if attempt.is_some() && (!is_looping || !self.has_failed_here || self.recovers_in(lasted)) {
-                    self.run = None;
-                    self.good = attempt;
-                }
+                self.note_interruption(interruption, attempt, context.at);
             }
             TaskStep::Failed(failure) => {
-                let signal = self.signal.take().filter(|signal| since(signal.sent) < SIGNAL_EFFECT);
+                let signal = self.signal.take().filter(|signal| time_since(signal.sent) < SIGNAL_EFFECT);
                 let reason = if failure.is_by_check() { RestartReason::Check } else { RestartReason::Crash };
                 self.end_run(attempt, context.at);
                 self.fail(failure, time, attempt, context);
@@ -424,10 +430,35 @@ impl TrackedTask {
         }
     }
 
+    /// Notes that the client has ended the run `attempt`, if there was one, although the task had not failed.
+    fn note_interruption(&mut self, interruption: Interruption, attempt: Option<TaskRun>, at: Mark) {
+        self.end_run(attempt, at);
+        self.reloaded = None;
+        match interruption {
+            Interruption::Restart(reason) => {
+                if reason == RestartReason::Template {
+                    self.reloaded = Some(Box::new(at));
+                }
+                self.trigger = Some(Box::new(RestartTrigger::new(reason, at)));
+            }
+            Interruption::Kill(message) => self.killed = Some(message),
+            Interruption::Cleanup => {}
+        }
+        self.running_since = None;
+        let Some(attempt) = attempt else { return };
+        // A crash loop in this allocation outlasts the interruption of a short run.
+        let is_looping = self.run.as_ref().is_some_and(|run| run.count > 1 && !run.failure.is_at_start());
+        if !is_looping || !self.has_failed_here || self.recovers_in(attempt.lasted) {
+            self.run = None;
+            self.good = Some(attempt);
+        }
+    }
+
+    /// Adds a failure to the task's latest failures, or begins a new streak. `time` is by the client's clock.
     fn fail(&mut self, failure: TaskFailure, time: i64, attempt: Option<TaskRun>, context: &EventContext<'_>) {
         let lasted = attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
         let earlier = self.run.take().filter(|run| run.goes_on(&failure, lasted, context.version));
-        let is_reworded = earlier.as_ref().is_none_or(|run| run.failure != failure || run.message().is_none());
+        let needs_new_issue = earlier.as_ref().is_none_or(|run| run.failure != failure || run.message().is_none());
         let version = context.version;
         let latest = Mark { time: Mark::at(context.at.index, self.clock.server_time(time)).time, ..context.at };
         let mut run = match earlier {
@@ -443,13 +474,16 @@ impl TrackedTask {
                 latest,
                 first_attempt: attempt,
                 signalled: None,
-                reloaded: self.reloaded.take().map(|at| *at).filter(|_| lasted < STEADY_RUN),
+                reloaded: match self.reloaded.take() {
+                    Some(at) if lasted < STEADY_RUN => Some(*at),
+                    _ => None,
+                },
                 longest: SignedDuration::ZERO,
                 check: None,
                 memory: None,
             },
         };
-        if is_reworded {
+        if needs_new_issue {
             run.issue = TaskIssue::of_failure(&run.failure, || context.stored.secrets(context.job?));
         }
         run.note_memory(|| context.stored.task_memory(context.job?, context.alloc_name, &self.name));
@@ -461,7 +495,8 @@ impl TrackedTask {
         self.has_failed_here = true;
     }
 
-    /// Joins the task's failures to those of its predecessor, if the entries showed them before a snapshot showed that one.
+    /// Joins the task's failures to those of its predecessor. That is needed if the entries showed the task's failures
+    /// before a snapshot showed the predecessor.
     pub(super) fn continue_failures(&mut self, predecessor: &TrackedTask) {
         let (Some(run), Some(earlier)) = (self.run.as_deref_mut(), predecessor.run.as_deref()) else { return };
         if run.first.or_earlier
@@ -476,16 +511,17 @@ impl TrackedTask {
         }
     }
 
-    /// What the task of a replacement starts with. `placed` and `stopped` are of the allocation that is replaced.
-    pub(super) fn handed_down(&self, placed: Index, stopped: Option<Mark>, at: Mark) -> Self {
-        let running = self.running_since.map(|started| TaskRun::new(started, placed, at.elapsed(started)));
-        let steady = running.filter(|now| self.recovers_in(now.lasted));
-        let run = self.run.clone().filter(|_| steady.is_none());
-        let down_since = stopped.into_iter().chain(self.down_since.filter(|_| steady.is_none())).reduce(Mark::earliest);
+    /// Returns the record with which the same task begins in a replacement that is placed `at` this moment. `placed`
+    /// and `stopped` belong to the allocation that is replaced.
+    pub(super) fn for_replacement(&self, placed: Index, stopped: Option<Mark>, at: Mark) -> Self {
         let name = self.name.clone();
-        let good = steady.or(self.good);
-        let clean_exits = self.clean_exits.clone();
-        TrackedTask { name, good, run, down_since, clean_exits, ..TrackedTask::default() }
+        let inherited = TrackedTask { name, clean_exits: self.clean_exits.clone(), ..TrackedTask::default() };
+        let running = self.running_since.map(|started| TaskRun::new(started, placed, at.elapsed(started)));
+        if running.is_some_and(|running| self.recovers_in(running.lasted)) {
+            return TrackedTask { good: running, down_since: stopped, ..inherited };
+        }
+        let down_since = stopped.into_iter().chain(self.down_since).reduce(Mark::earliest);
+        TrackedTask { good: self.good, run: self.run.clone(), down_since, ..inherited }
     }
 }
 

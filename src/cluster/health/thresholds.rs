@@ -1,7 +1,6 @@
 //! Every length of time by which raftscope judges health.
 
 use jiff::SignedDuration;
-
 use serde::{Deserialize, Serialize};
 
 const fn seconds(count: i64) -> SignedDuration {
@@ -20,7 +19,7 @@ pub const TRIAL_RUN: SignedDuration = minutes(1);
 pub const UNRELATED_FAILURES: SignedDuration = minutes(10);
 /// A task that exits with 0 after this long has done some work. One that exits sooner may never have started.
 pub const SHORTEST_WORK: SignedDuration = seconds(3);
-/// A template that restarts its task less often than this does its work, as with a secret that is rotated.
+/// A template that restarts its task at longer intervals than this works as designed, as with a secret that is rotated.
 pub const ROUTINE_TEMPLATE_RESTARTS: SignedDuration = seconds(90);
 /// A client's clock counts as right if it differs from the servers' by less than this.
 pub const CLOCK_TOLERANCE: SignedDuration = seconds(3);
@@ -28,7 +27,7 @@ pub const CLOCK_TOLERANCE: SignedDuration = seconds(3);
 pub const TIME_TO_REPORT: SignedDuration = seconds(10);
 /// A signal explains an exit within this time.
 pub const SIGNAL_EFFECT: SignedDuration = seconds(10);
-/// The time of a task's next attempt is worth saying if it is at least this long after the failure.
+/// The time of a task's next attempt is worth printing if it is at least this long after the failure.
 pub const LONG_RETRY_DELAY: SignedDuration = minutes(1);
 
 /// A difference between what a job wants and what works becomes a warning after this time.
@@ -70,10 +69,11 @@ pub const PLUGIN_START: SignedDuration = minutes(1);
 /// A history lists shortfalls of one kind on one line if they are closer together than this.
 pub const SAME_SHORTFALL: SignedDuration = minutes(1);
 
-/// The gate passes a job once nothing of it has been placed or restarted for this long.
+/// The gate passes a job once none of its allocations has been placed or restarted for this long.
 #[cfg(feature = "live")]
 pub const GATE_WATCH: SignedDuration = seconds(30);
-/// After a single crash that ended so long a run, a wait for three times as long would not fit the usual time limit.
+/// The gate passes a task that crashed only once, after a run of at least this length. Its usual wait, which is three
+/// times that run, would not fit the usual time limit.
 #[cfg(feature = "live")]
 pub const RARE_CRASH: SignedDuration = minutes(2);
 /// A deploy that is at most this old has had no time to fail and to be collected.
@@ -93,12 +93,14 @@ pub const REGULAR_TOKEN_USE: SignedDuration = minutes(1);
 pub const EXPIRED_TOKEN_MEMORY: SignedDuration = minutes(24 * 60);
 /// The failure of a batch job stays a problem for this long after garbage collection has removed the job.
 pub const COLLECTED_JOB_MEMORY: SignedDuration = minutes(24 * 60);
-/// A burst of stops is a warning for this long. By then, Nomad would collect the stopped jobs with its default settings.
+/// A burst of stops is a warning for this long. By then, Nomad would collect the stopped jobs with its default
+/// settings.
 pub const BULK_STOP_MEMORY: SignedDuration = minutes(4 * 60);
 /// The metrics count the leader elections of this period.
 pub const RECENT_ELECTIONS: SignedDuration = minutes(60);
 
-/// Within this time, garbage collection and the clients' short lists of events hide little.
+/// A change counts as recent for this long, because garbage collection and the limit on a task's events hide little of
+/// it.
 pub const RECENT_CHANGE: SignedDuration = minutes(30);
 /// A version that begins to crash within this time is a suspect, although it worked at first.
 pub const SOON_AFTER_DEPLOY: SignedDuration = minutes(10);
@@ -118,7 +120,7 @@ pub const JOINT_LOSS: SignedDuration = minutes(1);
 pub const JOINT_EXIT: SignedDuration = seconds(15);
 /// Jobs or nodes begin to fail at the same time if each does so within this time of the last.
 pub const JOINT_ONSET: SignedDuration = seconds(30);
-/// A problem continues the incident of the same act or operation unless that incident ended longer ago than this.
+/// A problem continues the incident of the same act or operation, unless that incident ended longer ago than this.
 pub const DECISION_MEMORY: SignedDuration = minutes(60);
 /// The drains for an upgrade or a replacement of nodes come at most this long before or after it.
 pub const ROLLOUT_PAUSE: SignedDuration = minutes(10);

@@ -1,4 +1,4 @@
-//! What the remaining rows of a job prove about its past.
+//! Decides what the remaining rows of a job prove about its past.
 //!
 //! Garbage collection removes ended allocations and deployments, so the rows that are left are not all that there were.
 //! Other traces remain: the totals in the job's summary, the version and the reschedule tracker of each allocation, the
@@ -41,9 +41,9 @@ pub(crate) enum GroupPast {
 /// The allocations of a sysbatch job's group that the record has seen before their collection.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct CollectedAllocs {
-    /// How many of them were failed or lost.
+    /// How many of these allocations were failed or lost.
     failures: i64,
-    /// The last one on each node.
+    /// The last of these allocations on each node.
     nodes: BTreeMap<Id, CollectedAlloc>,
 }
 
@@ -84,6 +84,30 @@ struct EndCounts {
     lost: i64,
 }
 
+/// The slots of a group without an allocation that shows how they fared. A slot is an allocation's name, or a node for
+/// a system or a sysbatch job.
+#[derive(Clone, Copy)]
+struct VacantSlots {
+    all: i64,
+    /// This leaves out the nodes that have joined since the job's submission, which may never have had an allocation.
+    since_submission: i64,
+}
+
+impl VacantSlots {
+    fn exactly(count: i64) -> Self {
+        VacantSlots { all: count, since_submission: count }
+    }
+}
+
+/// Returns the newest of a job's allocations, whose placement metrics have the latest count of the job's nodes. `key`
+/// gives the index that created an allocation, and its ID. The reader of a running cluster must choose the same one.
+pub(crate) fn alloc_with_node_count<A, I: Ord>(
+    allocs: impl Iterator<Item = A>,
+    key: impl Fn(&A) -> (Index, I),
+) -> Option<A> {
+    allocs.max_by_key(key)
+}
+
 #[derive(Clone, Copy)]
 pub(crate) struct JobTraces<'a> {
     health: &'a HealthRecord,
@@ -96,17 +120,19 @@ impl HealthRecord {
         JobTraces { health: self, job, state }
     }
 
-    /// Keeps what shows the nodes that should have an allocation of a job, because a node without one is a trace.
-    pub(super) fn note_places(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
+    /// Keeps what shows the nodes that should have an allocation of a job. A node without one may have lost it to
+    /// garbage collection.
+    pub(super) fn note_expected_nodes(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
         if !job.job_type().is_on_every_node() || !job.parent_id.is_empty() || job.is_parent() {
             return;
         }
         if job.job_type() == JobType::Sysbatch {
             self.job_mut(&job.key).sysbatch_needs = Some(stored.needs(job.origin));
         }
-        // Version 0 needs no count of nodes, because all its failures are its own.
+        // Version 0 needs no count of nodes, because no failure can belong to an older version.
         if lacks_only_nodes(job, state.coverage()) && job.version > 0 {
-            let newest = state.allocs_of(&job.key).max_by_key(|row| (row.indexes.create, row.id.to_string()));
+            let newest =
+                alloc_with_node_count(state.allocs_of(&job.key), |row| (row.indexes.create, row.id.to_string()));
             self.job_mut(&job.key).available_nodes = newest.and_then(|row| stored.available_nodes(row.origin));
         }
     }
@@ -129,7 +155,7 @@ impl HealthRecord {
         mut runs: BTreeMap<JobKey, CollectedRun>,
         state: &State,
     ) -> BTreeMap<JobKey, CollectedRun> {
-        for job in state.jobs().filter(|job| job.parent_id.is_empty() && self.covers(&job.key)) {
+        for job in state.jobs().filter(|job| job.parent_id.is_empty() && self.tracks_job(&job.key)) {
             if self.job(&job.key).allocs.with_issues.is_empty()
                 && let Some(end) = self.traces(job, state).failure()
                 && matches!(end.outcome, RunOutcome::Failed(_))
@@ -140,16 +166,17 @@ impl HealthRecord {
         runs
     }
 
-    /// Only a sysbatch job loses single allocations that decide its outcome, so this ignores other jobs.
+    /// Remembers a collected allocation. Only a sysbatch job loses single allocations that decide its outcome, so this
+    /// ignores other jobs.
     pub(super) fn note_collected(&mut self, job: &Job, group: &str, node: &Id, alloc: CollectedAlloc) {
         if job.job_type() != JobType::Sysbatch || is_finished_run(job) {
             return;
         }
         let status = self.alloc(&alloc.end.alloc).client_status();
-        let known = self.job_mut(&job.key).collected.entry(group.to_owned()).or_default();
-        known.failures += i64::from(matches!(status, ClientStatus::Failed | ClientStatus::Lost));
-        if known.nodes.get(node).is_none_or(|last| last.placed < alloc.placed) {
-            known.nodes.insert(node.clone(), alloc);
+        let remembered = self.job_mut(&job.key).collected.entry(group.to_owned()).or_default();
+        remembered.failures += i64::from(matches!(status, ClientStatus::Failed | ClientStatus::Lost));
+        if remembered.nodes.get(node).is_none_or(|last| last.placed < alloc.placed) {
+            remembered.nodes.insert(node.clone(), alloc);
         }
     }
 }
@@ -195,11 +222,28 @@ impl<'a> JobTraces<'a> {
         if !self.job.job_type().is_batch() {
             return None;
         }
-        let ends = self.groups().filter_map(|group| match self.past_of(group) {
+        match self.worst_batch_past() {
             GroupPast::Failed(end) => Some(*end),
             _ => None,
-        });
-        ends.max_by_key(RunEnd::rank)
+        }
+    }
+
+    /// Returns the deciding failure among the groups of a batch job. Without one, the result is `Ambiguous` if that is
+    /// the past of any group, and otherwise `Shown`.
+    pub(super) fn worst_batch_past(self) -> GroupPast {
+        let mut worst = GroupPast::Shown;
+        for group in self.groups() {
+            let past = self.past_of(group);
+            let is_worse = match (&past, &worst) {
+                (GroupPast::Failed(end), GroupPast::Failed(worst_end)) => end.rank() >= worst_end.rank(),
+                (GroupPast::Failed(_), _) | (GroupPast::Ambiguous, GroupPast::Shown) => true,
+                _ => false,
+            };
+            if is_worse {
+                worst = past;
+            }
+        }
+        worst
     }
 
     pub fn has_group(self, past: &GroupPast) -> bool {
@@ -270,7 +314,7 @@ impl<'a> JobTraces<'a> {
         ends.max_by_key(|end| end.rank())
     }
 
-    /// The totals cover all versions since the job was registered.
+    /// Returns the totals in the job's summary, which cover all versions since the job was registered.
     fn totals(self, group: &str) -> EndCounts {
         let Some(totals) = self.state.summary(&self.job.key).and_then(|summary| summary.group(group)) else {
             return EndCounts::default();
@@ -298,20 +342,23 @@ impl<'a> JobTraces<'a> {
         counts.failed.saturating_add(if self.job.job_type().is_batch() { counts.lost } else { 0 })
     }
 
+    /// Judges a group by the failures in the job's summary that neither a remaining nor a remembered allocation
+    /// explains.
     fn past_from_totals(self, group: &TaskGroup) -> GroupPast {
         if self.failures(self.totals(&group.name)) <= 0 {
             return GroupPast::Shown;
         }
         let collected = self.totals_without(&group.name, self.rows_of(&group.name));
-        if self.failures(collected) <= self.remembered(group).map_or(0, |known| known.failures) {
+        if self.failures(collected) <= self.remembered(group).map_or(0, |remembered| remembered.failures) {
             return GroupPast::Shown;
         }
-        // A node that has joined since the submission may never have had an allocation of a sysbatch job.
-        let surely_vacant = self.vacant_places(group, self.job.job_modify_index).unwrap_or(0);
+        let vacant = self.vacant_slots(group);
+        let surely_vacant = vacant.map_or(0, |vacant| vacant.since_submission);
         if self.job.job_type().is_batch() && self.job.version == 0 {
-            // With only one version, every total belongs to it.
-            let unrepaired = surely_vacant.max(self.has_tried_only_once().into());
-            if collected.complete < unrepaired {
+            // With only one version, every total belongs to it. A failure is certain if too few of the collected
+            // allocations were complete to have filled the vacant slots, or if none was and nothing was tried again.
+            let needed_successes = surely_vacant.max(self.has_tried_only_once().into());
+            if collected.complete < needed_successes {
                 let at = self.health.now.at_the_latest();
                 return GroupPast::Failed(Box::new(RunEnd::new(RunOutcome::Failed(None), at, Id::default())));
             }
@@ -320,7 +367,7 @@ impl<'a> JobTraces<'a> {
             }
         }
         let lacks_run = self.job.job_type() == JobType::Sysbatch && surely_vacant > 0;
-        if self.vacant_places(group, Index(u64::MAX)) == Some(0)
+        if vacant.is_some_and(|vacant| vacant.all == 0)
             || self.are_totals_older()
             || (self.has_had_no_collection() && !lacks_run)
         {
@@ -329,28 +376,31 @@ impl<'a> JobTraces<'a> {
         GroupPast::Ambiguous
     }
 
-    /// Returns how many of the group's names or nodes have no allocation that shows how they fared. It leaves out the
-    /// nodes that joined after `joined_by`. The result is `None` if the nodes are unknown.
-    fn vacant_places(self, group: &TaskGroup, joined_by: Index) -> Option<i64> {
+    /// Returns `None` if the nodes that should have an allocation are unknown.
+    fn vacant_slots(self, group: &TaskGroup) -> Option<VacantSlots> {
         if !self.job.job_type().is_on_every_node() {
             let is_last = |row: &&Alloc| !is_withdrawn(row) && !has_replacement(row, |id| self.state.alloc(id));
-            return Some(group.count.saturating_sub(self.rows_of(&group.name).filter(is_last).count() as i64).max(0));
+            let filled = self.rows_of(&group.name).filter(is_last).count() as i64;
+            return Some(VacantSlots::exactly(group.count.saturating_sub(filled).max(0)));
         }
         let rows = self.rows_of(&group.name).filter(|row| self.is_current(row) || !row.is_terminal());
         let mut taken: BTreeSet<&Id> = rows.map(|row| &row.node_id).collect();
-        let remembered = self.remembered(group).into_iter().flat_map(|known| &known.nodes);
-        taken.extend(remembered.filter(|(_, alloc)| alloc.version == self.job.version).map(|(node, _)| node));
-        if let Some(nodes) = self.fitting_nodes(group) {
-            let is_later = |id: &Id| self.state.node(id).is_some_and(|node| node.indexes.create > joined_by);
-            return Some(nodes.iter().filter(|node| !taken.contains(*node) && !is_later(node)).count() as i64);
+        let collected = self.remembered(group).into_iter().flat_map(|remembered| &remembered.nodes);
+        taken.extend(collected.filter(|(_, alloc)| alloc.version == self.job.version).map(|(node, _)| node));
+        if let Some(mut nodes) = self.fitting_nodes(group) {
+            nodes.retain(|node| !taken.contains(node));
+            let has_joined_later =
+                |id: &Id| self.state.node(id).is_some_and(|node| node.indexes.create > self.job.job_modify_index);
+            let since_submission = nodes.iter().filter(|node| !has_joined_later(node)).count() as i64;
+            return Some(VacantSlots { all: nodes.len() as i64, since_submission });
         }
         if self.health.job(&self.job.key).available_nodes.is_some_and(|available| taken.len() as i64 >= available) {
-            return Some(0);
+            return Some(VacantSlots::exactly(0));
         }
         // A successful deployment of a system job has a healthy allocation on each node that fits.
         let deployment = self.deployments().find(|row| row.status() == DeploymentStatus::Successful)?;
         let (_, counts) = deployment.groups.iter().find(|(name, _)| *name == group.name)?;
-        Some(counts.healthy.saturating_sub(taken.len() as i64).max(0))
+        Some(VacantSlots::exactly(counts.healthy.saturating_sub(taken.len() as i64).max(0)))
     }
 
     /// Returns the nodes that should have an allocation of the group, if those are known.
@@ -395,13 +445,15 @@ impl<'a> JobTraces<'a> {
         self.state.summary(&self.job.key).is_some_and(|summary| summary.indexes.modify <= submitted)
     }
 
-    /// A collection since the current version began would also have removed the ended allocations of older ones.
+    /// Returns true if nothing has been collected since the current version began. A collection would also have removed
+    /// the ended allocations of older versions.
     fn has_had_no_collection(self) -> bool {
         self.first_eval().is_some() && self.rows().any(|row| row.is_client_terminal() && !self.is_current(row))
     }
 }
 
-/// Only the gate compares the traces of several moments, and accepts a success that no row shows.
+/// Only the gate needs these methods. It compares the traces of several moments, and accepts a success that no row
+/// shows.
 #[cfg(feature = "live")]
 impl JobTraces<'_> {
     /// Counts the group's failures that no remaining allocation of the current version accounts for.

@@ -1,4 +1,5 @@
-//! Decides whether a task has worked: one of its runs must have outlasted a probation.
+//! Decides whether a task has worked. For that, one of its runs must have outlasted a *probation*: a length of time
+//! that grows with the runs between the task's failures. Such a run is *steady*.
 
 use jiff::SignedDuration;
 
@@ -46,7 +47,7 @@ impl FailureRun {
         self.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default()
     }
 
-    /// Whether the task had run steadily before the first of these failures.
+    /// Returns true if the task had run steadily before the first of these failures.
     pub fn follows_steady_run(&self) -> bool {
         self.first_lasted() > self.steady_after()
     }
@@ -72,12 +73,13 @@ impl TrackedTask {
         self.run.as_ref().is_none_or(|run| lasted.unwrap_or_default() >= run.steady_after())
     }
 
-    /// Whether its last failure still counts, or a template blocks it.
+    /// Returns true if the task has not recovered from its last failure, or a template blocks it.
     pub fn has_issue(&self, now: Mark) -> bool {
         self.waiting.is_some() || !self.recovers_in(self.running_since.and_then(|since| now.elapsed(since)))
     }
 
-    /// A service that ran for long before its first failure had worked. A batch task shows that only by finishing.
+    /// Returns the task's last run without a failure. For a service, a long run that ended with the first failure
+    /// counts too. A batch task shows that it works only by finishing.
     pub fn last_good_run(&self, job: JobType) -> Option<TaskRun> {
         match &self.run {
             Some(run) if job.is_long_running() && run.follows_steady_run() => run.first_attempt,
@@ -100,7 +102,7 @@ impl TrackedAlloc {
         task.last_good_run(job).filter(|run| run.placed >= from).map_or(TrackRecord::NeverWorked, TaskRun::record)
     }
 
-    /// False if the allocation has not run, or if one of its tasks has only failed or was stopped at once.
+    /// Returns false if the allocation has not run, or if one of its tasks has only failed or was stopped at once.
     pub fn may_have_worked(&self, row: &Alloc, now: Mark) -> bool {
         let mut doubtful = self.tasks.iter().filter(|task| task.has_issue(now) || task.killed.is_some());
         let has_run = self.has_run || (self.tasks.is_empty() && row.client_status() != ClientStatus::Pending);
@@ -109,21 +111,21 @@ impl TrackedAlloc {
                 && doubtful.all(|task| task.last_good_run(JobType::Service).is_some_and(TaskRun::may_have_worked)))
     }
 
-    /// Returns true if the allocation was still working when this entry took its job down.
+    /// Returns true if the allocation was still working when the entry `takedown` stopped or purged its job.
     pub(super) fn was_working_until(&self, takedown: Index) -> bool {
         let was_live = match self.client_status() {
             ClientStatus::Running => true,
             ClientStatus::Complete => self.changed.index > takedown,
             _ => false,
         };
-        let is_sound = |task: &TrackedTask| {
+        let has_no_failure_left = |task: &TrackedTask| {
             !task.has_failed_here || (task.run.is_none() && self.ended_run(task, STEADY_RUN).is_some())
         };
         was_live
             && self.placed.index < takedown
             && self.stopped.is_none_or(|stopped| stopped.index >= takedown)
             && self.tasks.iter().any(|task| task.good.is_some() || task.running_since.is_some())
-            && self.tasks.iter().all(is_sound)
+            && self.tasks.iter().all(has_no_failure_left)
     }
 
     /// Returns the run of a task that lasted for `probation` in this allocation, and ended without a failure.

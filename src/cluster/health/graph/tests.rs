@@ -1,3 +1,5 @@
+//! Tests which jobs count as the providers of a service or a plugin.
+
 use serde_json::{Value, json};
 
 use super::*;
@@ -27,10 +29,11 @@ fn needs(job: &str, template: &str) -> Vec<DependencyNeed> {
     services_needed(JobModel::of(&spec(job, json!({"Templates": [{"EmbeddedTmpl": template}]}))).tasks())
 }
 
-/// A withdrawn provider is in parentheses.
+/// Returns the providers of the first service that a job's template names. A withdrawn provider is in parentheses.
 fn providers(graph: &DependencyGraph, job: &str, template: &str) -> String {
-    let name =
-        |one: &Provider| if one.withdrawn.is_some() { format!("({})", one.job.id) } else { one.job.id.to_string() };
+    let name = |provider: &Provider| {
+        if provider.withdrawn.is_some() { format!("({})", provider.job.id) } else { provider.job.id.to_string() }
+    };
     graph.providers(&needs(job, template)[0]).into_iter().map(name).collect::<Vec<_>>().join(" ")
 }
 
@@ -50,7 +53,8 @@ fn a_service_with_two_providers_is_down_once_both_are() {
     declare(&mut graph, "main", json!({"Name": "pg", "Tags": ["primary"]}));
     declare(&mut graph, "spare", json!({"Name": "pg"}));
     let last_to_fail = |name: &str, down: &[(&str, u64)]| {
-        let since = |one: &Provider| down.iter().find(|(job, _)| one.job == key(job)).map(|(_, entry)| at(*entry));
+        let since =
+            |provider: &Provider| down.iter().find(|(job, _)| provider.job == key(job)).map(|(_, entry)| at(*entry));
         ProviderOutage::of_all(&graph.providers(&needs("api", name)[0]), since).map(|last| &*last.provider.job.id)
     };
     assert_eq!(last_to_fail("pg.service.consul", &[("main", 5)]), None);
@@ -84,8 +88,8 @@ fn a_walk_through_a_cycle_ends() {
         declare(&mut graph, job, json!({"Name": job}));
     }
     let needs_of = |job: &JobKey| {
-        let own = edges.iter().filter(|(user, _)| key(user) == *job);
-        own.flat_map(|(user, service)| needs(user, &format!("{service}.service.consul"))).collect()
+        let outgoing = edges.iter().filter(|(user, _)| key(user) == *job);
+        outgoing.flat_map(|(user, service)| needs(user, &format!("{service}.service.consul"))).collect()
     };
     let upstream =
         |job| graph.upstream_of(&key(job), needs_of).iter().map(|job| &*job.id).collect::<Vec<_>>().join(" ");
@@ -99,7 +103,9 @@ fn a_monolith_provides_both_parts_of_a_plugin() {
         let spec = spec(role, json!({"CSIPluginConfig": {"ID": "disk", "Type": role}}));
         graph.declare(&key(role), &JobModel::of(&spec).offers(), at(1));
     }
-    let jobs = |part: JobDependency| graph.providers(&part.into()).iter().map(|one| &*one.job.id).collect::<Vec<_>>();
+    let jobs = |part: JobDependency| {
+        graph.providers(&part.into()).iter().map(|provider| &*provider.job.id).collect::<Vec<_>>()
+    };
     assert_eq!(jobs(JobDependency::Controller("disk".into())), ["controller", "monolith"]);
     assert_eq!(jobs(JobDependency::NodePlugin("disk".into())), ["monolith", "node"]);
 }

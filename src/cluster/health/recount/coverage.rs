@@ -32,35 +32,37 @@ struct ValueLimit<'t> {
 
 /// A group that runs or could run on a node, and so counts against limits.
 struct Contender<'t> {
-    place: GroupOnNode,
+    group_on_node: GroupOnNode,
     limits: HashSet<ValueLimit<'t>>,
     slot: Option<&'t Slot>,
     is_live: bool,
 }
 
 impl HealthRecord {
-    /// Decides again after a change of one node, or of the job's allocations on it. Returns whether to check the job.
-    pub(super) fn cover(&mut self, job: &Job, node: &Id) -> bool {
+    /// Decides again after a change of one node, or of the job's allocations on it. Returns true if the doctor should
+    /// check the job again.
+    pub(super) fn recount_node(&mut self, job: &Job, node: &Id) -> bool {
         let groups = self.job(&job.key).needs.as_ref().and_then(|needs| needs.groups());
         // With `distinct_property`, what happens on one node changes what belongs on others.
         if groups.is_some_and(|groups| groups.iter().any(|group| !group.distinct.is_empty())) {
-            return self.cover_all(job);
+            return self.recount_all_nodes(job);
         }
-        self.cover_node(job, node, &HashSet::default())
+        self.recount_groups_on_node(job, node, &HashSet::default())
     }
 
-    pub(super) fn cover_all(&mut self, job: &Job) -> bool {
+    pub(super) fn recount_all_nodes(&mut self, job: &Job) -> bool {
         let surplus = self.surplus(job);
-        let known = self.job(&job.key).allocs.groups.iter().flat_map(|group| &group.nodes);
-        let removed = known.filter(|node| !self.nodes.contains_key(*node));
+        let counted = self.job(&job.key).allocs.groups.iter().flat_map(|group| &group.nodes);
+        let removed = counted.filter(|node| !self.nodes.contains_key(*node));
         let mut has_changed = false;
         for node in self.nodes.keys().chain(removed).cloned().collect::<Vec<_>>() {
-            has_changed |= self.cover_node(job, &node, &surplus);
+            has_changed |= self.recount_groups_on_node(job, &node, &surplus);
         }
         has_changed
     }
 
-    fn cover_node(&mut self, job: &Job, id: &Id, surplus: &HashSet<GroupOnNode>) -> bool {
+    /// Decides for each group whether it belongs on one node. The groups in `surplus` do not.
+    fn recount_groups_on_node(&mut self, job: &Job, id: &Id, surplus: &HashSet<GroupOnNode>) -> bool {
         let Some(needs) = self.job(&job.key).needs.clone() else { return false };
         let Some(groups) = needs.groups() else { return false };
         let mut has_changed = false;
@@ -71,14 +73,14 @@ impl HealthRecord {
                     && (needs.is_decidable(node) || self.has_chosen(job, needs, id))
             });
             if let Some(tracked) = self.jobs.get_mut(&job.key) {
-                has_changed |= tracked.allocs.cover(needs, id, node, self.now);
+                has_changed |= tracked.allocs.note_node(needs, id, node, self.now);
             }
         }
         has_changed
     }
 
-    /// Lets an allocation stand in for its node, if the evidence lacks that.
-    pub(super) fn cover_unknown_node(&mut self, job: &Job, alloc: &Alloc) {
+    /// Counts the node of an allocation as one that the job belongs on, if the evidence lacks that node's row.
+    pub(super) fn count_unknown_node(&mut self, job: &Job, alloc: &Alloc) {
         let node = &alloc.node_id;
         let now = self.now;
         let Some(needs) = self.job(&job.key).needs.as_ref().and_then(|needs| needs.group(&alloc.task_group)) else {
@@ -109,8 +111,8 @@ impl HealthRecord {
         slot.allocs.iter().any(|id| self.alloc(id).phase != Some(AllocPhase::Ended))
     }
 
-    /// Whether an allocation shows that Nomad wants the group on the node. One that the scheduler stopped does not,
-    /// because the node may no longer fit. Nor does one that ended before the job's current version.
+    /// Returns true if an allocation shows that Nomad wants the group on the node. One that the scheduler stopped does
+    /// not, because the node may no longer fit. Nor does one that ended before the job's current version.
     fn has_chosen(&self, job: &Job, needs: &GroupNeeds, node: &Id) -> bool {
         self.slot_of(job, needs, node).is_some_and(|slot| {
             let last = slot.allocs.last().map(|id| self.alloc(id));
@@ -119,58 +121,65 @@ impl HealthRecord {
         })
     }
 
+    /// Returns a contender for each node on which the group runs or could run.
     fn contenders<'t>(&'t self, job: &Job, group: usize, needs: &'t GroupNeeds) -> Vec<Contender<'t>> {
-        let contender = |(id, node): (&Id, &'t TrackedNode)| {
+        let mut contenders = Vec::new();
+        for (id, node) in &self.nodes {
             let slot = self.slot_of(job, needs, id);
             let is_live = slot.is_some_and(|slot| self.is_live(slot));
             // A node with a broken driver can still be expected to run the group.
             let fits = || needs.objections(node).all(|objection| matches!(objection, NodeNeed::Driver(_)));
-            let limits = needs.distinct.iter().filter_map(|rule| {
-                Some(ValueLimit {
-                    group: (!rule.is_for_job).then_some(group),
-                    property: &rule.property,
-                    value: node.resolve(&rule.property)?,
-                    allowed: rule.allowed,
-                })
-            });
-            (is_live || (is_enabled(job, needs) && node.takes_work && fits())).then(|| Contender {
-                place: GroupOnNode { group, node: id.clone() },
-                limits: limits.collect(),
-                slot,
-                is_live,
-            })
-        };
-        self.nodes.iter().filter_map(contender).collect()
+            if is_live || (is_enabled(job, needs) && node.takes_work && fits()) {
+                let group_on_node = GroupOnNode { group, node: id.clone() };
+                contenders.push(Contender { group_on_node, limits: limits_on(node, group, needs), slot, is_live });
+            }
+        }
+        contenders
     }
 
-    /// The places that `distinct_property` may leave empty. Where more nodes fit than it allows, Nomad chooses among
-    /// them. The job then belongs where it runs and, as far as the limit has room, where it ran last.
+    /// Returns where `distinct_property` may keep a group from running. If more nodes fit than it allows, Nomad chooses
+    /// among them. The job then belongs where it runs and, as far as the limit has room, where it ran last.
     fn surplus(&self, job: &Job) -> HashSet<GroupOnNode> {
         let groups = self.job(&job.key).needs.iter().filter_map(|needs| needs.groups()).flatten().enumerate();
         let limited = groups.filter(|(_, needs)| !needs.distinct.is_empty());
         let mut contenders: Vec<_> = limited.flat_map(|(group, needs)| self.contenders(job, group, needs)).collect();
-        contenders.sort_by_key(|own| {
-            (!own.is_live, Reverse(own.slot.map(|slot| slot.placed)), own.place.group, own.place.node.clone())
+        // The live contenders come first, then those that ran most recently, and last those that never ran.
+        contenders.sort_by_key(|contender| {
+            let GroupOnNode { group, node } = contender.group_on_node.clone();
+            (!contender.is_live, Reverse(contender.slot.map(|slot| slot.placed)), group, node)
         });
         let mut demand: HashMap<ValueLimit<'_>, usize> = HashMap::default();
-        for limit in contenders.iter().flat_map(|own| &own.limits) {
+        for limit in contenders.iter().flat_map(|contender| &contender.limits) {
             *demand.entry(*limit).or_default() += 1;
         }
         let mut used: HashMap<ValueLimit<'_>, usize> = HashMap::default();
         let mut surplus = HashSet::default();
-        for Contender { place, limits, slot, is_live } in contenders {
-            let is_contested = limits.iter().any(|limit| demand.get(limit).is_some_and(|n| *n > limit.allowed));
+        for Contender { group_on_node, limits, slot, is_live } in contenders {
+            let is_contested = limits.iter().any(|limit| demand.get(limit).is_some_and(|count| *count > limit.allowed));
             let has_room = limits.iter().all(|limit| used.get(limit).copied().unwrap_or(0) < limit.allowed);
             if is_live || !is_contested || (slot.is_some() && has_room) {
                 for limit in limits {
                     *used.entry(limit).or_default() += 1;
                 }
             } else {
-                surplus.insert(place);
+                surplus.insert(group_on_node);
             }
         }
         surplus
     }
+}
+
+/// Returns the limits of `distinct_property` that an allocation of the group counts against on this node.
+fn limits_on<'t>(node: &'t TrackedNode, group: usize, needs: &'t GroupNeeds) -> HashSet<ValueLimit<'t>> {
+    let limits = needs.distinct.iter().filter_map(|rule| {
+        Some(ValueLimit {
+            group: (!rule.is_for_job).then_some(group),
+            property: &rule.property,
+            value: node.resolve(&rule.property)?,
+            allowed: rule.allowed,
+        })
+    });
+    limits.collect()
 }
 
 /// A count of 0 switches a group off.

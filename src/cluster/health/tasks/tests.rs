@@ -1,3 +1,5 @@
+//! Tests when the failures of a replacement continue those of its predecessor.
+
 use super::*;
 use crate::entry::body::task_events::TaskEvent;
 use crate::rows::bodies::Body;
@@ -21,12 +23,15 @@ fn mark(second: u32) -> Mark {
 
 /// Reads a snapshot in which the task has lost the events of its first run, and has crashed at each of these seconds.
 fn read_snapshot(task: &mut TrackedTask, placed: u32, crashes: &[u32]) {
-    let events =
-        crashes.iter().flat_map(|&second| {
-            [("Started", second - 1), ("Terminated", second), ("Restarting", second + 1)].map(|(kind, second)| {
-                TaskEvent { kind: kind.into(), time: nanos(second), exit_code: 1, ..TaskEvent::default() }
-            })
-        });
+    let events_of_crash = |&crash: &u32| {
+        [("Started", crash - 1), ("Terminated", crash), ("Restarting", crash + 1)].map(|(kind, second)| TaskEvent {
+            kind: kind.into(),
+            time: nanos(second),
+            exit_code: 1,
+            ..TaskEvent::default()
+        })
+    };
+    let events = crashes.iter().flat_map(events_of_crash);
     let state = TaskState {
         state: "pending".into(),
         restarts: crashes.len() as u64 + 1,
@@ -49,7 +54,7 @@ fn read_snapshot(task: &mut TrackedTask, placed: u32, crashes: &[u32]) {
 fn are_failures_joined(oldest_crash: u32) -> [bool; 2] {
     let mut predecessor = TrackedTask::named("app");
     read_snapshot(&mut predecessor, 1, &[5, 8]);
-    let mut replacement = predecessor.handed_down(Index(1), None, mark(20));
+    let mut replacement = predecessor.for_replacement(Index(1), None, mark(20));
     let crashes = [oldest_crash, oldest_crash + 3, oldest_crash + 6];
     [2, 3].map(|seen| {
         read_snapshot(&mut replacement, 20, &crashes[..seen]);

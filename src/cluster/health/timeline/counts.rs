@@ -1,4 +1,4 @@
-//! What a job wants and has at one moment, and what that says of it. This is the only definition of "down".
+//! What a job wants and has at one moment, and the state that follows from that. This is the only definition of "down".
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ pub struct GroupAllocs {
     pub wanted: i64,
     pub working: i64,
     pub unknown: i64,
-    /// Those that Nomad calls running, whether they work or not.
+    /// The allocations that Nomad calls running, whether they work or not.
     pub running: i64,
 }
 
@@ -40,7 +40,8 @@ named_enum! {
     }
 }
 
-/// The sum of a job's groups. Each counts up to what it wants, so that its canaries do not hide what another lacks.
+/// The counts of one group, or the sum of a job's groups. A group counts only up to what it wants, so that its canaries
+/// do not hide what another group lacks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capacity {
     pub working: i64,
@@ -59,7 +60,7 @@ impl GroupAllocs {
         self.capacity().state()
     }
 
-    /// Counts one allocation as `is` that was counted as `was`.
+    /// Moves one allocation from the count for `was` to the count for `is`.
     pub(super) fn recount(&mut self, was: AllocAvailability, is: AllocAvailability) {
         for (availability, step) in [(was, -1), (is, 1)] {
             match availability {
@@ -80,13 +81,16 @@ impl Capacity {
         })
     }
 
-    /// The state of a single group with these numbers.
+    /// Returns the state of a single group with these numbers.
     pub fn state(self) -> ServiceState {
-        match (self.working, self.unknown) {
-            _ if !self.is_short() => ServiceState::Whole,
-            (1.., _) => ServiceState::Degraded,
-            (_, 1..) => ServiceState::Unknown,
-            _ => ServiceState::Down,
+        if !self.is_short() {
+            ServiceState::Whole
+        } else if self.working > 0 {
+            ServiceState::Degraded
+        } else if self.unknown > 0 {
+            ServiceState::Unknown
+        } else {
+            ServiceState::Down
         }
     }
 
@@ -95,22 +99,22 @@ impl Capacity {
         self.working < self.wanted
     }
 
-    /// The number of allocations that would be missing even if all unknown ones worked.
+    /// Returns the number of allocations that would be missing even if all unknown ones worked.
     pub fn missing(self) -> i64 {
         self.wanted.saturating_sub(self.working).saturating_sub(self.unknown).max(0)
     }
 
-    /// Returns true if the time at one count also stands for the other.
+    /// Returns true if both count as the same, so that the times spent at them can be added up.
     pub fn is_same_count(self, other: Self) -> bool {
         self.is_same_known_count(other) && self.unknown == other.unknown
     }
 
-    /// Ignores the allocations whose state is unknown. If none works, the number that the job wants does not matter.
+    /// Compares without the allocations whose state is unknown. If none works, the wanted number does not matter.
     pub fn is_same_known_count(self, other: Self) -> bool {
         self.working == other.working && (self.working == 0 || self.wanted == other.wanted)
     }
 
-    /// Sorts the lowest count first. A count that is known to be low is lower than one that may be.
+    /// Returns a key that sorts the lowest count first. A count that is known to be low is lower than one that may be.
     pub fn level(self) -> impl Ord + use<> {
         (self.working.saturating_add(self.unknown), self.working)
     }

@@ -1,6 +1,6 @@
-//! The worst counts in a part of a timeline, for the job and for each of its groups.
+//! Keeps the worst counts in a part of a timeline, for the job and for each of its groups.
 //!
-//! Whoever gives a count together with a time takes both from one [`OutageMeasure`] of a [`JobMeasure`].
+//! Output that gives a count together with a time must take both from the same [`OutageMeasure`] of a [`JobMeasure`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,10 +12,10 @@ use crate::cluster::health::Mark;
 use crate::cluster::health::losses::LossKind;
 use crate::cluster::health::thresholds::WARN_AFTER;
 
-/// Ledgers store this type.
+/// The measures of an outage for a whole job and for its groups. Ledgers store this type.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobMeasure {
-    /// Its counts are the sums of the groups, and its state is that of the worst group.
+    /// The measure of the whole job. Its counts are the sums of the groups, and its state is that of the worst group.
     #[serde(flatten)]
     pub job: OutageMeasure,
     /// Each group that was short, if the job has several. A ledger of schema 14 or older has none.
@@ -23,7 +23,7 @@ pub struct JobMeasure {
     pub groups: BTreeMap<Arc<str>, OutageMeasure>,
 }
 
-/// The worst of some steps.
+/// How bad a sequence of steps was.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct OutageDepth {
     /// `None` unless the job was short.
@@ -47,9 +47,9 @@ struct FirstStart {
 impl JobMeasure {
     /// Adds the counts of a step. The result is `None` until the job has been short.
     fn follow(earlier: Option<Self>, step: &Step) -> Option<Self> {
-        let job =
-            OutageMeasure::follow(earlier.as_ref().map(|own| own.job), Capacity::of(&step.groups), step.change())?;
-        let mut before = earlier.map(|own| own.groups).unwrap_or_default();
+        let earlier_job = earlier.as_ref().map(|earlier| earlier.job);
+        let job = OutageMeasure::follow(earlier_job, Capacity::of(&step.groups), step.change())?;
+        let mut before = earlier.map(|earlier| earlier.groups).unwrap_or_default();
         let mut groups = BTreeMap::new();
         if step.groups.len() > 1 {
             for group @ GroupAllocs { name, .. } in &step.groups {
@@ -88,11 +88,11 @@ impl JobMeasure {
         }
     }
 
-    /// Adds a later part to one that has ended.
+    /// Adds the measure of a later period to this one, which has ended.
     pub fn and_then(mut self, later: Self) -> Self {
         self.job = self.job.and_then(later.job);
         for (name, later) in later.groups {
-            self.groups.entry(name).and_modify(|own| *own = own.and_then(later)).or_insert(later);
+            self.groups.entry(name).and_modify(|earlier| *earlier = earlier.and_then(later)).or_insert(later);
         }
         self
     }
@@ -100,8 +100,8 @@ impl JobMeasure {
     /// Joins what two replays have seen of one problem.
     pub fn continued(earlier: Option<&Self>, later: Option<Self>) -> Option<Self> {
         let Some(earlier) = earlier else { return later };
-        let job = earlier.job.continued(later.as_ref().map(|own| own.job));
-        let mut groups = later.map(|own| own.groups).unwrap_or_default();
+        let job = earlier.job.continued(later.as_ref().map(|later| later.job));
+        let mut groups = later.map(|later| later.groups).unwrap_or_default();
         for (name, measure) in &earlier.groups {
             groups.insert(name.clone(), measure.continued(groups.get(name).copied()));
         }
@@ -110,7 +110,7 @@ impl JobMeasure {
 }
 
 impl OutageDepth {
-    /// Adds a later part to one that has ended.
+    /// Adds the depth of a later period to this one, which has ended.
     pub fn and_then(self, later: &Self) -> Self {
         let measure = self.measure.into_iter().chain(later.measure.clone()).reduce(JobMeasure::and_then);
         OutageDepth {
@@ -137,12 +137,13 @@ impl OutageDepth {
             }
         }
         self.measure = JobMeasure::follow(self.measure.take(), step);
-        if let Some((fewest, loss)) = self.fewest.as_mut().zip(step.loss.as_ref()) {
+        if let (Some(fewest), Some(loss)) = (&mut self.fewest, &step.loss) {
             fewest.counts_working |= loss.kind == LossKind::FailedChecks;
         }
     }
 
-    /// Every job begins with nothing running. The counts that it soon leaves behind are not part of an outage.
+    /// Begins the measure anew whenever a new job gets more allocations working, because the low counts of a quick
+    /// first start are not an outage.
     fn follow_first_start(&mut self, step: &Step) {
         let working = Capacity::of(&step.groups).working;
         if step.is_registration {

@@ -102,7 +102,8 @@ impl Outage {
 
     /// Takes a step in which the job lacks nothing.
     fn recover(&mut self, step: &Step, news: &mut Vec<Shortfall>) {
-        let was_brief = self.shortfall.as_ref().is_some_and(|own| step.at.is_within(TIME_TO_PLACE, own.from));
+        let was_brief =
+            self.shortfall.as_ref().is_some_and(|shortfall| step.at.is_within(TIME_TO_PLACE, shortfall.from));
         self.end_shortfall(step.at, news);
         self.depth.follow(step);
         self.recovery = Some(match self.before_growth.take() {
@@ -111,6 +112,7 @@ impl Outage {
         });
     }
 
+    /// Ends the current shortfall, if there is one, and returns the loss that began it.
     fn end_shortfall(&mut self, at: Mark, news: &mut Vec<Shortfall>) -> Option<Loss> {
         let ended = Shortfall { until: Some(at), ..self.shortfall.take()? };
         news.push(ended.clone());
@@ -131,13 +133,16 @@ impl Outage {
             self.shortfall =
                 Some(Shortfall { from: step.at, until: None, fewest: working_count, has_varied: false, loss });
         }
-        news.extend(self.shortfall.clone());
+        if let Some(shortfall) = &self.shortfall {
+            news.push(shortfall.clone());
+        }
     }
 }
 
 impl Shortfall {
-    /// A loss begins a new shortfall, so that it is not blamed for the time before it. A failed check does so even after
-    /// another loss, because it refutes a run that seemed to end that loss. Unknown time stays apart from the rest.
+    /// Returns true if the step continues this shortfall. A loss begins a new shortfall, so that it is not blamed for
+    /// the time before it. A failed check does so even after another loss, because it refutes a run that seemed to end
+    /// that loss. A time with allocations in an unknown state is never joined to one without.
     fn goes_on(&self, step: &Step, working_count: &WorkingCount) -> bool {
         let has_new_reason =
             step.loss.as_ref().is_some_and(|loss| self.loss.is_none() || loss.kind == LossKind::FailedChecks);
@@ -176,14 +181,18 @@ impl OutageHistory {
     /// Reads the next step. `news` gets each shortfall that begins, deepens or ends with it.
     pub fn follow(&mut self, step: &Step, news: &mut Vec<Shortfall>) {
         self.follow_groups(step);
-        let Some(working_count) = step.working_count().filter(|_| step.is_short()) else {
-            if let Some(outage) = self.outage.as_mut().filter(|outage| !outage.is_over(step.at)) {
-                outage.recover(step, news);
+        let working_count = match step.working_count() {
+            Some(working_count) if step.is_short() => working_count,
+            _ => {
+                if let Some(outage) = &mut self.outage
+                    && !outage.is_over(step.at)
+                {
+                    outage.recover(step, news);
+                }
+                return;
             }
-            return;
         };
-        let is_over = |outage: &mut Box<Outage>| outage.is_over(step.at) && !step.is_repeat;
-        self.outage.take_if(is_over);
+        self.outage.take_if(|outage| outage.is_over(step.at) && !step.is_repeat);
         let outage = self.outage.get_or_insert_with(|| Outage::begin(step.at, step.loss.is_some()));
         let recovery = outage.recovery.take().or(outage.before_growth);
         outage.before_growth =
@@ -193,21 +202,21 @@ impl OutageHistory {
     }
 
     fn follow_groups(&mut self, Step { at, groups, .. }: &Step) {
-        let mut new: foldhash::HashMap<_, _> = groups.iter().map(|group| (&*group.name, group)).collect();
-        let removed: Vec<_> = self.groups.extract_if(.., |known| !new.contains_key(&*known.name)).collect();
-        self.groups.retain_mut(|known| {
-            let Some(group) = new.remove(&*known.name).filter(|group| group.wanted > 0) else { return false };
-            known.follow(group, *at);
+        let mut new_groups: foldhash::HashMap<_, _> = groups.iter().map(|group| (&*group.name, group)).collect();
+        let removed: Vec<_> = self.groups.extract_if(.., |history| !new_groups.contains_key(&*history.name)).collect();
+        // Each group that has a history takes the step, and leaves `new_groups`. One that wants nothing is forgotten.
+        self.groups.retain_mut(|history| {
+            let Some(group) = new_groups.remove(&*history.name).filter(|group| group.wanted > 0) else { return false };
+            history.follow(group, *at);
             true
         });
         let is_nothing_left = groups.iter().all(|group| group.working == 0);
-        for group in groups.iter().filter(|group| group.wanted > 0 && new.contains_key(&*group.name)) {
+        for group in groups.iter().filter(|group| group.wanted > 0 && new_groups.contains_key(&*group.name)) {
             if group.working > 0 {
                 self.groups.push(GroupHistory { name: group.name.clone(), wanted: group.wanted, outage: None });
-            } else {
+            } else if let Some(replaced) = removed.iter().find(|old| is_nothing_left || old.wanted == group.wanted) {
                 // A new group takes the place of a removed one if it has the same count, or if nothing else is left.
-                let old = removed.iter().find(|old| is_nothing_left || old.wanted == group.wanted);
-                self.groups.extend(old.map(|old| GroupHistory::in_outage(group, *at, Some(old.name.clone()))));
+                self.groups.push(GroupHistory::in_outage(group, *at, Some(replaced.name.clone())));
             }
         }
     }

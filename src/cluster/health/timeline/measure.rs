@@ -1,6 +1,7 @@
-//! How bad a part of a timeline was: its lowest count, and its time in each state. Ledgers store these types.
-
-use std::cmp::Ordering;
+//! Measures how bad a part of a timeline was: its lowest count, and its time in each state. Ledgers store these types.
+//!
+//! A measure holds the sum of the periods that have ended, and the start of the current one. So each method whose name
+//! ends in `_by` takes the moment up to which the current period counts.
 
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +28,7 @@ pub struct StateSince {
     pub state: ServiceState,
 }
 
+/// The worst state so far, the times of the periods that have ended, and the current state unless that is `Whole`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct StateClock {
     worst: ServiceState,
@@ -46,11 +48,11 @@ struct CountSince {
 pub struct OutageMeasure {
     /// The lowest capacity.
     pub capacity: Capacity,
-    /// The length of the periods at this capacity that have ended.
+    /// The length of the ended periods at the lowest capacity.
     nanos: i64,
-    /// The start of the period at this capacity that goes on.
+    /// The start of the current period, if that is at the lowest capacity.
     since: Option<Mark>,
-    /// The length of the ended periods in which no more were known to work, although more may have worked.
+    /// The length of the ended periods that were above the lowest capacity only by allocations in an unknown state.
     #[serde(default, skip_serializing_if = "is_zero")]
     doubtful_nanos: i64,
     /// The present count, if it is short but not the lowest.
@@ -114,22 +116,25 @@ impl OutageMeasure {
         }
         let states = Some(earlier.and_then(|earlier| earlier.states).unwrap_or_default().followed_by(change));
         let is_partial = at.or_earlier || earlier.is_some_and(|earlier| earlier.is_partial);
-        let lower =
+        let new_lowest =
             OutageMeasure { capacity, nanos: 0, since: Some(at), doubtful_nanos: 0, higher: None, is_partial, states };
-        let Some(earlier) = earlier else { return Some(lower) };
+        let Some(earlier) = earlier else { return Some(new_lowest) };
         if earlier.start_of_count(capacity).is_some() {
+            // The count has not changed.
             return Some(OutageMeasure { is_partial, states, ..earlier });
         }
         let earlier = OutageMeasure { is_partial, states, ..earlier.ended(at) };
-        Some(match capacity.level().cmp(&earlier.capacity.level()) {
-            _ if capacity.is_same_count(earlier.capacity) => OutageMeasure { since: Some(at), ..earlier },
-            Ordering::Greater | Ordering::Equal => {
-                OutageMeasure { higher: Some(CountSince { at, capacity }), ..earlier }
-            }
-
-            Ordering::Less if capacity.working < earlier.capacity.working => lower,
-            Ordering::Less => OutageMeasure { doubtful_nanos: earlier.most_nanos_by(at), ..lower },
-        })
+        if capacity.is_same_count(earlier.capacity) {
+            return Some(OutageMeasure { since: Some(at), ..earlier });
+        }
+        if capacity.level() >= earlier.capacity.level() {
+            return Some(OutageMeasure { higher: Some(CountSince { at, capacity }), ..earlier });
+        }
+        if capacity.working < earlier.capacity.working {
+            return Some(new_lowest);
+        }
+        // The earlier count was higher only by unknown allocations, so its time may have been just as bad.
+        Some(OutageMeasure { doubtful_nanos: earlier.most_nanos_by(at), ..new_lowest })
     }
 
     pub fn ended(self, at: Mark) -> Self {
@@ -154,18 +159,19 @@ impl OutageMeasure {
         self.doubtful_nanos.saturating_add(current.map_or(0, |current| nanos_between(current.at, end)))
     }
 
-    /// Returns the time at the lowest count by then, supposing that no allocation of unknown health has worked.
+    /// Returns the time at the lowest count by `end`, supposing that no allocation of unknown health has worked.
     pub fn most_nanos_by(self, end: Mark) -> i64 {
         self.nanos_by(end).saturating_add(self.doubtful_nanos_by(end))
     }
 
-    /// Returns how long any allocation had been lacking by then. An older ledger has only the time at the lowest count.
+    /// Returns how long any allocation had been lacking by `end`. An older ledger has only the time at the lowest
+    /// count.
     pub fn short_nanos_by(self, end: Mark) -> i64 {
         let Some(times) = self.times_by(end) else { return self.nanos_by(end) };
         times.down.saturating_add(times.unknown).saturating_add(times.degraded)
     }
 
-    /// How long the job had been at its lowest capacity by then.
+    /// Returns how long the job had been at its lowest capacity by `end`.
     pub fn nanos_by(self, end: Mark) -> i64 {
         self.nanos.saturating_add(self.since.map_or(0, |since| nanos_between(since, end)))
     }
@@ -180,7 +186,7 @@ impl OutageMeasure {
         self.states.map(|states| states.times_by(end))
     }
 
-    /// How long the job had been down by then.
+    /// Returns how long the job had been down by `end`.
     pub fn downtime_by(self, end: Mark) -> i64 {
         match self.times_by(end) {
             Some(times) => times.down,
@@ -189,15 +195,18 @@ impl OutageMeasure {
         }
     }
 
+    /// Adds the measure of a later period to this one, which has ended.
     pub fn and_then(self, later: Self) -> Self {
-        let lowest = match later.capacity.level().cmp(&self.capacity.level()) {
-            _ if later.capacity.is_same_count(self.capacity) => OutageMeasure {
+        let lowest = if later.capacity.is_same_count(self.capacity) {
+            OutageMeasure {
                 nanos: self.nanos.saturating_add(later.nanos),
                 doubtful_nanos: self.doubtful_nanos.saturating_add(later.doubtful_nanos),
                 ..later
-            },
-            Ordering::Greater | Ordering::Equal => OutageMeasure { higher: later.present_count(), ..self },
-            Ordering::Less => later,
+            }
+        } else if later.capacity.level() < self.capacity.level() {
+            later
+        } else {
+            OutageMeasure { higher: later.present_count(), ..self }
         };
         let states = self.states.zip(later.states).map(|(earlier, later)| earlier.and_then(later));
         OutageMeasure { is_partial: self.is_partial || later.is_partial, states, ..lowest }

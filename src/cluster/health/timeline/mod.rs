@@ -1,9 +1,10 @@
-//! How many allocations each group of a service or a system job wanted, had working, and had in an unknown state.
+//! Keeps, for each group of a service or a system job, how many allocations it wanted, had working, and had in an
+//! unknown state. Each change of those counts is a [`Step`].
 //!
 //! This module is pure: it knows steps, and neither the log nor the cluster. Every output takes "down", "degraded", the
 //! lowest count and all durations from it.
 //!
-//! - `counts.rs` has the numbers of one moment, and the state that follows from them. `working_count.rs` words them.
+//! - `counts.rs` has the numbers of one moment, and the state that follows from them. `working_count.rs` prints them.
 //! - `history.rs` finds the outages and shortfalls in a sequence of steps.
 //! - `measure.rs` says how bad they were for one group or for the job, and `depth.rs` keeps all those measures.
 //!
@@ -34,13 +35,13 @@ pub use measure::{OutageMeasure, StateSince, StateTimes};
 pub use working_count::WorkingCount;
 
 /// A timeline with more steps than this settles the older half, whether a report could still correct them or not.
-const MOST_STEPS: usize = 256;
+const MAX_STEPS: usize = 256;
 
 /// The counts of all groups of a job, from one moment until the next step.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Step {
     pub at: Mark,
-    /// It is empty while the job is stopped.
+    /// The counts of each group. The list is empty while the job is stopped.
     pub groups: Box<[GroupAllocs]>,
     /// The counts are of nodes, as for a system job.
     pub is_by_node: bool,
@@ -80,7 +81,7 @@ pub struct JobAvailability {
 /// What a new step has changed for somebody who lists shortfalls.
 #[derive(Debug, Default)]
 pub struct ShortfallNews {
-    /// If this is set, the shortfalls replace all that went on after this entry.
+    /// If this is set, `shortfalls` replaces all earlier news of shortfalls that went on after this entry.
     pub corrected_from: Option<Index>,
     /// Each shortfall appears whenever it begins, deepens or ends.
     pub shortfalls: Vec<Shortfall>,
@@ -93,12 +94,13 @@ pub struct TimelinePosition {
     origin: Index,
     /// The last entry that changed the past.
     revised: Index,
+    /// How many steps have been added in all, including the settled ones.
     steps: usize,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Timeline {
-    /// Oldest first. No correction changes the first.
+    /// The steps, the oldest first. No correction changes the first one.
     steps: Vec<Step>,
     /// What the steps up to and including the first show.
     settled: OutageHistory,
@@ -132,7 +134,7 @@ impl Step {
 }
 
 impl JobAvailability {
-    /// `None` for a job that has no number to keep up.
+    /// Returns `None` for a job without counts, such as a batch job or a stopped one.
     pub fn of(timeline: &Timeline) -> Option<Self> {
         Some(JobAvailability { capacity: timeline.capacity()?, state: timeline.state() })
     }
@@ -145,7 +147,7 @@ impl TimelinePosition {
 }
 
 impl Timeline {
-    /// The counts of the groups now. They are empty for a job that has no number to keep up.
+    /// Returns the present counts of the groups. A batch job or a stopped one has none.
     pub fn groups(&self) -> &[GroupAllocs] {
         self.steps.last().map_or(&[], |step| &step.groups)
     }
@@ -154,12 +156,12 @@ impl Timeline {
         self.steps.last().map(Step::state).unwrap_or_default()
     }
 
-    /// `None` for a job that has no number to keep up.
+    /// Returns `None` for a job without counts, such as a batch job or a stopped one.
     pub fn capacity(&self) -> Option<Capacity> {
         (!self.groups().is_empty()).then(|| Capacity::of(self.groups()))
     }
 
-    /// `None` if the job wants nothing.
+    /// Returns `None` if the job wants nothing.
     pub fn working_count(&self) -> Option<WorkingCount> {
         self.steps.last()?.working_count()
     }
@@ -194,7 +196,7 @@ impl Timeline {
 
     /// Returns the moment from which this entry has corrected the past, if it has.
     pub fn corrected_by(&self, entry: Index) -> Option<Mark> {
-        self.corrected_from.filter(|_| self.position.revised == entry)
+        if self.position.revised == entry { self.corrected_from } else { None }
     }
 
     /// Returns true if some allocations of a node that the job lost from this entry on may have gone on working.
@@ -212,13 +214,16 @@ impl Timeline {
 
     /// Measures the shortfalls that went on after `from`, up to the entry `until`.
     pub fn depth(&self, from: Index, until: Index) -> OutageDepth {
+        // The measure begins with the step that holds at `from`, or with the start of the shortfall that it is part of.
         let mut first = self.steps.iter().rposition(|step| step.at.index <= from).unwrap_or(0);
         while first > 0 && self.steps[first - 1..=first].iter().all(Step::is_short) {
             first -= 1;
         }
-        let goes_on = |outage: &&Outage| outage.recovery.is_none_or(|recovery| recovery.at.index > from);
-        let settled = self.settled.outage.as_deref().filter(goes_on).filter(|_| first == 0);
-        let mut depth = settled.map(|outage| outage.depth.clone()).unwrap_or_default();
+        let goes_on = |outage: &Outage| outage.recovery.is_none_or(|recovery| recovery.at.index > from);
+        let mut depth = match &self.settled.outage {
+            Some(outage) if first == 0 && goes_on(outage) => outage.depth.clone(),
+            _ => OutageDepth::default(),
+        };
         for step in self.steps.iter().skip(first.max(1)).take_while(|step| step.at.index <= until) {
             depth.follow(step);
         }
@@ -244,12 +249,19 @@ impl Timeline {
     /// Corrects the past, and then adds the step if it says anything new.
     pub fn advance(&mut self, step: Step, corrections: &[Correction]) -> ShortfallNews {
         let mut news = ShortfallNews::default();
-        let starts: Vec<_> = corrections.iter().filter_map(|correction| self.correct(correction)).collect();
+        let mut starts = Vec::new();
+        for correction in corrections {
+            if let Some(start) = self.correct(correction) {
+                starts.push(start);
+            }
+        }
         if let Some(from) = starts.into_iter().min_by_key(|from| (from.index, from.time)) {
             self.position.revised = step.at.index;
             self.corrected_from = Some(from);
             self.history = self.settled.clone();
-            news.shortfalls.extend(self.history.outage.as_ref().and_then(|outage| outage.shortfall.clone()));
+            if let Some(shortfall) = self.history.outage.as_ref().and_then(|outage| outage.shortfall.clone()) {
+                news.shortfalls.push(shortfall);
+            }
             for step in self.steps.iter().skip(1) {
                 self.history.follow(step, &mut news.shortfalls);
             }
@@ -268,8 +280,8 @@ impl Timeline {
             self.steps.push(step);
             self.position.steps += 1;
         }
-        if self.steps.len() > MOST_STEPS {
-            self.settle(MOST_STEPS / 2);
+        if self.steps.len() > MAX_STEPS {
+            self.settle(MAX_STEPS / 2);
         }
         news
     }
@@ -283,12 +295,12 @@ impl Timeline {
         copy.depth(from, Index(u64::MAX))
     }
 
-    /// Returns the moment of the first step that it has changed.
+    /// Applies a correction to the steps, and returns the moment of the first step that it has changed.
     fn correct(&mut self, correction: &Correction) -> Option<Mark> {
-        let first = self.step_at(correction.from)?;
-        let end = correction.until.and_then(|until| self.step_at(until)).unwrap_or(self.steps.len());
+        let first = self.split_at(correction.from)?;
+        let end = correction.until.and_then(|until| self.split_at(until)).unwrap_or(self.steps.len());
         let steps = self.steps.get_mut(first..end)?;
-        let groups = steps.iter_mut().flat_map(|step| &mut step.groups).filter(|own| own.name == correction.group);
+        let groups = steps.iter_mut().flat_map(|step| &mut step.groups).filter(|group| group.name == correction.group);
         let has_exited = correction.loss.as_ref().is_some_and(|loss| loss.kind != LossKind::FailedChecks);
         for group in groups {
             group.recount(correction.was, correction.is);
@@ -301,9 +313,9 @@ impl Timeline {
         Some(first.at)
     }
 
-    /// Returns the position of the step that begins at a moment, and splits a step if none does. A moment that is older
-    /// than the first step counts as the moment of that step.
-    fn step_at(&mut self, at: Mark) -> Option<usize> {
+    /// Returns the position of the step that begins at a moment, and splits a step in two if none does. A moment that
+    /// is older than the first step counts as the moment of that step, of which a correctable copy is made.
+    fn split_at(&mut self, at: Mark) -> Option<usize> {
         let is_later = |step: &Step| match step.at.elapsed(at) {
             Some(later) if !later.is_zero() => later.is_positive(),
             _ => step.at.index > at.index,
@@ -340,21 +352,24 @@ impl Timeline {
         self.steps.len() > 1
     }
 
+    /// Folds the `count` steps after the first into `settled`. The last of them becomes the first step.
     fn settle(&mut self, count: usize) {
-        if count > 0 {
-            for step in self.steps.iter().skip(1).take(count) {
-                let recovery = self.settled.outage.as_ref().and_then(|outage| outage.recovery);
-                self.settled.follow(step, &mut Vec::new());
-                if self.settled.outage.as_ref().is_some_and(|outage| outage.since == step.at) {
-                    self.forgotten_until = recovery.map(|recovery| recovery.at.index).or(self.forgotten_until);
-                }
-            }
-            self.steps.drain(..count);
-            self.steps.shrink_to_fit();
+        if count == 0 {
+            return;
         }
+        for step in self.steps.iter().skip(1).take(count) {
+            let recovery = self.settled.outage.as_ref().and_then(|outage| outage.recovery);
+            self.settled.follow(step, &mut Vec::new());
+            let begins_outage = self.settled.outage.as_ref().is_some_and(|outage| outage.since == step.at);
+            if begins_outage && let Some(recovery) = recovery {
+                self.forgotten_until = Some(recovery.at.index);
+            }
+        }
+        self.steps.drain(..count);
+        self.steps.shrink_to_fit();
     }
 
-    /// Changes what the steps show, for knowledge that no step holds. That settles all of them.
+    /// Settles all steps, and then lets `change` add knowledge that no step holds. `change` also gets the last step.
     fn amend(&mut self, now: Mark, change: impl FnOnce(&mut OutageHistory, &Step)) {
         self.settle(self.steps.len().saturating_sub(1));
         let Some(last) = self.steps.last() else { return };
@@ -380,19 +395,20 @@ impl Timeline {
     /// Notes that a group which is down in a snapshot had been working, and lost its last allocation by `since`.
     pub fn backdate_group(&mut self, name: &str, since: Mark, now: Mark) {
         self.amend(now, |history, last| {
-            let group = last.groups.iter().find(|group| *group.name == *name);
-            history.groups.extend(group.map(|group| GroupHistory::in_outage(group, since, None)));
+            if let Some(group) = last.groups.iter().find(|group| *group.name == *name) {
+                history.groups.push(GroupHistory::in_outage(group, since, None));
+            }
         });
     }
 
     /// Returns true if the job wants allocations of this group, and no step has shown that one of them worked.
     pub fn has_never_seen_working(&self, name: &str) -> bool {
         self.groups().iter().any(|group| *group.name == *name && group.wanted > 0)
-            && self.history.groups.iter().all(|known| *known.name != *name)
+            && self.history.groups.iter().all(|group| *group.name != *name)
     }
 
     /// Continues an outage that an earlier replay saw begin at `since`. If the steps show no outage, it goes on only if
-    /// `doubted` is set, which is a recovery that has yet to prove itself.
+    /// `doubted` is a recovery whose probation is not over.
     pub fn reload_outage(&mut self, since: Mark, doubted: Option<Recovery>, now: Mark) {
         let is_open = self.ongoing_outage(now).is_some();
         if is_open && self.outage().is_some_and(|outage| outage.since.index <= since.index) {
@@ -404,7 +420,7 @@ impl Timeline {
         self.amend(now, |history, _| {
             let outage = match &mut history.outage {
                 Some(outage) if is_open => outage,
-                other => other.insert(Box::new(Outage { recovery: doubted, ..*Outage::begin(since, false) })),
+                ended => ended.insert(Box::new(Outage { recovery: doubted, ..*Outage::begin(since, false) })),
             };
             outage.since = since;
             outage.depth.mark_partial();

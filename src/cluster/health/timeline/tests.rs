@@ -1,3 +1,5 @@
+//! Tests the outages and the measures that a timeline derives from its steps.
+
 use super::AllocAvailability::{NotWorking, Unknown, Working};
 use super::*;
 use crate::fsm::id::Id;
@@ -29,7 +31,7 @@ fn timeline(steps: impl IntoIterator<Item = Step>) -> Timeline {
     timeline
 }
 
-/// The steps of a job that wants one allocation. Each has its second, and whether that allocation works.
+/// Returns the timeline of a job that wants one allocation. Each step has its second, and 1 if that allocation works.
 fn single(steps: &[(u32, i64)]) -> Timeline {
     timeline(steps.iter().map(|&(second, working)| step(second, &[[1, working, 0]])))
 }
@@ -66,7 +68,7 @@ fn a_shortfall_varies_with_the_number_that_the_job_wants() {
 }
 
 #[test]
-fn joined_stretches_keep_the_times_of_different_counts_apart() {
+fn joined_periods_keep_the_times_of_different_counts_apart() {
     let earlier = timeline([step(10, &[[2, 1, 0]]), step(30, &[[2, 2, 0]])]);
     let later = timeline([step(500, &[[5, 1, 0]])]);
     let joined = earlier.depth(Index(10), Index(30)).and_then(&later.depth(Index(500), Index(500)));
@@ -142,7 +144,7 @@ fn a_refuted_run_joins_the_outage_before_it() {
     assert_eq!((timeline.outage().unwrap().since, times(&timeline, 10, 100)), (at(10), [62, 28, 0]));
     let ended = news.shortfalls.iter().filter_map(|shortfall| Some((shortfall.from, shortfall.until?)));
     assert_eq!(
-        (news.corrected_from, ended.into_iter().collect::<Vec<_>>()),
+        (news.corrected_from, ended.collect::<Vec<_>>()),
         (Some(Index(12)), vec![(at(10), at(12)), (at(12), at(72))])
     );
     let group = timeline.current_group_outages().next().unwrap();
@@ -180,7 +182,7 @@ fn settled_steps_still_count_but_cannot_be_corrected() {
         ..step(second, &[[1, (second % 2).into(), 0]])
     });
     let mut timeline = timeline(crashes);
-    assert!(timeline.steps.len() <= MOST_STEPS);
+    assert!(timeline.steps.len() <= MAX_STEPS);
     assert_eq!(times(&timeline, 2, 1000), [499, 0, 0]);
     timeline.settle_before(at(2000));
     timeline.advance(step(2000, &[[1, 1, 0]]), &[correction(2, NotWorking, Unknown)]);

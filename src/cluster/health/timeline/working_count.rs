@@ -1,4 +1,4 @@
-//! The counts of a job in the form in which sentences give them.
+//! The counts of a job as a sentence gives them, such as `2 of 3 running in group web`.
 
 use serde::{Deserialize, Serialize};
 
@@ -23,7 +23,7 @@ pub struct WorkingCount {
     /// The count leaves out allocations that Nomad calls running, because they do not work.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub counts_working: bool,
-    /// The most that the job wanted at another time with as few running, if that is more than `wanted`.
+    /// The most that the job wanted at another time at which it had as few working, if that is more than `wanted`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub most_wanted: Option<i64>,
 }
@@ -31,25 +31,26 @@ pub struct WorkingCount {
 impl WorkingCount {
     /// Returns the sum of the groups, unless that would hide the state of the worst. `None` if nothing is wanted.
     pub(super) fn of(groups: &[GroupAllocs], is_by_node: bool) -> Option<Self> {
-        let wanted = groups.iter().filter(|group| group.wanted > 0);
-        let worst = wanted.min_by_key(|group| (std::cmp::Reverse(group.state()), group.working))?;
-        let is_like_sum = worst.state() == ServiceState::Whole
-            || (worst.state() == Capacity::of(groups).state()
-                && groups.iter().all(|group| group.wanted == 0 || group.capacity().is_short()));
-        let is_apart = groups.len() > 1 && (is_by_node || !is_like_sum);
-        let counted = if is_apart { std::slice::from_ref(worst) } else { groups };
+        let wanting = groups.iter().filter(|group| group.wanted > 0);
+        let worst = wanting.min_by_key(|group| (std::cmp::Reverse(group.state()), group.working))?;
+        let state_of_sum = Capacity::of(groups).state();
+        let are_all_short = groups.iter().all(|group| group.wanted == 0 || group.capacity().is_short());
+        let is_sum_fair = worst.state() == ServiceState::Whole || (worst.state() == state_of_sum && are_all_short);
+        // The nodes of several groups cannot be added up.
+        let counts_only_worst = groups.len() > 1 && (is_by_node || !is_sum_fair);
+        let counted = if counts_only_worst { std::slice::from_ref(worst) } else { groups };
         let Capacity { wanted, unknown, .. } = Capacity::of(counted);
-        let is_job_down = Capacity::of(groups).state() == ServiceState::Down;
+        // If the whole job is down, the count is about all its groups, and names none.
+        let is_job_down = state_of_sum == ServiceState::Down;
+        let described = if is_job_down { groups } else { counted };
         Some(WorkingCount {
             running: counted.iter().map(|group| group.working).fold(0, i64::saturating_add),
             wanted: if is_job_down { groups.iter().map(|group| group.wanted).fold(wanted, i64::max) } else { wanted },
             unknown,
-            group: (is_apart && !is_job_down).then(|| worst.name.to_string()),
+            group: (counts_only_worst && !is_job_down).then(|| worst.name.to_string()),
             is_by_node,
             most_wanted: None,
-            counts_working: (if is_job_down { groups } else { counted })
-                .iter()
-                .any(|group| group.working < group.running),
+            counts_working: described.iter().any(|group| group.working < group.running),
         })
     }
 
@@ -64,6 +65,7 @@ impl WorkingCount {
     pub fn is_worse_than(&self, other: &WorkingCount) -> bool {
         let rank = |working_count: &WorkingCount| {
             let capacity = working_count.capacity();
+            // A whole job without a working allocation is worse than one such group.
             let is_only_group = capacity.working == 0 && working_count.group.is_some();
             (std::cmp::Reverse(capacity.state()), capacity.level(), is_only_group)
         };
@@ -79,16 +81,18 @@ impl WorkingCount {
         }
     }
 
+    /// Raises `most_wanted` if the other count had as few working, and wanted more.
     fn with_demand_of(mut self, other: &WorkingCount) -> Self {
         let wanted = other.most_wanted.unwrap_or(other.wanted);
         let has_as_few = self.group == other.group && self.capacity().level() == other.capacity().level();
         if has_as_few && (1..self.wanted).contains(&self.running) && wanted > self.wanted {
-            self.most_wanted = self.most_wanted.max(Some(wanted));
+            self.most_wanted = Some(self.most_wanted.map_or(wanted, |most| most.max(wanted)));
         }
         self
     }
 
-    /// `2 of 3 running`, `runs on 3 of 4 nodes`. The verb is "work" if Nomad calls more allocations running.
+    /// Returns a text such as `2 of 3 running` or `runs on 3 of 4 nodes`. The verb is "work" if Nomad calls more
+    /// allocations running.
     pub fn words(&self, tense: Tense) -> String {
         let WorkingCount { running, wanted, .. } = self;
         let group = self.group.as_ref().map(|group| format!(" in group {group}")).unwrap_or_default();

@@ -1,10 +1,10 @@
 //! Finds the purged job of each allocation that no request has linked to a job.
 //!
-//! A purge deletes the allocations of its job without a plan, and their clients then report them without naming the job.
-//! So an allocation that was killed without a plan, and that the snapshot lacks, may belong to a purge before the kill.
-//! The name of the allocation's service decides that, or else a kill that follows a single purge at once. A later kill
-//! proves nothing, because its own purge or plan can be older than the log. Such an allocation shows only that a purged
-//! job may have been working.
+//! A purge deletes the allocations of its job without a plan, and their clients then report them without naming the
+//! job. So an allocation that was killed without a plan, and that the snapshot lacks, may belong to a purge before the
+//! kill. The name of the allocation's service decides that, or else a kill that follows a single purge at once. A later
+//! kill proves nothing, because its own purge or plan can be older than the log. Such an allocation shows only that a
+//! purged job may have been working.
 
 use jiff::SignedDuration;
 
@@ -27,7 +27,7 @@ pub(super) struct DeletedRegistrations {
 impl DeletedRegistrations {
     pub fn add(&mut self, delete: &ServiceDeleteById<'_>) {
         self.namespace = (*delete.namespace).into();
-        if self.ids.iter().all(|known| **known != *delete.id) {
+        if self.ids.iter().all(|deleted| **deleted != *delete.id) {
             self.ids.push((*delete.id).into());
         }
     }
@@ -51,6 +51,8 @@ impl NearbyPurge {
 }
 
 impl UnreplayedTakedowns {
+    /// Adds each allocation that was killed without a plan to the purge that explains the kill. If none does for
+    /// certain, a nearby purge without any known allocation is marked as `may_have_killed`.
     pub fn find_owners(&mut self, record: &HealthRecord, state: &State) {
         if self.list.iter().all(|takedown| !takedown.is_purge) {
             return;
@@ -63,7 +65,7 @@ impl UnreplayedTakedowns {
                 _ => undecided.push((id, killed)),
             }
         }
-        // Each allocation speaks for one job at most.
+        // Each remaining allocation counts for at most one job.
         for (id, killed) in undecided {
             let is_unexplained = |purge: &NearbyPurge| {
                 let takedown = &self.list[purge.position];
@@ -88,8 +90,11 @@ impl UnreplayedTakedowns {
         let mut killed = Vec::new();
         for (id, alloc) in &record.allocs {
             let is_known = alloc.placed.index > Index(0) || self.linked.contains(id) || state.alloc(id).is_some();
-            if !is_known && alloc.stopped.is_none() {
-                killed.extend(alloc.killed_at().map(|at| (id, at)));
+            if !is_known
+                && alloc.stopped.is_none()
+                && let Some(at) = alloc.killed_at()
+            {
+                killed.push((id, at));
             }
         }
         killed.sort_by_key(|(id, at)| (at.time, *id));
@@ -99,7 +104,7 @@ impl UnreplayedTakedowns {
     /// Returns the purges that fit the kill of an allocation about equally well, the nearest first.
     fn likely_purges(&self, alloc: &Id, killed: Mark) -> Vec<NearbyPurge> {
         let registrations = self.registrations.get(alloc);
-        let namespace = registrations.map(|own| &*own.namespace).filter(|namespace| !namespace.is_empty());
+        let namespace = registrations.map(|deleted| &*deleted.namespace).filter(|namespace| !namespace.is_empty());
         let before_report = self.list.partition_point(|takedown| takedown.at.index < killed.index);
         let mut purges = Vec::new();
         for (position, takedown) in self.list.iter().enumerate().take(before_report).rev() {
@@ -111,9 +116,10 @@ impl UnreplayedTakedowns {
         }
         purges.sort_by_key(|purge| purge.distance);
 
-        let ids = registrations.into_iter().flat_map(|own| &own.ids);
+        let ids = registrations.into_iter().flat_map(|deleted| &deleted.ids);
         let services: Vec<_> = ids.flat_map(|id| possible_service_names(id)).collect();
         let job_of = |purge: &NearbyPurge| &*self.list[purge.position].job.id;
+        // The longest name wins. Of equally long ones, the reversal makes that the nearest purge.
         let namesakes = purges.iter().rev().filter(|purge| services.contains(&job_of(purge)));
         if let Some(namesake) = namesakes.max_by_key(|purge| job_of(purge).len()) {
             return vec![NearbyPurge { is_namesake: true, ..*namesake }];

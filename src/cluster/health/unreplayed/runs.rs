@@ -1,9 +1,9 @@
-//! How batch jobs and the runs of parents ended, as far as the requests without a state show it.
+//! Decides how batch jobs and the runs of parents ended, as far as the requests without a state show it.
 //!
 //! A plan carries the job of the allocations that it places. A run is judged by those allocations when it is collected,
-//! stopped or purged, because a snapshot shows nothing of it after that.
+//! stopped or purged, because a snapshot shows nothing of it after that. The runs of parents are kept here until that
+//! snapshot. `batch_jobs.rs` handles the jobs without a parent.
 
-use std::collections::BTreeMap;
 use std::mem::take;
 
 use foldhash::{HashMap, HashSet};
@@ -14,7 +14,6 @@ use crate::cluster::health::HealthRecord;
 use crate::cluster::health::jobs::is_live;
 use crate::cluster::health::parent_runs::ChildRun;
 use crate::cluster::health::runs::{AllocEnding, KillReason, RunEnd, RunOutcome, has_timed_out};
-use crate::cluster::health::traces::{CollectedAlloc, CollectedRun};
 use crate::cluster::model::statuses::HasJobType;
 use crate::entry::body::alloc::{AllocUpdate, ApplyPlanResults};
 use crate::entry::message::Message;
@@ -24,31 +23,32 @@ use crate::types::{Index, JobKey};
 
 #[derive(Default)]
 pub(super) struct UnreplayedRuns {
-    placed: HashMap<JobKey, PlacedRun>,
+    /// The batch jobs and the runs that plans have placed, and that have not been stopped or collected since.
+    pub placed: HashMap<JobKey, PlacedRun>,
+    /// The runs of parents that were stopped or collected.
     removed: Vec<RemovedRun>,
-    /// The failed jobs without a parent that were collected, and have not been registered again.
-    collected_jobs: BTreeMap<JobKey, CollectedRun>,
     /// The allocations that their clients ended at their `max_run_duration`.
     timed_out: HashSet<Id>,
     /// The name of the job that preempted each allocation.
     preemptors: HashMap<Id, Option<String>>,
 }
 
-struct PlacedRun {
-    parent_id: Box<str>,
-    launch: Index,
+pub(super) struct PlacedRun {
+    /// It is empty for a job without a parent.
+    pub parent_id: Box<str>,
+    pub launch: Index,
     is_on_every_node: bool,
     /// An allocation has failed, and Nomad has yet to place its replacement.
     awaits_retry: bool,
     /// The allocations in the order of their placement.
-    allocs: Vec<RunAlloc>,
+    pub allocs: Vec<RunAlloc>,
 }
 
-struct RunAlloc {
-    id: Id,
-    node: Id,
-    group: Box<str>,
-    version: u64,
+pub(super) struct RunAlloc {
+    pub id: Id,
+    pub node: Id,
+    pub group: Box<str>,
+    pub version: u64,
 }
 
 /// A run whose end the next snapshot does not show.
@@ -122,7 +122,7 @@ impl HealthRecord {
             Message::AllocClientUpdate(update) => self.unreplayed.runs.note_reports(update),
             Message::JobRegister(register) => {
                 if let Some(job) = &register.job {
-                    self.unreplayed.runs.collected_jobs.remove(&JobKey::canonical(&job.namespace, &job.id));
+                    self.unreplayed.collected_jobs.remove(&JobKey::canonical(&job.namespace, &job.id));
                 }
             }
             Message::JobDeregister(stop) => {
@@ -141,8 +141,7 @@ impl HealthRecord {
     fn run_was_stopped(&mut self, key: JobKey, is_purge: bool) {
         let Some(run) = self.unreplayed.runs.placed.remove(&key) else { return };
         if !run.awaits_retry && !run.parent_id.is_empty() {
-            let removed = self.judge_run(key, &run);
-            self.unreplayed.runs.removed.extend(removed);
+            self.keep_removed_run(key, &run);
         }
         if is_purge {
             self.forget_ended_allocs(&run);
@@ -151,15 +150,18 @@ impl HealthRecord {
 
     fn run_was_collected(&mut self, key: JobKey) {
         let Some(run) = self.unreplayed.runs.placed.remove(&key) else { return };
-        let removed = self.judge_run(key.clone(), &run);
-        if !run.parent_id.is_empty() {
-            self.unreplayed.runs.removed.extend(removed);
-        } else if let Some(RemovedRun { run: ChildRun { end, .. }, .. }) = removed
-            && end.outcome != RunOutcome::Succeeded
-        {
-            self.unreplayed.runs.collected_jobs.insert(key, CollectedRun { end, job_collected: Some(self.now) });
+        if run.parent_id.is_empty() {
+            self.note_collected_job(key, &run);
+        } else {
+            self.keep_removed_run(key, &run);
         }
         self.forget_ended_allocs(&run);
+    }
+
+    fn keep_removed_run(&mut self, key: JobKey, run: &PlacedRun) {
+        if let Some(removed) = self.judge_run(key, run) {
+            self.unreplayed.runs.removed.push(removed);
+        }
     }
 
     fn forget_ended_allocs(&mut self, run: &PlacedRun) {
@@ -170,24 +172,25 @@ impl HealthRecord {
         }
     }
 
-    /// Returns `None` if an allocation that matters has not ended. The last allocation in each place decides, unless an
-    /// earlier one of the same version has succeeded there.
-    fn judge_run(&self, child: JobKey, run: &PlacedRun) -> Option<RemovedRun> {
+    /// Returns how a run has ended, or `None` if an allocation that matters has not ended. The last allocation of each
+    /// slot decides, unless an earlier one of the same version has succeeded there. A slot is an allocation's name,
+    /// together with its node for a sysbatch job.
+    pub(super) fn judge_run(&self, child: JobKey, run: &PlacedRun) -> Option<RemovedRun> {
         let has_succeeded = |end: &RunEnd| end.outcome == RunOutcome::Succeeded;
-        let mut places: HashMap<_, (&RunAlloc, Option<RunEnd>)> = HashMap::default();
+        let mut slots: HashMap<_, (&RunAlloc, Option<RunEnd>)> = HashMap::default();
         for alloc in &run.allocs {
-            let place = (&self.alloc(&alloc.id).name, run.is_on_every_node.then_some(&alloc.node));
-            let is_done = places
-                .get(&place)
+            let slot = (&self.alloc(&alloc.id).name, run.is_on_every_node.then_some(&alloc.node));
+            let is_done = slots
+                .get(&slot)
                 .is_some_and(|(last, end)| last.version == alloc.version && end.as_ref().is_some_and(has_succeeded));
             if !is_done {
-                places.insert(place, (alloc, self.end_of(self.unreplayed_ending(alloc))));
+                slots.insert(slot, (alloc, self.end_of(self.unreplayed_ending(alloc))));
             }
         }
         // A new version runs again whatever has failed and is still wanted.
         let newest = run.allocs.last()?.version;
-        places.retain(|_, (alloc, _)| alloc.version == newest);
-        let ends: Vec<_> = places.into_values().map(|(alloc, end)| Some((alloc, end?))).collect::<Option<_>>()?;
+        slots.retain(|_, (alloc, _)| alloc.version == newest);
+        let ends: Vec<_> = slots.into_values().map(|(alloc, end)| Some((alloc, end?))).collect::<Option<_>>()?;
         let (alloc, end) = ends.into_iter().max_by_key(|(_, end)| end.rank())?;
         Some(RemovedRun {
             parent_id: run.parent_id.clone(),
@@ -198,7 +201,7 @@ impl HealthRecord {
         })
     }
 
-    fn unreplayed_ending<'a>(&self, alloc: &'a RunAlloc) -> AllocEnding<'a> {
+    pub(super) fn unreplayed_ending<'a>(&self, alloc: &'a RunAlloc) -> AllocEnding<'a> {
         let tracked = self.alloc(&alloc.id);
         AllocEnding {
             id: &alloc.id,
@@ -211,50 +214,22 @@ impl HealthRecord {
         }
     }
 
-    /// Returns the failed jobs without a parent that have no allocation in the state. It also notes the collected
-    /// allocations of the jobs that remain, so the record must still have those.
-    pub(in crate::cluster::health) fn take_removed_jobs(&mut self, state: &State) -> BTreeMap<JobKey, CollectedRun> {
-        let mut jobs = take(&mut self.unreplayed.runs.collected_jobs);
-        jobs.retain(|key, _| self.covers(key) && state.job(key).is_none());
-        let mut placed = take(&mut self.unreplayed.runs.placed);
-        for (key, run) in &placed {
-            let Some(job) = state.job(key).filter(|job| self.covers(key) && job.indexes.create == run.launch) else {
-                continue;
-            };
-            for alloc in run.allocs.iter().filter(|alloc| state.alloc(&alloc.id).is_none()) {
-                if let Some(end) = self.end_of(self.unreplayed_ending(alloc)) {
-                    let placed = self.alloc(&alloc.id).placed.index;
-                    let collected = CollectedAlloc { version: alloc.version, placed, end };
-                    self.note_collected(job, &alloc.group, &alloc.node, collected);
-                }
-            }
-            let is_current = run.allocs.last().is_some_and(|alloc| alloc.version == job.version);
-            let is_emptied = !is_live(job) && !job.stop && state.allocs_of(key).next().is_none();
-            if run.parent_id.is_empty()
-                && is_current
-                && is_emptied
-                && let Some(RemovedRun { run: ChildRun { end, .. }, .. }) = self.judge_run(key.clone(), run)
-                && end.outcome != RunOutcome::Succeeded
-            {
-                self.job_mut(key).ended = Some(Box::new(end.clone()));
-                jobs.insert(key.clone(), CollectedRun { end, job_collected: None });
-            }
-        }
-        placed.retain(|_, run| !run.parent_id.is_empty());
-        self.unreplayed.runs.placed = placed;
-        jobs
-    }
-
-    /// Returns the runs whose ends the state does not show, in the order of their launches. The record must have the
+    /// Returns the runs of parents whose ends the state does not show, in launch order. The record must have the
     /// nodes of the state, and must still have the allocations that the state lacks.
     pub(in crate::cluster::health) fn take_removed_runs(&mut self, state: &State) -> Vec<RemovedRun> {
         let mut removed = take(&mut self.unreplayed.runs.removed);
         // Garbage collection removes the allocations of a run before its job.
         for (key, run) in take(&mut self.unreplayed.runs.placed) {
-            if state.job(&key).is_some_and(|job| !is_live(job)) && state.allocs_of(&key).next().is_none() {
-                removed.extend(self.judge_run(key, &run));
+            let is_emptied =
+                || state.job(&key).is_some_and(|job| !is_live(job)) && state.allocs_of(&key).next().is_none();
+            if !run.parent_id.is_empty()
+                && is_emptied()
+                && let Some(judged) = self.judge_run(key, &run)
+            {
+                removed.push(judged);
             }
         }
+        // The names of the nodes were unknown until the snapshot was read.
         for RemovedRun { run, node, .. } in &mut removed {
             if let RunOutcome::Killed(KillReason::Drain(name) | KillReason::LostNode(name)) = &mut run.end.outcome {
                 *name = self.node_name(node);

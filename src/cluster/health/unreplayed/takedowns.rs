@@ -1,5 +1,5 @@
-//! The jobs that somebody stopped, purged or scaled to 0 in entries without a state: whether they were working, and
-//! which services went with them.
+//! Finds the *takedowns* in entries without a state: the requests that stopped a job, purged it or scaled it to 0. It
+//! says whether each such job was working, and which services went with it.
 
 use std::mem::take;
 
@@ -112,7 +112,9 @@ impl UnreplayedTakedowns {
         };
         let Some(key) = key else { return };
         let job = self.jobs.entry(key).or_default();
-        job.spec = plan.job.as_ref().map(|body| RequestedSpec::of(body, entry)).or(job.spec);
+        if let Some(body) = &plan.job {
+            job.spec = Some(RequestedSpec::of(body, entry));
+        }
         let Some(takedown) = job.takedown.and_then(|position| self.list.get_mut(position)) else {
             job.allocs.extend(plan.updated.iter().map(|body| Id::new(&body.id)));
             return;
@@ -188,6 +190,7 @@ impl HealthRecord {
         for takedown in &takedowns.list {
             if takedown.restarted.is_none() && state.job(&takedown.job).is_none() {
                 let offers = self.offers_of(takedown, &takedowns, stored);
+                // Declaring the offers and then none leaves them in the graph as withdrawn.
                 self.graph.declare(&takedown.job, &offers, takedown.at);
                 self.graph.declare(&takedown.job, &[], takedown.at);
             }
@@ -210,14 +213,20 @@ impl HealthRecord {
         working
     }
 
-    /// Without a version of the job, only the IDs of its registrations show its services. If an ID can be read in several
-    /// ways, a name that another job provides is left out.
-    fn offers_of(&self, takedown: &Takedown, all: &UnreplayedTakedowns, stored: &StoredValues<'_>) -> Vec<JobOffer> {
+    /// Returns the services that a job provided. If no request carried the job, only the IDs of its registrations show
+    /// them. If an ID can be read in several ways, a name that another job provides is left out.
+    fn offers_of(
+        &self,
+        takedown: &Takedown,
+        takedowns: &UnreplayedTakedowns,
+        stored: &StoredValues<'_>,
+    ) -> Vec<JobOffer> {
         if let Some(spec) = takedown.spec {
             return if spec.job_type.is_long_running() { stored.offers(spec.origin).to_vec() } else { Vec::new() };
         }
         let mut offers = Vec::new();
-        for id in takedown.allocs.iter().filter_map(|alloc| all.registrations.get(alloc)).flat_map(|own| &own.ids) {
+        let registrations = takedown.allocs.iter().filter_map(|alloc| takedowns.registrations.get(alloc));
+        for id in registrations.flat_map(|deleted| &deleted.ids) {
             let names = possible_service_names(id);
             for name in &names {
                 let offer = JobOffer::of_registration(&takedown.job.namespace, name);
