@@ -2,7 +2,7 @@
 //!
 //! An allocation is *settled* if it works without an issue, or has ended and needs no replacement any more.
 
-mod coverage;
+mod system_nodes;
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
