@@ -3,8 +3,8 @@
 //! A real server schedules jobs on simulated clients. A seed picks faults and surrounds them with innocent acts, so the
 //! recording knows who is to blame. `docs/internals/judges.md` has the commands.
 
-mod answer;
 pub mod clients;
+mod diagnosis;
 mod evidence;
 mod good_day;
 mod judge;

@@ -17,6 +17,8 @@ mod consul;
 mod dice;
 mod docker;
 mod doctor;
+#[path = "../suite/support/doctor_json.rs"]
+mod doctor_json;
 mod fleet;
 #[cfg(feature = "live")]
 mod gate;

@@ -1,120 +1,45 @@
-//! What `raftscope doctor --format json` says, as far as the judge reads it.
+//! Runs `doctor`, and relates its answer to the jobs and the times of a record.
 
 use std::path::Path;
 use std::process::Command;
 
-use jiff::Timestamp;
-use serde::Deserialize;
-
 use super::record::JobKey;
 use super::timeline::Window;
+use crate::doctor_json::{Answer, Moment, Problem};
 use crate::seeds::judged_program;
 
-#[derive(Deserialize)]
-pub struct Answer {
-    pub at: Mark,
-    pub problems: Vec<Problem>,
-    #[serde(default)]
-    pub incidents: Vec<Incident>,
-    pub condition: Option<Condition>,
-    pub healthy_since: Option<Mark>,
-    pub summary: Option<String>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Condition {
-    Healthy,
-    RolledBack,
-    Deploying,
-    Starting,
-    Finished,
-    Idle,
-    Warning,
-    Error,
-    Untried,
-}
-
-#[derive(Deserialize)]
-pub struct Mark {
-    pub index: u64,
-    /// Every entry of these logs has a time.
-    time: Timestamp,
-    #[serde(default)]
-    pub or_earlier: bool,
-}
-
-impl Mark {
-    pub fn nanos(&self) -> i64 {
-        self.time.as_nanosecond() as i64
+/// Diagnoses one job, or the whole cluster.
+pub fn diagnose(raft: &Path, index: u64, job: Option<&JobKey>) -> Result<Answer, String> {
+    let mut command = Command::new(judged_program());
+    command.args(["doctor", "--all", "--format", "json", "--until", &index.to_string()]);
+    let output = command.args(job.map(JobKey::to_string)).arg(raft).output().unwrap();
+    if !matches!(output.status.code(), Some(0 | 1)) {
+        return Err(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr)));
     }
+    let answer: Answer = serde_json::from_slice(&output.stdout).map_err(|error| error.to_string())?;
+    require_times(&answer)?;
+    if answer.at.index == index { Ok(answer) } else { Err(format!("the answer is for entry {}", answer.at.index)) }
 }
 
-#[derive(Deserialize)]
-pub struct Problem {
-    pub id: Option<String>,
-    pub incident: Option<String>,
-    pub check: String,
-    pub severity: String,
-    pub open: bool,
-    pub namespace: Option<String>,
-    pub object: String,
-    pub object_kind: String,
-    pub since: Mark,
-    pub until: Option<Mark>,
-    pub seconds: Option<i64>,
-    pub shortfall: Option<Shortfall>,
-    #[serde(default)]
-    pub stages: Vec<Stage>,
-    pub text: String,
-    pub evidence: Evidence,
-}
-
-/// The fewest allocations that worked, and for how long in all.
-#[derive(Deserialize)]
-pub struct Shortfall {
-    pub working: usize,
-    pub wanted: usize,
-    pub seconds: i64,
-}
-
-#[derive(Deserialize)]
-pub struct Stage {
-    pub check: String,
-    pub until: Option<Mark>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub struct Evidence {
-    pub allocations: Vec<String>,
-    pub deployments: Vec<String>,
-}
-
-#[derive(Deserialize)]
-pub struct Incident {
-    pub id: String,
-    pub problems: Vec<String>,
+/// Every entry of these logs has a time, so every moment must have a time, and every shortfall a length.
+fn require_times(answer: &Answer) -> Result<(), String> {
+    let mut moments = vec![answer.at];
+    moments.extend(answer.healthy_since);
+    for problem in &answer.problems {
+        if problem.shortfall.is_some_and(|shortfall| shortfall.seconds.is_none()) {
+            return Err(format!("the shortfall of {} has no length", problem.label()));
+        }
+        moments.push(problem.lead.since);
+        moments.extend(problem.symptoms().filter_map(|stage| stage.until));
+    }
+    match moments.iter().find(|moment| moment.time.is_none()) {
+        Some(moment) => Err(format!("{moment} has no time")),
+        None => Ok(()),
+    }
 }
 
 impl Answer {
-    /// Asks about one job, or about the whole cluster.
-    pub fn ask(raft: &Path, index: u64, job: Option<&JobKey>) -> Result<Self, String> {
-        let mut command = Command::new(judged_program());
-        command.args(["doctor", "--all", "--format", "json", "--until", &index.to_string()]);
-        let output = command.args(job.map(JobKey::to_string)).arg(raft).output().unwrap();
-        if !matches!(output.status.code(), Some(0 | 1)) {
-            return Err(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr)));
-        }
-        let answer: Answer = serde_json::from_slice(&output.stdout).map_err(|error| error.to_string())?;
-        if answer.at.index == index { Ok(answer) } else { Err(format!("the answer is for entry {}", answer.at.index)) }
-    }
-
-    pub fn open_problems(&self) -> impl Iterator<Item = &Problem> {
-        self.problems.iter().filter(|problem| problem.open)
-    }
-
-    pub fn problems_of(&self, job: &JobKey) -> Vec<&Problem> {
+    pub fn problems_of_job(&self, job: &JobKey) -> Vec<&Problem> {
         self.problems.iter().filter(|problem| problem.job().as_ref() == Some(job)).collect()
     }
 
@@ -124,29 +49,24 @@ impl Answer {
 }
 
 impl Problem {
-    pub fn is_error(&self) -> bool {
-        self.severity == "error"
-    }
-
     pub fn first_check(&self) -> &str {
-        self.stages.first().map_or(&self.check, |stage| &stage.check)
-    }
-
-    pub fn has_had(&self, check: &str) -> bool {
-        self.check == check || self.stages.iter().any(|stage| stage.check == check)
+        &self.stages.first().unwrap_or(&self.lead).check
     }
 
     pub fn span(&self, now: i64) -> Window {
-        Window { from: self.since.nanos(), to: self.until.as_ref().map_or(now, Mark::nanos) }
+        Window { from: self.lead.since.nanos(), to: self.lead.until.map_or(now, Moment::nanos) }
     }
 
     pub fn job(&self) -> Option<JobKey> {
-        let namespace = self.namespace.clone().filter(|_| self.object_kind == "job")?;
-        Some(JobKey { namespace, id: self.object.clone() })
+        if self.subject.object_kind != "job" {
+            return None;
+        }
+        Some(JobKey { namespace: self.subject.namespace.clone()?, id: self.subject.object.clone() })
     }
 
-    pub fn subject(&self) -> String {
-        let name = self.job().map_or_else(|| self.object.clone(), |job| job.to_string());
-        format!("{} {name} ({})", self.object_kind, self.check)
+    /// Names the problem in a verdict, by its object and its check.
+    pub fn label(&self) -> String {
+        let name = self.job().map_or_else(|| self.subject.object.clone(), |job| job.to_string());
+        format!("{} {name} ({})", self.subject.object_kind, self.lead.check)
     }
 }

@@ -1,7 +1,6 @@
 //! Compares the verdict of `doctor JOB` with the API.
 
 use super::ailments::shortfall;
-use super::answer::{Answer, Condition, Mark, Problem};
 use super::counterparts::may_be_unsteady;
 use super::history::History;
 use super::outages::Outages;
@@ -10,6 +9,7 @@ use super::runs::{BatchRun, RunState, last_ended, runs};
 use super::timeline::Window;
 use super::tolerances::{LOG_LAG, SHORTEST_RECOVERY};
 use super::verdict::{Outcome, clock, require};
+use crate::doctor_json::{Answer, Condition, Moment, Problem};
 
 /// The error says what contradicts the condition.
 pub fn condition(history: History<'_>, key: &JobKey, answer: &Answer) -> Outcome {
@@ -22,9 +22,9 @@ pub fn condition(history: History<'_>, key: &JobKey, answer: &Answer) -> Outcome
 fn deciding_problems<'a>(now: &Sample, key: &JobKey, answer: &'a Answer) -> Vec<&'a Problem> {
     let is_of_own_service = |problem: &&Problem| {
         let mut own = now.services.iter().filter(|row| row.namespace == key.namespace && row.job == key.id);
-        problem.object_kind == "service"
-            && problem.namespace.as_ref() == Some(&key.namespace)
-            && own.any(|row| row.service_name == problem.object)
+        problem.subject.object_kind == "service"
+            && problem.subject.namespace.as_ref() == Some(&key.namespace)
+            && own.any(|row| row.service_name == problem.subject.object)
     };
     let mut problems = answer.open_problems_of(key);
     problems.extend(answer.open_problems().filter(is_of_own_service));
@@ -130,7 +130,7 @@ pub fn healthy_since(history: History<'_>, key: &JobKey, answer: &Answer) -> Out
     let near = Window::around(since, LOG_LAG);
     let is_near = |start: Option<i64>| start.is_some_and(|time| near.contains(time));
     let has_reason = mark.or_earlier
-        || answer.problems_of(key).iter().any(|problem| is_near(problem.until.as_ref().map(Mark::nanos)))
+        || answer.problems_of_job(key).iter().any(|problem| is_near(problem.lead.until.map(Moment::nanos)))
         || outages.timeline.may_be_short(near)
         || restarts.iter().any(|restart| near.contains(restart.time) || is_near(history.start_after(restart)));
     if has_reason { Ok(()) } else { complain("no outage or problem ended and no task restarted then".into()) }
@@ -145,10 +145,11 @@ fn a_stale_service_counts_only_against_the_job_that_registered_it() {
     let samples = [Sample { services: from_value(services).unwrap(), ..Sample::default() }];
     let at = json!({"index": 1, "time": "2026-01-01T00:00:00Z"});
     let problem = json!({
-        "check": "stale_service", "severity": "error", "open": true, "since": at, "text": "", "evidence": {},
-        "object_kind": "service", "namespace": "default", "object": "queue-web",
+        "check": "stale_service", "severity": "error", "open": true, "outage": false, "since": at,
+        "text": "", "evidence": {}, "object_kind": "service", "namespace": "default", "object": "queue-web",
     });
-    let answer: Answer = from_value(json!({"at": at, "problems": [problem], "condition": "error"})).unwrap();
+    let problems = vec![from_value(problem).unwrap()];
+    let answer = Answer { problems, condition: Some(Condition::Error), ..Answer::default() };
     let judge = |namespace: &str, id: &str| {
         condition(History(&samples), &JobKey { namespace: namespace.into(), id: id.into() }, &answer)
     };

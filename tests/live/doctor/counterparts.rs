@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use super::ailments::{ailment, failed_runs, shortfall};
-use super::answer::Problem;
 use super::cluster::SERVER_NODE;
 use super::history::{History, belongs_to};
 use super::outages::Outages;
@@ -11,25 +10,32 @@ use super::record::{Allocation, Job, JobKey, Sample};
 use super::reports;
 use super::runs::{BatchRun, last_ended};
 use super::tolerances::{GRACE, RESUMPTION, SHORTEST_RECOVERY};
+use crate::doctor_json::Problem;
 
 pub fn has_counterpart(history: History<'_>, problem: &Problem) -> bool {
     if let Some(outcome) = reports::counterpart(history, problem) {
         return outcome.is_ok();
     }
     let now = history.now();
-    match (problem.object_kind.as_str(), problem.job()) {
-        (_, Some(key)) if problem.check == "wrong_count" => now.family(&key).iter().any(|job| is_miscounted(now, job)),
-        (_, Some(key)) if problem.check == "duplicate_name" => now.family(&key).iter().any(|job| has_twins(now, job)),
-        (_, Some(key)) if problem.check == "deployment_failed" && works_in_its_version(history, &key) => false,
+    match (problem.subject.object_kind.as_str(), problem.job()) {
+        (_, Some(key)) if problem.lead.check == "wrong_count" => {
+            now.family(&key).iter().any(|job| is_miscounted(now, job))
+        }
+        (_, Some(key)) if problem.lead.check == "duplicate_name" => {
+            now.family(&key).iter().any(|job| has_twins(now, job))
+        }
+        (_, Some(key)) if problem.lead.check == "deployment_failed" && works_in_its_version(history, &key) => false,
         (_, Some(key)) if was_collected_after_failure(history, &key) => true,
         (_, Some(key)) => history.within(GRACE).any(|moment| is_in_trouble(moment, &key)),
-        ("node", _) => history.node(&problem.object).is_some_and(|node| {
+        ("node", _) => history.node(&problem.subject.object).is_some_and(|node| {
             !node.is_ready() || !node.is_eligible() || failed_recently(history, |allocation| allocation.node == node.id)
         }),
         ("scheduler", _) => now.is_scheduler_paused,
-        ("service", _) => now.services.iter().filter(|service| service.service_name == problem.object).any(|service| {
-            !now.allocations.iter().any(|allocation| allocation.id == service.allocation && allocation.is_live())
-        }),
+        ("service", _) => {
+            now.services.iter().filter(|service| service.service_name == problem.subject.object).any(|service| {
+                !now.allocations.iter().any(|allocation| allocation.id == service.allocation && allocation.is_live())
+            })
+        }
         _ => false,
     }
 }

@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 
 use regex_lite::{Captures, Regex};
 
-use super::answer::Problem;
 use super::history::History;
 use super::record::{Allocation, Deployment, Job, JobKey, Sample};
+use crate::doctor_json::Problem;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Measure {
@@ -132,7 +132,7 @@ impl Count<'_> {
             Measure::Failing
                 if !problem.stages.is_empty() && problem.stages.iter().all(|stage| stage.until.is_some()) =>
             {
-                let samples = history.newest_first().take_while(|sample| sample.time >= problem.since.nanos());
+                let samples = history.newest_first().take_while(|sample| sample.time >= problem.lead.since.nanos());
                 let then = samples.filter_map(|sample| Some((sample, sample.job(&problem.job()?)?)));
                 then.map(|(sample, job)| self.failing(sample, job, is_only_problem)).collect()
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::ailments::{ailment, duration};
-use super::answer::{Answer, Condition, Problem};
+use super::answer::diagnose;
 use super::counterparts::{has_counterpart, is_undisturbed};
 use super::counts::{counts_in, lowest_count_in};
 use super::history::History;
@@ -12,6 +12,7 @@ use super::record::{Job, JobKey, Record, SECOND};
 use super::spans::{self, JobSpans};
 use super::verdict::{Outcome, Rule, Verdict, clock, require};
 use super::{conditions, reports};
+use crate::doctor_json::{Answer, Condition, Problem};
 
 /// 90 seconds, and a few for polling.
 const OVERDUE: i64 = 94 * SECOND;
@@ -32,7 +33,7 @@ pub fn judge(dir: &Path) -> Verdict {
             continue;
         }
         last_time = now.time;
-        let answer = Answer::ask(&raft, now.index, None);
+        let answer = diagnose(&raft, now.index, None);
         verdict.note(Rule::Answers, "doctor", now.index, answer.as_ref().map(drop).map_err(String::clone));
         let Ok(answer) = answer else { continue };
         let mut moment = Moment { history, answer: &answer, verdict: &mut verdict };
@@ -67,7 +68,8 @@ struct Moment<'a> {
 
 /// The one problem of the answer that has the same check, object and start.
 fn same_problem<'a>(answer: &'a Answer, problem: &Problem) -> Option<&'a Problem> {
-    let is_same = |other: &&Problem| other.subject() == problem.subject() && other.since.index == problem.since.index;
+    let is_same =
+        |other: &&Problem| other.label() == problem.label() && other.lead.since.index == problem.lead.since.index;
     let mut found = answer.problems.iter().filter(is_same);
     found.next().filter(|_| found.next().is_none())
 }
@@ -94,7 +96,7 @@ impl Moment<'_> {
             if let Some(ailment) = ailment(self.history, &job).filter(|_| duration(self.history, &job) > OVERDUE) {
                 // A count of earlier restarts or rollbacks does not say that the job is ailing now.
                 let mut problems = self.answer.open_problems_of(&job).into_iter();
-                let is_found = problems.any(|problem| !problem.check.starts_with("frequent_"));
+                let is_found = problems.any(|problem| !problem.lead.check.starts_with("frequent_"));
                 let outcome = require(is_found, || format!("no open problem, but {ailment}"));
                 self.note(Rule::FindsAilments, &format!("job {job}"), outcome);
             }
@@ -103,9 +105,9 @@ impl Moment<'_> {
 
     fn errors_have_counterparts(&mut self) {
         for problem in self.answer.open_problems().filter(|problem| problem.is_error()) {
-            let complaint = || format!("the API shows nothing wrong, but doctor says {:?}", problem.text);
+            let complaint = || format!("the API shows nothing wrong, but doctor says {:?}", problem.lead.text);
             let outcome = require(has_counterpart(self.history, problem), complaint);
-            self.note(Rule::ErrorsHaveCounterparts, &problem.subject(), outcome);
+            self.note(Rule::ErrorsHaveCounterparts, &problem.label(), outcome);
         }
     }
 
@@ -113,11 +115,12 @@ impl Moment<'_> {
         let history = self.history;
         // Nomad can miscount a healthy job too.
         let is_false_alarm = |problem: &&Problem| {
-            problem.is_error() && !(problem.check == "wrong_count" && has_counterpart(history, problem))
+            problem.is_error() && !(problem.lead.check == "wrong_count" && has_counterpart(history, problem))
         };
         for control in controls.iter().filter(|control| is_undisturbed(history, control)) {
             let alarm = self.answer.open_problems_of(control).into_iter().find(is_false_alarm);
-            let outcome = alarm.map_or(Ok(()), |problem| Err(format!("{}: {:?}", problem.check, problem.text)));
+            let outcome =
+                alarm.map_or(Ok(()), |problem| Err(format!("{}: {:?}", problem.lead.check, problem.lead.text)));
             self.note(Rule::ControlsHaveNoErrors, &format!("job {control}"), outcome);
         }
     }
@@ -125,17 +128,18 @@ impl Moment<'_> {
     fn counts_are_true(&mut self) {
         for problem in self.answer.open_problems() {
             let is_only_problem = problem.job().is_some_and(|job| self.answer.open_problems_of(&job).len() == 1);
-            for count in counts_in(&problem.text) {
+            for count in counts_in(&problem.lead.text) {
                 let outcome = count.check(self.history, problem, is_only_problem);
-                let complain = |actual| format!("the API says {actual}, not {:?}, in {:?}", count.phrase, problem.text);
-                self.note(Rule::CountsAreTrue, &problem.subject(), outcome.map_err(complain));
+                let complain =
+                    |actual| format!("the API says {actual}, not {:?}, in {:?}", count.phrase, problem.lead.text);
+                self.note(Rule::CountsAreTrue, &problem.label(), outcome.map_err(complain));
             }
         }
     }
 
     fn problems_have_incidents(&mut self) {
         for problem in &self.answer.problems {
-            self.note(Rule::ProblemsHaveIncidents, &problem.subject(), self.incident_of(problem));
+            self.note(Rule::ProblemsHaveIncidents, &problem.label(), self.incident_of(problem));
         }
     }
 
@@ -153,7 +157,7 @@ impl Moment<'_> {
         for problem in &self.answer.problems {
             if let Some(before) = same_problem(self.answer, problem).and(same_problem(earlier, problem)) {
                 let complaint = || format!("its id changed from {:?} to {:?}", before.id, problem.id);
-                self.note(Rule::IdsAreStable, &problem.subject(), require(before.id == problem.id, complaint));
+                self.note(Rule::IdsAreStable, &problem.label(), require(before.id == problem.id, complaint));
             }
         }
     }
@@ -161,20 +165,20 @@ impl Moment<'_> {
     /// `outages` are the positions of those problems of the earlier answer that were outages.
     fn outages_keep_their_start(&mut self, earlier: &Answer, outages: &[usize]) {
         for before in outages.iter().map(|position| &earlier.problems[*position]) {
-            let since = before.since.nanos();
+            let since = before.lead.since.nanos();
             let outcome = match self.answer.problems.iter().find(|problem| problem.id == before.id) {
-                Some(problem) => require(problem.since.nanos() == since, || {
-                    format!("its start moved from {} to {}", clock(since), clock(problem.since.nanos()))
+                Some(problem) => require(problem.lead.since.nanos() == since, || {
+                    format!("its start moved from {} to {}", clock(since), clock(problem.lead.since.nanos()))
                 }),
                 None => Err(format!("the problem that began at {} is no longer listed", clock(since))),
             };
-            self.note(Rule::OutagesKeepTheirStart, &before.subject(), outcome);
+            self.note(Rule::OutagesKeepTheirStart, &before.label(), outcome);
         }
     }
 
     fn durations_are_true(&mut self) {
         for problem in &self.answer.problems {
-            self.note(Rule::DurationsAreTrue, &problem.subject(), spans::duration(self.history, problem));
+            self.note(Rule::DurationsAreTrue, &problem.label(), spans::duration(self.history, problem));
         }
     }
 
@@ -182,10 +186,10 @@ impl Moment<'_> {
     fn spans_are_true(&mut self) -> Vec<usize> {
         let (history, answer, mut outages) = (self.history, self.answer, Vec::<usize>::new());
         for (position, problem) in answer.problems.iter().enumerate() {
-            let subject = problem.subject();
+            let subject = problem.label();
             let key = problem.job().filter(|key| keeps_a_count(history, key));
             let job = key.as_ref().map(|key| JobSpans::new(history, key));
-            if let Some((job, count)) = job.as_ref().zip(lowest_count_in(&problem.text)) {
+            if let Some((job, count)) = job.as_ref().zip(lowest_count_in(&problem.lead.text)) {
                 self.note(Rule::LowestCountsAreTrue, &subject, job.lowest_running(problem, &count));
             }
             let Some(job) = job.filter(|job| job.is_outage(problem)) else {
@@ -205,7 +209,7 @@ impl Moment<'_> {
 
     fn finds_reports(&mut self, job: &JobKey) {
         for finding in reports::findings(self.history, job) {
-            self.note(finding.rule, &format!("job {job}"), finding.is_reported(&self.answer.problems_of(job)));
+            self.note(finding.rule, &format!("job {job}"), finding.is_reported(&self.answer.problems_of_job(job)));
         }
     }
 
@@ -213,22 +217,22 @@ impl Moment<'_> {
         for problem in &self.answer.problems {
             if problem.open {
                 let outcome = reports::counterpart(self.history, problem);
-                self.note_if_judged(Rule::ReportsHaveCounterparts, &problem.subject(), outcome);
+                self.note_if_judged(Rule::ReportsHaveCounterparts, &problem.label(), outcome);
             }
-            self.note_if_judged(Rule::CountsAreTrue, &problem.subject(), reports::times(self.history, problem));
+            self.note_if_judged(Rule::CountsAreTrue, &problem.label(), reports::times(self.history, problem));
         }
     }
 
     fn verdict_is_true(&mut self, raft: &Path, job: &JobKey) {
         let (history, subject) = (self.history, format!("job {job}"));
-        let answer = Answer::ask(raft, history.now().index, Some(job));
+        let answer = diagnose(raft, history.now().index, Some(job));
         self.note(Rule::Answers, &subject, answer.as_ref().map(drop).map_err(String::clone));
         let Ok(answer) = answer else { return };
         self.note(Rule::ConditionsAreTrue, &subject, conditions::condition(history, job, &answer));
         if matches!(answer.condition, Some(Condition::Healthy | Condition::RolledBack)) && keeps_a_count(history, job) {
             self.note(Rule::HealthySinceIsTrue, &subject, conditions::healthy_since(history, job, &answer));
         }
-        let summary = answer.summary.as_deref().unwrap_or_default();
+        let summary = &answer.summary;
         for count in counts_in(summary) {
             let complain = |actual| format!("the API says {actual}, not {:?}, in {summary:?}", count.phrase);
             let outcome = count.check_summary(history.now(), job).map(|outcome| outcome.map_err(complain));

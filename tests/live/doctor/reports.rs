@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use super::answer::Problem;
 use super::counts::times_in;
 use super::history::{History, TaskRestart, belongs_to};
 use super::record::{Allocation, Deployment, JobKey, Sample};
@@ -11,6 +10,7 @@ use super::runs::{BatchRun, RunState, last_ended};
 use super::tasks::RestartCause;
 use super::tolerances::{FREQUENT, GRACE, LOG_LAG, SLOW_STOP};
 use super::verdict::{Outcome, Rule, require};
+use crate::doctor_json::Problem;
 
 /// Something that the API shows beyond doubt, and that a problem of the job must report.
 pub struct Finding {
@@ -26,8 +26,8 @@ pub struct Finding {
 impl Finding {
     pub fn is_reported(&self, problems: &[&Problem]) -> Outcome {
         let reports = |problem: &&Problem| {
-            let has_check = self.checks.is_empty() || self.checks.iter().any(|check| problem.has_had(check));
-            let names_it = self.allocation.as_ref().is_some_and(|id| problem.text.contains(&id[..8]));
+            let has_check = self.checks.is_empty() || self.checks.iter().any(|check| problem.involves(check));
+            let names_it = self.allocation.as_ref().is_some_and(|id| problem.lead.text.contains(&id[..8]));
             (problem.open || !self.must_be_open) && (has_check || names_it)
         };
         require(problems.iter().any(reports), || format!("no problem says that {}", self.what))
@@ -70,7 +70,7 @@ pub fn findings(history: History<'_>, key: &JobKey) -> Vec<Finding> {
 pub fn counterpart(history: History<'_>, problem: &Problem) -> Option<Outcome> {
     let key = &problem.job()?;
     let recently = |holds: &dyn Fn(History<'_>) -> bool| history.within(GRACE).any(holds);
-    let (holds, complaint) = match problem.check.as_str() {
+    let (holds, complaint) = match problem.lead.check.as_str() {
         "frequent_restarts" => {
             let most = by_task(history, key, |restart| restart.cause != RestartCause::Request).into_iter().max();
             (most.is_some_and(|most| most >= FREQUENT), "no task restarted that often without a request")
@@ -83,13 +83,13 @@ pub fn counterpart(history: History<'_>, problem: &Problem) -> Option<Outcome> {
         "still_running" => (recently(&|moment| may_linger(moment, key)), "nothing runs that should have stopped"),
         _ => return None,
     };
-    Some(require(holds, || format!("{complaint}, but doctor says {:?}", problem.text)))
+    Some(require(holds, || format!("{complaint}, but doctor says {:?}", problem.lead.text)))
 }
 
 /// Judges `restarted N times` and `rolled back N times`. `None` for a problem of another kind.
 pub fn times(history: History<'_>, problem: &Problem) -> Option<Outcome> {
     let key = &problem.job()?;
-    let (verb, possible) = match problem.check.as_str() {
+    let (verb, possible) = match problem.lead.check.as_str() {
         "frequent_restarts" => {
             // A series that has ended leaves out the later restarts.
             let span = problem.span(history.now().time).widened(LOG_LAG);
@@ -107,8 +107,8 @@ pub fn times(history: History<'_>, problem: &Problem) -> Option<Outcome> {
         }
         _ => return None,
     };
-    let is_true = times_in(&problem.text, verb).is_some_and(|count| possible.contains(&count));
-    Some(require(is_true, || format!("the API says that it {verb} {possible:?} times, not {:?}", problem.text)))
+    let is_true = times_in(&problem.lead.text, verb).is_some_and(|count| possible.contains(&count));
+    Some(require(is_true, || format!("the API says that it {verb} {possible:?} times, not {:?}", problem.lead.text)))
 }
 
 /// How many restarts fit, for each task. A replacement has the name of its allocation, and continues the count.

@@ -3,7 +3,6 @@
 use std::ops::RangeInclusive;
 
 use super::ailments::shortfall;
-use super::answer::Problem;
 use super::counterparts::{may_be_unsteady, waits_for_template};
 use super::counts::LowestCount;
 use super::history::History;
@@ -12,6 +11,7 @@ use super::record::{Allocation, Deployment, Job, JobKey, SECOND, Sample};
 use super::timeline::{Standard, Stretch, Timeline, Window};
 use super::tolerances::{GRACE, LATE_START, LOG_LAG, RESUMPTION, ROUNDING};
 use super::verdict::{Outcome, clock, require};
+use crate::doctor_json::{Moment, Problem};
 
 /// These checks are symptoms of an outage if their job is short.
 const SYMPTOMS: [&str; 9] = [
@@ -54,11 +54,11 @@ impl<'r> JobSpans<'r> {
     /// Whether the problem says that it is an outage, or has to be one.
     pub fn is_outage(&self, problem: &Problem) -> bool {
         problem.shortfall.is_some()
-            || (SYMPTOMS.contains(&problem.check.as_str()) && self.covered(problem).next().is_some())
+            || (SYMPTOMS.contains(&problem.lead.check.as_str()) && self.covered(problem).next().is_some())
     }
 
     pub fn start(&self, problem: &Problem) -> Outcome {
-        let (since, timeline) = (problem.since.nanos(), &self.outages.timeline);
+        let (since, timeline) = (problem.lead.since.nanos(), &self.outages.timeline);
         let is_new_want = timeline.wants_change(Window { from: since - LATE_START - LOG_LAG, to: since });
         let delay = if is_new_want { LATE_START + LOG_LAG } else { LOG_LAG };
         if let Some(outage) = self.outages.surrounding(since, delay, 0) {
@@ -74,7 +74,7 @@ impl<'r> JobSpans<'r> {
 
     /// A problem can begin before anything is missing: a canary fails or fits nowhere, or a new version is held up.
     fn began_with_a_rollout(&self, problem: &Problem) -> bool {
-        let since = problem.since.nanos();
+        let since = problem.lead.since.nanos();
         let began = |holds: &dyn Fn(&Sample, &Job) -> bool| {
             turns(self.history, since, |sample| sample.job(self.key).is_some_and(|job| holds(sample, job)))
         };
@@ -94,7 +94,7 @@ impl<'r> JobSpans<'r> {
     }
 
     pub fn end(&self, problem: &Problem) -> Outcome {
-        let Some(until) = problem.until.as_ref().map(|until| until.nanos()) else {
+        let Some(until) = problem.lead.until.map(Moment::nanos) else {
             let now = self.history.now().time;
             let goes_on =
                 self.may_suffer(Window { from: now - GRACE, to: now }) || may_be_unsteady(self.history, self.key);
@@ -128,33 +128,37 @@ impl<'r> JobSpans<'r> {
             return require(was_only_starting, || "it has no shortfall, although the job was short".into());
         };
         let (span, timeline) = (self.span(problem), &self.outages.timeline);
-        lowest(timeline, span, claim.working, claim.wanted)?;
-        let possible = time_at(timeline, span, claim.working, claim.wanted);
-        require(possible.contains(&(claim.seconds * SECOND)), || {
+        let (Ok(working), Ok(wanted)) = (usize::try_from(claim.working), usize::try_from(claim.wanted)) else {
+            return Err(format!("its count is {} of {}", claim.working, claim.wanted));
+        };
+        let seconds = i64::from(claim.seconds.ok_or("its shortfall has no length")?);
+        lowest(timeline, span, working, wanted)?;
+        let possible = time_at(timeline, span, working, wanted);
+        require(possible.contains(&(seconds * SECOND)), || {
             // An open problem gets longer with every moment, and one complaint is enough for it.
-            let side = if claim.seconds * SECOND < *possible.start() { "short" } else { "long" };
+            let side = if seconds * SECOND < *possible.start() { "short" } else { "long" };
             let (least, most) = (possible.start() / SECOND, possible.end() / SECOND);
-            let numbers = format!(": {} s, not {least} to {most} s", claim.seconds);
+            let numbers = format!(": {seconds} s, not {least} to {most} s");
             let numbers = if problem.open { "" } else { &numbers };
-            format!("its time at {} of {} is too {side}{numbers}", claim.working, claim.wanted)
+            format!("its time at {working} of {wanted} is too {side}{numbers}")
         })
     }
 
     pub fn lowest_running(&self, problem: &Problem, count: &LowestCount<'_>) -> Outcome {
         let timeline = Timeline::new(self.history, self.key, Standard::Running, count.group);
         let outcome = lowest(&timeline, self.span(problem), count.running, count.wanted);
-        outcome.map_err(|complaint| format!("{complaint}, in {:?}", problem.text))
+        outcome.map_err(|complaint| format!("{complaint}, in {:?}", problem.lead.text))
     }
 
     /// Whether two problems of the job, both of them outages, are really two.
     pub fn are_distinct(&self, one: &Problem, other: &Problem) -> Outcome {
-        let names = || format!("{} since {}", other.check, clock(other.since.nanos()));
+        let names = || format!("{} since {}", other.lead.check, clock(other.lead.since.nanos()));
         if let Some(outage) = self.covered(one).find(|outage| self.covered(other).any(|same| same == *outage)) {
             return Err(format!("the outage that began at {} is also {}", clock(outage.from), names()));
         }
         let first_failure = |problem: &Problem| {
-            let is_failure = TASK_FAILURES.iter().any(|check| problem.has_had(check));
-            self.outages.failure_near(problem.since.nanos()).filter(|_| is_failure)
+            let is_failure = TASK_FAILURES.iter().any(|check| problem.involves(check));
+            self.outages.failure_near(problem.lead.since.nanos()).filter(|_| is_failure)
         };
         let is_resumed = first_failure(one).zip(first_failure(other)).is_some_and(|(first, second)| {
             let between = Window { from: first.time.min(second.time), to: first.time.max(second.time) };
@@ -194,7 +198,7 @@ fn time_at(timeline: &Timeline, span: Window, present: usize, wanted: usize) -> 
 }
 
 pub fn duration(history: History<'_>, problem: &Problem) -> Outcome {
-    require(problem.open == problem.until.is_none(), || "`open` contradicts `until`".into())?;
+    require(problem.open == problem.lead.until.is_none(), || "`open` contradicts `until`".into())?;
     let span = problem.span(history.now().time);
     // The clock variable is dated a little before its entry.
     let margin = if problem.open { ROUNDING + LOG_LAG } else { ROUNDING };
@@ -206,7 +210,7 @@ pub fn duration(history: History<'_>, problem: &Problem) -> Outcome {
 
 /// Judges the start of a problem other than an outage. Returns `None` if the API has no time for it.
 pub fn other_start(history: History<'_>, problem: &Problem) -> Option<Outcome> {
-    let since = problem.since.nanos();
+    let since = problem.lead.since.nanos();
     let is_timely = match problem.first_check() {
         "deployment_failed" | "deployment_reverted" => {
             let key = problem.job()?;
@@ -224,7 +228,7 @@ pub fn other_start(history: History<'_>, problem: &Problem) -> Option<Outcome> {
                 rows.any(|row| row.namespace == key.namespace && row.job == key.id && is_new_failure(row))
             })
         }
-        "node_down" => turns(history, since, |sample| node_is_down(sample, &problem.object)),
+        "node_down" => turns(history, since, |sample| node_is_down(sample, &problem.subject.object)),
         "scheduler_paused" => turns(history, since, |sample| sample.is_scheduler_paused),
         check if TASK_FAILURES.contains(&check) => {
             // A loaded client can take seconds to report a failure, and the problem may be dated by that report.
@@ -241,11 +245,11 @@ pub fn other_start(history: History<'_>, problem: &Problem) -> Option<Outcome> {
 
 /// Judges the end of a problem other than an outage. Returns `None` if the API has no time for it.
 pub fn other_end(history: History<'_>, problem: &Problem) -> Option<Outcome> {
-    let until = problem.until.as_ref()?.nanos();
-    let is_timely = match problem.check.as_str() {
+    let until = problem.lead.until?.nanos();
+    let is_timely = match problem.lead.check.as_str() {
         // The problem of a collected node lasts as long as a job suffers from its loss.
-        "node_down" if history.newest_first().all(|sample| sample.node(&problem.object).is_some()) => {
-            turns(history, until, |sample| !node_is_down(sample, &problem.object))
+        "node_down" if history.newest_first().all(|sample| sample.node(&problem.subject.object).is_some()) => {
+            turns(history, until, |sample| !node_is_down(sample, &problem.subject.object))
         }
         "scheduler_paused" => turns(history, until, |sample| !sample.is_scheduler_paused),
         _ => return None,

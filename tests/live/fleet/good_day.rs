@@ -1,6 +1,5 @@
 //! The severities and the outages of `doctor`, judged by a generated good day with one real fault.
 
-mod answer;
 mod harm;
 mod judge;
 mod shares;

@@ -6,36 +6,41 @@
 mod tests;
 
 use std::collections::BTreeSet;
-use std::iter;
 use std::path::Path;
 
 use rayon::prelude::*;
 
-use super::answer::{Answer, Basis, Cause, Incident, Problem, Stage};
+use super::diagnosis::Diagnosis;
 use super::evidence::Evidence;
 use super::score::{Blame, FaultResult, Subject, Verdict};
 use super::truth::{Act, ActKind, FaultNumber, Truth};
+use crate::doctor_json::{Answer, Basis, Cause, Incident, Problem, Stage};
 
 pub fn judge_recording(dir: &Path) -> Verdict {
     let truth = Truth::read(dir);
-    let ask = |evidence: Evidence| {
-        evidence.moments(&truth).into_par_iter().map(move |index| Answer::ask(dir, evidence, index))
+    let diagnose = |evidence: Evidence| {
+        let ranges = evidence.moments(&truth).into_par_iter().map(|index| Some(format!("--last-index={}", index?)));
+        ranges.map(move |range| Diagnosis::of(dir, evidence, range))
     };
-    let answers: Vec<Answer> = Evidence::ALL.into_par_iter().flat_map(ask).collect();
-    let verdict = judge(&truth, &answers);
+    let diagnoses: Vec<Diagnosis> = Evidence::ALL.into_par_iter().flat_map(diagnose).collect();
+    let verdict = judge(&truth, &diagnoses);
     assert!(verdict.faults.iter().any(|fault| fault.incidents > 0), "doctor finds no fault in {}", dir.display());
     verdict
 }
 
-/// The answers are in order, and the last one from the whole log is about the end of the run.
-fn judge(truth: &Truth, answers: &[Answer]) -> Verdict {
+/// The diagnoses are in order, and the last one from the whole log is about the end of the run.
+fn judge(truth: &Truth, diagnoses: &[Diagnosis]) -> Verdict {
     let mut verdict = Verdict::default();
-    for answer in answers {
-        let moment = Moment { truth, answer };
-        answer.problems.iter().for_each(|problem| moment.judge_problem(problem, &mut verdict));
-        answer.incidents.iter().for_each(|incident| moment.judge_incident(incident, &mut verdict));
+    for diagnosis in diagnoses {
+        let moment = Moment::new(truth, diagnosis);
+        for problem in &diagnosis.answer.problems {
+            moment.judge_problem(problem, &mut verdict);
+        }
+        for incident in &diagnosis.answer.incidents {
+            moment.judge_incident(incident, &mut verdict);
+        }
     }
-    let end = Moment { truth, answer: answers.iter().rfind(|answer| answer.evidence == Evidence::WholeLog).unwrap() };
+    let end = Moment::new(truth, diagnoses.iter().rfind(|diagnosis| diagnosis.evidence == Evidence::WholeLog).unwrap());
     verdict.faults = (0..truth.faults.len()).map(|fault| end.result_of(fault)).collect();
     verdict.other_incidents = end.answer.incidents.iter().filter(|incident| end.faults_in(incident).is_empty()).count();
     verdict
@@ -43,18 +48,25 @@ fn judge(truth: &Truth, answers: &[Answer]) -> Verdict {
 
 /// Returns true if the job's cause is at the root of the chain, and its incident is that of the chain's first failed job.
 fn is_linked(job: &str, chain: &[String], problems: &[&Problem]) -> bool {
-    let open = |job: &str| problems.iter().find(|problem| problem.object == job && problem.leading.until.is_none());
+    let open =
+        |job: &str| problems.iter().find(|problem| problem.subject.object == job && problem.lead.until.is_none());
     let (Some(own), Some(first)) = (open(job), chain.iter().find_map(|job| open(job))) else { return false };
-    own.incident == first.incident
-        && own.leading.cause.as_ref().is_some_and(|cause| cause.act["object"]["id"] == chain[0])
+    let act = own.lead.cause.as_ref().and_then(|cause| cause.act.as_ref());
+    own.incident == first.incident && act.is_some_and(|act| act.object.id.as_ref() == Some(&chain[0]))
 }
 
 struct Moment<'a> {
     truth: &'a Truth,
+    evidence: Evidence,
+    command: &'a str,
     answer: &'a Answer,
 }
 
-impl Moment<'_> {
+impl<'a> Moment<'a> {
+    fn new(truth: &'a Truth, Diagnosis { evidence, command, answer }: &'a Diagnosis) -> Self {
+        Moment { truth, evidence: *evidence, command, answer }
+    }
+
     /// The act at the cause's index. For another entry of a request, it is the sender's latest act before that entry.
     fn act_of(&self, cause: &Cause) -> Option<&Act> {
         let acts = &self.truth.acts;
@@ -64,8 +76,8 @@ impl Moment<'_> {
 
     fn fault_of(&self, problem: &Problem, stage: &Stage) -> Option<FaultNumber> {
         let end = stage.until.map_or(self.answer.at.index + 1, |until| until.index);
-        let by_object = self.truth.fault_of(&problem.object, end);
-        if problem.object_kind == "job" {
+        let by_object = self.truth.fault_of(&problem.subject.object, end);
+        if problem.subject.object_kind == "job" {
             return by_object;
         }
         // A problem may be about an operation as a whole, or about a node that harms only its jobs.
@@ -74,7 +86,7 @@ impl Moment<'_> {
 
     /// The direct effect of an innocent act belongs to no fault, even if a fault has hit the job before.
     fn owner_of(&self, problem: &Problem) -> Option<FaultNumber> {
-        let stage = &problem.leading;
+        let stage = &problem.lead;
         let is_innocent = stage.cause.as_ref().is_some_and(|cause| {
             self.is_direct_effect(cause, problem, stage) && self.act_of(cause).is_some_and(|act| act.fault.is_none())
         });
@@ -82,12 +94,12 @@ impl Moment<'_> {
     }
 
     fn problems_in(&self, incident: &Incident) -> impl Iterator<Item = &Problem> {
-        self.answer.problems.iter().filter(|problem| problem.incident == incident.id)
+        self.answer.problems.iter().filter(|problem| problem.incident() == incident.id)
     }
 
     fn faults_in(&self, incident: &Incident) -> BTreeSet<FaultNumber> {
         // The scheduler can give up the evaluations of any job, which is a fault of its own that no story plans.
-        let planned = self.problems_in(incident).filter(|problem| problem.leading.check != "evals_failing");
+        let planned = self.problems_in(incident).filter(|problem| problem.lead.check != "evals_failing");
         planned.filter_map(|problem| self.owner_of(problem)).collect()
     }
 
@@ -106,8 +118,8 @@ impl Moment<'_> {
     /// takes its node or its jobs out of service.
     fn is_direct_effect(&self, cause: &Cause, problem: &Problem, stage: &Stage) -> bool {
         let Some(act) = self.act_of(cause) else { return false };
-        let is_drained = act.kind == ActKind::Drain && act.displaced.contains(&problem.object);
-        let is_touched = act.object == problem.object || is_drained;
+        let is_drained = act.kind == ActKind::Drain && act.displaced.contains(&problem.subject.object);
+        let is_touched = act.object == problem.subject.object || is_drained;
         let is_removal = matches!(act.kind, ActKind::Drain | ActKind::Stop) && self.fault_of(problem, stage).is_none();
         is_touched && (is_removal || ["too_few_running", "interrupted"].contains(&&*stage.check))
     }
@@ -121,7 +133,7 @@ impl Moment<'_> {
     }
 
     fn subject(&self, id: &str) -> Subject {
-        Subject { evidence: self.answer.evidence, id: id.to_owned() }
+        Subject { evidence: self.evidence, id: id.to_owned() }
     }
 
     fn remark(&self, symptom: &str, cause: Option<&Cause>, fault: Option<FaultNumber>) -> String {
@@ -134,26 +146,26 @@ impl Moment<'_> {
             None => "no fault had hit it".to_owned(),
         };
         let lines = [
-            format!("from {} at entry {}:", self.answer.evidence, self.answer.at.index),
+            format!("from {} at entry {}:", self.evidence, self.answer.at.index),
             format!("symptom: {symptom}"),
             format!("named:   {named}"),
             format!("truth:   {truth}"),
-            format!("repeat:  {}", self.answer.command),
+            format!("repeat:  {}", self.command),
         ];
         lines.join("\n      ")
     }
 
     fn remark_on_stage(&self, problem: &Problem, stage: &Stage) -> String {
-        let symptom = format!("{} [{}] {}", problem.object, stage.check, stage.text);
+        let symptom = format!("{} [{}] {}", problem.subject.object, stage.check, stage.text);
         self.remark(&symptom, stage.cause.as_ref(), self.fault_of(problem, stage))
     }
 
     fn judge_problem(&self, problem: &Problem, verdict: &mut Verdict) {
-        let is_scored = self.answer.evidence == Evidence::WholeLog;
+        let is_scored = self.evidence == Evidence::WholeLog;
         if is_scored {
-            verdict.problems.insert(problem.id.clone());
+            verdict.problems.insert(problem.id().to_owned());
         }
-        for stage in iter::once(&problem.leading).chain(&problem.stages) {
+        for stage in problem.symptoms() {
             let Some(cause) = stage.cause.as_ref().filter(|cause| self.blames_innocent(cause, problem, stage)) else {
                 continue;
             };
@@ -162,30 +174,30 @@ impl Moment<'_> {
                 Basis::Suspected if is_scored => &mut verdict.suspected_innocents,
                 Basis::Suspected => continue,
             };
-            remarks.entry(self.subject(&problem.id)).or_insert(self.remark_on_stage(problem, stage));
+            remarks.entry(self.subject(problem.id())).or_insert(self.remark_on_stage(problem, stage));
         }
     }
 
     fn judge_incident(&self, incident: &Incident, verdict: &mut Verdict) {
         let faults = self.faults_in(incident);
         let key = self.subject(&format!("incident {}", incident.id));
-        if faults.len() > 1 && self.answer.evidence == Evidence::WholeLog {
+        if faults.len() > 1 && self.evidence == Evidence::WholeLog {
             let kinds: Vec<_> = faults.iter().map(|fault| self.truth.faults[*fault].kind).collect();
-            let Answer { at, command, .. } = self.answer;
+            let Moment { answer: Answer { at, .. }, command, .. } = self;
             let remark =
                 format!("at entry {}: {kinds:?} are in \"{}\"\n      repeat:  {command}", at.index, incident.text);
             verdict.merged_faults.entry(key.clone()).or_insert(remark);
         }
         let Some(cause) = incident.cause.as_ref().filter(|cause| cause.basis == Basis::Proven) else { return };
         let mut wronged = self.problems_in(incident).filter(|problem| {
-            self.fault_of(problem, &problem.leading).is_some() && self.blames_innocent(cause, problem, &problem.leading)
+            self.fault_of(problem, &problem.lead).is_some() && self.blames_innocent(cause, problem, &problem.lead)
         });
         // An incident that only repeats the mistake of its problem is not counted again.
         if let Some(problem) =
-            wronged.find(|problem| !verdict.proven_innocents.contains_key(&self.subject(&problem.id)))
+            wronged.find(|problem| !verdict.proven_innocents.contains_key(&self.subject(problem.id())))
         {
-            let symptom = format!("{} is in the incident \"{}\"", problem.object, incident.text);
-            let remark = self.remark(&symptom, Some(cause), self.fault_of(problem, &problem.leading));
+            let symptom = format!("{} is in the incident \"{}\"", problem.subject.object, incident.text);
+            let remark = self.remark(&symptom, Some(cause), self.fault_of(problem, &problem.lead));
             verdict.proven_innocents.entry(key).or_insert(remark);
         }
     }
@@ -196,20 +208,20 @@ impl Moment<'_> {
         let mut problems: Vec<&Problem> = self.answer.problems.iter().filter(is_own).collect();
         let incidents = problems.iter().map(|problem| &problem.incident).collect::<BTreeSet<_>>().len();
         // The cause of a drained or dead node is obvious, and would hide whether its jobs get theirs.
-        if problems.iter().any(|problem| problem.object_kind == "job") {
-            problems.retain(|problem| problem.object_kind == "job");
+        if problems.iter().any(|problem| problem.subject.object_kind == "job") {
+            problems.retain(|problem| problem.subject.object_kind == "job");
         }
         let mut blames = Vec::new();
         let mut proofs = 0;
         let mut misses = Vec::new();
         for problem in &problems {
-            let cause = problem.leading.cause.as_ref();
+            let cause = problem.lead.cause.as_ref();
             let blame = self.blame(number, cause);
             let is_proven = cause.is_some_and(|cause| cause.basis == Basis::Proven);
             blames.push(blame);
             proofs += usize::from(blame == Blame::Right && is_proven);
             if blame != Blame::Right || (fault.needs_proof && !is_proven) {
-                misses.push(self.remark_on_stage(problem, &problem.leading));
+                misses.push(self.remark_on_stage(problem, &problem.lead));
             }
         }
         if problems.is_empty() {

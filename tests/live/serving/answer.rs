@@ -1,84 +1,31 @@
-//! What `raftscope doctor --json` says, as far as the judge reads it.
+//! Runs `doctor`, and reads the recoveries and the downtime that it claims.
 
 use std::path::Path;
 use std::process::Command;
 
-use jiff::Timestamp;
-use serde::Deserialize;
-
+use crate::doctor_json::{Answer, Availability, Problem, Shortfall};
 use crate::seeds::judged_program;
 
-#[derive(Deserialize)]
-pub struct Answer {
-    #[serde(default)]
-    pub summary: String,
-    pub healthy_since: Option<Mark>,
-    pub problems: Vec<Problem>,
+pub fn claims_recovery(problem: &Problem) -> bool {
+    let is_outage = problem.outage || problem.shortfall.is_some() || problem.availability.is_some();
+    is_outage && problem.ending.as_ref().is_some_and(|ending| ending.recovered)
 }
 
-#[derive(Clone, Copy, Deserialize)]
-pub struct Mark {
-    /// Every entry of these logs has a time.
-    time: Timestamp,
-}
-
-#[derive(Deserialize)]
-pub struct Problem {
-    pub object: String,
-    pub until: Option<Mark>,
-    outage: bool,
-    ending: Option<Ending>,
-    shortfall: Option<Shortfall>,
-    availability: Option<Downtime>,
-}
-
-#[derive(Deserialize)]
-struct Ending {
-    recovered: bool,
-}
-
-#[derive(Deserialize)]
-struct Shortfall {
-    working: usize,
-    seconds: Option<i64>,
-}
-
-#[derive(Clone, Copy, Default, Deserialize)]
-pub struct Downtime {
-    pub down_seconds: i64,
-    pub unknown_seconds: i64,
-}
-
-impl Mark {
-    pub fn nanos(self) -> i64 {
-        self.time.as_nanosecond() as i64
-    }
-}
-
-impl Problem {
-    pub fn claims_recovery(&self) -> bool {
-        let is_outage = self.outage || self.shortfall.is_some() || self.availability.is_some();
-        is_outage && self.ending.as_ref().is_some_and(|ending| ending.recovered)
-    }
-
-    /// A build without `availability` gives the downtime as a shortfall with nothing working.
-    fn downtime(&self) -> Downtime {
-        match (self.availability, &self.shortfall) {
-            (Some(downtime), _) => downtime,
-            (None, Some(Shortfall { working: 0, seconds: Some(seconds) })) => {
-                Downtime { down_seconds: *seconds, unknown_seconds: 0 }
-            }
-            (None, _) => Downtime::default(),
+/// A build without `availability` gives the downtime as a shortfall with nothing working.
+fn downtime(problem: &Problem) -> Availability {
+    match (problem.availability, problem.shortfall) {
+        (Some(downtime), _) => downtime,
+        (None, Some(Shortfall { working: 0, seconds: Some(seconds), .. })) => {
+            Availability { down_seconds: seconds.into(), unknown_seconds: 0 }
         }
+        (None, _) => Availability::default(),
     }
 }
 
-impl Downtime {
-    pub fn of(problems: &[&Problem]) -> Self {
-        Downtime {
-            down_seconds: problems.iter().map(|problem| problem.downtime().down_seconds).sum(),
-            unknown_seconds: problems.iter().map(|problem| problem.downtime().unknown_seconds).sum(),
-        }
+pub fn total_downtime(problems: &[&Problem]) -> Availability {
+    Availability {
+        down_seconds: problems.iter().map(|problem| downtime(problem).down_seconds).sum(),
+        unknown_seconds: problems.iter().map(|problem| downtime(problem).unknown_seconds).sum(),
     }
 }
 
@@ -92,15 +39,15 @@ pub struct Question<'a> {
 impl Question<'_> {
     /// Asks for the problems of all jobs, including those that have ended.
     pub fn ask_for_problems(self) -> Answer {
-        self.ask("--all")
+        self.diagnose("--all")
     }
 
     /// Asks how one job stands.
     pub fn ask_about(self, job: &str) -> Answer {
-        self.ask(job)
+        self.diagnose(job)
     }
 
-    fn ask(self, argument: &str) -> Answer {
+    fn diagnose(self, argument: &str) -> Answer {
         let mut command = Command::new(judged_program());
         command.args(["doctor", "--json", "--until", &self.index.to_string(), argument]).arg(self.raft);
         let output = command.output().unwrap();
@@ -109,7 +56,13 @@ impl Question<'_> {
             "{command:?}: {}",
             String::from_utf8_lossy(&output.stderr)
         );
-        serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{command:?}: {error}"))
+        let answer: Answer =
+            serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{command:?}: {error}"));
+        // Every entry of these logs has a time.
+        for moment in answer.problems.iter().filter_map(|problem| problem.lead.until).chain(answer.healthy_since) {
+            assert!(moment.time.is_some(), "{command:?}: {moment} has no time");
+        }
+        answer
     }
 
     /// Returns a command line that shows the answer for one job.

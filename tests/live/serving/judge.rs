@@ -6,10 +6,11 @@ use std::fmt;
 
 use jiff::Timestamp;
 
-use super::answer::{Answer, Downtime, Problem};
+use super::answer::{claims_recovery, total_downtime};
 use super::record::SECOND;
 use super::tolerances::{LOG_LAG, PER_STRETCH};
 use super::truth::{State, Truth, outages, stretches};
+use crate::doctor_json::{Answer, Availability, Problem};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rule {
@@ -65,9 +66,10 @@ pub fn judge_summary(truth: &Truth<'_>, answer: &Answer) -> Option<Contradiction
 
 /// Judges the recoveries and the downtime in all problems of one job.
 pub fn judge_problems(truth: &Truth<'_>, problems: &[&Problem]) -> Vec<Contradiction> {
-    let recoveries = problems.iter().filter(|problem| problem.claims_recovery()).filter_map(|problem| problem.until);
+    let recoveries =
+        problems.iter().filter(|problem| claims_recovery(problem)).filter_map(|problem| problem.lead.until);
     let mut found: Vec<Contradiction> = recoveries.filter_map(|until| judge_recovery(truth, until.nanos())).collect();
-    found.extend(judge_downtime(truth, Downtime::of(problems)));
+    found.extend(judge_downtime(truth, total_downtime(problems)));
     found
 }
 
@@ -90,8 +92,8 @@ fn judge_recovery(truth: &Truth<'_>, recovery: i64) -> Option<Contradiction> {
 
 /// The time down or unknown must cover the outages that the log shows. The time down must fit into the time in which
 /// the job did not answer, or seemed not to.
-fn judge_downtime(truth: &Truth<'_>, claim: Downtime) -> Option<Contradiction> {
-    let Downtime { down_seconds, unknown_seconds } = claim;
+fn judge_downtime(truth: &Truth<'_>, claim: Availability) -> Option<Contradiction> {
+    let Availability { down_seconds, unknown_seconds } = claim;
     let claimed = format!("it claims {down_seconds} s down and {unknown_seconds} s unknown");
 
     let shown = truth.least_time(|state| state == State::Down);

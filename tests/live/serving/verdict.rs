@@ -6,10 +6,11 @@ use std::path::Path;
 
 use rayon::prelude::*;
 
-use super::answer::{Answer, Downtime, Problem, Question};
+use super::answer::{Question, total_downtime};
 use super::judge::{self, Contradiction, Rule};
 use super::record::{JobRecord, Record, SECOND, Tick};
 use super::truth::{State, Truth};
+use crate::doctor_json::{Answer, Availability, Problem};
 use crate::sampling;
 
 /// The time between two moments that `doctor` is asked about in a full run.
@@ -26,7 +27,7 @@ pub struct Score {
     broken_rules: BTreeMap<Rule, usize>,
     /// How long the jobs were in each state.
     sampled: BTreeMap<State, i64>,
-    claimed: Downtime,
+    claimed: Availability,
 }
 
 impl Score {
@@ -43,7 +44,7 @@ impl Score {
         self.add_claim(other.claimed);
     }
 
-    fn add_claim(&mut self, claim: Downtime) {
+    fn add_claim(&mut self, claim: Availability) {
         self.claimed.down_seconds += claim.down_seconds;
         self.claimed.unknown_seconds += claim.unknown_seconds;
     }
@@ -93,7 +94,7 @@ impl<'a> Moment<'a> {
     }
 
     fn problems_of(&self, job: &JobRecord) -> Vec<&Problem> {
-        self.answer.problems.iter().filter(|problem| problem.object == job.situation.job).collect()
+        self.answer.problems.iter().filter(|problem| problem.subject.object == job.situation.job).collect()
     }
 
     fn contradictions(&self, job: &JobRecord) -> Vec<Contradiction> {
@@ -157,7 +158,7 @@ impl Verdict {
         for tick in ready_tick..end.ticks.len() {
             *self.score.sampled.entry(truth.states[tick]).or_default() += end.ticks[tick].to - end.ticks[tick - 1].to;
         }
-        self.score.add_claim(Downtime::of(&end.problems_of(job)));
+        self.score.add_claim(total_downtime(&end.problems_of(job)));
 
         if !broken.is_empty() {
             self.score.contradicted += 1;

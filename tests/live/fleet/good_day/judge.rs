@@ -8,10 +8,12 @@ use std::path::Path;
 
 use rayon::prelude::*;
 
-use super::answer::{DayAnswer, DayProblem};
 use super::harm::{self, Excuse, Stretch, second_of};
 use super::shares::{self, ShareVerdict};
 use super::verdict::{DayVerdict, FalseError, RepeatedWarning};
+use crate::doctor_json::{Answer, Problem};
+use crate::fleet::diagnosis::Diagnosis;
+use crate::fleet::evidence::Evidence;
 use crate::fleet::plan::DayFault;
 use crate::fleet::truth::{Capacity, DesignedShortfall, Truth};
 
@@ -24,8 +26,9 @@ pub fn judge_recording(dir: &Path) -> DayVerdict {
         let happened = truth.samples.iter().any(|sample| shows(sample.services[job], *shortfall));
         assert!(happened, "{} lacks the planned {shortfall:?} of {job}", dir.display());
     }
-    let answers: Vec<DayAnswer> = moments(&truth).into_par_iter().map(|index| DayAnswer::ask(dir, index)).collect();
-    let verdict = DayVerdict { shares: shares::judge(dir, &truth), ..judge(&truth, &answers) };
+    let diagnose = |index| Diagnosis::of(dir, Evidence::WholeLog, Some(format!("--until={index}")));
+    let diagnoses: Vec<Diagnosis> = moments(&truth).into_par_iter().map(diagnose).collect();
+    let verdict = DayVerdict { shares: shares::judge(dir, &truth), ..judge(&truth, &diagnoses) };
     assert!(verdict.outages > 0, "{} has no outage, although every day plans some", dir.display());
     verdict
 }
@@ -51,45 +54,49 @@ fn moments(truth: &Truth) -> BTreeSet<u64> {
     moments
 }
 
-/// The answers are in the order of the log.
-fn judge(truth: &Truth, answers: &[DayAnswer]) -> DayVerdict {
-    let last = answers.last().unwrap();
+/// The diagnoses are in the order of the log.
+fn judge(truth: &Truth, diagnoses: &[Diagnosis]) -> DayVerdict {
+    let last = diagnoses.last().unwrap();
     let outages = harm::outages_to_list(truth);
     DayVerdict {
         fault: truth.describe(DayFault::NUMBER),
-        seconds_to_error: seconds_to_error(truth, answers),
-        false_errors: false_errors(truth, answers),
-        repeated_warnings: repeated_warnings(truth, answers),
+        seconds_to_error: seconds_to_error(truth, diagnoses),
+        false_errors: false_errors(truth, diagnoses),
+        repeated_warnings: repeated_warnings(truth, diagnoses),
         outages: outages.len(),
-        unlisted_outages: outages.iter().filter(|outage| !is_listed(outage, last)).map(describe).collect(),
+        unlisted_outages: outages.iter().filter(|outage| !is_listed(outage, &last.answer)).map(describe).collect(),
         shares: ShareVerdict::default(),
         command: last.command.clone(),
     }
 }
 
+fn errors(answer: &Answer) -> impl Iterator<Item = &Problem> {
+    answer.problems.iter().filter(|problem| problem.is_error())
+}
+
 /// Only an open error counts, because an error that appears in hindsight pages nobody.
-fn seconds_to_error(truth: &Truth, answers: &[DayAnswer]) -> Option<u32> {
-    let first = answers.iter().find(|answer| {
-        let mut open = answer.errors().filter(|error| error.until.is_none());
+fn seconds_to_error(truth: &Truth, diagnoses: &[Diagnosis]) -> Option<u32> {
+    let first = diagnoses.iter().map(|diagnosis| &diagnosis.answer).find(|answer| {
+        let mut open = errors(answer).filter(|error| error.lead.until.is_none());
         second_of(truth, answer.at.index) >= first_harm(truth)
-            && open.any(|error| truth.fault_of(&error.object, answer.at.index) == Some(DayFault::NUMBER))
+            && open.any(|error| truth.fault_of(&error.subject.object, answer.at.index) == Some(DayFault::NUMBER))
     })?;
     let seconds = second_of(truth, first.at.index) - first_harm(truth);
     (seconds <= DayFault::DEADLINE).then_some(seconds)
 }
 
-fn false_errors(truth: &Truth, answers: &[DayAnswer]) -> Vec<FalseError> {
+fn false_errors(truth: &Truth, diagnoses: &[Diagnosis]) -> Vec<FalseError> {
     let excuses = harm::excuses(truth);
     let mut reported = BTreeSet::new();
     let mut found = Vec::new();
-    for answer in answers {
-        for error in answer.errors() {
-            if !is_justified(truth, &excuses, error, answer) && reported.insert(&error.id) {
+    for Diagnosis { answer, command, .. } in diagnoses {
+        for error in errors(answer) {
+            if !is_justified(truth, &excuses, error, answer) && reported.insert(error.id()) {
                 found.push(FalseError {
-                    check: error.check.clone(),
-                    text: error.text.clone(),
-                    since: error.since.index,
-                    command: answer.command.clone(),
+                    check: error.lead.check.clone(),
+                    text: error.lead.text.clone(),
+                    since: error.lead.since.index,
+                    command: command.clone(),
                 });
             }
         }
@@ -98,11 +105,13 @@ fn false_errors(truth: &Truth, answers: &[DayAnswer]) -> Vec<FalseError> {
 }
 
 /// A worker that exits by design may have one problem all day. An answer lists the problems that have ended too.
-fn repeated_warnings(truth: &Truth, answers: &[DayAnswer]) -> Vec<RepeatedWarning> {
+fn repeated_warnings(truth: &Truth, diagnoses: &[Diagnosis]) -> Vec<RepeatedWarning> {
     let mut found = Vec::new();
     for (job, _) in truth.by_design.iter().filter(|(_, shortfall)| **shortfall == DesignedShortfall::WorkerExits) {
-        let count = |answer: &DayAnswer| answer.problems.iter().filter(|problem| problem.object == *job).count();
-        let worst = answers.iter().max_by_key(|answer| count(answer)).unwrap();
+        let count = |diagnosis: &Diagnosis| {
+            diagnosis.answer.problems.iter().filter(|problem| problem.subject.object == *job).count()
+        };
+        let worst = diagnoses.iter().max_by_key(|diagnosis| count(diagnosis)).unwrap();
         if count(worst) > 1 {
             found.push(RepeatedWarning { job: job.clone(), problems: count(worst), command: worst.command.clone() });
         }
@@ -111,24 +120,24 @@ fn repeated_warnings(truth: &Truth, answers: &[DayAnswer]) -> Vec<RepeatedWarnin
 }
 
 /// An open error needs harm at the moment of the answer. One that has ended needs harm at some time of its life.
-fn is_justified(truth: &Truth, excuses: &[Excuse<'_>], error: &DayProblem, answer: &DayAnswer) -> bool {
-    let start = if error.until.is_some() { error.since.index } else { answer.at.index };
-    let end = error.until.unwrap_or(answer.at).index;
-    truth.fault_of(&error.object, end).is_some()
+fn is_justified(truth: &Truth, excuses: &[Excuse<'_>], error: &Problem, answer: &Answer) -> bool {
+    let start = if error.lead.until.is_some() { error.lead.since.index } else { answer.at.index };
+    let end = error.lead.until.unwrap_or(answer.at).index;
+    truth.fault_of(&error.subject.object, end).is_some()
         || excuses.iter().any(|excuse| {
-            excuse.object == error.object
+            excuse.object == error.subject.object
                 && excuse.first_second <= second_of(truth, end)
                 && second_of(truth, start) <= excuse.last_second
         })
 }
 
 /// A listed outage must cover the middle of the true one. The judge of problems checks exact starts and ends.
-fn is_listed(outage: &Stretch<'_>, answer: &DayAnswer) -> bool {
+fn is_listed(outage: &Stretch<'_>, answer: &Answer) -> bool {
     let middle = outage.samples[outage.samples.len() / 2].index;
     answer.problems.iter().any(|problem| {
         problem.outage
-            && problem.object == outage.job
-            && (problem.since.index..=problem.until.unwrap_or(answer.at).index).contains(&middle)
+            && problem.subject.object == outage.job
+            && (problem.lead.since.index..=problem.lead.until.unwrap_or(answer.at).index).contains(&middle)
     })
 }
 

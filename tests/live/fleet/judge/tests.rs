@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::judge;
-use crate::fleet::answer::Answer;
+use crate::fleet::diagnosis::Diagnosis;
 use crate::fleet::evidence::Evidence;
 use crate::fleet::score::{Blame, Score, Verdict};
 use crate::fleet::truth::Truth;
@@ -26,20 +26,24 @@ fn truth() -> Truth {
     serde_json::from_value(truth).unwrap()
 }
 
-fn answer(problems: &[Value], incident_cause: &Value) -> Answer {
-    let incidents = [json!({"id": "a", "text": "", "cause": incident_cause}), json!({"id": "b", "text": ""})];
-    let answer = json!({"at": {"index": 50}, "problems": problems, "incidents": incidents});
-    serde_json::from_value(answer).unwrap()
+fn diagnosis(problems: &[Value], incident_cause: &Value) -> Diagnosis {
+    let incidents = [
+        json!({"id": "a", "text": "", "problems": [], "cause": incident_cause}),
+        json!({"id": "b", "text": "", "problems": []}),
+    ];
+    let answer = json!({"complete": true, "at": {"index": 50}, "problems": problems, "incidents": incidents});
+    Diagnosis { answer: serde_json::from_value(answer).unwrap(), ..Diagnosis::default() }
 }
 
 fn verdict(problems: &[Value], incident_cause: &Value) -> Verdict {
-    judge(&truth(), &[answer(problems, incident_cause)])
+    judge(&truth(), &[diagnosis(problems, incident_cause)])
 }
 
 fn crash_loop(job: &str, incident: &str, cause: &Value) -> Value {
     json!({
         "id": job, "incident": incident, "object": job, "object_kind": "job",
-        "check": "crash_loop", "text": "", "cause": cause,
+        "check": "crash_loop", "since": {"index": 22}, "text": "", "cause": cause,
+        "severity": "error", "open": true, "outage": true, "evidence": {},
     })
 }
 
@@ -60,7 +64,9 @@ fn a_proven_innocent_act_fails_wherever_it_is_named() {
     for cause in [proven(10, "dev"), proven(11, "dev"), proven(15, "ops")] {
         let mut with_stage = crash_loop("web", "a", &Value::Null);
         assert!(!verdict(&[with_stage.clone()], &cause).is_pass(), "in an incident: {cause}");
-        with_stage["stages"] = json!([{"check": "task_failed", "until": {"index": 25}, "text": "", "cause": cause}]);
+        let stage =
+            json!({"check": "task_failed", "since": {"index": 22}, "until": {"index": 25}, "text": "", "cause": cause});
+        with_stage["stages"] = json!([stage]);
         assert!(!verdict(&[with_stage], &Value::Null).is_pass(), "in a stage: {cause}");
         assert!(!verdict(&[crash_loop("web", "a", &cause)], &Value::Null).is_pass(), "in a problem: {cause}");
     }
@@ -104,8 +110,8 @@ fn two_faults_in_one_incident_fail() {
 fn less_evidence_may_know_less_but_must_not_prove_an_innocent_act() {
     for evidence in [Evidence::CompactedLog, Evidence::EarlyBackup, Evidence::CollectedBackup] {
         for (cause, is_pass) in [(Value::Null, true), (proven(10, "dev"), false)] {
-            let whole = answer(&[crash_loop("web", "a", &proven(20, "ci"))], &Value::Null);
-            let less = Answer { evidence, ..answer(&[crash_loop("web", "a", &cause)], &Value::Null) };
+            let whole = diagnosis(&[crash_loop("web", "a", &proven(20, "ci"))], &Value::Null);
+            let less = Diagnosis { evidence, ..diagnosis(&[crash_loop("web", "a", &cause)], &Value::Null) };
             let verdict = judge(&truth(), &[whole, less]);
             assert_eq!(verdict.is_pass(), is_pass, "{evidence}: {cause}");
             assert!(verdict.faults[0].is_proven(), "{evidence}: {cause}");
@@ -120,7 +126,7 @@ fn score_passes(seeds: usize, misses: usize, instead: &Value, needs_proof: bool)
     let mut verdicts = Vec::new();
     for seed in 0..seeds {
         let cause = if seed < misses { instead.clone() } else { proven(20, "ci") };
-        verdicts.push(judge(&truth, &[answer(&[crash_loop("web", "a", &cause)], &Value::Null)]));
+        verdicts.push(judge(&truth, &[diagnosis(&[crash_loop("web", "a", &cause)], &Value::Null)]));
     }
     Score(&verdicts).is_pass()
 }

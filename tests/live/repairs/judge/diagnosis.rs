@@ -4,11 +4,12 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::results::Repair;
 use super::situation::Source;
-use crate::agent::{stdout_of, text};
+use crate::agent::stdout_of;
+use crate::doctor_json::Answer;
 use crate::fleet::server::Server;
 use crate::seeds::judged_program;
 
@@ -28,12 +29,11 @@ impl Diagnosis {
         let output = Command::new(judged_program()).args(["doctor", "--json"]).arg(&path).output().unwrap();
         assert!(matches!(output.status.code(), Some(0 | 1)), "{evidence}: {}", String::from_utf8_lossy(&output.stderr));
         fs::write(path.with_extension("json"), &output.stdout).unwrap();
-        let answer: Value = serde_json::from_slice(&output.stdout).unwrap();
+        let answer: Answer = serde_json::from_slice(&output.stdout).unwrap();
         let mut repairs = Vec::new();
-        for problem in answer["problems"].as_array().unwrap() {
-            let Some(command) = problem["repair"]["command"].as_str() else { continue };
-            let kind = text(&problem["repair"], "kind").to_owned();
-            let repair = Repair { object: text(problem, "object").to_owned(), kind, command: command.to_owned() };
+        for problem in answer.problems {
+            let Some(printed) = problem.repair else { continue };
+            let repair = Repair { object: problem.subject.object, kind: printed.kind, command: printed.command };
             if !repairs.contains(&repair) {
                 repairs.push(repair);
             }

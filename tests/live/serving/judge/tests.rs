@@ -1,6 +1,5 @@
-use serde_json::{Value, json};
-
 use super::*;
+use crate::doctor_json::{Ending, Moment};
 use crate::serving::record::{Allocation, Event, JobRecord, Reply, Sample, Status, Tick};
 use crate::serving::situation::{Check, CheckRestart, Fault, Group, Provider, Situation};
 
@@ -36,30 +35,29 @@ impl Story {
         self
     }
 
-    fn rules_broken_by(&self, second: usize, problem: Value) -> Vec<Rule> {
-        let problem: Problem = serde_json::from_value(problem).unwrap();
+    fn rules_broken_by(&self, second: usize, problem: Problem) -> Vec<Rule> {
         let found = judge_problems(&Truth::of(&self.job, &self.ticks[..=second]), &[&problem]);
         found.iter().map(|contradiction| contradiction.rule).collect()
     }
 
     fn refutes(&self, summary: &str, since: i64) -> bool {
-        let answer = json!({"summary": summary, "healthy_since": mark(since), "problems": []});
-        judge_summary(&Truth::of(&self.job, &self.ticks), &serde_json::from_value(answer).unwrap()).is_some()
+        let answer = Answer { summary: summary.into(), healthy_since: Some(moment(since)), ..Answer::default() };
+        judge_summary(&Truth::of(&self.job, &self.ticks), &answer).is_some()
     }
 }
 
-fn mark(second: i64) -> Value {
-    json!({"time": Timestamp::from_second(second).unwrap()})
+fn moment(second: i64) -> Moment {
+    Moment { time: Some(Timestamp::from_second(second).unwrap()), ..Moment::default() }
 }
 
-fn outage(down: i64, unknown: i64) -> Value {
-    json!({"object": "web", "outage": true, "availability": {"down_seconds": down, "unknown_seconds": unknown}})
+fn outage(down_seconds: i64, unknown_seconds: i64) -> Problem {
+    Problem { outage: true, availability: Some(Availability { down_seconds, unknown_seconds }), ..Problem::default() }
 }
 
-fn recovery(second: i64, down: i64) -> Value {
+fn recovery(second: i64, down: i64) -> Problem {
     let mut problem = outage(down, 0);
-    problem["until"] = mark(second);
-    problem["ending"] = json!({"recovered": true});
+    problem.lead.until = Some(moment(second));
+    problem.ending = Some(Ending { recovered: true, act: None });
     problem
 }
 

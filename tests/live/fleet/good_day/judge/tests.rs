@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use super::judge;
-use crate::fleet::answer::Mark;
-use crate::fleet::good_day::answer::{DayAnswer, DayProblem, Severity};
+use crate::doctor_json::{Answer, Moment, Problem, Severity, Stage, Subject};
+use crate::fleet::diagnosis::Diagnosis;
 use crate::fleet::good_day::verdict::DayVerdict;
 use crate::fleet::truth::{Act, ActKind, Capacity, DesignedShortfall, Fault, FaultKind, Hit, Sample, Truth};
 
@@ -21,19 +21,29 @@ fn day(wanted: u32, left: u32, short: Range<u32>) -> Truth {
     Truth { faults, samples: (0..500).map(sample).collect(), first_harm: Some(50), ..Truth::default() }
 }
 
+fn moment(index: u64) -> Moment {
+    Moment { index, ..Moment::default() }
+}
+
+fn warning(job: &str, since: u64) -> Problem {
+    Problem {
+        id: Some(format!("{job}-{since}")),
+        subject: Subject::job("default", job),
+        lead: Stage { since: moment(since), ..Stage::default() },
+        severity: Severity::Warning,
+        ..Problem::default()
+    }
+}
+
+fn diagnosis(at: u64, problems: Vec<Problem>) -> Diagnosis {
+    Diagnosis { answer: Answer { at: moment(at), problems, ..Answer::default() }, ..Diagnosis::default() }
+}
+
 /// Judges an answer with one error. The error is open if its `life` lasts beyond the entry `at`.
 fn judge_error(truth: &Truth, object: &str, life: Range<u64>, at: u64) -> DayVerdict {
-    let error = DayProblem {
-        id: String::new(),
-        check: String::new(),
-        object: object.to_owned(),
-        severity: Severity::Error,
-        outage: true,
-        since: Mark { index: life.start },
-        until: (life.end <= at).then_some(Mark { index: life.end }),
-        text: String::new(),
-    };
-    judge(truth, &[DayAnswer { command: String::new(), at: Mark { index: at }, problems: vec![error] }])
+    let mut error = Problem { severity: Severity::Error, outage: true, ..warning(object, life.start) };
+    error.lead.until = (life.end <= at).then_some(moment(life.end));
+    judge(truth, &[diagnosis(at, vec![error])])
 }
 
 fn accepts(truth: &Truth, object: &str, life: Range<u64>, at: u64) -> bool {
@@ -116,19 +126,8 @@ fn unknown_time_is_not_an_outage() {
 fn a_worker_that_exits_by_design_may_have_one_warning() {
     let mut truth = day(1, 0, 100..104);
     truth.by_design.insert("web".to_owned(), DesignedShortfall::WorkerExits);
-    let warning = |index| DayProblem {
-        id: String::new(),
-        check: String::new(),
-        object: "web".to_owned(),
-        severity: Severity::Warning,
-        outage: false,
-        since: Mark { index },
-        until: None,
-        text: String::new(),
-    };
     for count in 0..=2 {
-        let problems = (0..count).map(warning).collect();
-        let answer = DayAnswer { command: String::new(), at: Mark { index: 499 }, problems };
-        assert_eq!(judge(&truth, &[answer]).repeated_warnings.is_empty(), count <= 1);
+        let problems = (0..count).map(|since| warning("web", since)).collect();
+        assert_eq!(judge(&truth, &[diagnosis(499, problems)]).repeated_warnings.is_empty(), count <= 1);
     }
 }
