@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::support::answer::{Rows, ask, document, index, items, job_name, text};
+use super::support::answer::{Rows, document, index, items, job_name, run_line, text};
 use super::support::ledger::StoredLedger;
 use super::support::recording::{Recording, timeline_job};
 use super::support::trial::Trial;
@@ -25,7 +25,7 @@ fn check(trial: &mut Trial<'_>) {
     moments.extend(recording.moments().first());
     moments.extend(recording.moments().last());
     for at in moments {
-        let state = StateCounts::ask(trial, at);
+        let state = StateCounts::after(trial, at);
         state.require(trial, &in_timeline(recording, at), &recording.timeline.line);
         state.require(trial, &in_changes(&changes, at), &changes.line);
         check_views(trial, &state);
@@ -46,8 +46,8 @@ struct StateCounts {
 }
 
 impl StateCounts {
-    fn ask(trial: &Trial<'_>, at: u64) -> Self {
-        let output = trial.ask(&format!("state --until {at} --tables Jobs,JobSummaries --json"));
+    fn after(trial: &Trial<'_>, at: u64) -> Self {
+        let output = trial.output(&format!("state --until {at} --tables Jobs,JobSummaries --json"));
         let state = document(&output);
         let mut counts = Counts::new();
         for summary in items(&state["JobSummaries"]) {
@@ -131,7 +131,7 @@ fn check_diff(trial: &mut Trial<'_>, state: &StateCounts) {
 
 fn check_why(trial: &mut Trial<'_>, state: &StateCounts) {
     let line = format!("why {} --json", state.at);
-    let from_log = trial.ask(&line);
+    let from_log = trial.output(&line);
     if trial.recording.has_state(state.at - 1) {
         let mut counts = in_timeline(trial.recording, state.at - 1);
         let answer = document(&from_log);
@@ -141,7 +141,7 @@ fn check_why(trial: &mut Trial<'_>, state: &StateCounts) {
         state.require(trial, &counts, &from_log.line);
     }
     // An entry can move a parent's counters several times, and the last move leaves the counts of the state.
-    for output in [from_log, ask(&line, &trial.ledger())] {
+    for output in [from_log, run_line(&line, &trial.ledger())] {
         let mut counts = state.counts.clone();
         for moved in items(&document(&output)["counters"]) {
             counts.insert(job_name(&moved["namespace"], &moved["parent"]), moved["after"].clone());

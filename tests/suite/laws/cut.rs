@@ -15,6 +15,7 @@ use raftscope::replay::reconstruct::{Reconstruction, StatelessEntries};
 use raftscope::replay::{Replay, ReplayPlan, ReplaySource, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
 
+use super::support::tally::{Tally, WHOLE_LAW};
 use crate::support::cases::{self, fixture};
 use crate::support::dice::{Dice, seed};
 use crate::support::fact_tally::FactKind::{Cause, Counts, End, Negative, Start};
@@ -145,20 +146,18 @@ impl WholeLog {
 
 #[derive(Default)]
 struct Trial {
-    cuts: usize,
+    tally: Tally,
     /// What the whole logs say of the entries that the cuts have kept.
     possible: FactTally,
     recovered: FactTally,
-    violations: Vec<String>,
 }
 
 impl Trial {
     fn try_cut(&mut self, log: &WholeLog, first: usize, snapshot: usize) {
-        self.cuts += 1;
         let said = log.cut(first, snapshot);
-        if let Some(wrong) = said.iter().find(|statement| !log.confirms(statement)) {
-            self.violations.push(format!("{}, entries {first} to {snapshot}: {wrong:?}", log.label));
-        }
+        let wrong = said.iter().find(|statement| !log.confirms(statement));
+        let describe = || format!("{}, entries {first} to {snapshot}: {:?}", log.label, wrong.unwrap());
+        self.tally.check(WHOLE_LAW, wrong.is_none(), describe);
         for statement in &log.truth {
             let (index, kind) = match statement {
                 Statement::Cause(index, ..) => (index, Cause),
@@ -187,10 +186,10 @@ impl Trial {
     }
 
     #[track_caller]
-    fn assert_lawful(&self, floor: FactFloor<'_>) {
-        let Trial { cuts, possible, recovered, violations } = self;
-        println!("{cuts} cuts, {} unlawful; the whole logs give {possible:?}", violations.len());
-        assert!(violations.is_empty(), "{}", violations.join("\n"));
+    fn assert_lawful(self, floor: FactFloor<'_>) {
+        let Trial { tally, possible, recovered } = self;
+        println!("the whole logs give {possible:?}");
+        tally.finish();
         recovered.assert_enough_for_seed(floor);
         // These shares hold with any seed.
         assert!(4 * recovered.count(Cause) >= possible.count(Cause), "{recovered:?}");

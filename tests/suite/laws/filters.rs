@@ -31,7 +31,7 @@ fn check(trial: &mut Trial<'_>) {
             check_condition(trial, &reader, &whole, key, &value);
         }
         if matches!(listing, Listing::Logs | Listing::Audit) {
-            let output = trial.ask(&format!("{} --filter status=running", listing.command()));
+            let output = trial.output(&format!("{} --filter status=running", listing.command()));
             trial.tally.require(output.stderr.contains("status"), "no note says what status= matched", &[&output.line]);
         }
     }

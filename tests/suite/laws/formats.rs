@@ -26,7 +26,8 @@ fn check(trial: &mut Trial<'_>) {
         if line.starts_with("state") {
             rows.values = rows.values.iter().map(|row| row["row"].clone()).collect();
         }
-        let [json, csv, table] = ["json", "csv", "table"].map(|format| trial.ask(&format!("{line} --format {format}")));
+        let [json, csv, table] =
+            ["json", "csv", "table"].map(|format| trial.output(&format!("{line} --format {format}")));
         trial.tally.require_same(
             "the JSON",
             &rows_in(&document(&json), &list),

@@ -8,10 +8,10 @@ use std::ops::RangeInclusive;
 
 use serde_json::Value;
 
-use super::support::answer::{ask, document, quoted};
+use super::support::answer::{document, quoted, run_line};
 use super::support::ledger::StoredLedger;
 use super::support::recording::{first_recording, more_recordings};
-use super::support::trial::{Trial, try_law};
+use super::support::trial::{Trial, run_trials};
 use crate::support::cases::fixture;
 
 law!(check);
@@ -64,42 +64,42 @@ fn rows(ledger: &StoredLedger, table: &str) -> Vec<Value> {
 #[ignore = "runs in CI"]
 fn holds_for_a_cut_right_before_a_restore() {
     let log = fixture("reports/restore-drops-nodes/same-indexes.tar.gz");
-    try_law(vec![log], |trial| check_cuts(trial, vec![14]));
+    run_trials(vec![log], |trial| check_cuts(trial, vec![14]));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn holds_for_a_cut_at_a_restore() {
-    try_law(vec![fixture("servers/restored_fault/raft.tar.xz")], |trial| check_cuts(trial, vec![30]));
+    run_trials(vec![fixture("servers/restored_fault/raft.tar.xz")], |trial| check_cuts(trial, vec![30]));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn holds_for_a_cut_while_a_job_is_blocked() {
-    try_law(vec![fixture("reports/node-stays-dead/raft.tar.xz")], |trial| check_cuts(trial, vec![29]));
+    run_trials(vec![fixture("reports/node-stays-dead/raft.tar.xz")], |trial| check_cuts(trial, vec![29]));
 }
 
 #[test]
 fn holds_for_a_cut_at_a_snapshot_without_a_cluster_id() {
-    try_law(vec![fixture("replay/corners/tag_after_upgrade")], |trial| check_cuts(trial, vec![4]));
+    run_trials(vec![fixture("replay/corners/tag_after_upgrade")], |trial| check_cuts(trial, vec![4]));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn holds_for_a_cut_right_before_a_lost_end() {
-    try_law(vec![fixture("servers/production/wal-zeroed-tail.tar.xz")], |trial| check_cuts(trial, vec![290]));
+    run_trials(vec![fixture("servers/production/wal-zeroed-tail.tar.xz")], |trial| check_cuts(trial, vec![290]));
 }
 
 #[test]
 fn holds_for_a_fault_that_is_older_than_the_log() {
-    try_law(vec![fixture("reports/negative-without-child/raft.tar.xz")], |trial| check_cuts(trial, vec![53]));
+    run_trials(vec![fixture("reports/negative-without-child/raft.tar.xz")], |trial| check_cuts(trial, vec![53]));
 }
 
 /// Returns the exit code and the answer of `audit` without the path, and writes the ledger.
 fn audit_files(files: &[&str], ledger: &str) -> (Value, String) {
     let (last, others) = files.split_last().unwrap();
     let others: Vec<String> = others.iter().map(|file| quoted(file)).collect();
-    let ran = ask(&format!("audit --all --json --keep-specs --db {} {}", quoted(ledger), others.join(" ")), last);
+    let ran = run_line(&format!("audit --all --json --keep-specs --db {} {}", quoted(ledger), others.join(" ")), last);
     let mut answer = document(&ran);
     answer["evidence"]["path"].take();
     answer["exit_code"] = ran.code.into();
@@ -107,7 +107,7 @@ fn audit_files(files: &[&str], ledger: &str) -> (Value, String) {
 }
 
 fn check_overlap(trial: &mut Trial<'_>) {
-    let exported = trial.ask("logs --format ndjson").stdout;
+    let exported = trial.output("logs --format ndjson").stdout;
     let entries: Vec<&str> = exported.lines().collect();
     // Without its snapshots, only a log that begins with entry 1 has a state.
     if entries.len() < 3 || entries[0].parse::<Value>().unwrap()["Index"] != 1 {
@@ -139,13 +139,13 @@ fn check_overlap_of(trial: &mut Trial<'_>, entries: &[&str], shared: RangeInclus
 
 #[test]
 fn two_overlapping_files_equal_the_whole_file() {
-    try_law(vec![first_recording()], check_overlap);
+    run_trials(vec![first_recording()], check_overlap);
 }
 
 #[test]
 fn two_overlapping_files_prove_no_more_across_a_gap_than_the_whole_file() {
-    try_law(vec![fixture("reports/restore-drops-nodes/raft.tar.gz")], |trial| {
-        let exported = trial.ask("logs --format ndjson").stdout;
+    run_trials(vec![fixture("reports/restore-drops-nodes/raft.tar.gz")], |trial| {
+        let exported = trial.output("logs --format ndjson").stdout;
         let entries: Vec<&str> = exported.lines().collect();
         check_overlap_of(trial, &entries, 2..=5);
     });
@@ -154,5 +154,5 @@ fn two_overlapping_files_prove_no_more_across_a_gap_than_the_whole_file() {
 #[test]
 #[ignore = "slow"]
 fn two_overlapping_files_equal_the_whole_file_on_more_recordings() {
-    try_law(more_recordings(), check_overlap);
+    run_trials(more_recordings(), check_overlap);
 }

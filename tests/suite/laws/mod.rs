@@ -9,13 +9,13 @@ macro_rules! law {
     ($check:ident) => {
         #[test]
         fn holds() {
-            super::support::trial::try_law(vec![super::support::recording::first_recording()], $check);
+            super::support::trial::run_trials(vec![super::support::recording::first_recording()], $check);
         }
 
         #[test]
         #[ignore = "slow"]
         fn holds_on_more_recordings() {
-            super::support::trial::try_law(super::support::recording::more_recordings(), $check);
+            super::support::trial::run_trials(super::support::recording::more_recordings(), $check);
         }
     };
 }
@@ -33,4 +33,4 @@ mod narrowing;
 mod options;
 mod parts;
 mod sentences;
-mod support;
+pub mod support;

@@ -5,10 +5,10 @@
 
 use serde_json::{Value, json};
 
-use super::support::answer::{ask, document, index, job_operand, quoted};
+use super::support::answer::{document, index, job_operand, quoted, run_line};
 use super::support::listing::Listing;
 use super::support::recording::{first_recording, more_recordings};
-use super::support::trial::{Trial, try_law};
+use super::support::trial::{Trial, run_trials};
 use crate::support::commands::fixture;
 use crate::support::run::Output;
 
@@ -32,8 +32,8 @@ fn check(trial: &mut Trial<'_>) {
     }
     lines.push(format!("why {}", job_operand(&trial.jobs()[0])));
     for line in trial.some(2, lines) {
-        let whole = trial.ask(&format!("{line} --format table"));
-        let part = trial.ask(&format!("{line} --format table --filter index=1"));
+        let whole = trial.output(&format!("{line} --format table"));
+        let part = trial.output(&format!("{line} --format table --filter index=1"));
         check_denials(trial, &part, &whole);
     }
     let baseline = quoted(&trial.file("baseline.json"));
@@ -46,33 +46,33 @@ fn check(trial: &mut Trial<'_>) {
 }
 
 fn check_limit(trial: &mut Trial<'_>, line: &str) {
-    let whole = trial.ask(&format!("{line} --format ndjson"));
+    let whole = trial.output(&format!("{line} --format ndjson"));
     let all = whole.ndjson();
     for limit in [0, 2] {
-        let part = trial.ask(&format!("{line} --format ndjson --limit {limit}"));
+        let part = trial.output(&format!("{line} --format ndjson --limit {limit}"));
         let rows = part.ndjson();
         let lines = [part.line.as_str(), whole.line.as_str()];
         let mut expected = whole.code;
         let stops_reading = rows.len() == limit && ["logs", "timeline"].iter().any(|name| line.starts_with(name));
         if stops_reading && whole.code == INCOMPLETE && part.code != INCOMPLETE {
             // These commands have no verdict. As released, damage after their last row does not make them incomplete.
-            expected = rows.last().map_or(0, |last| trial.ask(&format!("{line} --until {}", index(last))).code);
+            expected = rows.last().map_or(0, |last| trial.output(&format!("{line} --until {}", index(last))).code);
         }
         trial.tally.require_equal("the exit code", &json!(part.code), &json!(expected), &lines);
         trial.tally.require_equal("the number of rows", &json!(rows.len()), &json!(all.len().min(limit)), &lines);
         trial.tally.require_within("rows are new", &rows, &all, &lines);
     }
-    let whole = trial.ask(&format!("{line} --format table"));
-    let part = trial.ask(&format!("{line} --format table --limit 0"));
+    let whole = trial.output(&format!("{line} --format table"));
+    let part = trial.output(&format!("{line} --format table --limit 0"));
     check_denials(trial, &part, &whole);
 }
 
 fn check_verdict(trial: &mut Trial<'_>, line: &str) {
     let formats: &[&str] = if line == "doctor" { &["table", "json"] } else { &["table", "json", "junit"] };
     for format in formats {
-        let whole = trial.ask(&format!("{line} --format {format}"));
+        let whole = trial.output(&format!("{line} --format {format}"));
         for limit in trial.some(1, [0, 1]) {
-            let part = trial.ask(&format!("{line} --format {format} --limit {limit}"));
+            let part = trial.output(&format!("{line} --format {format} --limit {limit}"));
             trial.tally.require_equal(
                 "the verdict",
                 &verdict(&part, format),
@@ -116,11 +116,11 @@ fn is_denial(sentence: &str) -> bool {
 
 fn check_diff(trial: &mut Trial<'_>, from: u64, to: u64) {
     let line = format!("diff {from} {to} --tables Jobs,JobSummaries,Allocs --format table");
-    let whole = trial.ask(&line);
+    let whole = trial.output(&line);
     let conditions =
         ["status=running".to_owned(), "status=dead".to_owned(), format!("index={to}"), format!("index={from}")];
     for condition in trial.some(2, conditions) {
-        let part = trial.ask(&format!("{line} --filter {condition}"));
+        let part = trial.output(&format!("{line} --filter {condition}"));
         let claims = created_and_deleted(&part);
         trial.tally.require_within(
             "changes are invented",
@@ -141,9 +141,10 @@ fn created_and_deleted(table: &Output) -> Vec<Value> {
 fn changed_exit_codes(audit: &str, evidence: &str) -> Vec<String> {
     let baseline = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&baseline, r#"{"schema_version": 1, "findings": []}"#).unwrap();
-    let expected = ask(audit, evidence).code;
+    let expected = run_line(audit, evidence).code;
     let with_baseline = format!("--baseline {}", quoted(baseline.path().to_str().unwrap()));
-    let runs = [&with_baseline, "--limit 0", "--limit 1"].map(|option| ask(&format!("{audit} {option}"), evidence));
+    let runs =
+        [&with_baseline, "--limit 0", "--limit 1"].map(|option| run_line(&format!("{audit} {option}"), evidence));
     runs.into_iter().filter(|ran| ran.code != expected).map(|ran| ran.line).collect()
 }
 
@@ -161,13 +162,13 @@ fn check_exit_code(trial: &mut Trial<'_>) {
 
 #[test]
 fn an_empty_baseline_and_a_limit_keep_the_exit_code() {
-    try_law(vec![first_recording()], check_exit_code);
+    run_trials(vec![first_recording()], check_exit_code);
 }
 
 #[test]
 #[ignore = "slow"]
 fn an_empty_baseline_and_a_limit_keep_the_exit_code_on_more_recordings() {
-    try_law(more_recordings(), check_exit_code);
+    run_trials(more_recordings(), check_exit_code);
 }
 
 #[test]

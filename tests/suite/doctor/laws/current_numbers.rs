@@ -9,9 +9,10 @@ use tempfile::TempDir;
 
 use super::less_evidence::with_later_snapshots;
 use super::support::copy::LogCopy;
-use super::support::recording::{Effort, all_recordings, recordings};
-use super::support::score::{Rule, Score};
+use super::support::recording::{Recording, all_recordings, recordings};
 use crate::follow::recordings::Playback;
+use crate::laws::support::selection::Effort;
+use crate::laws::support::tally::{Rule, Tally, try_law};
 use crate::support::commands::run;
 
 const WANTED: Rule = Rule { text: "a job wants as many allocations", minimum: 100 };
@@ -58,46 +59,46 @@ impl Verdicts {
     }
 }
 
-#[test]
-#[ignore = "slow"]
-fn a_log_and_its_snapshots_give_each_job_the_same_numbers() {
-    let mut score = Score::new(&[WANTED, RUNNING, RUNS]);
-    let chosen = match Effort::of_run() {
-        Effort::Sample => recordings(Effort::Sample, |one| !with_later_snapshots(one).snapshots.is_empty()),
-        effort => all_recordings(effort),
-    };
-    for recording in chosen {
-        let snapshots = with_later_snapshots(&recording).snapshots;
-        if snapshots.is_empty() {
-            continue;
-        }
-        let whole = Verdicts::of(recording.path);
-        for (index, snapshot) in snapshots {
-            let mut alone = Playback::default();
-            alone.snapshots.insert(index, snapshot);
-            let copy = LogCopy::write(&recording, &format!("only-{index}"), alone);
-            let of_log = whole.at(index);
-            for (job, theirs) in Verdicts::of(copy.path()).at(index) {
-                let place = || format!("{} at {index}: {job}\n{}", recording.name, copy.command());
-                let ours = of_log.get(&job).unwrap_or_else(|| panic!("the log has no verdict: {}", place()));
-                for (rule, in_log, in_snapshot) in [
-                    (WANTED, ours.wanted, theirs.wanted),
-                    (RUNNING, ours.running, theirs.running),
-                    (RUNS, ours.runs, theirs.runs),
-                ] {
-                    if in_log.or(in_snapshot).is_some() {
-                        score.check(rule, in_log == in_snapshot, || {
-                            format!(
-                                "{}\nlog: {in_log:?} {}\nsnapshot: {in_snapshot:?} {}",
-                                place(),
-                                ours.facts,
-                                theirs.facts
-                            )
-                        });
-                    }
+fn check(recording: &Recording, tally: &mut Tally) {
+    let snapshots = with_later_snapshots(recording).snapshots;
+    if snapshots.is_empty() {
+        return;
+    }
+    let whole = Verdicts::of(&recording.path);
+    for (index, snapshot) in snapshots {
+        let mut alone = Playback::default();
+        alone.snapshots.insert(index, snapshot);
+        let copy = LogCopy::write(recording, &format!("only-{index}"), alone);
+        let of_log = whole.at(index);
+        for (job, theirs) in Verdicts::of(copy.path()).at(index) {
+            let place = || format!("{} at {index}: {job}\n{}", recording.name, copy.command());
+            let ours = of_log.get(&job).unwrap_or_else(|| panic!("the log has no verdict: {}", place()));
+            for (rule, in_log, in_snapshot) in [
+                (WANTED, ours.wanted, theirs.wanted),
+                (RUNNING, ours.running, theirs.running),
+                (RUNS, ours.runs, theirs.runs),
+            ] {
+                if in_log.or(in_snapshot).is_some() {
+                    tally.check(rule, in_log == in_snapshot, || {
+                        format!(
+                            "{}\nlog: {in_log:?} {}\nsnapshot: {in_snapshot:?} {}",
+                            place(),
+                            ours.facts,
+                            theirs.facts
+                        )
+                    });
                 }
             }
         }
     }
-    score.finish();
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_log_and_its_snapshots_give_each_job_the_same_numbers() {
+    let chosen = match Effort::of_run() {
+        Effort::Sample => recordings(Effort::Sample, |one| !with_later_snapshots(one).snapshots.is_empty()),
+        effort => all_recordings(effort),
+    };
+    try_law(&[WANTED, RUNNING, RUNS], &chosen, check);
 }

@@ -4,11 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use super::support::answer::{Answer, Basis, Proof, command};
 use super::support::copy::LogCopy;
+use super::support::diagnosis::command;
 use super::support::outcomes::Outcomes;
-use super::support::recording::{Effort, Recording, chosen_folder, recordings};
-use super::support::score::{Rule, Score};
+use super::support::proofs::Proof;
+use super::support::recording::{Recording, recordings};
+use crate::laws::support::selection::{Effort, chosen_folder};
+use crate::laws::support::tally::{Rule, Tally, try_law};
+use crate::support::doctor_json::{Answer, Basis};
 
 const REFUTED: Rule = Rule { text: "no refuted deploy stays proven", minimum: 5 };
 const STAYS: Rule = Rule { text: "a proof stays, or its withdrawal is listed", minimum: 30 };
@@ -18,15 +21,15 @@ const LIST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/suite/doctor/laws
 /// The list depends on the moments, so every effort and every seed tries the same ones.
 const MAX_MOMENTS: usize = 8;
 
-fn check_refutations(recording: &Recording, outcomes: &Outcomes<'_>, score: &mut Score) {
+fn check_refutations(recording: &Recording, outcomes: &Outcomes<'_>, tally: &mut Tally) {
     for problem in &recording.answer.problems {
         let proven = problem.causes().filter(|cause| cause.basis == Basis::Proven && cause.through.is_none());
         for (act, version) in BTreeMap::from_iter(proven.filter_map(|cause| Some((cause.index, cause.version?)))) {
             let Some(found) = outcomes.refutations(&problem.subject, version, act..problem.lead.end()) else {
                 continue;
             };
-            score.check(REFUTED, found.is_empty(), || {
-                let command = command(recording.path, None);
+            tally.check(REFUTED, found.is_empty(), || {
+                let command = command(&recording.path, None);
                 format!("{}: {}: entry {act} is proven despite {found:?}\n{command}", recording.name, problem.subject)
             });
         }
@@ -48,11 +51,12 @@ struct ProofHistory {
 }
 
 fn follow_proofs(recording: &Recording, copy: &LogCopy) -> BTreeMap<Proof, ProofHistory> {
-    let earlier = Vec::from_iter(moments(recording.answer).into_iter().filter_map(|index| copy.try_ask(Some(index))));
+    let earlier =
+        Vec::from_iter(moments(&recording.answer).into_iter().filter_map(|index| copy.try_diagnose(Some(index))));
     let mut histories = BTreeMap::new();
     for (position, answer) in earlier.iter().enumerate() {
         for proof in answer.proofs() {
-            let mut later = earlier[position + 1..].iter().chain([recording.answer]);
+            let mut later = earlier[position + 1..].iter().chain([&*recording.answer]);
             let withdrawn_at = later.find(|later| !later.upholds(&proof)).map(|later| later.at.index);
             histories.entry(proof).or_insert(ProofHistory { proven_at: answer.at.index, withdrawn_at });
         }
@@ -67,18 +71,17 @@ fn hindsight_agrees() {
     let effort = if is_blessing { Effort::Everything } else { Effort::of_run() };
     let list = fs::read_to_string(LIST).unwrap();
     let mut withdrawals = BTreeSet::new();
-    let mut score = Score::new(&[REFUTED, STAYS, CURRENT]);
-    for recording in recordings(effort, |_| true) {
+    try_law(&[REFUTED, STAYS, CURRENT], &recordings(effort, |_| true), |recording, tally| {
         let log = recording.read();
-        check_refutations(&recording, &Outcomes::of(&log), &mut score);
+        check_refutations(recording, &Outcomes::of(&log), tally);
         let prefix = format!("{}: ", recording.name);
         let listed = Vec::from_iter(list.lines().filter(|line| line.starts_with(&prefix)));
-        for (proof, history) in follow_proofs(&recording, &LogCopy::write(&recording, "unpacked", log)) {
+        for (proof, history) in follow_proofs(recording, &LogCopy::write(recording, "unpacked", log)) {
             let line = format!("{prefix}{}: entry {}", proof.subject, proof.act);
             let is_accepted = is_blessing || listed.contains(&line.as_str());
-            score.check(STAYS, history.withdrawn_at.is_none() || is_accepted, || {
+            tally.check(STAYS, history.withdrawn_at.is_none() || is_accepted, || {
                 let blame = recording.answer.blame(&proof.subject);
-                let commands = [Some(history.proven_at), history.withdrawn_at].map(|at| command(recording.path, at));
+                let commands = [Some(history.proven_at), history.withdrawn_at].map(|at| command(&recording.path, at));
                 format!("{line} was proven, and the last answer has {blame:?}\n{}", commands.join("\n"))
             });
             if history.withdrawn_at.is_some() {
@@ -86,12 +89,11 @@ fn hindsight_agrees() {
             }
         }
         for line in listed {
-            score.check(CURRENT, is_blessing || withdrawals.contains(line), || format!("{line}\nBLESS=1 removes it"));
+            tally.check(CURRENT, is_blessing || withdrawals.contains(line), || format!("{line}\nBLESS=1 removes it"));
         }
-    }
+    });
     println!("{} proofs were withdrawn", withdrawals.len());
     if is_blessing {
         fs::write(LIST, String::from_iter(withdrawals.into_iter().map(|line| line + "\n"))).unwrap();
     }
-    score.finish();
 }

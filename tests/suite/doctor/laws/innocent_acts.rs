@@ -5,13 +5,15 @@
 
 use std::collections::BTreeSet;
 
-use super::support::answer::{Answer, Basis, Cause, Problem, Proof, Subject};
 use super::support::copy::LogCopy;
 use super::support::insertion::{InsertedVersion, Insertions};
 use super::support::packed::Packed;
-use super::support::recording::{Effort, Recording, recordings};
-use super::support::score::{Rule, Score};
+use super::support::proofs::Proof;
+use super::support::recording::{Recording, recordings};
 use crate::follow::recordings::Playback;
+use crate::laws::support::selection::Effort;
+use crate::laws::support::tally::{Rule, Tally, try_law};
+use crate::support::doctor_json::{Answer, Basis, Cause, Problem, Subject};
 use crate::support::synth::history::Entry;
 use crate::support::synth::msgpack::{Nil, Pairs};
 use crate::support::synth::requests::kind::{JOB_BATCH_DEREGISTER, JOB_DEREGISTER, JOB_REGISTER};
@@ -91,7 +93,7 @@ fn unrelated_acts(model: &Entry, now: Option<i64>) -> Option<Vec<Entry>> {
 }
 
 /// Adds acts on an unrelated job just before each problem begins.
-fn try_unrelated_acts(recording: &Recording, log: &Playback, score: &mut Score) {
+fn try_unrelated_acts(recording: &Recording, log: &Playback, tally: &mut Tally) {
     let first = first_free_index(log);
     let mut insertions = Insertions::default();
     let starts = BTreeSet::from_iter(recording.answer.problems.iter().map(|problem| problem.lead.since.index));
@@ -107,12 +109,12 @@ fn try_unrelated_acts(recording: &Recording, log: &Playback, score: &mut Score) 
     }
     let copy = LogCopy::write(recording, "unrelated-acts", insertions.apply(log));
     let control = LogCopy::write(recording, "without-later-snapshots", log.clone());
-    let original = control.ask(None).proofs();
-    let altered = copy.ask(None).proofs();
+    let original = control.diagnose(None).proofs();
+    let altered = copy.diagnose(None).proofs();
     for subject in BTreeSet::from_iter(recording.answer.problems.iter().map(|problem| &problem.subject)) {
         let expected = Vec::from_iter(proven_acts(&original, subject).map(|act| insertions.moved(act)));
         let found = Vec::from_iter(proven_acts(&altered, subject));
-        score.check(UNRELATED, expected == found, || {
+        tally.check(UNRELATED, expected == found, || {
             let commands = [control.command(), copy.command()].join("\n");
             format!("{}: {subject}: the copy proves entries {found:?}, not {expected:?}\n{commands}", recording.name)
         });
@@ -144,13 +146,17 @@ fn causes_of_failures(answer: &Answer) -> impl Iterator<Item = &Cause> {
     answer.problems.iter().filter(|problem| problem.lead.check != "awaiting_promotion").flat_map(Problem::causes)
 }
 
+fn is_update(cause: &Cause) -> bool {
+    cause.act.as_ref().is_some_and(|act| act.change.kind == "updated")
+}
+
 /// Splits a blamed deploy of each job in two. A new entry makes all the recorded changes, and the harmless one. The
 /// recorded entry then only reverses the harmless change, so it is innocent, although its version fails.
-fn try_harmless_act(recording: &Recording, mut log: Playback, change: &HarmlessChange, score: &mut Score) {
+fn try_harmless_act(recording: &Recording, mut log: Playback, change: &HarmlessChange, tally: &mut Tally) {
     let first = first_free_index(&log);
     let purged = purged_jobs(&log);
     let mut insertions = Insertions::default();
-    for cause in causes_of_failures(recording.answer).filter(|cause| cause.index >= first && cause.is_update()) {
+    for cause in causes_of_failures(&recording.answer).filter(|cause| cause.index >= first && is_update(cause)) {
         let Some(number @ 1..) = cause.version else { continue };
         let Some(entry) = log.entries.get_mut(&cause.index) else { continue };
         let Some(mut guilty) = unscheduled_submission(entry) else { continue };
@@ -169,12 +175,12 @@ fn try_harmless_act(recording: &Recording, mut log: Playback, change: &HarmlessC
         return;
     }
     let copy = LogCopy::write(recording, change.name, insertions.apply(&log));
-    let answer = copy.ask(None);
+    let answer = copy.diagnose(None);
     assert!(answer.complete && !answer.problems.is_empty(), "the copy is broken: {}", copy.command());
     let proven = Vec::from_iter(causes_of_failures(&answer).filter(|cause| cause.basis == Basis::Proven));
     for (job, version) in &insertions.versions {
         let innocent = insertions.moved(version.before);
-        score.check(change.rule, proven.iter().all(|cause| cause.index != innocent), || {
+        tally.check(change.rule, proven.iter().all(|cause| cause.index != innocent), || {
             format!(
                 "{}: {job}: entry {innocent} is proven, but the entry before it made the change\n{}",
                 recording.name,
@@ -184,21 +190,20 @@ fn try_harmless_act(recording: &Recording, mut log: Playback, change: &HarmlessC
     }
 }
 
+fn check(recording: &Recording, tally: &mut Tally) {
+    let mut log = recording.read();
+    let first = first_free_index(&log);
+    log.snapshots.retain(|index, _| *index < first);
+    try_unrelated_acts(recording, &log, tally);
+    for change in &HARMLESS_CHANGES {
+        try_harmless_act(recording, log.clone(), change, tally);
+    }
+}
+
 #[test]
 #[ignore = "slow"]
 fn an_innocent_act_changes_no_proof() {
-    let mut score = Score::new(&[UNRELATED, DEPLOY, SCALING]);
     let effort = Effort::of_run();
-    let is_useful =
-        |one: &Recording| effort == Effort::Everything || causes_of_failures(one.answer).any(Cause::is_update);
-    for recording in recordings(effort, is_useful) {
-        let mut log = recording.read();
-        let first = first_free_index(&log);
-        log.snapshots.retain(|index, _| *index < first);
-        try_unrelated_acts(&recording, &log, &mut score);
-        for change in &HARMLESS_CHANGES {
-            try_harmless_act(&recording, log.clone(), change, &mut score);
-        }
-    }
-    score.finish();
+    let is_useful = |one: &Recording| effort == Effort::Everything || causes_of_failures(&one.answer).any(is_update);
+    try_law(&[UNRELATED, DEPLOY, SCALING], &recordings(effort, is_useful), check);
 }

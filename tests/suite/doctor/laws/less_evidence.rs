@@ -7,11 +7,14 @@ use std::path::PathBuf;
 use jiff::{SignedDuration, Timestamp};
 use raftscope::replay::Purpose;
 
-use super::support::answer::{Answer, Moment, Problem, Proof, command};
 use super::support::copy::LogCopy;
-use super::support::recording::{Effort, Recording, recordings};
-use super::support::score::{Rule, Score};
+use super::support::diagnosis::{command, try_diagnose};
+use super::support::proofs::Proof;
+use super::support::recording::{Recording, recordings};
 use crate::follow::recordings::Playback;
+use crate::laws::support::selection::Effort;
+use crate::laws::support::tally::{Rule, Tally, try_law};
+use crate::support::doctor_json::{Answer, Moment, Problem};
 use crate::support::recordings::open;
 use crate::support::synth::history::Entry;
 use crate::support::synth::requests::kind::ALLOC_CLIENT_UPDATE;
@@ -35,7 +38,7 @@ fn backups(recording: &Recording) -> Vec<PathBuf> {
 
 /// Reads a log with its backups, and keeps the snapshots that a replay can reach from an earlier state.
 pub(super) fn with_later_snapshots(recording: &Recording) -> Playback {
-    let mut replay = open(recording.path, Purpose::History).unwrap();
+    let mut replay = open(&recording.path, Purpose::History).unwrap();
     let base = replay.base.index().0;
     let mut log = Playback::default();
     log.add(&replay.evidence);
@@ -97,13 +100,13 @@ fn was_upheld_then(recording: &Recording, less: &Answer, proof: &Proof) -> bool 
         .flat_map(|problem| &problem.stages)
         .filter(|stage| stage.until.is_some() && stage.cause.as_ref().is_some_and(|cause| cause.index == proof.act))
         .flat_map(|stage| [stage.since.index, stage.end() - 1])
-        .filter_map(|index| Answer::try_ask(recording.path, Some(index)))
+        .filter_map(|index| try_diagnose(&recording.path, Some(index)))
         .any(|then| then.upholds(proof))
 }
 
-fn compare(recording: &Recording, log: &Playback, whole: &Answer, copy: &LogCopy, base: u64, score: &mut Score) {
-    let less = copy.ask(None);
-    let commands = || format!("{}\n{}", command(recording.path, Some(whole.at.index)), copy.command());
+fn compare(recording: &Recording, log: &Playback, whole: &Answer, copy: &LogCopy, base: u64, tally: &mut Tally) {
+    let less = copy.diagnose(None);
+    let commands = || format!("{}\n{}", command(&recording.path, Some(whole.at.index)), copy.command());
     assert_eq!(less.at.index, whole.at.index, "{}", commands());
     for problem in &less.problems {
         let same = whole.problems_of(&problem.subject).filter(|other| is_same(problem, other, base));
@@ -111,13 +114,13 @@ fn compare(recording: &Recording, log: &Playback, whole: &Answer, copy: &LogCopy
         let Some(truth) = truths.first() else { continue };
         let start = problem.lead.since;
         let rule = if start.or_earlier { BOUND } else { EXACT_START };
-        score.check(rule, truths.iter().any(|truth| agrees(start, *truth, log)), || {
+        tally.check(rule, truths.iter().any(|truth| agrees(start, *truth, log)), || {
             let Problem { subject, lead, .. } = problem;
             format!("{}: {subject}: {} began at {truth}, not at {start}\n{}", recording.name, lead.check, commands())
         });
     }
     for proof in less.proofs() {
-        score.check(PROOF, whole.upholds(&proof) || was_upheld_then(recording, &less, &proof), || {
+        tally.check(PROOF, whole.upholds(&proof) || was_upheld_then(recording, &less, &proof), || {
             let blame = whole.blame(&proof.subject);
             format!(
                 "{}: {}: entry {} is proven, but the whole log has {blame:?}\n{}",
@@ -130,26 +133,30 @@ fn compare(recording: &Recording, log: &Playback, whole: &Answer, copy: &LogCopy
     }
 }
 
+fn check(recording: &Recording, tally: &mut Tally) {
+    let log = with_later_snapshots(recording);
+    for (&base, snapshot) in &log.snapshots {
+        let mut less = Playback::default();
+        less.snapshots.insert(base, snapshot.clone());
+        let whole = try_diagnose(&recording.path, Some(base)).expect(&recording.name);
+        let alone = LogCopy::write(recording, &format!("only-{base}"), less.clone());
+        compare(recording, &log, &whole, &alone, base, tally);
+
+        less.entries.extend(log.entries.range(base + 1..).map(|(index, entry)| (*index, entry.clone())));
+        let has_no_gap = base + less.entries.len() as u64 == recording.answer.at.index;
+        if has_no_gap && !less.entries.is_empty() {
+            let onwards = LogCopy::write(recording, &format!("from-{base}"), less);
+            compare(recording, &log, &recording.answer, &onwards, base, tally);
+        }
+    }
+}
+
 #[test]
 #[ignore = "slow"]
 fn less_evidence_says_less() {
-    let mut score = Score::new(&[EXACT_START, BOUND, PROOF]);
-    for recording in recordings(Effort::of_run(), |one| !with_later_snapshots(one).snapshots.is_empty()) {
-        let log = with_later_snapshots(&recording);
-        for (&base, snapshot) in &log.snapshots {
-            let mut less = Playback::default();
-            less.snapshots.insert(base, snapshot.clone());
-            let whole = Answer::try_ask(recording.path, Some(base)).expect(&recording.name);
-            let alone = LogCopy::write(&recording, &format!("only-{base}"), less.clone());
-            compare(&recording, &log, &whole, &alone, base, &mut score);
-
-            less.entries.extend(log.entries.range(base + 1..).map(|(index, entry)| (*index, entry.clone())));
-            let has_no_gap = base + less.entries.len() as u64 == recording.answer.at.index;
-            if has_no_gap && !less.entries.is_empty() {
-                let onwards = LogCopy::write(&recording, &format!("from-{base}"), less);
-                compare(&recording, &log, recording.answer, &onwards, base, &mut score);
-            }
-        }
-    }
-    score.finish();
+    try_law(
+        &[EXACT_START, BOUND, PROOF],
+        &recordings(Effort::of_run(), |one| !with_later_snapshots(one).snapshots.is_empty()),
+        check,
+    );
 }

@@ -3,12 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::support::answer::{Answer, Cause, Problem, Subject, command};
 use super::support::copy::LogCopy;
-use super::support::recording::{Effort, Recording, recordings};
+use super::support::diagnosis::command;
+use super::support::recording::{Recording, recordings};
 use super::support::renaming::{Renaming, Vocabulary};
 use super::support::same_names::with_same_names;
-use super::support::score::{Rule, Score};
+use crate::laws::support::selection::Effort;
+use crate::laws::support::tally::{Rule, Tally, try_law};
+use crate::support::doctor_json::{Answer, Cause, Problem, Subject};
 
 const SAME_DIAGNOSIS: Rule = Rule { text: "an object has the same diagnosis after a renaming", minimum: 100 };
 
@@ -17,9 +19,9 @@ const WORDS: [&str; 6] = ["timeout", "claims", "vault", "unauthorized", "collisi
 
 /// The values of a problem that contain no name, one in each line.
 fn facts(problem: &Problem, answer: &Answer) -> Vec<String> {
-    let incident = answer.problems.iter().filter(|other| other.incident == problem.incident);
+    let incident = answer.problems.iter().filter(|other| other.incident() == problem.incident());
     let mut facts = vec![
-        format!("{}, outage {}", problem.severity, problem.outage),
+        format!("{:?}, outage {}", problem.severity, problem.outage),
         format!("outside the log {:?}", problem.outside_log),
         format!("repair {:?}", problem.repair.as_ref().map(|repair| &repair.kind)),
         format!("incident of {}", incident.count()),
@@ -38,7 +40,7 @@ struct Diagnoses {
     renamed: BTreeSet<String>,
 }
 
-fn compare(recording: &Recording, control: &Answer, renaming: &Renaming, copy: &LogCopy, score: &mut Score) {
+fn compare(recording: &Recording, control: &Answer, renaming: &Renaming, copy: &LogCopy, tally: &mut Tally) {
     let mut by_subject = BTreeMap::<Subject, Diagnoses>::new();
     for problem in &control.problems {
         let subject = Subject {
@@ -48,40 +50,39 @@ fn compare(recording: &Recording, control: &Answer, renaming: &Renaming, copy: &
         };
         by_subject.entry(subject).or_default().original.extend(facts(problem, control));
     }
-    let answer = copy.ask(None);
+    let answer = copy.diagnose(None);
     for problem in &answer.problems {
         by_subject.entry(problem.subject.clone()).or_default().renamed.extend(facts(problem, &answer));
     }
     for (subject, Diagnoses { original, renamed }) in by_subject {
-        score.check(SAME_DIAGNOSIS, original == renamed, || {
+        tally.check(SAME_DIAGNOSIS, original == renamed, || {
             let mut lines = vec![format!("{}: {subject}", recording.name)];
             lines.extend(original.difference(&renamed).map(|fact| format!("- {fact}")));
             lines.extend(renamed.difference(&original).map(|fact| format!("+ {fact}")));
-            lines.extend([command(recording.path, None), copy.command()]);
+            lines.extend([command(&recording.path, None), copy.command()]);
             lines.join("\n")
         });
+    }
+}
+
+fn check(recording: &Recording, tally: &mut Tally) {
+    let log = recording.read();
+    let vocabulary = Vocabulary::of(&log);
+    // A copy lacks the list of servers that a snapshot comes with, so it is compared with another copy.
+    let control = LogCopy::write(recording, "unpacked", log.clone()).diagnose(None);
+    let alike = LogCopy::write(recording, "same-names", with_same_names(&log));
+    compare(recording, &control, &Renaming::default(), &alike, tally);
+    let rounds = if Effort::of_run() == Effort::Everything { WORDS.len() } else { 2 };
+    let mut dice = recording.dice();
+    for word in WORDS.iter().cycle().skip(dice.below(WORDS.len() as u64) as usize).take(rounds) {
+        let Some(renaming) = vocabulary.renaming(word, &mut dice) else { continue };
+        let copy = LogCopy::write(recording, &format!("named-{word}"), renaming.log(&log));
+        compare(recording, &control, &renaming, &copy, tally);
     }
 }
 
 #[test]
 #[ignore = "slow"]
 fn names_do_not_matter() {
-    let effort = Effort::of_run();
-    let rounds = if effort == Effort::Everything { WORDS.len() } else { 2 };
-    let mut score = Score::new(&[SAME_DIAGNOSIS]);
-    for recording in recordings(effort, |_| true) {
-        let log = recording.read();
-        let vocabulary = Vocabulary::of(&log);
-        // A copy lacks the list of servers that a snapshot comes with, so it is compared with another copy.
-        let control = LogCopy::write(&recording, "unpacked", log.clone()).ask(None);
-        let alike = LogCopy::write(&recording, "same-names", with_same_names(&log));
-        compare(&recording, &control, &Renaming::default(), &alike, &mut score);
-        let mut dice = recording.dice();
-        for word in WORDS.iter().cycle().skip(dice.below(WORDS.len() as u64) as usize).take(rounds) {
-            let Some(renaming) = vocabulary.renaming(word, &mut dice) else { continue };
-            let copy = LogCopy::write(&recording, &format!("named-{word}"), renaming.log(&log));
-            compare(&recording, &control, &renaming, &copy, &mut score);
-        }
-    }
-    score.finish();
+    try_law(&[SAME_DIAGNOSIS], &recordings(Effort::of_run(), |_| true), check);
 }

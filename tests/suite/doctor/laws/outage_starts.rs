@@ -10,9 +10,12 @@ use std::fs;
 use serde_json::Value;
 
 use super::less_evidence::is_no_later;
-use super::support::answer::{Answer, Moment, Problem, ask};
-use super::support::recording::{Effort, Recording, recordings};
-use super::support::score::{Rule, Score};
+use super::support::diagnosis::try_diagnose;
+use super::support::recording::{Recording, recordings};
+use crate::laws::support::answer::stdout_of;
+use crate::laws::support::selection::Effort;
+use crate::laws::support::tally::{Rule, Tally, try_law};
+use crate::support::doctor_json::{Answer, Moment, Problem};
 
 const NOT_LATER: Rule = Rule { text: "a later snapshot does not date an outage later", minimum: 30 };
 
@@ -29,13 +32,15 @@ struct Snapshot {
 
 impl Snapshot {
     fn take(recording: &Recording, index: u64) -> Option<Self> {
-        let state =
-            ask(&["state", "--json", "--unsafe-show-secrets", "--last-index", &index.to_string()], recording.path);
+        let state = stdout_of(
+            &["state", "--json", "--unsafe-show-secrets", "--last-index", &index.to_string()],
+            &recording.path,
+        );
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("state.json");
         fs::write(&path, &state).unwrap();
         let allocs = serde_json::from_str::<Value>(&state).ok()?["Allocs"].as_array()?.clone();
-        Some(Snapshot { index, allocs, answer: Answer::try_ask(&path, None)? })
+        Some(Snapshot { index, allocs, answer: try_diagnose(&path, None)? })
     }
 
     fn start_of(&self, outage: &Problem) -> Option<Moment> {
@@ -59,34 +64,38 @@ impl Snapshot {
     }
 }
 
+fn check(recording: &Recording, tally: &mut Tally) {
+    let outages = Vec::from_iter(recording.answer.problems.iter().filter(|problem| problem.outage));
+    let first = outages.iter().map(|outage| outage.lead.since.index).min().unwrap();
+    let indexes = (1..=PARTS).map(|part| first + (recording.answer.at.index - first) * part / PARTS);
+    let snapshots = Vec::from_iter(indexes.filter_map(|index| Snapshot::take(recording, index)));
+    for (earlier, later) in snapshots.iter().zip(snapshots.iter().skip(1)) {
+        for outage in &outages {
+            let (Some(then), Some(now)) = (earlier.start_of(outage), later.start_of(outage)) else { continue };
+            let allocs = earlier.allocs_of(outage);
+            if allocs.is_empty()
+                || !allocs.is_subset(&later.allocs_of(outage))
+                || later.has_dropped_events(outage, then)
+            {
+                continue;
+            }
+            tally.check(NOT_LATER, is_no_later(now, then) && (now.time.is_some() || then.time.is_none()), || {
+                let (path, job) = (recording.path.display(), &outage.subject);
+                format!(
+                    "{path}: {job} began at {then} by entry {}, and at {now} by entry {}",
+                    earlier.index, later.index
+                )
+            });
+        }
+    }
+}
+
 #[test]
 #[ignore = "slow"]
 fn an_outage_does_not_get_younger() {
-    let mut score = Score::new(&[NOT_LATER]);
-    for recording in recordings(Effort::of_run(), |one| one.answer.problems.iter().any(|problem| problem.outage)) {
-        let outages = Vec::from_iter(recording.answer.problems.iter().filter(|problem| problem.outage));
-        let first = outages.iter().map(|outage| outage.lead.since.index).min().unwrap();
-        let indexes = (1..=PARTS).map(|part| first + (recording.answer.at.index - first) * part / PARTS);
-        let snapshots = Vec::from_iter(indexes.filter_map(|index| Snapshot::take(&recording, index)));
-        for (earlier, later) in snapshots.iter().zip(snapshots.iter().skip(1)) {
-            for outage in &outages {
-                let (Some(then), Some(now)) = (earlier.start_of(outage), later.start_of(outage)) else { continue };
-                let allocs = earlier.allocs_of(outage);
-                if allocs.is_empty()
-                    || !allocs.is_subset(&later.allocs_of(outage))
-                    || later.has_dropped_events(outage, then)
-                {
-                    continue;
-                }
-                score.check(NOT_LATER, is_no_later(now, then) && (now.time.is_some() || then.time.is_none()), || {
-                    let (path, job) = (recording.path.display(), &outage.subject);
-                    format!(
-                        "{path}: {job} began at {then} by entry {}, and at {now} by entry {}",
-                        earlier.index, later.index
-                    )
-                });
-            }
-        }
-    }
-    score.finish();
+    try_law(
+        &[NOT_LATER],
+        &recordings(Effort::of_run(), |one| one.answer.problems.iter().any(|problem| problem.outage)),
+        check,
+    );
 }

@@ -13,11 +13,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
-use super::support::answer::{Problem, Shortfall, Subject, ask, command};
+use super::support::diagnosis::command;
 use super::support::ledger_tables::{LedgerTables, ProblemRow, ShortfallRow};
-use super::support::recording::{Effort, Recording, all_recordings};
-use super::support::score::{Rule, Score};
+use super::support::recording::{Recording, all_recordings};
+use crate::laws::support::answer::stdout_of;
+use crate::laws::support::selection::Effort;
+use crate::laws::support::tally::{Rule, Tally, try_law};
 use crate::report::markdown::{rows, section};
+use crate::support::doctor_json::{Problem, Shortfall, Subject};
 use times::{UNLISTED_START_SECONDS, time_in_lines};
 
 const STORED_LINE: Rule = Rule { text: "the history has each shortfall of the ledger", minimum: 300 };
@@ -40,27 +43,27 @@ struct HistoryLine {
 }
 
 fn violation(recording: &Recording, what: &str) -> String {
-    format!("{}: {what}\n{}", recording.name, command(recording.path, None))
+    format!("{}: {what}\n{}", recording.name, command(&recording.path, None))
 }
 
 /// `history --all` also has the shortfalls within a job restart, which a ledger sums up in the restart's row.
-fn check_history(recording: &Recording, shortfalls: &[ShortfallRow], score: &mut Score) {
+fn check_history(recording: &Recording, shortfalls: &[ShortfallRow], tally: &mut Tally) {
     if shortfalls.is_empty() {
         return;
     }
-    let history = ask(&["history", "--all", "--format=ndjson"], recording.path);
+    let history = stdout_of(&["history", "--all", "--format=ndjson"], &recording.path);
     let lines: BTreeSet<HistoryLine> = history.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     for row in shortfalls {
         let line = HistoryLine { index: row.first, job: row.job.object.clone(), text: row.text.clone() };
-        score.check(STORED_LINE, lines.contains(&line), || violation(recording, &format!("{row:?}")));
+        tally.check(STORED_LINE, lines.contains(&line), || violation(recording, &format!("{row:?}")));
     }
 }
 
-fn check_stored_problems(recording: &Recording, stored: Vec<ProblemRow>, score: &mut Score) {
+fn check_stored_problems(recording: &Recording, stored: Vec<ProblemRow>, tally: &mut Tally) {
     let stored = BTreeSet::from_iter(stored);
     let diagnosed = BTreeSet::from_iter(recording.answer.problems.iter().map(ProblemRow::of));
     let different = Vec::from_iter(stored.symmetric_difference(&diagnosed));
-    score.check(STORED_PROBLEMS, different.is_empty(), || violation(recording, &format!("{different:?}")));
+    tally.check(STORED_PROBLEMS, different.is_empty(), || violation(recording, &format!("{different:?}")));
 }
 
 /// Of the restarts of a task that exits with 0 by design, the doctor lists only the first.
@@ -68,12 +71,12 @@ fn is_known_restart(recording: &Recording, row: &ShortfallRow) -> bool {
     let restarted = row.facts.cause.as_ref().and_then(|cause| cause.get("restart")?.as_str());
     restarted.is_some_and(|alloc| {
         let exit_codes = format!(r#".Allocs[] | select(.ID == "{alloc}") | .TaskStates[].Events[] | select(.Type == "Terminated") | .ExitCode"#);
-        let codes = ask(&["state", &format!("--last-index={}", row.last), "--jq", &exit_codes], recording.path);
+        let codes = stdout_of(&["state", &format!("--last-index={}", row.last), "--jq", &exit_codes], &recording.path);
         codes.lines().count() > 1 && codes.lines().all(|code| code == "0")
     })
 }
 
-fn check_listing(recording: &Recording, row: &ShortfallRow, score: &mut Score) {
+fn check_listing(recording: &Recording, row: &ShortfallRow, tally: &mut Tally) {
     let facts = &row.facts;
     let mean_seconds = row.seconds(recording.answer.at.time).unwrap_or(0.0) / f64::from(facts.times);
     let was_down = row.is_down() && facts.cause.is_some() && row.has_one_count();
@@ -84,12 +87,12 @@ fn check_listing(recording: &Recording, row: &ShortfallRow, score: &mut Score) {
         .answer
         .problems
         .iter()
-        .any(|problem| row.overlaps(problem) && problem.availability.is_some_and(|times| times.down_seconds > 0.0))
+        .any(|problem| row.overlaps(problem) && problem.availability.is_some_and(|times| times.down_seconds > 0))
         || is_known_restart(recording, row);
-    score.check(LISTED, is_listed, || violation(recording, &format!("{}, entry {}: {}", row.job, row.first, row.text)));
+    tally.check(LISTED, is_listed, || violation(recording, &format!("{}, entry {}: {}", row.job, row.first, row.text)));
 }
 
-fn check_problem(recording: &Recording, problem: &Problem, ledger: &LedgerTables, score: &mut Score) {
+fn check_problem(recording: &Recording, problem: &Problem, ledger: &LedgerTables, tally: &mut Tally) {
     let Some(own) = problem.shortfall.filter(|own| !own.partial) else { return };
     let lines = Vec::from_iter(ledger.shortfalls.iter().filter(|row| row.overlaps(problem)));
     // A history has no lines for a system job, or for the first minute of a start.
@@ -113,28 +116,28 @@ fn check_problem(recording: &Recording, problem: &Problem, ledger: &LedgerTables
     let is_within = |row: &ShortfallRow| row.is_within(problem);
     if let Some(times) = problem.availability {
         let down = time_in_lines(&lines, ShortfallRow::is_down, is_within, end);
-        score.check(STATES, down.with_more(unlisted).contains(times.down_seconds), describe);
+        tally.check(STATES, down.with_more(unlisted).contains(times.down_seconds as f64), describe);
         // An open problem also counts a run as unknown that a check may yet stop.
         let on_trial = if problem.lead.until.is_none() { f64::INFINITY } else { 0.0 };
         let unknown = time_in_lines(&lines, ShortfallRow::is_unknown, is_within, end);
         let hidden = time_in_lines(&lines, |row| row.is_down() && !row.has_one_count(), is_within, end);
-        score.check(STATES, unknown.with_more(hidden.most + on_trial).contains(times.unknown_seconds), describe);
+        tally.check(STATES, unknown.with_more(hidden.most + on_trial).contains(times.unknown_seconds as f64), describe);
     }
 
     // The count of a problem is the sum of all groups, and that of a line can be of the worst group alone.
     if lines.iter().any(|row| row.facts.group.is_some()) {
         let lacking = |row: &&ShortfallRow| row.facts.least.wanted - row.facts.least.running - row.facts.unknown;
         let most_lacking = lines.iter().copied().filter(|row| is_within(row)).map(|row| lacking(&row)).max();
-        return score.check(COUNT, most_lacking <= Some(own.wanted - own.working - own.unknown), describe);
+        return tally.check(COUNT, most_lacking <= Some(own.wanted - own.working - own.unknown), describe);
     }
     let level = |row: &ShortfallRow| (row.facts.least.running + row.facts.unknown, row.facts.least.running);
     let is_as_low = |row: &ShortfallRow| level(row) <= level_of(own);
     let as_low = Vec::from_iter(lines.iter().filter(|row| is_as_low(row)));
     let is_lowest = as_low.iter().all(|row| level(row) == level_of(own) || !is_within(row));
-    score.check(COUNT, (!as_low.is_empty() || unlisted >= UNLISTED_START_SECONDS) && is_lowest, describe);
+    tally.check(COUNT, (!as_low.is_empty() || unlisted >= UNLISTED_START_SECONDS) && is_lowest, describe);
     if let Some(seconds) = own.seconds {
         let at_lowest = time_in_lines(&lines, is_as_low, is_within, end);
-        score.check(DURATION, at_lowest.with_more(unlisted).contains(seconds.into()), describe);
+        tally.check(DURATION, at_lowest.with_more(unlisted).contains(seconds.into()), describe);
     }
 }
 
@@ -174,7 +177,7 @@ fn is_row_of(row: &[String], problems: &[&Problem]) -> bool {
         .iter()
         .filter_map(|problem| problem.shortfall)
         .any(|own| own.partial || (own.working == 0 && own.unknown > 0));
-    let was_down = problems.iter().any(|problem| problem.availability.is_some_and(|times| times.down_seconds > 0.0));
+    let was_down = problems.iter().any(|problem| problem.availability.is_some_and(|times| times.down_seconds > 0));
     // The job's count comes first. `ended_problems/counts.rs` compares those of groups with the state.
     let [count, length] = [&row[1], &row[2]].map(|cell| cell.split("; ").next().unwrap());
     let least_length = length.split(" to ").next().unwrap();
@@ -216,7 +219,7 @@ fn escaped(id: &str) -> String {
     name
 }
 
-fn check_report(recording: &Recording, score: &mut Score) {
+fn check_report(recording: &Recording, tally: &mut Tally) {
     let mut jobs: BTreeMap<&Subject, Vec<&Problem>> = BTreeMap::new();
     for problem in recording.answer.problems.iter().filter(|problem| problem.shortfall.is_some()) {
         jobs.entry(&problem.subject).or_default().push(problem);
@@ -224,7 +227,7 @@ fn check_report(recording: &Recording, score: &mut Score) {
     if jobs.is_empty() {
         return;
     }
-    let report = ask(&["report", "--format=markdown"], recording.path);
+    let report = stdout_of(&["report", "--format=markdown"], &recording.path);
     let impact = section(&report, "Impact by job");
     let is_shortened = impact.contains("`raftscope report NAME`");
     let table = rows(impact);
@@ -232,31 +235,31 @@ fn check_report(recording: &Recording, score: &mut Score) {
         let name = name_in_report(job);
         let row = table.iter().find(|row| row[0] == name);
         if row.is_some() || !is_shortened {
-            score.check(IMPACT, row.is_some_and(|row| is_row_of(row, &problems)), || {
+            tally.check(IMPACT, row.is_some_and(|row| is_row_of(row, &problems)), || {
                 violation(recording, &format!("{job} has {:?}, and the row {row:?}", lowest_shortfalls(&problems)))
             });
         }
     }
 }
 
+fn check(recording: &Recording, tally: &mut Tally) {
+    let ledger = LedgerTables::record(&recording.path);
+    check_history(recording, &ledger.shortfalls, tally);
+    for row in &ledger.shortfalls {
+        check_listing(recording, row, tally);
+    }
+    for problem in &recording.answer.problems {
+        check_problem(recording, problem, &ledger, tally);
+    }
+    review::check(recording, &ledger, tally);
+    metrics::check(recording, &ledger, tally);
+    check_stored_problems(recording, ledger.problems, tally);
+    check_report(recording, tally);
+}
+
 #[test]
 #[ignore = "slow"]
 fn outputs_agree() {
     let rules = [STORED_LINE, STORED_PROBLEMS, LISTED, COUNT, DURATION, STATES, IMPACT];
-    let mut score = Score::new(&[&rules[..], &review::RULES, &metrics::RULES].concat());
-    for recording in all_recordings(Effort::of_run()) {
-        let ledger = LedgerTables::record(recording.path);
-        check_history(&recording, &ledger.shortfalls, &mut score);
-        for row in &ledger.shortfalls {
-            check_listing(&recording, row, &mut score);
-        }
-        for problem in &recording.answer.problems {
-            check_problem(&recording, problem, &ledger, &mut score);
-        }
-        review::check(&recording, &ledger, &mut score);
-        metrics::check(&recording, &ledger, &mut score);
-        check_stored_problems(&recording, ledger.problems, &mut score);
-        check_report(&recording, &mut score);
-    }
-    score.finish();
+    try_law(&[&rules[..], &review::RULES, &metrics::RULES].concat(), &all_recordings(Effort::of_run()), check);
 }

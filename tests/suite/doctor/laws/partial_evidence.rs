@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::support::answer::program;
 use super::support::print::{PrintedBackup, Withheld};
-use super::support::recording::{Effort, chosen_folder, dice_for};
-use super::support::score::{Rule, Score};
-use crate::support::cases::fixtures;
+use super::support::recording::dice_for;
+use crate::laws::support::answer::program;
+use crate::laws::support::selection::{Effort, all_backups};
+use crate::laws::support::tally::{Rule, Tally, try_law};
 use crate::support::run::run_build;
 
 const SAME: Rule = Rule { text: "a print of every table gives the answer of its backup", minimum: 50 };
@@ -117,15 +117,8 @@ fn is_shown_only_by_nodes(problem: &Value) -> bool {
     problem["placement"][0]["scheduler"].as_array().is_some_and(Vec::is_empty)
 }
 
-fn backups_in(folder: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let (folders, mut files): (Vec<_>, Vec<_>) = paths.partition(|path| path.is_dir());
-    files.retain(|path| path.extension().is_some_and(|extension| extension == "snap"));
-    files.into_iter().chain(folders.iter().flat_map(|folder| backups_in(folder))).collect()
-}
-
 fn chosen_backups() -> Vec<PathBuf> {
-    let mut backups = backups_in(&chosen_folder().unwrap_or_else(fixtures));
+    let mut backups = all_backups();
     backups.sort_by_cached_key(|path| dice_for(path).next());
     if Effort::of_run() == Effort::Sample {
         backups.retain(|path| fs::metadata(path).unwrap().len() < 30_000);
@@ -184,7 +177,7 @@ impl<'t> Trial<'t> {
     }
 
     /// Returns false if the print seems to be filtered, as it does after an operator has deleted most evaluations.
-    fn compare_whole(&self, score: &mut Score) -> bool {
+    fn compare_whole(&self, tally: &mut Tally) -> bool {
         fs::write(self.file, self.print.without(&Withheld::default())).unwrap();
         let printed = Reply::of(&["doctor"], self.file);
         if printed.json["coverage"]["tables"] != json!([]) {
@@ -195,7 +188,7 @@ impl<'t> Trial<'t> {
             let keys = ["text", "severity", "since", "cause", "repair", "hints", "room"];
             Vec::from_iter(reply.list("problems").iter().map(|problem| keys.map(|key| problem[key].clone())))
         };
-        score.check(SAME, said(&printed) == said(&self.doctor) && printed.json["complete"] == true, || {
+        tally.check(SAME, said(&printed) == said(&self.doctor) && printed.json["complete"] == true, || {
             let (own, whole) = (said(&printed), said(&self.doctor));
             let difference = own.iter().zip(&whole).find(|(own, whole)| own != whole);
             format!("{}: {} {difference:?}", self.backup.display(), printed.json["coverage"]["text"])
@@ -204,13 +197,13 @@ impl<'t> Trial<'t> {
     }
 
     /// Returns how many remain of the problems that a print can show.
-    fn compare(&self, withheld: &Withheld, score: &mut Score) -> usize {
+    fn compare(&self, withheld: &Withheld, tally: &mut Tally) -> usize {
         fs::write(self.file, self.print.without(withheld)).unwrap();
         let context = format!("{} {withheld}", self.backup.display());
         let less = Reply::of(&["doctor"], self.file);
         assert!(matches!(less.code, 0 | 1 | 3), "{context}");
         for problem in less.list("problems") {
-            self.compare_problem(problem, &context, score);
+            self.compare_problem(problem, &context, tally);
         }
         let is_hidden_error = |problem: &&Value| {
             problem["severity"] == "error"
@@ -219,20 +212,20 @@ impl<'t> Trial<'t> {
         };
         let hidden = self.doctor.of_jobs().find(is_hidden_error).filter(|_| less.json["coverage"]["answered"] == true);
         let is_all = less.list("problems").len() == self.doctor.list("problems").len();
-        score.check(ALL_CLEAR, hidden.is_none() && (is_all || less.json["complete"] == false), || {
+        tally.check(ALL_CLEAR, hidden.is_none() && (is_all || less.json["complete"] == false), || {
             format!("{context}: {}", hidden.map_or(&Value::Null, |problem| &problem["text"]))
         });
-        self.compare_verdict(&context, score);
+        self.compare_verdict(&context, tally);
         if !withheld.namespaces.is_empty()
             || ["Jobs", "JobSummaries", "Allocs"].iter().any(|one| withheld.tables.contains(*one))
         {
-            self.compare_audit(&context, score);
+            self.compare_audit(&context, tally);
         }
         let remains = |problem: &&Value| less.like(problem).any(|own| has_symptom(problem, &own["check"]));
         self.doctor.visible_in_print().filter(remains).count()
     }
 
-    fn compare_problem(&self, problem: &Value, context: &str, score: &mut Score) {
+    fn compare_problem(&self, problem: &Value, context: &str, tally: &mut Tally) {
         let describe = || {
             let whole = self.doctor.like(problem).map(|own| format!("\n{} {}", own["severity"], own["text"]));
             format!("{context}\n{} {}{}", problem["severity"], problem["text"], String::from_iter(whole))
@@ -242,31 +235,31 @@ impl<'t> Trial<'t> {
                 && ["outage", "never_worked"].iter().all(|key| problem[key] != true || whole[key] == true)
         };
         let same = Vec::from_iter(self.doctor.like(problem).filter(|whole| has_symptom(whole, &problem["check"])));
-        score.check(PROBLEM, same.iter().any(|whole| is_as_bad(whole)), describe);
+        tally.check(PROBLEM, same.iter().any(|whole| is_as_bad(whole)), describe);
         for act in proofs(problem) {
-            score.check(PROOF, self.doctor.like(problem).flat_map(proofs).any(|proven| proven == act), describe);
+            tally.check(PROOF, self.doctor.like(problem).flat_map(proofs).any(|proven| proven == act), describe);
         }
         if !problem["repair"].is_null() {
-            score.check(REPAIR, self.doctor.like(problem).any(|whole| whole["repair"] == problem["repair"]), describe);
+            tally.check(REPAIR, self.doctor.like(problem).any(|whole| whole["repair"] == problem["repair"]), describe);
         }
         let has_figures = |whole: &&Value| {
             figures(problem).is_subset(&figures(whole))
                 && ["room", "next_attempt"].iter().all(|key| problem[key].is_null() || problem[key] == whole[key])
         };
-        score.check(FIGURE, same.is_empty() || same.iter().any(has_figures), describe);
+        tally.check(FIGURE, same.is_empty() || same.iter().any(has_figures), describe);
     }
 
-    fn compare_verdict(&self, context: &str, score: &mut Score) {
+    fn compare_verdict(&self, context: &str, tally: &mut Tally) {
         let Some((job, whole)) = &self.job else { return };
         let less = Reply::of(&["doctor", job], self.file);
         let is_clear = less.list("problems").is_empty();
         let agrees = |key: &&str| less.json[key].is_null() || less.json[key] == whole.json[key];
-        score.check(ALL_CLEAR, !is_clear || ["summary", "condition"].iter().all(agrees), || {
+        tally.check(ALL_CLEAR, !is_clear || ["summary", "condition"].iter().all(agrees), || {
             format!("{context}: {} but {}", less.json["summary"], whole.json["problems"][0]["text"])
         });
     }
 
-    fn compare_audit(&self, context: &str, score: &mut Score) {
+    fn compare_audit(&self, context: &str, tally: &mut Tally) {
         let less = Reply::of(&["audit"], self.file);
         let is_part =
             |own: &Value, whole: &Value| own.as_object().into_iter().flatten().all(|(key, value)| whole[key] == *value);
@@ -274,11 +267,11 @@ impl<'t> Trial<'t> {
             let mut all = self.audit.list("faults").iter();
             let same = all.find(|whole| ["namespace", "parent"].iter().all(|key| fault[key] == whole[key]));
             let has_counts = |whole: &Value| ["counters", "groups"].iter().all(|key| is_part(&fault[key], &whole[key]));
-            score.check(FIGURE, same.is_some_and(has_counts), || format!("{context}: {fault}"));
+            tally.check(FIGURE, same.is_some_and(has_counts), || format!("{context}: {fault}"));
             let has_remedy = fault["remedy"].is_null() || same.is_some_and(|whole| whole["remedy"] == fault["remedy"]);
-            score.check(REPAIR, has_remedy, || format!("{context}: {fault}"));
+            tally.check(REPAIR, has_remedy, || format!("{context}: {fault}"));
         }
-        score.check(ALL_CLEAR, less.code != 0 || self.audit.code == 0, || format!("{context}: audit exits with 0"));
+        tally.check(ALL_CLEAR, less.code != 0 || self.audit.code == 0, || format!("{context}: audit exits with 0"));
     }
 }
 
@@ -287,29 +280,27 @@ impl<'t> Trial<'t> {
 fn withheld_tables_and_namespaces_add_no_claim() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("state.json");
-    let mut score = Score::new(&[SAME, PROBLEM, PROOF, REPAIR, FIGURE, ALL_CLEAR]);
     let (mut all, mut in_prints, mut for_tokens) = (0, 0, 0);
     let (mut backups, mut doubted) = (0, 0);
     let mut visible_without_nodes = 0;
-    for backup in chosen_backups() {
-        let Some(trial) = Trial::of(&backup, &file) else { continue };
+    try_law(&[SAME, PROBLEM, PROOF, REPAIR, FIGURE, ALL_CLEAR], &chosen_backups(), |backup, tally| {
+        let Some(trial) = Trial::of(backup, &file) else { return };
         backups += 1;
-        doubted += usize::from(!trial.compare_whole(&mut score));
+        doubted += usize::from(!trial.compare_whole(tally));
         for withheld in trial.variants() {
-            trial.compare(&withheld, &mut score);
+            trial.compare(&withheld, tally);
         }
         all += trial.doctor.visible_in_print().count();
         visible_without_nodes +=
             trial.doctor.visible_in_print().filter(|problem| !is_shown_only_by_nodes(problem)).count();
-        in_prints += trial.compare(&Withheld::all_but(OF_PRINT), &mut score);
+        in_prints += trial.compare(&Withheld::all_but(OF_PRINT), tally);
         for own in trial.print.namespaces() {
             let namespaces = trial.print.namespaces().into_iter().chain(["other".to_owned()]).filter(|one| *one != own);
             let withheld = Withheld { namespaces: namespaces.collect(), ..Withheld::all_but(OF_READ_TOKEN) };
-            for_tokens += trial.compare(&withheld, &mut score);
+            for_tokens += trial.compare(&withheld, tally);
         }
-    }
+    });
     println!("of {all} problems of jobs, {in_prints} remain in prints, and {for_tokens} with read tokens");
-    score.finish();
     if Effort::of_run() != Effort::Sample {
         assert!(
             100 * in_prints >= 98 * all && 100 * for_tokens >= 92 * visible_without_nodes,

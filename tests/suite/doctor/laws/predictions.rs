@@ -3,7 +3,7 @@
 //! This needs no labels, so `RAFTSCOPE_RECORDINGS=DIR` can try it on any recordings.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use jiff::{SignedDuration, Timestamp};
 use raftscope::doctor::Doctor;
@@ -14,9 +14,13 @@ use raftscope::replay::{Purpose, Rebased, Replayed, Subscriber};
 use raftscope::rows::LogBodies;
 use raftscope::types::{Index, JobKey, Term};
 
-use crate::support::cases::fixtures;
-use crate::support::full;
-use crate::support::recordings::{logs, open};
+use crate::laws::support::selection::sampled_logs;
+use crate::laws::support::tally::{Rule, Tally, try_law};
+use crate::support::recordings::open;
+
+const KEPT: Rule = Rule { text: "a predicted attempt takes place", minimum: 1 };
+
+const SAMPLE: [&str; 2] = ["incidents/docker-deploys", "repairs"];
 
 /// The doctor is asked once in so many entries.
 const STEP: u64 = 10;
@@ -68,17 +72,11 @@ impl Prediction {
     }
 }
 
-#[derive(Default)]
-struct Score {
-    kept: usize,
-    broken: Vec<String>,
-}
-
 struct Judge<'j> {
     path: &'j Path,
     doctor: Doctor<'j>,
     open: BTreeMap<(JobKey, Timestamp), Prediction>,
-    score: &'j mut Score,
+    tally: &'j mut Tally,
 }
 
 impl Subscriber for Judge<'_> {
@@ -95,17 +93,14 @@ impl Subscriber for Judge<'_> {
         self.doctor.entry(entry);
         let Some(now) = self.doctor.now().time else { return };
         self.open.retain(|(job, due), prediction| {
-            if now > *due + LATE && !prediction.is_queued(entry.state) {
-                self.score.broken.push(format!(
-                    "{}: {job} at {due}, predicted at entry {}",
-                    self.path.display(),
-                    prediction.made_at
-                ));
+            let is_overdue = now > *due + LATE && !prediction.is_queued(entry.state);
+            if is_overdue || (now >= *due - EARLY && prediction.is_attempted_in(job, &entry)) {
+                self.tally.check(KEPT, !is_overdue, || {
+                    format!("{}: {job} at {due}, predicted at entry {}", self.path.display(), prediction.made_at)
+                });
                 return false;
             }
-            let is_kept = now >= *due - EARLY && prediction.is_attempted_in(job, &entry);
-            self.score.kept += usize::from(is_kept);
-            !is_kept && !prediction.is_prevented_by(job, &entry)
+            !prediction.is_prevented_by(job, &entry)
         });
         if !entry.record.index.0.is_multiple_of(STEP) {
             return;
@@ -123,23 +118,16 @@ impl Subscriber for Judge<'_> {
     }
 }
 
+fn check(path: &Path, tally: &mut Tally) {
+    let Some(mut replay) = open(path, Purpose::History) else { return };
+    let evidence = replay.evidence.clone();
+    let bodies = LogBodies::of(&evidence);
+    let doctor = Doctor::new(&replay, &bodies);
+    replay.run(&mut [&mut Judge { path, doctor, open: BTreeMap::new(), tally }]).unwrap();
+}
+
 #[test]
 #[ignore = "slow"]
 fn each_predicted_attempt_takes_place() {
-    let folders = match std::env::var_os("RAFTSCOPE_RECORDINGS") {
-        Some(folder) => vec![PathBuf::from(folder)],
-        None if full() => vec![fixtures()],
-        None => vec![fixtures().join("incidents/docker-deploys"), fixtures().join("repairs")],
-    };
-    let mut score = Score::default();
-    for path in folders.iter().flat_map(|folder| logs(folder)) {
-        let Some(mut replay) = open(&path, Purpose::History) else { continue };
-        let evidence = replay.evidence.clone();
-        let bodies = LogBodies::of(&evidence);
-        let doctor = Doctor::new(&replay, &bodies);
-        replay.run(&mut [&mut Judge { path: &path, doctor, open: BTreeMap::new(), score: &mut score }]).unwrap();
-    }
-    println!("{} predictions were kept, and {} were broken", score.kept, score.broken.len());
-    assert!(score.broken.is_empty(), "{}", score.broken.join("\n"));
-    assert!(score.kept > 0, "no prediction was due");
+    try_law(&[KEPT], &sampled_logs(&SAMPLE), |path, tally| check(path, tally));
 }

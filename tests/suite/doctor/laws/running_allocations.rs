@@ -13,10 +13,9 @@ use raftscope::rows::LogBodies;
 use raftscope::types::{Index, JobKey, Term};
 use regex_lite::Regex;
 
-use super::support::recording::{Effort, chosen_folder};
-use super::support::score::{Rule, Score};
-use crate::support::cases::fixtures;
-use crate::support::recordings::{logs, open};
+use crate::laws::support::selection::sampled_logs;
+use crate::laws::support::tally::{Rule, Tally, try_law};
+use crate::support::recordings::open;
 
 const NOTHING: Rule = Rule { text: "a job that has nothing running has no running allocation", minimum: 100 };
 const GROUP: Rule = Rule { text: "a job that has only a group down has an allocation left", minimum: 1 };
@@ -64,11 +63,11 @@ struct Judge<'j> {
     path: &'j Path,
     doctor: Doctor<'j>,
     step: u64,
-    score: &'j mut Score,
+    tally: &'j mut Tally,
 }
 
 impl Judge<'_> {
-    fn ask(&mut self, state: &State) {
+    fn judge_incidents(&mut self, state: &State) {
         let report = DoctorReport::new(self.doctor.problems(state), &[], self.doctor.now(), true, self.path);
         for incident in report.incidents(true) {
             self.judge(&incident, state);
@@ -84,7 +83,7 @@ impl Judge<'_> {
             if let Some(said) = RUNNING.captures(&problem.text) {
                 let running = RunningAllocs::count(&key, said.name("group").map(|group| group.as_str()), state);
                 let is_true = (running.least..=running.most).contains(&said["count"].parse().unwrap());
-                self.score.check(COUNT, is_true, || format!("{command}\n{}\n{running:?}", problem.text));
+                self.tally.check(COUNT, is_true, || format!("{command}\n{}\n{running:?}", problem.text));
             }
         }
         // After the sentence of one job, a number counts only the others.
@@ -104,14 +103,14 @@ impl Judge<'_> {
             let surely_down = subjects.iter().filter(|running| running.most == 0).count();
             let maybe_down = subjects.iter().filter(|running| running.least == 0).count();
             if &said["harm"] == "a group down" {
-                self.score.check(GROUP, count <= subjects.len() - surely_down, describe);
+                self.tally.check(GROUP, count <= subjects.len() - surely_down, describe);
                 continue;
             }
             if &said["harm"] == "nothing running" {
-                self.score.check(NOTHING, count <= maybe_down, describe);
+                self.tally.check(NOTHING, count <= maybe_down, describe);
             }
             if number.is_some_and(|number| number.name("bound").is_none()) {
-                self.score.check(EXACT, count >= surely_down, describe);
+                self.tally.check(EXACT, count >= surely_down, describe);
             }
         }
     }
@@ -133,27 +132,23 @@ impl Subscriber for Judge<'_> {
     fn entry(&mut self, entry: Replayed<'_>) {
         self.doctor.entry(entry);
         if entry.record.index.0.is_multiple_of(self.step) {
-            self.ask(entry.state);
+            self.judge_incidents(entry.state);
         }
     }
+}
+
+fn check(path: &Path, tally: &mut Tally) {
+    let Some(mut replay) = open(path, Purpose::History) else { return };
+    let evidence = replay.evidence.clone();
+    let bodies = LogBodies::of(&evidence);
+    let step = 1 + replay.last().0.saturating_sub(replay.base.index().0) / QUESTIONS;
+    let mut judge = Judge { path, doctor: Doctor::new(&replay, &bodies), step, tally };
+    replay.run(&mut [&mut judge]).unwrap();
+    judge.judge_incidents(replay.state());
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn an_incident_agrees_with_the_allocations_of_its_entry() {
-    let folders = match Effort::of_run() {
-        Effort::Sample => SAMPLE.map(|folder| fixtures().join(folder)).to_vec(),
-        _ => vec![chosen_folder().unwrap_or_else(fixtures)],
-    };
-    let mut score = Score::new(&[NOTHING, GROUP, EXACT, COUNT]);
-    for path in folders.iter().flat_map(|folder| logs(folder)) {
-        let Some(mut replay) = open(&path, Purpose::History) else { continue };
-        let evidence = replay.evidence.clone();
-        let bodies = LogBodies::of(&evidence);
-        let step = 1 + replay.last().0.saturating_sub(replay.base.index().0) / QUESTIONS;
-        let mut judge = Judge { path: &path, doctor: Doctor::new(&replay, &bodies), step, score: &mut score };
-        replay.run(&mut [&mut judge]).unwrap();
-        judge.ask(replay.state());
-    }
-    score.finish();
+    try_law(&[NOTHING, GROUP, EXACT, COUNT], &sampled_logs(&SAMPLE), |path, tally| check(path, tally));
 }

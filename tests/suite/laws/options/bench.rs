@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use super::process::{self, Outcome};
 use super::tables::{Form, Sample};
-use crate::laws::support::answer::{ask, program, quoted};
+use crate::laws::support::answer::{program, quoted, run_line};
 use crate::laws::support::tally::Tally;
 use crate::live_cluster::past;
 use crate::live_cluster::server::{PlayedCluster, Token};
@@ -50,7 +50,7 @@ impl Bench {
         fs::write(root.join("purge.ndjson"), purge).unwrap();
         for (name, source) in [("log.json", LOG), ("backup.json", BACKUP)] {
             let baseline = quoted(root.join(name).to_str().unwrap());
-            ask(&format!("audit --write-baseline {baseline}"), &fixture(source.split_once(' ').unwrap().0));
+            run_line(&format!("audit --write-baseline {baseline}"), &fixture(source.split_once(' ').unwrap().0));
         }
         Bench {
             folder,
@@ -84,12 +84,12 @@ impl Bench {
         let name = format!("{}.db", log.replace('/', "-"));
         let path = self.folder.path().join(&name);
         if !path.exists() {
-            ask(&format!("audit --keep-specs --db {}", quoted(path.to_str().unwrap())), &fixture(log));
+            run_line(&format!("audit --keep-specs --db {}", quoted(path.to_str().unwrap())), &fixture(log));
         }
         format!("../{name}")
     }
 
-    pub fn run(&self, line: &str) -> Outcome {
+    pub fn outcome_of(&self, line: &str) -> Outcome {
         let root = self.folder.path();
         let mut command = Command::new(root.join("raftscope"));
         command.args(&shlex::split(line).unwrap()[1..]).env_clear().env("PATH", root).env("TMPDIR", root);
@@ -101,8 +101,8 @@ impl Bench {
     /// Runs a line with which others are compared. If its outcome varied, every option would seem to have an effect.
     pub fn run_twice(&mut self, line: &str, tally: &mut Tally) -> Outcome {
         if !self.outcomes.contains_key(line) {
-            let outcome = self.run(line);
-            tally.require(outcome == self.run(line), "two runs of this line differ", &[line]);
+            let outcome = self.outcome_of(line);
+            tally.require(outcome == self.outcome_of(line), "two runs of this line differ", &[line]);
             self.outcomes.insert(line.to_owned(), outcome);
         }
         self.outcomes[line].clone()

@@ -13,7 +13,7 @@ mod tables;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::support::answer::ask;
+use super::support::answer::run_line;
 use super::support::recording::{dice_for, is_wanted};
 use super::support::tally::Tally;
 use crate::support::full;
@@ -28,7 +28,7 @@ const SHARES: usize = 60;
 /// Returns the long options of each command. The completions have hidden commands and options too.
 fn declared_options() -> BTreeMap<String, BTreeSet<String>> {
     let mut commands = BTreeMap::<String, BTreeSet<String>>::new();
-    for line in ask("completions", "fish").stdout.lines().filter(|line| line.starts_with("complete ")) {
+    for line in run_line("completions", "fish").stdout.lines().filter(|line| line.starts_with("complete ")) {
         let declaration = line.split(" -d ").next().unwrap();
         let Some(option) = word_after(declaration, " -l ") else { continue };
         let command = word_after(declaration, "using_subcommand ").unwrap_or(FRONT_PAGE);
@@ -95,7 +95,7 @@ fn the_forms_list_every_source_that_answers() {
     for form in Tables::read().forms.iter().filter(|form| form.line.contains("{path}")) {
         for source in ["log", "state", "ledger", "cluster"] {
             let line = bench.line(form, source, &Sample::default(), "");
-            let answers = !bench.run(&line).stderr.lines().any(|message| message.starts_with("error: "));
+            let answers = !bench.outcome_of(&line).stderr.lines().any(|message| message.starts_with("error: "));
             let is_listed = form.sources.iter().any(|listed| listed == source);
             tally.require(
                 answers == is_listed,
@@ -124,7 +124,7 @@ impl OptionCase<'_> {
             let plain_line = bench.line(self.form, self.source, sample, "");
             let line = bench.line(self.form, self.source, sample, &sample.words);
             let without = bench.run_twice(&plain_line, tally);
-            let with = bench.run(&line);
+            let with = bench.outcome_of(&line);
             // A mistake in a sample would pass for an effect.
             if with.stderr.starts_with("error: invalid value") || with.stderr.contains("No such file") {
                 tried.push(format!("{line}  # {}", with.stderr.trim_end()));

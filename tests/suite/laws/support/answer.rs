@@ -1,6 +1,6 @@
 //! Runs a command line, and reads values from its answer.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
@@ -11,10 +11,17 @@ pub fn program() -> PathBuf {
 }
 
 /// Runs a line that is quoted as for a shell, so that a reader can paste it from a violation.
-pub fn ask(line: &str, path: &str) -> Output {
+pub fn run_line(line: &str, path: &str) -> Output {
     let line = format!("{line} {}", quoted(path));
     let output = run_build(&program(), shlex::split(&line).unwrap());
     Output { line: format!("raftscope {line}"), ..output }
+}
+
+/// Returns what a command prints for the evidence. Fails if the program refuses it.
+pub fn stdout_of(arguments: &[&str], path: &Path) -> String {
+    let output = run_build(&program(), arguments.iter().copied().chain(path.to_str()));
+    assert!(matches!(output.code, 0 | 1 | 3), "{}: {}", output.line, output.stderr);
+    output.stdout
 }
 
 pub fn quoted(word: &str) -> String {
@@ -30,8 +37,8 @@ pub struct Rows {
 }
 
 impl Rows {
-    pub fn ask(line: &str, path: &str) -> Self {
-        let output = ask(&format!("{line} --format ndjson"), path);
+    pub fn of(line: &str, path: &str) -> Self {
+        let output = run_line(&format!("{line} --format ndjson"), path);
         let refusal = (output.code == 2).then(|| output.stderr.lines().last().unwrap_or_default().to_owned());
         Rows { values: output.ndjson(), line: output.line, refusal }
     }

@@ -1,24 +1,20 @@
-//! Chooses the recordings that a run tries, and keeps the facts about each that all laws need.
+//! The recordings on which the laws of the commands are tried, with the facts about each that all these laws need.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::answer::{Rows, ask, document, index, items, job_name, text};
-use crate::support::cases::{fixture, fixtures};
+use super::answer::{Rows, document, index, items, job_name, run_line, text};
+use super::selection::{Effort, small_recordings};
+use crate::support::cases::fixture;
 use crate::support::dice::{Dice, seed};
-use crate::support::full;
 use crate::support::memo::Memo;
-use crate::support::recordings::logs;
 
 /// A recording is small if its archive has at most this many bytes.
 const SMALL: u64 = 32 << 10;
-/// An unpacked log is about this many times larger than its archive.
-const COMPRESSION: u64 = 12;
 
 /// The sample has a log with a reconcile and two namespaces, a compacted log, and a backup with wrong counts.
 const SAMPLE: [&str; 3] =
@@ -26,7 +22,7 @@ const SAMPLE: [&str; 3] =
 
 /// True if the run asks many questions about all recordings that it finds.
 pub fn is_exhaustive() -> bool {
-    full() || ["RAFTSCOPE_RECORDINGS", "RAFTSCOPE_CASE"].iter().any(|name| std::env::var_os(name).is_some())
+    Effort::of_run() != Effort::Sample || std::env::var_os("RAFTSCOPE_CASE").is_some()
 }
 
 /// True unless `RAFTSCOPE_CASE` leaves out the case with this name.
@@ -40,35 +36,18 @@ pub fn first_recording() -> PathBuf {
 }
 
 pub fn more_recordings() -> Vec<PathBuf> {
-    if is_exhaustive() { candidates() } else { SAMPLE.map(fixture).into() }
+    if !is_exhaustive() {
+        return SAMPLE.map(fixture).into();
+    }
+    let mut paths = small_recordings(SMALL);
+    paths.retain(|path| is_wanted(path.to_str().unwrap()));
+    paths
 }
 
 /// Returns dice that depend only on the seed and on the last two parts of the path.
 pub fn dice_for(path: &Path) -> Dice {
     let bytes = path.iter().rev().take(2).flat_map(|part| part.as_encoded_bytes());
     Dice(bytes.fold(seed(10_145), |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)) | 1)
-}
-
-fn candidates() -> Vec<PathBuf> {
-    let chosen = std::env::var_os("RAFTSCOPE_RECORDINGS").map(PathBuf::from);
-    let folder = chosen.clone().unwrap_or_else(fixtures);
-    let mut paths = logs(&folder);
-    paths.extend(files_below(&folder).into_iter().filter(|path| path.extension().is_some_and(|end| end == "snap")));
-    paths.retain(|path| is_wanted(path.to_str().unwrap()) && (chosen.is_some() || packed_size(path) <= SMALL));
-    paths.sort();
-    paths
-}
-
-pub fn files_below(path: &Path) -> Vec<PathBuf> {
-    if !path.is_dir() {
-        return vec![path.to_owned()];
-    }
-    fs::read_dir(path).unwrap().flat_map(|entry| files_below(&entry.unwrap().path())).collect()
-}
-
-fn packed_size(path: &Path) -> u64 {
-    let bytes: u64 = files_below(path).iter().map(|file| fs::metadata(file).unwrap().len()).sum();
-    if path.is_dir() { bytes / COMPRESSION } else { bytes }
 }
 
 /// A log or a backup that can be replayed to its end, and that has jobs.
@@ -93,8 +72,8 @@ impl Recording {
     }
 
     fn read(path: &str) -> Option<Self> {
-        let info = document(&ask("info --json", path));
-        let mut timeline = Rows::ask("timeline", path);
+        let info = document(&run_line("info --json", path));
+        let mut timeline = Rows::of("timeline", path);
         timeline.values.retain(|row| row["reconstructed"] != true);
         if info["complete"] != true || timeline.values.is_empty() {
             return None;
@@ -108,7 +87,7 @@ impl Recording {
             parents: BTreeMap::new(),
             parentless: BTreeSet::new(),
         };
-        for change in Rows::ask("find --changes '.Jobs[] | {Namespace, ParentID}'", path).values {
+        for change in Rows::of("find --changes '.Jobs[] | {Namespace, ParentID}'", path).values {
             recording.learn_parent(text(&change["row"]), &change["value"]);
         }
         Some(recording)

@@ -1,12 +1,12 @@
-//! Tries one law on one recording after another.
+//! Gives a law of the commands what it needs for one recording: seeded choices, a folder for files, and a ledger.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use super::answer::{Rows, ask, quoted};
+use super::answer::{Rows, quoted, run_line};
 use super::recording::{Recording, dice_for, is_exhaustive};
-use super::tally::Tally;
+use super::tally::{Tally, WHOLE_LAW, try_law};
 use crate::support::dice::Dice;
 use crate::support::run::Output;
 
@@ -17,31 +17,30 @@ pub struct Trial<'t> {
     pub recording: &'t Recording,
     pub tally: &'t mut Tally,
     dice: Dice,
-    folder: &'t TempDir,
+    folder: &'t Path,
     /// Tells the files of this recording from those of the others.
     number: usize,
 }
 
 /// After a violation, the ledgers and baselines that its command lines name stay in `target/tmp/`.
-pub fn try_law(paths: Vec<PathBuf>, check: fn(&mut Trial<'_>)) {
-    let mut tally = Tally::default();
-    let folder = TempDir::with_prefix_in("law-", env!("CARGO_TARGET_TMPDIR")).unwrap();
-    for (number, path) in paths.iter().enumerate() {
+pub fn run_trials(paths: Vec<PathBuf>, check: fn(&mut Trial<'_>)) {
+    let folder = TempDir::with_prefix_in("law-", env!("CARGO_TARGET_TMPDIR")).unwrap().keep();
+    let mut number = 0;
+    try_law(&[WHOLE_LAW], &paths, |path, tally| {
         let Some(recording) = Recording::open(path) else {
             assert!(is_exhaustive(), "{} has no complete timeline", path.display());
             println!("skipped {}, which is incomplete or has no jobs", path.display());
-            continue;
+            return;
         };
-        check(&mut Trial { recording: &recording, tally: &mut tally, dice: dice_for(path), folder: &folder, number });
-    }
-    let kept = folder.keep();
-    tally.finish();
-    std::fs::remove_dir_all(kept).unwrap();
+        number += 1;
+        check(&mut Trial { recording: &recording, tally, dice: dice_for(path), folder: &folder, number });
+    });
+    std::fs::remove_dir_all(folder).unwrap();
 }
 
 impl Trial<'_> {
-    pub fn ask(&self, line: &str) -> Output {
-        ask(line, &self.recording.path)
+    pub fn output(&self, line: &str) -> Output {
+        run_line(line, &self.recording.path)
     }
 
     pub fn rows(&mut self, line: &str) -> Rows {
@@ -51,7 +50,7 @@ impl Trial<'_> {
 
     /// The laws ask only valid questions, so a refusal is a violation.
     pub fn rows_from(&mut self, line: &str, path: &str) -> Rows {
-        let rows = Rows::ask(line, path);
+        let rows = Rows::of(line, path);
         if let Some(refusal) = &rows.refusal {
             self.tally.require(false, refusal, &[&rows.line]);
         }
@@ -60,7 +59,7 @@ impl Trial<'_> {
 
     /// Returns a path for a file that belongs to this recording.
     pub fn file(&self, name: &str) -> String {
-        format!("{}/{}-{name}", self.folder.path().display(), self.number)
+        format!("{}/{}-{name}", self.folder.display(), self.number)
     }
 
     /// Returns the path of the recording's ledger, which the first call writes.

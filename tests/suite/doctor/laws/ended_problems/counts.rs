@@ -9,8 +9,9 @@ use regex_lite::{Captures, Regex};
 use super::facts::{job_key, printed_name, seconds};
 use super::working::{Period, Stretch, WorkingCount, stretches};
 use super::{POST_MORTEMS, PostMortem};
-use crate::doctor::laws::support::answer::{Problem, Subject, ask};
-use crate::doctor::laws::support::score::{Rule, Score};
+use crate::laws::support::answer::stdout_of;
+use crate::laws::support::tally::{Rule, Tally, try_law};
+use crate::support::doctor_json::{Problem, Subject};
 
 const SHORTFALL: Rule = Rule { text: "the count of a shortfall held for its seconds", minimum: 500 };
 const TIMED: Rule = Rule { text: "a headline's count held for the time beside it", minimum: 30 };
@@ -119,7 +120,7 @@ impl JobJudge<'_> {
         sure..=possible.map(|stretch| stretch.seconds_in(periods)).sum()
     }
 
-    fn check_shortfall(&self, problem: &Problem, score: &mut Score) {
+    fn check_shortfall(&self, problem: &Problem, tally: &mut Tally) {
         let (Some(lowest), Some(period)) = (problem.shortfall, self.period(problem)) else { return };
         let Some(length) = lowest.seconds.map(f64::from) else { return };
         let said = length..=if lowest.partial { f64::INFINITY } else { length + 1.0 };
@@ -132,12 +133,12 @@ impl JobJudge<'_> {
                 held.push(self.held(CountClaim { group, working: lowest.working, wanted: lowest.wanted }, &periods));
             }
         }
-        score.check(SHORTFALL, held.iter().any(|held| agrees(&said, held)), || {
+        tally.check(SHORTFALL, held.iter().any(|held| agrees(&said, held)), || {
             self.case.describe(problem, &format!("{lowest:?} held for {held:.0?} s"))
         });
     }
 
-    fn check_headline(&self, problem: &Problem, headline: &str, score: &mut Score) {
+    fn check_headline(&self, problem: &Problem, headline: &str, tally: &mut Tally) {
         let (Some(said), Some(period)) = (COUNT.captures(headline), self.period(problem)) else { return };
         let claim = CountClaim::read(&said);
         if said.name("state").is_none() || claim.working >= claim.wanted {
@@ -164,12 +165,12 @@ impl JobJudge<'_> {
             (UNTIMED, (end - start) / 2.0..=f64::INFINITY)
         };
         let held = self.held(claim, &[Period { start, end }]);
-        score.check(rule, agrees(&length, &held), || {
+        tally.check(rule, agrees(&length, &held), || {
             self.case.describe(problem, &format!("\"{headline}\" held for {held:.0?} of {:.0} s", end - start))
         });
     }
 
-    fn check_impact(&self, problems: &[&Problem], row: &ImpactRow, score: &mut Score) {
+    fn check_impact(&self, problems: &[&Problem], row: &ImpactRow, tally: &mut Tally) {
         let Some(periods) = self.periods(problems.iter().copied()) else { return };
         let outages = self.periods(problems.iter().copied().filter(|problem| problem.shortfall.is_some())).unwrap();
         let command = format!("raftscope report {}\n{row:?}", self.case.path.display());
@@ -185,14 +186,14 @@ impl JobJudge<'_> {
                     && count.wanted == Some(claim.wanted)
             });
             let held = sure..=*self.held(claim, &periods).end();
-            score.check(IMPACT, agrees(&said, &held), || format!("{command}: {count} held for {held:.0?} s"));
+            tally.check(IMPACT, agrees(&said, &held), || format!("{command}: {count} held for {held:.0?} s"));
             if claim.working == 0 || count.contains("none in") {
                 shown_down = shown_down.max(*said.end());
             }
         }
         for group in self.groups() {
             let down = self.surely(Some(group), &periods, |count| count.most == 0 && count.wanted.is_some());
-            score.check(HIDDEN, down <= 2.0 * (shown_down + SLACK), || {
+            tally.check(HIDDEN, down <= 2.0 * (shown_down + SLACK), || {
                 format!("{command}: group {group} was down for {down:.0} s")
             });
         }
@@ -207,7 +208,7 @@ struct ImpactRow {
 }
 
 fn impact_rows(case: &PostMortem) -> Vec<ImpactRow> {
-    let report = ask(&["report", "--format", "markdown"], &case.path).replace('\\', "");
+    let report = stdout_of(&["report", "--format", "markdown"], &case.path).replace('\\', "");
     let table = report.lines().skip_while(|line| !line.starts_with("| Job | Fewest")).skip(2);
     let mut rows = Vec::new();
     for line in table.take_while(|line| line.starts_with('|')) {
@@ -222,30 +223,33 @@ fn impact_rows(case: &PostMortem) -> Vec<ImpactRow> {
     rows
 }
 
+fn check_post_mortem(case: &PostMortem, tally: &mut Tally) {
+    if case.answer.problems.is_empty() {
+        return;
+    }
+    let rows = impact_rows(case);
+    for key in BTreeSet::from_iter(case.answer.problems.iter().filter_map(job_key)) {
+        let Some(job) = case.facts.jobs.get(&key).filter(|job| job.is_long_running()) else { continue };
+        let name = printed_name(&key);
+        let subject = Subject::job(&key.namespace, &key.id);
+        let problems = Vec::from_iter(case.answer.problems_of(&subject));
+        let judge = JobJudge { case, stretches: stretches(job, &case.facts) };
+        for problem in &problems {
+            judge.check_shortfall(problem, tally);
+        }
+        for listed in case.listed.iter().filter(|listed| listed.name == name) {
+            if let Some(problem) = problems.iter().find(|problem| listed.has_period_of(problem)) {
+                judge.check_headline(problem, &listed.headline, tally);
+            }
+        }
+        for row in rows.iter().filter(|row| row.job == name) {
+            judge.check_impact(&problems, row, tally);
+        }
+    }
+}
+
 #[test]
 #[ignore = "slow"]
 fn a_count_held_for_as_long_as_is_said() {
-    let mut score = Score::new(&[SHORTFALL, TIMED, UNTIMED, IMPACT, HIDDEN]);
-    for case in POST_MORTEMS.iter().filter(|case| !case.answer.problems.is_empty()) {
-        let rows = impact_rows(case);
-        for key in BTreeSet::from_iter(case.answer.problems.iter().filter_map(job_key)) {
-            let Some(job) = case.facts.jobs.get(&key).filter(|job| job.is_long_running()) else { continue };
-            let name = printed_name(&key);
-            let subject = Subject::job(&key.namespace, &key.id);
-            let problems = Vec::from_iter(case.answer.problems_of(&subject));
-            let judge = JobJudge { case, stretches: stretches(job, &case.facts) };
-            for problem in &problems {
-                judge.check_shortfall(problem, &mut score);
-            }
-            for listed in case.listed.iter().filter(|listed| listed.name == name) {
-                if let Some(problem) = problems.iter().find(|problem| listed.has_period_of(problem)) {
-                    judge.check_headline(problem, &listed.headline, &mut score);
-                }
-            }
-            for row in rows.iter().filter(|row| row.job == name) {
-                judge.check_impact(&problems, row, &mut score);
-            }
-        }
-    }
-    score.finish();
+    try_law(&[SHORTFALL, TIMED, UNTIMED, IMPACT, HIDDEN], &POST_MORTEMS, check_post_mortem);
 }

@@ -14,7 +14,7 @@ use raftscope::replay::{Purpose, Rebased, Replayed, Subscriber};
 use raftscope::rows::{LogBodies, Row, StateRow, bodies};
 use raftscope::types::{Index, JobKey, Term};
 
-use crate::doctor::laws::support::answer::Problem;
+use crate::support::doctor_json::Problem;
 use crate::support::recordings::open;
 
 /// The values of a row by the entry that wrote them. `None` is a deletion.

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
-use crate::doctor::laws::support::answer::Problem;
+use crate::support::doctor_json::Problem;
 
 static HEADLINE: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"^ *(?<sign>[-✗!]) (?<headline>(?<name>[^ :]+).*)").unwrap());

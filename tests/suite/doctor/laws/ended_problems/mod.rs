@@ -10,13 +10,14 @@ mod runs;
 mod starts;
 mod working;
 
-use std::path::PathBuf;
-use std::sync::LazyLock;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, LazyLock};
 
-use super::support::answer::{Answer, Problem, ask, command};
-use super::support::recording::{Effort, chosen_folder};
-use crate::support::cases::fixtures;
-use crate::support::recordings::logs;
+use super::support::diagnosis::command;
+use super::support::recording::Recording;
+use crate::laws::support::answer::stdout_of;
+use crate::laws::support::selection::sampled_logs;
+use crate::support::doctor_json::{Answer, Problem};
 use facts::{Facts, job_key};
 use listing::ListedProblem;
 
@@ -38,24 +39,19 @@ const SAMPLE: [&str; 12] = [
 /// What `doctor --all` says about a recording, and what its rows show.
 struct PostMortem {
     path: PathBuf,
-    answer: Answer,
+    answer: Arc<Answer>,
     listed: Vec<ListedProblem>,
     facts: Facts,
 }
 
-static POST_MORTEMS: LazyLock<Vec<PostMortem>> = LazyLock::new(|| {
-    let folders = match Effort::of_run() {
-        Effort::Sample => SAMPLE.map(|folder| fixtures().join(folder)).to_vec(),
-        _ => vec![chosen_folder().unwrap_or_else(fixtures)],
-    };
-    folders.iter().flat_map(|folder| logs(folder)).filter_map(PostMortem::read).collect()
-});
+static POST_MORTEMS: LazyLock<Vec<PostMortem>> =
+    LazyLock::new(|| sampled_logs(&SAMPLE).iter().filter_map(|path| PostMortem::read(path)).collect());
 
 impl PostMortem {
-    fn read(path: PathBuf) -> Option<Self> {
-        let answer = Answer::try_ask(&path, None).filter(|answer| answer.complete)?;
+    fn read(path: &Path) -> Option<Self> {
+        let Recording { path, answer, .. } = Recording::open(path)?;
         let facts = Facts::replay(&path, answer.problems.iter().filter_map(job_key).collect())?;
-        let listed = listing::parse(&ask(&["doctor", "--all"], &path));
+        let listed = listing::parse(&stdout_of(&["doctor", "--all"], &path));
         Some(PostMortem { path, answer, listed, facts })
     }
 

@@ -2,8 +2,8 @@
 
 use super::facts::{AllocFacts, JobFacts, RowHistory};
 use super::{POST_MORTEMS, PostMortem};
-use crate::doctor::laws::support::answer::Problem;
-use crate::doctor::laws::support::score::{Rule, Score};
+use crate::laws::support::tally::{Rule, Tally, try_law};
+use crate::support::doctor_json::Problem;
 
 const RECOVERED: Rule = Rule { text: "after a recovery, what had failed runs again", minimum: 200 };
 const ORDER: Rule = Rule { text: "a credited act came before the allocation that ended the problem", minimum: 50 };
@@ -61,7 +61,7 @@ fn is_bound_to_closed_node(alloc: &AllocFacts, case: &PostMortem, end: u64) -> b
     alloc.row.job.as_ref().is_some_and(|job| job.system) && node.is_some_and(|node| !node.is_eligible)
 }
 
-fn check_recovery(case: &PostMortem, problem: &Problem, job: &JobFacts, score: &mut Score) {
+fn check_recovery(case: &PostMortem, problem: &Problem, job: &JobFacts, tally: &mut Tally) {
     let end = problem.lead.end();
     let mut working = Vec::new();
     for job in std::iter::once(job).chain(case.facts.runs_of(problem)) {
@@ -76,7 +76,7 @@ fn check_recovery(case: &PostMortem, problem: &Problem, job: &JobFacts, score: &
         left.retain(|failed| !is_bound_to_closed_node(failed, case, end));
     }
     let slots = Vec::from_iter(left.iter().map(|failed| format!("{} of version {}", failed.slot, failed.version())));
-    score.check(RECOVERED, !working.is_empty() && slots.is_empty(), || {
+    tally.check(RECOVERED, !working.is_empty() && slots.is_empty(), || {
         case.describe(problem, &format!("at entry {end}, {} allocations work, but none for {slots:?}", working.len()))
     });
 
@@ -87,32 +87,32 @@ fn check_recovery(case: &PostMortem, problem: &Problem, job: &JobFacts, score: &
         let ids = Vec::from_iter(working.iter().map(|one| one.alloc.row.id.to_string()));
         case.describe(problem, &format!("entry {act} gets the credit, but {ids:?} ended the problem at entry {end}"))
     };
-    score.check(ORDER, !working.is_empty(), describe);
+    tally.check(ORDER, !working.is_empty(), describe);
     let nodes = case.facts.nodes.iter().filter(|(_, node)| node.0.contains_key(&act));
     let nodes = Vec::from_iter(nodes.map(|(id, _)| id.clone()));
     if !nodes.is_empty() && problem.causes().all(|cause| cause.through.is_none()) {
-        score.check(NODE, working.iter().any(|one| nodes.contains(&one.alloc.row.node_id.to_string())), describe);
+        tally.check(NODE, working.iter().any(|one| nodes.contains(&one.alloc.row.node_id.to_string())), describe);
     }
     if let Some(submitted) = job.rows.at(act).filter(|row| row.job_modify_index.0 == act) {
         // A run has versions of its own, and copies its parent when it is created.
         let mut specs = working.iter().filter_map(|one| one.alloc.row.job.as_ref());
         let is_run = specs.any(|spec| spec.create_index.0 > act || spec.version >= submitted.version);
-        score.check(VERSION, is_run, describe);
+        tally.check(VERSION, is_run, describe);
+    }
+}
+
+fn check_post_mortem(case: &PostMortem, tally: &mut Tally) {
+    for problem in case.answer.problems.iter().filter(|problem| problem.lead.end() > case.facts.known_after) {
+        if problem.ending.as_ref().is_some_and(|ending| ending.recovered)
+            && let Some(job) = case.facts.job_of(problem)
+        {
+            check_recovery(case, problem, job, tally);
+        }
     }
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_recovery_and_its_act_agree_with_the_allocations() {
-    let mut score = Score::new(&[RECOVERED, ORDER, NODE, VERSION]);
-    for case in POST_MORTEMS.iter() {
-        for problem in case.answer.problems.iter().filter(|problem| problem.lead.end() > case.facts.known_after) {
-            if problem.ending.as_ref().is_some_and(|ending| ending.recovered)
-                && let Some(job) = case.facts.job_of(problem)
-            {
-                check_recovery(case, problem, job, &mut score);
-            }
-        }
-    }
-    score.finish();
+    try_law(&[RECOVERED, ORDER, NODE, VERSION], &POST_MORTEMS, check_post_mortem);
 }

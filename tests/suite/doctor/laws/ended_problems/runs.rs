@@ -8,8 +8,9 @@ use raftscope::types::JobKey;
 use super::facts::{AllocFacts, JobFacts, job_key, printed_name};
 use super::listing::ListedProblem;
 use super::{POST_MORTEMS, PostMortem};
-use crate::doctor::laws::support::answer::{Problem, ask};
-use crate::doctor::laws::support::score::{Rule, Score};
+use crate::laws::support::answer::stdout_of;
+use crate::laws::support::tally::{Rule, Tally, try_law};
+use crate::support::doctor_json::Problem;
 
 const VERDICT: Rule = Rule { text: "the verdict on a run agrees with its allocations", minimum: 50 };
 const PARENT: Rule = Rule { text: "the verdict on a parent does not deny a run's success", minimum: 20 };
@@ -69,23 +70,23 @@ impl RunState {
 
 /// A job with an open problem has no verdict.
 fn verdict(case: &PostMortem, key: &JobKey) -> Option<String> {
-    let text = ask(&["doctor", &format!("job:{key}")], &case.path);
+    let text = stdout_of(&["doctor", &format!("job:{key}")], &case.path);
     text.lines().find_map(|line| line.strip_prefix(&printed_name(key))).map(str::to_owned)
 }
 
-fn check_verdicts(case: &PostMortem, job: &Job, state: RunState, score: &mut Score) {
+fn check_verdicts(case: &PostMortem, job: &Job, state: RunState, tally: &mut Tally) {
     let describe = |key: &JobKey, said: &str| {
         format!("raftscope doctor job:{key} {}\n{key}{said}\n{} is {state:?}", case.path.display(), job.key)
     };
     if let Some(said) = verdict(case, &job.key) {
-        score.check(VERDICT, state.allows(&said), || describe(&job.key, &said));
+        tally.check(VERDICT, state.allows(&said), || describe(&job.key, &said));
     }
     let parent = job.parent().and_then(|key| case.facts.jobs.get(&key)?.rows.at(case.answer.at.index));
     if matches!(state, RunState::Succeeded | RunState::Revived)
         && let Some(parent) = parent.filter(|parent| parent.indexes.create < job.indexes.create)
         && let Some(said) = verdict(case, &parent.key)
     {
-        score.check(PARENT, !said.contains("no run of it that succeeded"), || describe(&parent.key, &said));
+        tally.check(PARENT, !said.contains("no run of it that succeeded"), || describe(&parent.key, &said));
     }
 }
 
@@ -95,7 +96,7 @@ fn acts<'a>(listed: &[&'a ListedProblem], label: &str) -> BTreeSet<&'a str> {
     lines.filter_map(|line| line.split_once(", entry ")?.1.split(')').next()).collect()
 }
 
-fn check_failing_runs(case: &PostMortem, problem: &Problem, score: &mut Score) {
+fn check_failing_runs(case: &PostMortem, problem: &Problem, tally: &mut Tally) {
     let name = printed_name(&job_key(problem).unwrap());
     let Some(parent) = case.listed.iter().find(|one| one.name == name && one.has_period_of(problem)) else { return };
     let entries = problem.lead.since.index..problem.lead.end();
@@ -115,34 +116,34 @@ fn check_failing_runs(case: &PostMortem, problem: &Problem, score: &mut Score) {
         listed.extend(case.listed.iter().filter(|one| one.name == name).filter(is_failure));
     }
     let ended = Vec::from_iter(listed.iter().filter(|one| one.has_ended).map(|one| &one.headline));
-    score.check(ONCE, ended.is_empty(), || case.describe(problem, &format!("the text also lists {ended:?}")));
+    tally.check(ONCE, ended.is_empty(), || case.describe(problem, &format!("the text also lists {ended:?}")));
     listed.push(parent);
     let both = &acts(&listed, "Cause: ") & &acts(&listed, "What came before: ");
-    score.check(CERTAINTY, both.is_empty(), || case.describe(problem, &format!("the entries {both:?} are both")));
+    tally.check(CERTAINTY, both.is_empty(), || case.describe(problem, &format!("the entries {both:?} are both")));
+}
+
+fn check_post_mortem(case: &PostMortem, tally: &mut Tally) {
+    // Each question replays the log, so one run stands for all that are alike.
+    let mut asked = BTreeSet::new();
+    for run in case.facts.jobs.values().filter(|job| !job.is_long_running()) {
+        let (Some(job), Some(state)) = (run.rows.at(case.answer.at.index), RunState::at_end(run, case)) else {
+            continue;
+        };
+        let usual_status = if state == RunState::Running { "running" } else { "dead" };
+        let is_unusual = state == RunState::Revived || job.status != usual_status;
+        if (is_unusual || case.answer.at.index <= LONG_LOG)
+            && asked.insert((state, job.status.as_str(), job.parent().is_some()))
+        {
+            check_verdicts(case, job, state, tally);
+        }
+    }
+    for problem in case.answer.problems.iter().filter(|problem| problem.lead.check == "runs_failing") {
+        check_failing_runs(case, problem, tally);
+    }
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_run_has_the_outcome_of_its_allocations() {
-    let mut score = Score::new(&[VERDICT, PARENT, ONCE, CERTAINTY]);
-    for case in POST_MORTEMS.iter() {
-        // Each question replays the log, so one run stands for all that are alike.
-        let mut asked = BTreeSet::new();
-        for run in case.facts.jobs.values().filter(|job| !job.is_long_running()) {
-            let (Some(job), Some(state)) = (run.rows.at(case.answer.at.index), RunState::at_end(run, case)) else {
-                continue;
-            };
-            let usual_status = if state == RunState::Running { "running" } else { "dead" };
-            let is_unusual = state == RunState::Revived || job.status != usual_status;
-            if (is_unusual || case.answer.at.index <= LONG_LOG)
-                && asked.insert((state, job.status.as_str(), job.parent().is_some()))
-            {
-                check_verdicts(case, job, state, &mut score);
-            }
-        }
-        for problem in case.answer.problems.iter().filter(|problem| problem.lead.check == "runs_failing") {
-            check_failing_runs(case, problem, &mut score);
-        }
-    }
-    score.finish();
+    try_law(&[VERDICT, PARENT, ONCE, CERTAINTY], &POST_MORTEMS, check_post_mortem);
 }

@@ -2,8 +2,8 @@
 
 use super::facts::{JobFacts, seconds};
 use super::{POST_MORTEMS, PostMortem};
-use crate::doctor::laws::support::answer::{Moment, Problem};
-use crate::doctor::laws::support::score::{Rule, Score};
+use crate::laws::support::tally::{Rule, Tally, try_law};
+use crate::support::doctor_json::{Moment, Problem};
 
 const JOB: Rule = Rule { text: "a problem begins no earlier than its job", minimum: 500 };
 const SERVICE: Rule = Rule { text: "a stale service begins no earlier than its registration", minimum: 1 };
@@ -44,16 +44,16 @@ fn is_brought_back(job: &JobFacts, problem: &Problem, restore: u64) -> bool {
     has_revived_alloc || (is_wanted(restore) && !is_wanted(restore - 1))
 }
 
-fn check_start(case: &PostMortem, problem: &Problem, score: &mut Score) {
+fn check_start(case: &PostMortem, problem: &Problem, tally: &mut Tally) {
     let Problem { lead, evidence, .. } = problem;
     let mut check = |rule, since, index| {
-        score.check(rule, is_no_earlier(case, since, index), || {
+        tally.check(rule, is_no_earlier(case, since, index), || {
             case.describe(problem, &format!("it is dated {since}, but its row is from entry {index}"))
         });
     };
     // A problem of several registrations cites only one, which need not be its first.
     if lead.check == "stale_service"
-        && !problem.text.contains("the same goes for")
+        && !lead.text.contains("the same goes for")
         && let Some(registered) = first_registration(case, problem)
     {
         check(SERVICE, lead.since, registered);
@@ -73,20 +73,20 @@ fn check_start(case: &PostMortem, problem: &Problem, score: &mut Score) {
     for &restore in case.facts.restores.iter().filter(|restore| (registered + 1..lead.end()).contains(restore)) {
         let mut family = std::iter::once(job).chain(case.facts.runs_of(problem));
         let is_new = family.any(|job| is_brought_back(job, problem, restore));
-        score.check(RESTORE, !is_new || is_no_earlier(case, lead.since, restore), || {
+        tally.check(RESTORE, !is_new || is_no_earlier(case, lead.since, restore), || {
             case.describe(problem, &format!("only the restore at index {restore} brought it back"))
         });
+    }
+}
+
+fn check_post_mortem(case: &PostMortem, tally: &mut Tally) {
+    for problem in &case.answer.problems {
+        check_start(case, problem, tally);
     }
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_problem_begins_no_earlier_than_its_row() {
-    let mut score = Score::new(&[JOB, SERVICE, DEPLOYMENT, RESTORE]);
-    for case in POST_MORTEMS.iter() {
-        for problem in &case.answer.problems {
-            check_start(case, problem, &mut score);
-        }
-    }
-    score.finish();
+    try_law(&[JOB, SERVICE, DEPLOYMENT, RESTORE], &POST_MORTEMS, check_post_mortem);
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::{escaped, violation};
-use crate::doctor::laws::support::answer::{Subject, ask};
 use crate::doctor::laws::support::ledger_tables::{JobCounts, LedgerTables};
 use crate::doctor::laws::support::recording::Recording;
-use crate::doctor::laws::support::score::{Rule, Score};
+use crate::laws::support::answer::stdout_of;
+use crate::laws::support::tally::{Rule, Tally};
 use crate::metrics::Metrics;
+use crate::support::doctor_json::Subject;
 
 const COUNTS: Rule = Rule { text: "the metrics have the last counts in the ledger", minimum: 80 };
 const OUTAGE: Rule =
@@ -32,12 +33,12 @@ fn as_labelled(job: &Subject) -> Subject {
     Subject { object: escaped(&job.object), ..job.clone() }
 }
 
-pub fn check(recording: &Recording, ledger: &LedgerTables, score: &mut Score) {
+pub fn check(recording: &Recording, ledger: &LedgerTables, tally: &mut Tally) {
     let options = ["doctor", "--format=prometheus", "--metrics-limit=1000000"];
-    let measured = counts_by_job(&Metrics::parse(&ask(&options, recording.path)));
+    let measured = counts_by_job(&Metrics::parse(&stdout_of(&options, &recording.path)));
     let last = BTreeMap::from_iter(ledger.health.iter().map(|row| (as_labelled(&row.job), row.counts)));
     let stored = BTreeMap::from_iter(last.into_iter().filter_map(|(job, counts)| Some((job, counts?))));
-    score.check(COUNTS, measured == stored, || {
+    tally.check(COUNTS, measured == stored, || {
         let is_different = |job: &&Subject| measured.get(job) != stored.get(job);
         let jobs = measured.keys().chain(stored.keys()).filter(is_different);
         let lines = jobs.map(|job| format!("\n{job} has {:?}, and its row {:?}", measured.get(job), stored.get(job)));
@@ -47,7 +48,7 @@ pub fn check(recording: &Recording, ledger: &LedgerTables, score: &mut Score) {
         let own = recording.answer.problems.iter().filter(|problem| as_labelled(&problem.subject) == *job);
         let open = own.filter(|problem| problem.lead.until.is_none());
         for problem in open.filter(|problem| problem.shortfall.is_some()) {
-            score.check(OUTAGE, problem.outage, || violation(recording, &job.to_string()));
+            tally.check(OUTAGE, problem.outage, || violation(recording, &job.to_string()));
         }
     }
 }

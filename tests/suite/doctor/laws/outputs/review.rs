@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use super::times::{UNLISTED_START_SECONDS, time_in_lines};
 use super::{name_in_report, violation};
-use crate::doctor::laws::support::answer::Subject;
 use crate::doctor::laws::support::ledger_tables::{LedgerTables, ShortfallRow};
 use crate::doctor::laws::support::recording::Recording;
-use crate::doctor::laws::support::score::{Rule, Score};
+use crate::laws::support::tally::{Rule, Tally};
 use crate::report::markdown::{rows, section};
+use crate::support::doctor_json::Subject;
 use crate::support::sampled_shares::seconds_in;
 
 const PROBLEM: Rule = Rule { text: "the review has at least the time down of each problem", minimum: 100 };
@@ -26,7 +26,7 @@ fn starts(job: &Subject, ledger: &LedgerTables) -> usize {
     wanted.into_iter().flatten().count()
 }
 
-pub fn check(recording: &Recording, ledger: &LedgerTables, score: &mut Score) {
+pub fn check(recording: &Recording, ledger: &LedgerTables, tally: &mut Tally) {
     if !ledger.report.contains("\n## Review of the period\n") {
         return;
     }
@@ -48,7 +48,7 @@ pub fn check(recording: &Recording, ledger: &LedgerTables, score: &mut Score) {
             continue;
         }
         for times in problems.iter().filter_map(|problem| problem.availability) {
-            score.check(PROBLEM, times.down_seconds < down + precision, describe);
+            tally.check(PROBLEM, (times.down_seconds as f64) < down + precision, describe);
         }
         // A history has no lines for a system job.
         if lines.is_empty() {
@@ -63,10 +63,11 @@ pub fn check(recording: &Recording, ledger: &LedgerTables, score: &mut Score) {
             seconds.with_more(precision)
         };
         let in_restarts = problems.iter().filter(|problem| ledger.meets_restart(problem));
-        let in_restarts: f64 = in_restarts.filter_map(|problem| Some(problem.availability?.down_seconds + 1.0)).sum();
+        let in_restarts: f64 =
+            in_restarts.filter_map(|problem| Some(problem.availability?.down_seconds as f64 + 1.0)).sum();
         let unlisted = UNLISTED_START_SECONDS * starts as f64 + in_restarts;
         let hidden = time(|line| line.is_down() && !line.has_one_count()).most;
-        score.check(HISTORY, time(ShortfallRow::is_down).with_more(unlisted).contains(down), describe);
-        score.check(HISTORY, time(ShortfallRow::is_unknown).with_more(hidden).contains(unknown), describe);
+        tally.check(HISTORY, time(ShortfallRow::is_down).with_more(unlisted).contains(down), describe);
+        tally.check(HISTORY, time(ShortfallRow::is_unknown).with_more(hidden).contains(unknown), describe);
     }
 }

@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use super::answer::{Answer, command};
+use super::diagnosis::{command, try_diagnose};
 use super::recording::Recording;
 use crate::follow::recordings::Playback;
 use crate::follow::server;
 use crate::support::commands::copy_tree;
+use crate::support::doctor_json::Answer;
 use crate::support::synth::server::Backend;
 
 pub struct LogCopy {
@@ -41,13 +42,13 @@ impl LogCopy {
         &self.path
     }
 
-    pub fn ask(&self, until: Option<u64>) -> Answer {
-        self.try_ask(until).unwrap_or_else(|| panic!("no answer from {}", self.command()))
+    pub fn diagnose(&self, until: Option<u64>) -> Answer {
+        self.try_diagnose(until).unwrap_or_else(|| panic!("no answer from {}", self.command()))
     }
 
     /// Returns `None` if the copy has no state at that entry.
-    pub fn try_ask(&self, until: Option<u64>) -> Option<Answer> {
-        Answer::try_ask(&self.path, until)
+    pub fn try_diagnose(&self, until: Option<u64>) -> Option<Answer> {
+        try_diagnose(&self.path, until)
     }
 
     /// Keeps the copy below `target/`, and returns the command line that diagnoses it.

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::answer::Subject;
 use super::packed::Packed;
 use crate::follow::recordings::Playback;
+use crate::support::doctor_json::Subject;
 use crate::support::synth::history::Entry;
 use crate::support::synth::msgpack::Unsigned;
 

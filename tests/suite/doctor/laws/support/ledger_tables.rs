@@ -6,7 +6,8 @@ use jiff::Timestamp;
 use rusqlite::{Connection, Row};
 use serde::Deserialize;
 
-use super::answer::{Problem, Subject, ask};
+use crate::laws::support::answer::stdout_of;
+use crate::support::doctor_json::{Problem, Severity, Subject};
 
 pub struct LedgerTables {
     pub shortfalls: Vec<ShortfallRow>,
@@ -84,7 +85,7 @@ struct Length {
 pub struct ProblemRow {
     object: String,
     check: String,
-    severity: String,
+    severity: Severity,
     since: u64,
     until: Option<u64>,
     cause: Option<u64>,
@@ -102,8 +103,8 @@ impl LedgerTables {
     pub fn record(log: &Path) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("ledger.db");
-        ask(&["audit", "--db", path.to_str().unwrap()], log);
-        let report = ask(&["report", "--format=markdown"], &path);
+        stdout_of(&["audit", "--db", path.to_str().unwrap()], log);
+        let report = stdout_of(&["report", "--format=markdown"], &path);
         let ledger = Connection::open(path).unwrap();
         let restarts = "SELECT * FROM event WHERE until_idx NOT NULL AND kind != 'shortfall'";
         let health = "SELECT * FROM health WHERE object_kind = 'job' ORDER BY idx, rowid";
@@ -206,7 +207,7 @@ impl ProblemRow {
         ProblemRow {
             object: row.get_unwrap("object"),
             check: row.get_unwrap("check_name"),
-            severity: row.get_unwrap("severity"),
+            severity: serde_json::from_value(row.get_unwrap::<_, String>("severity").into()).unwrap(),
             since: index(row, "idx").unwrap(),
             until: index(row, "until_idx"),
             cause: index(row, "cause_idx"),
@@ -217,7 +218,7 @@ impl ProblemRow {
         ProblemRow {
             object: subject.object.clone(),
             check: lead.check.clone(),
-            severity: severity.clone(),
+            severity: *severity,
             since: lead.since.index,
             until: lead.until.map(|until| until.index),
             cause: lead.cause.as_ref().map(|cause| cause.index),

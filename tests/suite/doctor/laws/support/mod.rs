@@ -1,13 +1,13 @@
-//! What the tests of the laws use to choose recordings, alter copies of them, ask the program and keep score.
+//! What the laws of `doctor` need beyond the framework in `laws/support/`: its answers, and altered copies of logs.
 
-pub mod answer;
 pub mod copy;
+pub mod diagnosis;
 pub mod insertion;
 pub mod ledger_tables;
 pub mod outcomes;
 pub mod packed;
 pub mod print;
+pub mod proofs;
 pub mod recording;
 pub mod renaming;
 pub mod same_names;
-pub mod score;

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::answer::Subject;
 use super::packed::Packed;
 use crate::follow::recordings::Playback;
+use crate::support::doctor_json::Subject;
 use crate::support::synth::requests::kind::{ALLOC_CLIENT_UPDATE, PLAN};
 
 #[derive(Debug)]

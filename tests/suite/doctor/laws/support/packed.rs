@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use raftscope::evidence::msgpack::{Reader, Token};
 
-use super::answer::Subject;
+use crate::support::doctor_json::Subject;
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::msgpack::{Encode, List, Pairs};
 

@@ -8,7 +8,7 @@ use raftscope::fsm::table::TableName;
 use raftscope::replay;
 use serde_json::{Map, Value, json};
 
-use super::answer::ask;
+use crate::laws::support::answer::stdout_of;
 
 pub struct PrintedBackup {
     tables: Map<String, Value>,
@@ -27,7 +27,7 @@ fn namespace_of(row: &Value) -> Option<&str> {
 impl PrintedBackup {
     pub fn of(backup: &Path) -> Self {
         let names = Vec::from_iter(TableName::ALL.iter().map(|table| table.name()));
-        let text = ask(&["state", "--json", "--unsafe-show-secrets", "--tables", &names.join(",")], backup);
+        let text = stdout_of(&["state", "--json", "--unsafe-show-secrets", "--tables", &names.join(",")], backup);
         let mut tables: Map<String, Value> = serde_json::from_str(&text).unwrap();
         for name in names {
             tables.entry(name).or_insert(json!([]));
