@@ -56,6 +56,6 @@ fn judge_all(root: &Path, seeds: &[u64]) -> Vec<PathBuf> {
 fn agrees_with_the_api() {
     let usual_seeds = sampling::size(&USUAL_SEEDS[..1], USUAL_SEEDS);
     let test = SeededTest { usual_seeds, side_by_side: SIDE_BY_SIDE, record: run::record, judge: judge_all };
-    let failed = test.run();
+    let failed = test.record_and_judge();
     assert!(failed.is_empty(), "doctor disagrees with the API; the logs and records are in {failed:#?}");
 }

@@ -44,7 +44,7 @@ fn judge_all(root: &Path, seeds: &[u64]) -> Vec<PathBuf> {
 fn blames_no_innocent_act() {
     let test =
         SeededTest { usual_seeds: &[USUAL_SEED], side_by_side: SIDE_BY_SIDE, record: run::record, judge: judge_all };
-    let failed = test.run();
+    let failed = test.record_and_judge();
     assert!(failed.is_empty(), "doctor blames an innocent act, merges faults or scores too low; see {failed:#?}");
 }
 

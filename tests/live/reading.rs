@@ -66,7 +66,7 @@ fn compare_with_backup(cluster: &Cluster) {
         let backup = || cluster.doctor_of_backup().problems().iter().map(essence).collect::<Vec<_>>();
         let before = backup();
         let [live, narrow] =
-            [&cluster.recommended, &cluster.narrow].map(|token| cluster.run(token, "doctor --json --task-logs"));
+            [&cluster.recommended, &cluster.narrow].map(|token| cluster.read_live(token, "doctor --json --task-logs"));
         let has_all = BROKEN.iter().all(|job| before.iter().any(|[problem, ..]| problem[0] == *job));
         (has_all && before == backup()).then_some((before, live, narrow))
     })
@@ -79,7 +79,7 @@ fn compare_with_backup(cluster: &Cluster) {
 
     assert!(!live.stdout.contains("missing_right"), "the recommended policy lacks a right: {}", live.stdout);
     for job in BROKEN {
-        let named = own(&cluster.run(&cluster.recommended, &format!("doctor --json {job}")));
+        let named = own(&cluster.read_live(&cluster.recommended, &format!("doctor --json {job}")));
         let expected = Vec::from_iter(backup.iter().filter(|[problem, ..]| problem[0] == job));
         assert!(
             named.len() == expected.len() && expected.iter().all(|whole| named.contains(whole)),
@@ -108,16 +108,16 @@ fn compare_with_backup(cluster: &Cluster) {
     ] {
         assert!(of(job)["output"].to_string().contains(words), "{}", of(job));
     }
-    assert_eq!(cluster.run(&cluster.recommended, "doctor web").code, 0);
-    assert!(cluster.run(&cluster.recommended, "audit").stdout.contains("shop/sweep: Running is -1, should be 0"));
-    assert!(cluster.run(cluster.agent.root_secret(), "doctor api").stdout.contains("Bootstrap Token updated"));
-    let refused = cluster.run("11111111-2222-3333-4444-555555555555", "doctor");
+    assert_eq!(cluster.read_live(&cluster.recommended, "doctor web").code, 0);
+    assert!(cluster.read_live(&cluster.recommended, "audit").stdout.contains("shop/sweep: Running is -1, should be 0"));
+    assert!(cluster.read_live(cluster.agent.root_secret(), "doctor api").stdout.contains("Bootstrap Token updated"));
+    let refused = cluster.read_live("11111111-2222-3333-4444-555555555555", "doctor");
     assert!(refused.code == 2 && refused.stderr.contains("NOMAD_TOKEN"), "{}", refused.stderr);
 }
 
 fn plan_what_spec_prints(cluster: &Cluster) {
     for (job, option) in [("web", ""), ("web", " -json"), ("nightly", ""), ("mailer", " -json")] {
-        let spec = cluster.run(&cluster.narrow, &format!("spec {job}{option}")).stdout;
+        let spec = cluster.read_live(&cluster.narrow, &format!("spec {job}{option}")).stdout;
         cluster.agent.write("planned", spec);
         let mut plan = cluster.agent.nomad(cluster.agent.root_secret(), &format!("job plan{option} planned"));
         let printed = String::from_utf8(plan.output().unwrap().stdout).unwrap();
@@ -129,7 +129,7 @@ fn plan_what_spec_prints(cluster: &Cluster) {
 fn revert_a_crashing_version(cluster: &Cluster) {
     cluster.post("job/api/revert", &json!({"JobID": "api", "JobVersion": 0}));
     let printed = eventually(|| {
-        let printed = cluster.run(&cluster.recommended, "doctor --task-logs api").stdout;
+        let printed = cluster.read_live(&cluster.recommended, "doctor --task-logs api").stdout;
         printed.contains("Version 1 printed this before it was rolled back:").then_some(printed)
     });
     assert!(printed.expect("the reverted version is not quoted").contains("| no database at 2 for [Env#1]"));
@@ -139,7 +139,7 @@ fn revert_a_crashing_version(cluster: &Cluster) {
 fn delete_the_logs_of_a_task(cluster: &Cluster) {
     let alloc = text(&cluster.get("job/import/allocations")[0], "ID").to_owned();
     cluster.get(&format!("client/allocation/{alloc}/gc"));
-    let reply = cluster.run(&cluster.recommended, "doctor --json --task-logs import");
+    let reply = cluster.read_live(&cluster.recommended, "doctor --json --task-logs import");
     assert!(reply.stderr.contains("is unknown, because the client no longer has it"), "{}", reply.stderr);
     let next = text(&reply.problems()[0], "next").to_owned();
     let printed = String::from_utf8(stdout_of(&mut cluster.agent.shell(&next))).unwrap();
@@ -153,7 +153,7 @@ fn freeze_a_client(cluster: &Cluster) {
     );
     cluster.await_deployment("far", "successful");
     client.signal("STOP");
-    let reply = cluster.run(&cluster.recommended, "doctor --task-logs far");
+    let reply = cluster.read_live(&cluster.recommended, "doctor --task-logs far");
     assert!(reply.code == 3 && reply.stdout.contains("the client on node remote does not answer"), "{}", reply.stdout);
 }
 
@@ -207,7 +207,7 @@ fn a_busy_cluster_gives_no_false_finding() {
         });
         let run = |line| {
             std::thread::sleep(Duration::from_millis(150));
-            cluster.run(&cluster.recommended, line)
+            cluster.read_live(&cluster.recommended, line)
         };
         let replies = Vec::from_iter((0..runs).flat_map(|_| ["audit", "doctor"]).map(run));
         is_done.store(true, Ordering::SeqCst);

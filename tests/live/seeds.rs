@@ -42,7 +42,7 @@ fn recorded_seeds(root: &Path) -> Vec<u64> {
 
 impl SeededTest {
     /// Returns the recordings that failed. Their files are kept.
-    pub fn run(&self) -> Vec<PathBuf> {
+    pub fn record_and_judge(&self) -> Vec<PathBuf> {
         let chosen = env::var("RAFTSCOPE_SEED").ok().as_deref().map(parse_seeds);
         if let Some(root) = env::var_os("RAFTSCOPE_RECORDINGS").map(PathBuf::from) {
             return (self.judge)(&root, &chosen.unwrap_or_else(|| recorded_seeds(&root)));

@@ -39,6 +39,7 @@ fn judge_all(root: &Path, seeds: &[u64]) -> Vec<PathBuf> {
 #[test]
 #[ignore = "needs Nomad 1.11.3, Consul 1.7.3 and Python"]
 fn agrees_with_the_services() {
-    let failed = SeededTest { usual_seeds: &[1], side_by_side: 2, record: run::record, judge: judge_all }.run();
+    let failed =
+        SeededTest { usual_seeds: &[1], side_by_side: 2, record: run::record, judge: judge_all }.record_and_judge();
     assert!(failed.is_empty(), "the services contradict doctor; the recordings are in {failed:#?}");
 }

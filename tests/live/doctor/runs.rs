@@ -41,7 +41,7 @@ pub fn runs<'r>(history: History<'r>, key: &JobKey) -> Vec<BatchRun<'r>> {
     let jobs = jobs.filter(|job| job.kind == "batch" && job.periodic.is_none() && job.create_index >= registered);
     let newest: BTreeMap<u64, &Job> = jobs.map(|job| (job.create_index, job)).collect();
     let allocations = history.allocations_of(key);
-    newest.into_values().map(|job| run(history, job, &allocations)).collect()
+    newest.into_values().map(|job| batch_run(history, job, &allocations)).collect()
 }
 
 /// The runs that can be called the last one to have ended. Runs that overlap can end in another order than they began.
@@ -54,7 +54,7 @@ pub fn last_ended<'r>(history: History<'r>, key: &JobKey) -> Vec<BatchRun<'r>> {
     runs
 }
 
-fn run<'r>(history: History<'r>, job: &'r Job, allocations: &[&Allocation]) -> BatchRun<'r> {
+fn batch_run<'r>(history: History<'r>, job: &'r Job, allocations: &[&Allocation]) -> BatchRun<'r> {
     let mut own = allocations.to_vec();
     own.retain(|row| job.is(&row.namespace, &row.job) && row.create_index >= job.create_index);
     own.sort_by_key(|row| row.create_index);

@@ -37,7 +37,8 @@ fn judge_all(root: &Path, seeds: &[u64]) -> Vec<PathBuf> {
 #[test]
 #[ignore = "needs Nomad 1.11.3"]
 fn only_real_harm_is_an_error() {
-    let failed = SeededTest { usual_seeds: &[USUAL_SEED], side_by_side: SIDE_BY_SIDE, record, judge: judge_all }.run();
+    let failed = SeededTest { usual_seeds: &[USUAL_SEED], side_by_side: SIDE_BY_SIDE, record, judge: judge_all }
+        .record_and_judge();
     assert!(failed.is_empty(), "there is a false alarm, a missed fault or outage, or a wrong share; see {failed:#?}");
 }
 

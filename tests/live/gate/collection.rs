@@ -49,20 +49,20 @@ const fn case(name: &'static str, kind: &'static str, answer: Answer, prepare: f
 }
 
 const CASES: &[Case] = &[
-    case("good", "service", Answer::Healthy, |deploy| deploy.run(GOOD_SCRIPT, "Running", 1)),
+    case("good", "service", Answer::Healthy, |deploy| deploy.submit_and_wait(GOOD_SCRIPT, "Running", 1)),
     case("repaired", "service", Answer::Healthy, |deploy| {
         deploy.submit(rescheduled(deploy.job(FAILS)));
         deploy.wait_until("Failed", 2);
         deploy.submit(rescheduled(deploy.job(GOOD_SCRIPT)));
         deploy.pipeline.wait_for_version(&deploy.id, 1);
     }),
-    case("given-up", "service", Answer::Broken, |deploy| deploy.run("sleep 8; exit 42", "Failed", 1)),
+    case("given-up", "service", Answer::Broken, |deploy| deploy.submit_and_wait("sleep 8; exit 42", "Failed", 1)),
     case("crash-loop", "service", Answer::Broken, |deploy| {
         deploy.submit(rescheduled(deploy.job("sleep 50; exit 42")));
         deploy.wait_until("Failed", 1);
     }),
     case("failed-canary", "service", Answer::Broken, |deploy| {
-        deploy.run(GOOD_SCRIPT, "Running", 1);
+        deploy.submit_and_wait(GOOD_SCRIPT, "Running", 1);
         deploy.pipeline.wait_for_version(&deploy.id, 0);
         let mut job = deploy.job(FAILS);
         job["TaskGroups"][0]["Update"] = json!({ "Canary": 1 });
@@ -83,15 +83,15 @@ const CASES: &[Case] = &[
         deploy.move_allocs("app");
         deploy.move_allocs("side");
     }),
-    case("good", "system", Answer::Healthy, |deploy| deploy.run(GOOD_SCRIPT, "Running", 2)),
+    case("good", "system", Answer::Healthy, |deploy| deploy.submit_and_wait(GOOD_SCRIPT, "Running", 2)),
     case("repaired", "system", Answer::Healthy, |deploy| {
-        deploy.run(FAILS, "Failed", 2);
-        deploy.run(GOOD_SCRIPT, "Running", 2);
+        deploy.submit_and_wait(FAILS, "Failed", 2);
+        deploy.submit_and_wait(GOOD_SCRIPT, "Running", 2);
     }),
-    case("half-failed", "system", Answer::Broken, |deploy| deploy.run(FAILS_ON_BIRCH, "Failed", 1)),
+    case("half-failed", "system", Answer::Broken, |deploy| deploy.submit_and_wait(FAILS_ON_BIRCH, "Failed", 1)),
     case("failed-update", "system", Answer::Broken, |deploy| {
-        deploy.run(GOOD_SCRIPT, "Running", 2);
-        deploy.run(FAILS, "Failed", 1);
+        deploy.submit_and_wait(GOOD_SCRIPT, "Running", 2);
+        deploy.submit_and_wait(FAILS, "Failed", 1);
     }),
     case("repaired-at-once", "system", Answer::Healthy, |deploy| {
         deploy.submit(without_deployment(deploy.job(FAILS)));
@@ -104,8 +104,8 @@ const CASES: &[Case] = &[
         deploy.wait_until("Failed", 1);
     }),
     case("repaired", "batch", Answer::Healthy, |deploy| {
-        deploy.run(FAILS, "Failed", 1);
-        deploy.run(GOOD_SCRIPT, "Running", 1);
+        deploy.submit_and_wait(FAILS, "Failed", 1);
+        deploy.submit_and_wait(GOOD_SCRIPT, "Running", 1);
     }),
     case("half-failed", "batch", Answer::Broken, |deploy| {
         let mut job = deploy.job("[ $NOMAD_ALLOC_INDEX = 0 ] && exit 42; sleep 3600");
@@ -115,19 +115,19 @@ const CASES: &[Case] = &[
     }),
     case("succeeded", "batch", Answer::Removed(0), |deploy| deploy.finish("true", "Complete")),
     case("failed", "batch", Answer::Removed(1), |deploy| deploy.finish(FAILS, "Failed")),
-    case("half-done", "sysbatch", Answer::Healthy, |deploy| deploy.run(ENDS_ON_BIRCH, "Complete", 1)),
+    case("half-done", "sysbatch", Answer::Healthy, |deploy| deploy.submit_and_wait(ENDS_ON_BIRCH, "Complete", 1)),
     case("repaired", "sysbatch", Answer::Healthy, |deploy| {
-        deploy.run(FAILS, "Failed", 2);
-        deploy.run(GOOD_SCRIPT, "Running", 2);
+        deploy.submit_and_wait(FAILS, "Failed", 2);
+        deploy.submit_and_wait(GOOD_SCRIPT, "Running", 2);
     }),
     case("repaired-half-done", "sysbatch", Answer::Ambiguous, |deploy| {
-        deploy.run(FAILS, "Failed", 2);
-        deploy.run(ENDS_ON_BIRCH, "Complete", 1);
+        deploy.submit_and_wait(FAILS, "Failed", 2);
+        deploy.submit_and_wait(ENDS_ON_BIRCH, "Complete", 1);
     }),
-    case("half-failed", "sysbatch", Answer::Broken, |deploy| deploy.run(FAILS_ON_BIRCH, "Failed", 1)),
+    case("half-failed", "sysbatch", Answer::Broken, |deploy| deploy.submit_and_wait(FAILS_ON_BIRCH, "Failed", 1)),
     case("failed-update", "sysbatch", Answer::Broken, |deploy| {
-        deploy.run("true", "Complete", 2);
-        deploy.run(FAILS_ON_BIRCH, "Failed", 1);
+        deploy.submit_and_wait("true", "Complete", 2);
+        deploy.submit_and_wait(FAILS_ON_BIRCH, "Failed", 1);
     }),
 ];
 
@@ -186,13 +186,13 @@ impl Deploy<'_> {
         poll_with_pause(PAUSE, || is_reached().then_some(())).unwrap_or_else(|| panic!("{}: {}", self.id, summary()));
     }
 
-    fn run(&self, script: &str, total: &str, least: u64) {
+    fn submit_and_wait(&self, script: &str, total: &str, least: u64) {
         self.submit(self.job(script));
         self.wait_until(total, least);
     }
 
     fn finish(&self, script: &str, total: &str) {
-        self.run(script, total, 1);
+        self.submit_and_wait(script, total, 1);
         let status = || self.pipeline.agent.get(&format!("job/{}?namespace=prod", self.id))["Status"].clone();
         poll_with_pause(PAUSE, || (status() == "dead").then_some(())).expect("the job does not end");
     }

@@ -178,7 +178,7 @@ impl Cluster {
     }
 
     /// Runs raftscope with `--live` through the proxy, and fails if it prints a secret.
-    pub fn run(&self, token: &str, line: &str) -> Reply {
+    pub fn read_live(&self, token: &str, line: &str) -> Reply {
         let reply = Reply::of(&[("NOMAD_ADDR", &self.proxy), ("NOMAD_TOKEN", token)], &format!("{line} --live"));
         let printed = format!("{}{}", reply.stdout, reply.stderr);
         assert!(!printed.contains(token) && !printed.contains("hush"), "{printed}");

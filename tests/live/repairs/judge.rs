@@ -41,6 +41,7 @@ fn judge_all(root: &Path, seeds: &[u64]) -> Vec<PathBuf> {
 #[test]
 #[ignore = "needs Nomad 1.11.3"]
 fn no_repair_does_harm() {
-    let failed = SeededTest { usual_seeds: &[1], side_by_side: 3, record: run::record, judge: judge_all }.run();
+    let failed =
+        SeededTest { usual_seeds: &[1], side_by_side: 3, record: run::record, judge: judge_all }.record_and_judge();
     assert!(failed.is_empty(), "the repairs of some seeds failed; the recordings are in {failed:#?}");
 }

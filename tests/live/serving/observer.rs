@@ -15,7 +15,7 @@ pub fn sample(server: &Agent, record: &mut Record) {
     for row in server.get("allocations").as_array().unwrap() {
         let job = record.jobs.iter_mut().find(|job| row["JobID"] == job.situation.job).unwrap();
         let allocation = find_or_add(job, row, server, tick);
-        allocation.samples.push(Sample(status(row), ask(allocation)));
+        allocation.samples.push(Sample(status(row), probe(allocation)));
         add_events(allocation, row, tick);
     }
     let variable = json!({"Items": {"tick": tick.to_string()}});
@@ -52,7 +52,7 @@ fn status(row: &Value) -> Status {
 }
 
 /// Asks an allocation whatever its status is. A reply must have its ID, because a later one can get the same port.
-fn ask(allocation: &Allocation) -> Reply {
+fn probe(allocation: &Allocation) -> Reply {
     match http::exchange(allocation.port, "GET / HTTP/1.0\r\n\r\n") {
         Ok(response) if !response.ends_with(&allocation.id) => Reply::Silence,
         Ok(response) if response.starts_with("HTTP/1.0 200") => Reply::Ok,

@@ -13,7 +13,7 @@ use crate::fuzz_targets::TARGETS;
 use crate::support::dice::{Dice, seed};
 
 /// Runs a target on each kept input, and on `changed` inputs made of them, or a sample.
-fn run(target: &str, changed: u64) {
+fn fuzz(target: &str, changed: u64) {
     let (_, body) = *TARGETS.iter().find(|(name, _)| *name == target).unwrap();
     let kept = kept(target);
     assert!(!kept.is_empty());
@@ -113,7 +113,7 @@ macro_rules! bounded {
         #[test]
         $(#[$attribute])*
         fn $test() {
-            run(stringify!($target), $changed);
+            fuzz(stringify!($target), $changed);
         }
     )*};
 }

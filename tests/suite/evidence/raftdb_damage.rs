@@ -177,7 +177,7 @@ fn check(whole: &[u8], truth: &BTreeMap<u64, Truth>, damaged: &[u8], path: &Path
     }
 }
 
-fn run(file: &str, seeds: u64) {
+fn try_damaged_copies(file: &str, seeds: u64) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures").join(file);
     let whole = fs::read(path).unwrap();
     let truth = map_entries(&whole);
@@ -211,15 +211,15 @@ fn run(file: &str, seeds: u64) {
 
 #[test]
 fn a_damaged_log_of_a_real_server_gives_what_is_whole() {
-    run("oracles/real-1.0.4/s2/raft.db", 30);
+    try_damaged_copies("oracles/real-1.0.4/s2/raft.db", 30);
 }
 
 #[test]
 fn a_damaged_log_of_several_levels_gives_what_is_whole() {
-    run("horizontal_hey/raft.db", 10);
+    try_damaged_copies("horizontal_hey/raft.db", 10);
 }
 
 #[test]
 fn a_damaged_log_of_few_entries_gives_what_is_whole() {
-    run("oracles/healthy/raft.db", 200);
+    try_damaged_copies("oracles/healthy/raft.db", 200);
 }

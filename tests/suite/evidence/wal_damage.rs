@@ -151,7 +151,7 @@ fn check(
     tally
 }
 
-fn run(name: &str, whole: &[(String, Vec<u8>)], seeds: u64) {
+fn try_damaged_copies(name: &str, whole: &[(String, Vec<u8>)], seeds: u64) {
     let truth = map_entries(whole);
     let untouched = check(whole, whole, &truth, name);
     assert_eq!((untouched.read, untouched.sound), (untouched.entries, untouched.entries));
@@ -188,7 +188,7 @@ fn run(name: &str, whole: &[(String, Vec<u8>)], seeds: u64) {
 #[test]
 #[ignore = "slow"]
 fn a_damaged_log_of_two_segments_gives_every_whole_batch() {
-    run("oracles/wal_and_stale_db", &load(&fixture("oracles/wal_and_stale_db/wal"), usize::MAX), 300);
+    try_damaged_copies("oracles/wal_and_stale_db", &load(&fixture("oracles/wal_and_stale_db/wal"), usize::MAX), 300);
 }
 
 #[test]
@@ -196,5 +196,5 @@ fn a_damaged_log_of_a_real_server_gives_every_whole_batch() {
     let dir = tempfile::tempdir().unwrap();
     unpack_into(fixture("oracles/real-2.0.5/s3.tar.gz"), dir.path());
     // The rest of the 64 MiB is zeros.
-    run("real-2.0.5 s3", &load(&dir.path().join("s3/wal"), 1 << 20), 15);
+    try_damaged_copies("real-2.0.5 s3", &load(&dir.path().join("s3/wal"), 1 << 20), 15);
 }

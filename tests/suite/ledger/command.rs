@@ -1,14 +1,8 @@
 //! `--db`: the ledger that a command keeps, asked with SQLite.
 
+use crate::ledger::queries::query;
 use crate::support::commands::{fixture, refused, run_to};
-use rusqlite::Connection;
 use tempfile::tempdir;
-
-fn ask(path: &str, sql: &str) -> Vec<String> {
-    let conn = Connection::open(path).unwrap();
-    let mut statement = conn.prepare(sql).unwrap();
-    statement.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect()
-}
 
 #[test]
 #[ignore = "runs in CI"]
@@ -19,12 +13,12 @@ fn an_audit_keeps_entries_counts_and_findings_and_a_second_run_adds_nothing() {
     let first = run_to(1, &["audit", "--db", &db, &hey]).stdout;
     let all = "SELECT (SELECT count(*) FROM entry) || ' ' || (SELECT count(*) FROM count_change) || ' ' ||
                (SELECT count(*) FROM finding)";
-    let before = ask(&db, all);
-    assert!(before[0].starts_with("3045 ") && before[0].ends_with(" 3"), "{before:?}");
+    let before = query(&db, all);
+    assert!(before.starts_with("3045 ") && before.ends_with(" 3\n"), "{before:?}");
     assert_eq!(run_to(1, &["audit", "--db", &db, &hey]).stdout, first);
-    assert_eq!(ask(&db, all), before);
+    assert_eq!(query(&db, all), before);
     let negative = "SELECT parent || ' ' || counter || ' ' || idx FROM v_first_negative";
-    assert_eq!(ask(&db, negative), ["horizontal_hey Running 1609"]);
+    assert_eq!(query(&db, negative), "horizontal_hey Running 1609\n");
 }
 
 #[test]
@@ -36,8 +30,8 @@ fn a_ledger_of_another_log_or_of_a_history_that_did_not_happen_is_refused() {
     // A question about other rules changes nothing that is known.
     run_to(1, &["audit", "--rules", "1.0.3", "--db", &db, &fixture("oracles/healthy")]);
     assert_eq!(
-        ask(&db, "SELECT count(*) || ' ' || (SELECT value FROM meta WHERE key = 'rules') FROM finding"),
-        ["0 2.0.5"]
+        query(&db, "SELECT count(*) || ' ' || (SELECT value FROM meta WHERE key = 'rules') FROM finding"),
+        "0 2.0.5\n"
     );
     refused(&["audit", "--skip", "9", "--db", &db, &fixture("oracles/healthy")], &["--skip", "--db"]);
 }
@@ -53,7 +47,7 @@ fn what_is_printed_does_not_depend_on_what_the_ledger_knows() {
         let kept = [&plain[..], &["--db", &db]].concat();
         assert_eq!(run_to(0, &kept).stdout, run_to(0, &plain).stdout, "up to {last}");
     }
-    assert_eq!(ask(&db, "SELECT CAST(max(idx) AS TEXT) FROM entry"), ["3045"]);
+    assert_eq!(query(&db, "SELECT max(idx) FROM entry"), "3045\n");
 }
 
 #[test]
@@ -67,7 +61,6 @@ fn state_timeline_and_report_save_the_whole_log_and_answer_as_without_a_ledger()
         let saving = run_to(0, &[&args[..], &["--db", db.to_str().unwrap()]].concat());
         assert_eq!(saving.stdout, run_to(0, &args).stdout);
         let sql = "SELECT (SELECT count(*) FROM entry), (SELECT count(*) FROM finding)";
-        let rows = rusqlite::Connection::open(db).unwrap().query_row(sql, [], |row| Ok((row.get(0)?, row.get(1)?)));
-        assert_eq!(rows, Ok((303, 6)), "{command:?}");
+        assert_eq!(query(db, sql), "303|6\n", "{command:?}");
     }
 }

@@ -5,7 +5,7 @@ use rusqlite::{Connection, StatementStatus};
 
 use super::file::released;
 use super::migration::migrate;
-use super::queries::rows;
+use super::queries::{query, rows};
 use crate::support::commands::run_to;
 
 #[test]
@@ -18,19 +18,21 @@ fn info_lists_the_entries_without_counts() {
 #[test]
 fn a_migrated_view_carries_no_count_across_them() {
     let (_dir, db) = released(14, "born-in-a-gap");
-    let ask = |sql: &str| rows(&Connection::open(&db).unwrap(), sql);
     let dead_at = |entry: u64| {
-        ask(&format!(
-            "SELECT dead FROM v_children
+        query(
+            &db,
+            &format!(
+                "SELECT dead FROM v_children
               WHERE parent = 'work' AND from_idx <= {entry} AND (until_idx IS NULL OR until_idx > {entry})"
-        ))
+            ),
+        )
     };
-    let (gaps, after) = (ask("SELECT * FROM gap"), dead_at(1637));
+    let (gaps, after) = (query(&db, "SELECT * FROM gap"), dead_at(1637));
     assert_eq!(dead_at(1620), "38\n", "Nomad had 51");
     migrate(&db);
-    assert_eq!(ask("PRAGMA user_version"), format!("{SCHEMA_VERSION}\n"));
+    assert_eq!(query(&db, "PRAGMA user_version"), format!("{SCHEMA_VERSION}\n"));
     assert_eq!([1342, 1343, 1620, 1637].map(dead_at), ["38\n", "", "", &after]);
-    assert_eq!(ask("SELECT * FROM gap"), gaps);
+    assert_eq!(query(&db, "SELECT * FROM gap"), gaps);
 }
 
 #[test]

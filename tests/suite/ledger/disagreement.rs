@@ -6,7 +6,7 @@ use rusqlite::Connection;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::ledger::queries::rows;
+use crate::ledger::queries::query;
 use crate::support::commands::{check_schema, fixture, refused, run_to};
 use crate::support::parts::RecordedLog;
 use crate::support::typed_log::{purge, register};
@@ -38,8 +38,8 @@ impl Folder {
         run_to(0, &[&["audit", "--quiet", "--exit-zero", "--db", &self.path("ledger.db")], args].concat()).stderr
     }
 
-    fn ask(&self, sql: &str) -> String {
-        rows(&Connection::open(self.path("ledger.db")).unwrap(), sql)
+    fn query(&self, sql: &str) -> String {
+        query(self.path("ledger.db"), sql)
     }
 
     fn disputed(&self) -> Value {
@@ -95,7 +95,7 @@ fn a_changed_entry_wins_and_is_named_now_and_later() {
     assert_eq!(folder.disputed(), json!([PURGE]));
     assert!(!run_to(0, &["audit", "--until", "3", &ledger]).stdout.contains("disagreed"));
     assert_eq!(
-        folder.ask("SELECT idx FROM entry WHERE appended_at IS NULL UNION SELECT idx FROM event WHERE time IS NULL"),
+        folder.query("SELECT idx FROM entry WHERE appended_at IS NULL UNION SELECT idx FROM event WHERE time IS NULL"),
         ""
     );
     assert!(!folder.add(&[&changed]).contains("disagree"));
@@ -196,7 +196,7 @@ fn a_sender_that_a_later_copy_hides_is_kept() {
     let mut hidden = sent_with(story(), &json!("[AuthToken#1]"));
     hidden[2]["Body"]["Job"]["ID"] = json!("other");
     assert!(folder.add(&[&folder.write("hidden.json", &hidden)]).contains("on entry 3"));
-    assert_eq!(folder.ask("SELECT done_by FROM event WHERE idx = 5").trim(), "ci");
+    assert_eq!(folder.query("SELECT done_by FROM event WHERE idx = 5").trim(), "ci");
 }
 
 #[test]
@@ -204,10 +204,10 @@ fn json_that_suggests_another_version_than_its_log_is_no_disagreement() {
     let log = fixture("oracles/compacted_old_rules");
     let folder = Folder::new();
     folder.add(&[&log]);
-    let faults = folder.ask("SELECT job, idx FROM fault");
+    let faults = folder.query("SELECT job, idx FROM fault");
     let printed = folder.write("log.json", run_to(0, &["logs", "--json", &log]).json().as_array().unwrap());
     assert!(!folder.add(&[&printed]).contains("disagrees with the ledger"));
-    assert!(!faults.is_empty() && folder.ask("SELECT job, idx FROM fault") == faults);
+    assert!(!faults.is_empty() && folder.query("SELECT job, idx FROM fault") == faults);
 }
 
 /// Adds a log and its JSON in both orders, with and without the times that `nomad operator raft logs` leaves out.
@@ -228,7 +228,7 @@ fn assert_agrees_with_its_json(log: &str) {
             "SELECT * FROM v_timeline ORDER BY idx, namespace, job",
             "SELECT * FROM spec",
         ] {
-            assert_eq!(folder.ask(sql), expected.ask(sql), "{copies:?}: {sql}");
+            assert_eq!(folder.query(sql), expected.query(sql), "{copies:?}: {sql}");
         }
     }
 }
@@ -255,5 +255,5 @@ fn a_compacted_log_names_the_senders_that_its_json_has_hidden() {
     folder.add(&[&printed, "--backup", &format!("{log}/snapshots")]);
     assert!(!folder.add(&[log]).contains("disagrees with the ledger"));
     let senders = "SELECT idx, done_by, accessor FROM event ORDER BY idx, done_by";
-    assert_eq!(folder.ask(senders), expected.ask(senders));
+    assert_eq!(folder.query(senders), expected.query(senders));
 }

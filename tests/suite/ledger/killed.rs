@@ -30,12 +30,12 @@ fn sizes_between(from: u64, to: u64) -> impl Iterator<Item = u64> {
 /// The last entry in a ledger, and how many rows its tables have; checks that the file is whole.
 fn looked_at(db: &Path) -> (u64, Vec<i64>) {
     let conn = Connection::open(db).unwrap();
-    let ask = |sql: &str| conn.query_row(sql, [], |row| row.get::<_, i64>(0)).unwrap();
+    let number = |sql: &str| conn.query_row(sql, [], |row| row.get::<_, i64>(0)).unwrap();
     let whole: String = conn.query_row("PRAGMA integrity_check", [], |row| row.get(0)).unwrap();
     assert_eq!(whole, "ok");
     let tables = ["entry", "count_row", "job_row", "finding", "snapshot"];
-    let counts = tables.map(|table| ask(&format!("SELECT count(*) FROM {table}")));
-    (ask("SELECT max(idx) FROM entry").unsigned_abs(), counts.to_vec())
+    let counts = tables.map(|table| number(&format!("SELECT count(*) FROM {table}")));
+    (number("SELECT max(idx) FROM entry").unsigned_abs(), counts.to_vec())
 }
 
 #[test]

@@ -7,7 +7,7 @@ use raftscope::ledger::{Ledger, SCHEMA_VERSION};
 use rusqlite::Connection;
 
 use crate::ledger::file::released;
-use crate::ledger::queries::rows;
+use crate::ledger::queries::{query, rows};
 use crate::support::commands::{fixture, refused, run, run_to};
 
 /// The schema and name of every ledger in `fixtures/ledgers`, except the damaged one.
@@ -25,10 +25,6 @@ pub fn every_ledger() -> Vec<(i64, String)> {
 /// The schemas of the released ledgers. Each has a ledger called `real-2.0.5-s1`.
 fn every_schema() -> BTreeSet<i64> {
     every_ledger().into_iter().map(|(schema, _)| schema).collect()
-}
-
-fn ask(db: &str, sql: &str) -> String {
-    rows(&Connection::open(db).unwrap(), sql)
 }
 
 /// Migrates a ledger without adding anything to it.
@@ -65,8 +61,8 @@ fn every_migrated_ledger_has_the_shape_of_a_new_one_and_keeps_every_stored_value
                     WHERE t.type = 'table' AND t.name != 'meta' GROUP BY t.name";
     for (schema, name) in every_ledger() {
         let (_dir, db) = released(schema, &name);
-        let selects = ask(&db, selects);
-        let values = || Vec::from_iter(selects.lines().map(|sql| ask(&db, &format!("{sql} NOT INDEXED"))));
+        let selects = query(&db, selects);
+        let values = || Vec::from_iter(selects.lines().map(|sql| query(&db, &format!("{sql} NOT INDEXED"))));
         let before = values();
         let ledger = Ledger::open(db.as_ref()).unwrap();
         assert_eq!(shape(ledger.connection()), new, "{schema} {name}");
@@ -79,13 +75,13 @@ fn every_migrated_ledger_has_the_shape_of_a_new_one_and_keeps_every_stored_value
         assert!(values() == before, "{schema} {name}");
         if schema >= 11 {
             // Since schema 11, ledgers record health and `closed_idx`, so a migration derives neither.
-            assert_eq!(ask(&db, "SELECT count(*) FROM meta WHERE key = 'no_health_through'"), "0\n");
+            assert_eq!(query(&db, "SELECT count(*) FROM meta WHERE key = 'no_health_through'"), "0\n");
             continue;
         }
-        assert_eq!(ask(&db, "SELECT count(*) FROM problem WHERE closed_idx IS NOT until_idx"), "0\n");
-        assert_eq!(ask(&db, "SELECT count(*) FROM undone_problem WHERE closed_idx IS NOT until_idx"), "0\n");
-        let unrecorded = ask(&db, "SELECT value FROM meta WHERE key = 'no_health_through'");
-        assert_eq!(unrecorded, ask(&db, "SELECT max(idx) FROM entry"));
+        assert_eq!(query(&db, "SELECT count(*) FROM problem WHERE closed_idx IS NOT until_idx"), "0\n");
+        assert_eq!(query(&db, "SELECT count(*) FROM undone_problem WHERE closed_idx IS NOT until_idx"), "0\n");
+        let unrecorded = query(&db, "SELECT value FROM meta WHERE key = 'no_health_through'");
+        assert_eq!(unrecorded, query(&db, "SELECT max(idx) FROM entry"));
     }
 }
 
@@ -113,18 +109,18 @@ fn an_older_ledger_answers_alike_before_and_after_its_migration() {
 #[test]
 fn a_migration_keeps_the_indexes_and_triggers_of_users() {
     let (_dir, db) = released(10, "real-2.0.5-s1");
-    ask(&db, "CREATE INDEX my_index ON problem (severity)");
-    ask(&db, "CREATE TRIGGER my_trigger AFTER INSERT ON problem BEGIN SELECT 1; END");
+    query(&db, "CREATE INDEX my_index ON problem (severity)");
+    query(&db, "CREATE TRIGGER my_trigger AFTER INSERT ON problem BEGIN SELECT 1; END");
     let mine = "SELECT tbl_name, sql FROM sqlite_schema WHERE name GLOB 'my_*' ORDER BY name";
-    let before = ask(&db, mine);
+    let before = query(&db, mine);
     migrate(&db);
-    assert_eq!((ask(&db, mine), before.lines().count()), (before.clone(), 2));
+    assert_eq!((query(&db, mine), before.lines().count()), (before.clone(), 2));
 }
 
 #[test]
 fn a_users_table_with_the_name_of_a_new_one_stops_the_migration_but_no_reader() {
     let (_dir, db) = released(10, "real-2.0.5-s1");
-    ask(&db, "CREATE TABLE health AS SELECT 'good' AS opinion");
+    query(&db, "CREATE TABLE health AS SELECT 'good' AS opinion");
     let before = fs::read(&db).unwrap();
     run_to(0, &["history", &db]);
     refused(&["audit", "--db", &db, &fixture("oracles/real-2.0.5/s1")], &["table health", "column opinion"]);

@@ -8,6 +8,11 @@ use std::path::Path;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags};
 
+/// Runs one statement on the ledger at a path, and returns its [`rows`].
+pub fn query(ledger: impl AsRef<Path>, sql: &str) -> String {
+    rows(&Connection::open(ledger).unwrap(), sql)
+}
+
 /// The rows of a query as `sqlite3` prints them.
 pub fn rows(conn: &Connection, sql: &str) -> String {
     let mut statement = conn.prepare(sql).unwrap_or_else(|e| panic!("{e}\n{sql}"));

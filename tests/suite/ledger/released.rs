@@ -7,10 +7,9 @@ use std::ops::RangeBounds;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::ledger::{Ledger, SCHEMA_VERSION};
 use regex_lite::Regex;
-use rusqlite::Connection;
 
 use crate::ledger::file::released;
-use crate::ledger::queries::rows;
+use crate::ledger::queries::query;
 use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, refused, run, run_to};
 use crate::support::synth::bolt::{Db, Transaction};
@@ -38,19 +37,15 @@ fn ledgers(schemas: impl RangeBounds<i64>) -> impl Iterator<Item = (i64, &'stati
         .filter(|&(schema, name, _)| (schema, name) != (8, "horizontal_hey"))
 }
 
-fn ask(db: &str, sql: &str) -> String {
-    rows(&Connection::open(db).unwrap(), sql)
-}
-
 fn audit(db: &str, log: &str) {
     run_to(0, &["audit", "--exit-zero", "--db", db, log]);
-    assert_eq!(ask(db, "PRAGMA user_version"), format!("{SCHEMA_VERSION}\n"));
+    assert_eq!(query(db, "PRAGMA user_version"), format!("{SCHEMA_VERSION}\n"));
 }
 
 /// A query for all rows and columns of each view and of each table with history. It leaves out the sentences of
 /// findings, which every audit words anew.
 fn queries(db: &str) -> String {
-    ask(
+    query(
         db,
         "SELECT format('SELECT %s FROM %s ORDER BY %s', group_concat(c.name), t.name, group_concat(c.name))
            FROM sqlite_schema t, pragma_table_info(t.name) c
@@ -61,7 +56,7 @@ fn queries(db: &str) -> String {
 }
 
 fn answers(db: &str, queries: &str) -> Vec<String> {
-    queries.lines().map(|sql| ask(db, sql)).collect()
+    queries.lines().map(|sql| query(db, sql)).collect()
 }
 
 #[test]
@@ -74,7 +69,7 @@ fn reading_changes_nothing_and_says_what_was_not_recorded() {
         let history = run_to(0, &["history", "--json", job, &db]);
         assert_eq!(history.json().as_array().unwrap().is_empty(), schema == 4);
         let what = if schema == 4 { "events" } else { "accessors" };
-        let last = ask(&db, "SELECT max(idx) FROM entry");
+        let last = query(&db, "SELECT max(idx) FROM entry");
         assert!(history.stderr.contains(&format!("{what} up to entry {} were not recorded", last.trim())));
         refused(&["spec", job, &db], &["not recorded"]);
         assert!(fs::read(&db).unwrap() == before);
@@ -83,12 +78,12 @@ fn reading_changes_nothing_and_says_what_was_not_recorded() {
 
 fn columns(db: &str) -> BTreeSet<String> {
     let sql = "SELECT t.name, c.name FROM sqlite_schema t, pragma_table_info(t.name) c";
-    ask(db, sql).lines().map(String::from).collect()
+    query(db, sql).lines().map(String::from).collect()
 }
 
 /// Audits a ledger of `FIRST_LOGS` with its own log, and checks that every view answers as before.
 fn audit_and_compare_views(db: &str, schema: i64, name: &str, log: &str) {
-    ask(db, "CREATE VIEW mine AS SELECT idx, parent, hash FROM count_change JOIN entry USING (idx)");
+    query(db, "CREATE VIEW mine AS SELECT idx, parent, hash FROM count_change JOIN entry USING (idx)");
     let queries = queries(db);
     let before = answers(db, &queries);
     let tables_and_views = match schema {
@@ -102,7 +97,7 @@ fn audit_and_compare_views(db: &str, schema: i64, name: &str, log: &str) {
     audit(db, &fixture(log));
     assert!(answers(db, &queries) == before, "{schema} {name}");
     let faults = "SELECT job, idx, time, until_idx, counters, cause_rule, cause_idx FROM fault";
-    assert_eq!(ask(db, faults), ask(&released(7, name).1, faults));
+    assert_eq!(query(db, faults), query(&released(7, name).1, faults));
     let history = run_to(0, &["history", db]);
     assert!(history.stdout.contains("registered") && history.stderr.is_empty(), "{}", history.stderr);
 }
@@ -123,7 +118,7 @@ fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
     let longer_logs = tempfile::tempdir().unwrap();
     for (schema, name, log) in ledgers(4..) {
         let (_dir, db) = released(schema, name);
-        let last: u64 = ask(&db, "SELECT max(idx) FROM entry").trim().parse().unwrap();
+        let last: u64 = query(&db, "SELECT max(idx) FROM entry").trim().parse().unwrap();
         let findings = queries(&db).lines().find(|sql| sql.contains("FROM finding")).unwrap().to_owned();
         let kept = format!(
             "SELECT * FROM entry WHERE idx <= {last}
@@ -144,7 +139,7 @@ fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
             Db::open(&longer).unwrap().commit(election).unwrap();
         }
         audit(&db, longer.to_str().unwrap());
-        assert_eq!(ask(&db, "SELECT count(*) FROM entry"), format!("{}\n", last + 1));
+        assert_eq!(query(&db, "SELECT count(*) FROM entry"), format!("{}\n", last + 1));
         assert!(answers(&db, &kept) == before, "{schema} {name}");
     }
 }
@@ -161,7 +156,7 @@ fn schema_9_answers_whole_and_keeps_its_events_specs_and_problems() {
     assert!(run_to(0, &["spec", "web", &db]).stdout.contains(r#""ID": "web""#));
     assert!(fs::read(&db).unwrap() == bytes);
 
-    let queries = ask(
+    let queries = query(
         &db,
         "SELECT format('SELECT %s FROM %s ORDER BY %s', group_concat(c.name), t.name, group_concat(c.name))
            FROM sqlite_schema t, pragma_table_info(t.name) c
@@ -252,7 +247,7 @@ fn the_open_errors_of_schema_14_keep_their_ids_and_starts_when_the_log_goes_on()
     };
     assert_errors(&run_to(1, &["doctor", "-r", "--jq", fields, &db]).stdout);
     run_to(0, &["audit", "--db", &db, &fixture("ledgers/recorder-58ecb226/raft.tar.xz")]);
-    assert_eq!(ask(&db, "SELECT max(idx) FROM entry"), "198\n");
+    assert_eq!(query(&db, "SELECT max(idx) FROM entry"), "198\n");
     let info = run_to(0, &["info", &db]).stdout;
     assert!(Regex::new("Gaps +none").unwrap().is_match(&info), "{info}");
     assert_errors(&run_to(1, &["doctor", "--all", "-r", "--jq", fields, &db]).stdout);
@@ -461,7 +456,7 @@ fn a_fault_that_lasted_in_an_old_ledger_ends_as_it_grows() {
     for schema in SCHEMAS.into_iter().filter(|schema| *schema != 8) {
         let (_dir, db) = released(schema, "real-2.0.5-s1-until-180");
         audit(&db, &fixture("oracles/real-2.0.5/s1"));
-        assert_eq!(ask(&db, "SELECT job, idx, until_idx, lasts, cause_idx FROM fault"), "etl|162|209|0|156\n");
+        assert_eq!(query(&db, "SELECT job, idx, until_idx, lasts, cause_idx FROM fault"), "etl|162|209|0|156\n");
         let queries = "SELECT * FROM v_timeline ORDER BY idx, namespace, job
                        SELECT kind, job, counter, idx, until_idx, cause_idx FROM finding ORDER BY 1, 2, 3, 4";
         assert_eq!(answers(&db, queries), answers(&released(schema, "real-2.0.5-s1").1, queries));
@@ -476,11 +471,11 @@ fn what_the_log_has_lost_stays_not_recorded_after_a_migration() {
         let args = ["audit", "--keep-specs", "--db", &db, &fixture("oracles/real-2.0.5/s2.tar.gz")];
         if schema == 4 {
             // Nothing links this log to the ledger, so the user confirms it with the statement in the error.
-            ask(&db, run_to(2, &args).stderr.split('"').nth(1).unwrap());
+            query(&db, run_to(2, &args).stderr.split('"').nth(1).unwrap());
         }
         run_to(0, &args);
-        assert_eq!(ask(&db, "SELECT min(idx), max(idx) FROM entry"), "1|303\n");
-        assert_eq!(ask(&db, "SELECT job, idx, lasts, cause_rule FROM fault"), "etl|162|0|parent_recreated\n");
+        assert_eq!(query(&db, "SELECT min(idx), max(idx) FROM entry"), "1|303\n");
+        assert_eq!(query(&db, "SELECT job, idx, lasts, cause_rule FROM fault"), "etl|162|0|parent_recreated\n");
         let warned = |code, args: &[&str], what: &str| {
             run_to(code, args).stderr.contains(&format!("{what} up to entry 180 were not recorded"))
         };
@@ -513,7 +508,7 @@ fn a_kill_during_a_migration_loses_nothing() {
         assert!(fs::read(&killed).unwrap() != bytes);
 
         run_to(0, &["history", &killed]);
-        assert_eq!(ask(&killed, "PRAGMA user_version"), format!("{schema}\n"));
+        assert_eq!(query(&killed, "PRAGMA user_version"), format!("{schema}\n"));
         audit(&killed, &fixture(log));
         assert!(answers(&killed, &queries) == before, "{schema} {name}");
     }
@@ -535,14 +530,14 @@ fn rules_that_no_release_has_never_share_a_ledger_with_those_of_a_release() {
     let (_dir, db) = released(4, "real-2.0.5-s1-until-180");
     let writer = Ledger::open(db.as_ref()).unwrap().writer("reset-child-status".into(), MessageTypes::new());
     assert!(writer.is_err_and(|error| error.to_string().contains("--rules 2.0.5")));
-    ask(&db, "UPDATE meta SET value = 'reset-child-status' WHERE key = 'rules'");
+    query(&db, "UPDATE meta SET value = 'reset-child-status' WHERE key = 'rules'");
     refused(&["audit", "--db", &db, &fixture("oracles/real-2.0.5/s1")], &["--rules reset-child-status"]);
 }
 
 #[test]
 fn a_newer_schema_is_refused_and_left_as_it_is() {
     let (_dir, db) = released(7, "real-2.0.5-s1");
-    ask(&db, &format!("PRAGMA user_version = {}", SCHEMA_VERSION + 1));
+    query(&db, &format!("PRAGMA user_version = {}", SCHEMA_VERSION + 1));
     let before = fs::read(&db).unwrap();
     refused(&["history", &db], &["newer raftscope", "upgrade"]);
     refused(&["audit", "--db", &db, &fixture("oracles/real-2.0.5/s1")], &["newer raftscope", "upgrade"]);
@@ -554,5 +549,5 @@ fn a_child_job_links_schema_4_to_a_later_snapshot() {
     let (dir, db) = released(4, "real-2.0.5-s1-until-180");
     unpack_into(fixture("oracles/real-2.0.5/s2.tar.gz"), dir.path());
     audit(&db, dir.path().join("s2/snapshots/3-227-1796047640477").to_str().unwrap());
-    assert_eq!(ask(&db, "SELECT idx, role FROM snapshot ORDER BY idx"), "0|base\n227|gap\n");
+    assert_eq!(query(&db, "SELECT idx, role FROM snapshot ORDER BY idx"), "0|base\n227|gap\n");
 }

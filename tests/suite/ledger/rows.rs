@@ -58,7 +58,7 @@ impl Subscriber for Told {
     }
 }
 
-fn run(log: &dyn Log, rules: &str) -> (Told, Ledger) {
+fn replay_into_ledger(log: &dyn Log, rules: &str) -> (Told, Ledger) {
     let mut told = Told::default();
     let mut writer = Ledger::temporary().unwrap().writer(rules.into(), MessageTypes::new()).unwrap();
     let mut fsm = Fsm::new(Rules::for_version(rules.parse().unwrap()));
@@ -103,7 +103,7 @@ fn v_timeline_is_the_timeline() {
     for (label, path) in logs() {
         for rules in ["1.0.4", "2.0.5"] {
             let evidence = replay::open(&path).unwrap();
-            let (told, ledger) = run(&*evidence.log, rules);
+            let (told, ledger) = replay_into_ledger(&*evidence.log, rules);
             let rows = v_timeline(ledger.connection());
             for (i, (ours, theirs)) in rows.iter().zip(&told.timeline).enumerate() {
                 assert_eq!(ours, theirs, "{label} under {rules}, row {i}");
@@ -121,7 +121,7 @@ fn v_groups_at_the_end_are_those_that_the_timeline_told_last() {
                              'Starting', starting, 'Lost', lost, 'Unknown', unknown)
                         FROM v_groups WHERE until_idx IS NULL";
     for (label, path) in logs() {
-        let (told, ledger) = run(&*replay::open(&path).unwrap().log, "2.0.5");
+        let (told, ledger) = replay_into_ledger(&*replay::open(&path).unwrap().log, "2.0.5");
         let mut expected = BTreeMap::new();
         for row in &told.timeline {
             let name = |key: &str| row[key].as_str().unwrap().to_owned();
@@ -149,7 +149,7 @@ fn v_children_at_any_index_is_the_summary_there() {
                WHERE from_idx <= ?1 AND (until_idx IS NULL OR until_idx > ?1)";
     for (label, path) in logs() {
         let evidence = replay::open(&path).unwrap();
-        let (told, ledger) = run(&*evidence.log, "2.0.5");
+        let (told, ledger) = replay_into_ledger(&*evidence.log, "2.0.5");
         ledger.connection().execute_batch("CREATE TEMP TABLE children AS SELECT * FROM v_children").unwrap();
         let mut statement = ledger.connection().prepare(at).unwrap();
         for (idx, expected) in told.children {

@@ -17,7 +17,7 @@ fn each_answer_whose_range_has_an_unknown_entry_is_unsure() {
     let dir = tempdir().unwrap();
     let [db, out] = ["ledger.db", "out"].map(|name| dir.path().join(name).to_str().unwrap().to_owned());
     run_to(3, &["audit", "--keep-specs", "--db", &db, &fixture("reports/ledger-forgets-unknown-entry/raft.tar.xz")]);
-    let ask = |code, line: &str| run_to(code, &Vec::from_iter(line.split_whitespace().chain([&*db])));
+    let answer = |code, line: &str| run_to(code, &Vec::from_iter(line.split_whitespace().chain([&*db])));
     for line in [
         "",
         "history",
@@ -29,19 +29,19 @@ fn each_answer_whose_range_has_an_unknown_entry_is_unsure() {
         "spec edge",
         "report --format markdown",
     ] {
-        assert_eq!(ask(3, line).stderr.matches(WARNING).count(), 1, "{line}");
+        assert_eq!(answer(3, line).stderr.matches(WARNING).count(), 1, "{line}");
     }
     assert!(run_to(3, &["export", "--format", "csv", "-o", &out, &db]).stderr.contains(WARNING));
-    assert!(ask(3, "report --format markdown").stdout.contains("at index 45"));
-    assert!(ask(3, "audit").stdout.contains("entry 45"));
-    assert!(ask(3, "timeline").stderr.contains(WARNING));
+    assert!(answer(3, "report --format markdown").stdout.contains("at index 45"));
+    assert!(answer(3, "audit").stdout.contains("entry 45"));
+    assert!(answer(3, "timeline").stderr.contains(WARNING));
     for line in ["info", "history --allow-incomplete"] {
-        assert!(ask(0, line).stderr.contains(WARNING), "{line}");
+        assert!(answer(0, line).stderr.contains(WARNING), "{line}");
     }
     for line in ["history --until 44", "doctor edge --until 44", "why 44"] {
-        assert!(!ask(0, line).stderr.contains(WARNING), "{line}");
+        assert!(!answer(0, line).stderr.contains(WARNING), "{line}");
     }
-    ask(2, "history no-such-job");
+    answer(2, "history no-such-job");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::follow::recordings::Playback;
 use crate::ledger::file::released;
 use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, run, run_to};
-use crate::support::scrape::{ask, scrape_until};
+use crate::support::scrape::{http_request, scrape_until};
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::server::{Backend, StandInServer};
 
@@ -179,6 +179,6 @@ fn only_the_flag_opens_a_port_and_an_idle_client_blocks_nobody() {
     assert_eq!(sockets(&Following::with(&["doctor", "--follow"], dir.path())), 0);
     let _idle = TcpStream::connect(follower.address).unwrap();
     for (request, status) in [("GET /metrics?x=1", "200"), ("GET /", "404"), ("POST /metrics", "405")] {
-        assert_eq!(ask(follower.address, request).split(' ').nth(1), Some(status), "{request}");
+        assert_eq!(http_request(follower.address, request).split(' ').nth(1), Some(status), "{request}");
     }
 }

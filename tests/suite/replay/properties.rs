@@ -63,7 +63,7 @@ fn printed(log: &Memory, state: &State) -> String {
 }
 
 /// Replays from `from` up to and with `to`; what it told.
-fn run(log: &Memory, fsm: &mut Fsm, from: u64, to: u64) -> Told {
+fn replay_range(log: &Memory, fsm: &mut Fsm, from: u64, to: u64) -> Told {
     let mut told = Told::default();
     replay(log, fsm, (Index(from), Term(0)), Index(to), &mut (), &mut [&mut told]).unwrap();
     told
@@ -182,9 +182,9 @@ proptest! {
         let last = log.0.len() as u64;
         let (n, m) = ((last as f64 * at) as u64, last);
         let (mut whole, mut parted) = (fsm(rules), fsm(rules));
-        let all = run(&log, &mut whole, 0, m);
-        let mut parts = run(&log, &mut parted, 0, n);
-        parts.0.extend(run(&log, &mut parted, n, m).0);
+        let all = replay_range(&log, &mut whole, 0, m);
+        let mut parts = replay_range(&log, &mut parted, 0, n);
+        parts.0.extend(replay_range(&log, &mut parted, n, m).0);
         prop_assert_eq!(&parts.0, &all.0);
         prop_assert!(differences(whole.state(), parted.state()).is_empty());
         prop_assert_eq!(Sum::whole(whole.state()), Sum::whole(parted.state()));
@@ -211,7 +211,7 @@ proptest! {
     fn two_replays_give_the_same_bytes((log, rules) in histories()) {
         let (mut one, mut two) = (fsm(rules), fsm(rules));
         let last = log.0.len() as u64;
-        prop_assert_eq!(run(&log, &mut one, 0, last), run(&log, &mut two, 0, last));
+        prop_assert_eq!(replay_range(&log, &mut one, 0, last), replay_range(&log, &mut two, 0, last));
         prop_assert_eq!(printed(&log, one.state()), printed(&log, two.state()));
     }
 }

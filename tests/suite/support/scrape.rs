@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 /// Sends a request such as `GET /metrics`, and returns the whole response.
-pub fn ask(address: SocketAddr, request: &str) -> String {
+pub fn http_request(address: SocketAddr, request: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
     write!(stream, "{request} HTTP/1.0\r\n\r\n").unwrap();
     let mut response = String::new();
@@ -18,7 +18,7 @@ pub fn ask(address: SocketAddr, request: &str) -> String {
 pub fn scrape_until(address: SocketAddr, is_done: impl Fn(&str) -> bool) -> String {
     let started = Instant::now();
     loop {
-        let response = ask(address, "GET /metrics");
+        let response = http_request(address, "GET /metrics");
         let (_, text) = response.split_once("\r\n\r\n").unwrap();
         if is_done(text) {
             return text.to_owned();

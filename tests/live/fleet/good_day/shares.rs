@@ -17,11 +17,11 @@ pub struct ShareVerdict {
 pub fn judge(recording: &Path, truth: &Truth) -> ShareVerdict {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db");
-    run(&["audit", "--exit-zero", "--db", ledger.to_str().unwrap()], &Evidence::WholeLog.path(recording));
+    printed_by(&["audit", "--exit-zero", "--db", ledger.to_str().unwrap()], &Evidence::WholeLog.path(recording));
     let [first, .., last] = &truth.samples[..] else { panic!("the day has no samples") };
     let range = [format!("--since={}", first.index), format!("--until={}", last.index)];
     let report =
-        |names: &[&str]| run(&[&["report", "--format=markdown", &range[0], &range[1]], names].concat(), &ledger);
+        |names: &[&str]| printed_by(&[&["report", "--format=markdown", &range[0], &range[1]], names].concat(), &ledger);
     let of_all = report(&[]);
     // The report ends with the last entry, which can be older than the last sample.
     let samples = &truth.samples[..=truth.samples.partition_point(|sample| sample.index < last.index)];
@@ -81,7 +81,7 @@ fn unknown_time_must_match_the_samples() {
     assert!(!agrees("100% of 4 s; unknown for 5 s", &samples[..10]));
 }
 
-fn run(args: &[&str], path: &Path) -> String {
+fn printed_by(args: &[&str], path: &Path) -> String {
     let output = Command::new(judged_program()).args(args).arg(path).output().unwrap();
     assert!(output.status.success(), "{args:?}\n{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()

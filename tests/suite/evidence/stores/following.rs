@@ -4,12 +4,11 @@ use std::path::Path;
 
 use raftscope::follow::{FollowPlan, Follower};
 use raftscope::types::Index;
-use rusqlite::Connection;
 use serde_json::{Value, json};
 
 use super::{Migrating, WayBack, info};
 use crate::follow::program::Following;
-use crate::ledger::queries::rows;
+use crate::ledger::queries::query;
 use crate::support::commands::run;
 
 /// The index and term of each entry that a follower holds to be true.
@@ -92,8 +91,7 @@ fn history_and_recorder(way: WayBack) {
     let acts = ["11/3 retracted", "11/T elected", "13/T dispatched", "14/T dispatched"];
     assert_eq!(brief(&lines), acts.map(|act| act.replace('T', &term.to_string())), "{way:?}");
     recorder.terminate();
-    let recorded =
-        rows(&Connection::open(&ledger).unwrap(), "SELECT idx FROM event WHERE kind = 'dispatched' AND idx > 9");
+    let recorded = query(&ledger, "SELECT idx FROM event WHERE kind = 'dispatched' AND idx > 9");
     assert_eq!(recorded, "10\n13\n14\n", "{way:?}");
     assert_eq!(info(0, &ledger, "[.last_index, .gaps]"), json!([14, []]));
 
@@ -103,7 +101,7 @@ fn history_and_recorder(way: WayBack) {
     // The store that was given up does not win its entry back.
     let wal = if way.moves_wal { server.dir.path() } else { &raft }.join("wal");
     run(&["audit", "--db", ledger.to_str().unwrap(), wal.to_str().unwrap()]);
-    assert_eq!(rows(&Connection::open(&ledger).unwrap(), "SELECT log_type FROM entry WHERE idx = 11"), "LogNoop\n");
+    assert_eq!(query(&ledger, "SELECT log_type FROM entry WHERE idx = 11"), "LogNoop\n");
 }
 
 #[test]

@@ -102,7 +102,7 @@ fn overlapping_copies_give_the_same_acts_in_any_order() {
     let dice = &mut Dice(seed(0x1ed6_e001));
     for (log, last) in LOGS {
         let whole = ledger_of(log, &[Cut { first: 1, base: 0, last }]);
-        assert!(whole.ask(DEEDS).lines().count() > 30);
+        assert!(whole.query(DEEDS).lines().count() > 30);
         for _ in 0..if crate::support::full() { 20 } else { 2 } {
             let cuts = cut_up(dice, last);
             let mixed = ledger_of(log, &shuffled(dice, &cuts));
@@ -118,6 +118,6 @@ fn the_copy_that_saw_a_cause_supplies_it_in_either_order() {
     let [early, late] = [Cut { first: 1, base: 0, last: 162 }, Cut { first: 119, base: 158, last: 187 }];
     let causes = "SELECT cause_idx FROM fault UNION SELECT cause_idx FROM finding WHERE kind IN ('drift', 'negative')";
     for cuts in [[early, late], [late, early]] {
-        assert_eq!(ledger_of("oracles/real-2.0.5/s1", &cuts).ask(causes), "156\n");
+        assert_eq!(ledger_of("oracles/real-2.0.5/s1", &cuts).query(causes), "156\n");
     }
 }

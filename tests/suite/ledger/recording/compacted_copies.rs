@@ -38,7 +38,7 @@ const WRONG_COUNTS: &str = "SELECT namespace, object, idx, until_idx, cause_idx 
                              WHERE check_name = 'wrong_count' ORDER BY 1, 2, 3";
 
 fn facts(ledger: &TestLedger) -> BTreeSet<String> {
-    FACTS.iter().flat_map(|sql| Vec::from_iter(ledger.ask(sql).lines().map(str::to_owned))).collect()
+    FACTS.iter().flat_map(|sql| Vec::from_iter(ledger.query(sql).lines().map(str::to_owned))).collect()
 }
 
 /// The recordings are of this version, and a short copy would leave it to a guess.
@@ -81,8 +81,8 @@ fn try_law(log: &RecordedLog, truth: &BTreeSet<String>, copies: &[CompactedCopy]
     let proven = &alone & truth;
     assert_eq!(&proven - &together, BTreeSet::new(), "lost with {copies:?}");
     assert_eq!(&together - truth, BTreeSet::new(), "false with {copies:?}");
-    assert_eq!(ledger.ask(WRONG_COUNTS), ledger.ask(FAULTS), "{copies:?}");
-    assert_eq!(ledger.ask(DISPUTED), "", "{copies:?}");
+    assert_eq!(ledger.query(WRONG_COUNTS), ledger.query(FAULTS), "{copies:?}");
+    assert_eq!(ledger.query(DISPUTED), "", "{copies:?}");
     recovered.add_rows(together.iter().map(String::as_str));
     proven.len()
 }
@@ -156,11 +156,11 @@ fn an_older_copy_keeps_an_exact_end_and_the_ids() {
     let ledger = ledger_of_fixtures("purge", &["healed"]);
     let faults = "SELECT id, idx, until_idx, until_entry FROM fault WHERE job = 'etl'";
     let ids = ".problems[] | select(.object == \"etl\") | .id";
-    let problems = || ledger.run(0, &["doctor", "--all", "--allow-incomplete", "--jq", ids]).stdout;
-    let before = (ledger.ask(faults), problems());
+    let problems = || ledger.answer(0, &["doctor", "--all", "--allow-incomplete", "--jq", ids]).stdout;
+    let before = (ledger.query(faults), problems());
     assert!(before.0.contains("|62|71|ReconcileJobSummaries"), "{before:?}");
     ledger.add(&[&fixture("compacted/purge/raft.tar.xz")]);
-    assert_eq!((ledger.ask(faults), problems()), before);
+    assert_eq!((ledger.query(faults), problems()), before);
 }
 
 #[test]
@@ -180,11 +180,11 @@ fn a_copy_inside_a_gap_gives_doctor_and_audit_the_later_purge() {
     for order in [["first", "third", "second"], ["third", "first", "second"], ["third", "second", "first"]] {
         let ledger = ledger_of_fixtures("two-purges", &order);
         let of_audit =
-            ledger.run(1, &["audit", "--jq", "[.faults[] | select(.wrong_now) | .causes[] | [.index, .by]]"]).json();
+            ledger.answer(1, &["audit", "--jq", "[.faults[] | select(.wrong_now) | .causes[] | [.index, .by]]"]).json();
         let open = "[.problems[] | select(.open and .check == \"wrong_count\") | .cause | [.index, .by]]";
         assert_eq!(of_audit, json!([[650, "ci"]]), "{order:?}");
-        assert_eq!(ledger.run(1, &["doctor", "--jq", open]).json(), of_audit, "{order:?}");
-        assert_eq!(ledger.ask(WRONG_COUNTS), ledger.ask(FAULTS), "{order:?}");
+        assert_eq!(ledger.answer(1, &["doctor", "--jq", open]).json(), of_audit, "{order:?}");
+        assert_eq!(ledger.query(WRONG_COUNTS), ledger.query(FAULTS), "{order:?}");
     }
 }
 
@@ -197,7 +197,7 @@ fn a_wrong_dead_goes_on_across_a_gap() {
         CompactedCopy { entries: 1160..=1207, snapshot: 1207 },
     ];
     let ledger = ledger_of(&copies.map(|copy| copy.cut_from(&log)));
-    assert_eq!(ledger.ask("SELECT idx FROM fault WHERE job = 'two' AND lasts"), "1130\n");
+    assert_eq!(ledger.query("SELECT idx FROM fault WHERE job = 'two' AND lasts"), "1130\n");
 }
 
 /// Running of `cron` is too low in the first copy. A child that lost its parent in the gap leaves it too high.
@@ -207,8 +207,8 @@ fn an_error_with_the_opposite_sign_is_a_new_fault() {
     let in_order = ledger_of_fixtures("opposite-errors", &["first"]);
     run_to(1, &["audit", "--db", &in_order.path, "--fail-on", "new", &second]);
     for ledger in [in_order, ledger_of_fixtures("opposite-errors", &["second", "first"])] {
-        assert_eq!(ledger.ask("SELECT idx, lasts FROM fault WHERE job = 'cron' ORDER BY idx"), "166|0\n258|1\n");
-        assert!(ledger.run(1, &["audit"]).stdout.contains("periodic-1798920135"));
+        assert_eq!(ledger.query("SELECT idx, lasts FROM fault WHERE job = 'cron' ORDER BY idx"), "166|0\n258|1\n");
+        assert!(ledger.answer(1, &["audit"]).stdout.contains("periodic-1798920135"));
     }
 }
 
@@ -234,8 +234,8 @@ fn the_counts_after_a_last_hole_are_saved_until_a_whole_copy_replaces_them() {
     let truth = facts(&ledger_of([&part(&[])]));
     let ledger = ledger_of([&part(&[920])]);
     let counts = "SELECT running, until_idx FROM v_children WHERE parent = 'twice' AND from_idx = 925";
-    assert_eq!(ledger.ask(counts), "0|929\n");
-    assert_eq!(ledger_of([&part(&[920, 927])]).ask(counts), "0|927\n", "another hole ends the counts");
+    assert_eq!(ledger.query(counts), "0|929\n");
+    assert_eq!(ledger_of([&part(&[920, 927])]).query(counts), "0|927\n", "another hole ends the counts");
     assert_eq!(&facts(&ledger) - &truth, BTreeSet::new());
     add(&ledger, &part(&[]));
     assert_eq!(facts(&ledger), truth);

@@ -115,9 +115,9 @@ impl Cluster {
             self.add(&ledger, copy);
             let counts = rows(&ledger, COUNTS_BY_ENTRY);
             found.extend(counts.difference(&true_counts).take(1).map(|row| format!("after copy {added}: {row:?}")));
-            assert_eq!(ledger.ask(GAPS), missing_entries(&copies[..=added]), "{copies:?}");
+            assert_eq!(ledger.query(GAPS), missing_entries(&copies[..=added]), "{copies:?}");
         }
-        found.extend(ledger.ask(DISPUTED).lines().map(|entry| format!("disputed: {entry}")));
+        found.extend(ledger.query(DISPUTED).lines().map(|entry| format!("disputed: {entry}")));
         for sql in SAME.iter().chain(&NO_MORE) {
             let (ours, theirs) = (rows(&ledger, sql), rows(&unbroken, sql));
             found.extend(ours.difference(&theirs).map(|row| format!("extra: {}", row.text)));
@@ -154,7 +154,7 @@ struct Row {
 
 fn rows(ledger: &TestLedger, sql: &str) -> BTreeSet<Row> {
     let mut rows = BTreeSet::new();
-    for text in ledger.ask(sql).lines() {
+    for text in ledger.query(sql).lines() {
         let mut numbered = (0..).map(|occurrence| Row { text: text.to_owned(), occurrence });
         rows.extend(numbered.find(|row| !rows.contains(row)));
     }
@@ -206,7 +206,7 @@ fn answers_across(first: u64, middle: u64, last: u64, sql: &str) -> [String; 2] 
         for copy in copies {
             cluster.add(&ledger, copy);
         }
-        ledger.ask(sql)
+        ledger.query(sql)
     })
 }
 
@@ -230,7 +230,7 @@ fn the_copy_that_fills_a_gap_completes_a_restart_across_it() {
     let (cluster, ledger) = (Cluster::recorded(&SERVERS[..1]), TestLedger::new());
     let add = |base, last| {
         cluster.add(&ledger, LogCopy { server: 0, base, trailing: 1, last });
-        ledger.ask("SELECT text FROM event WHERE job = 'api' AND until_idx NOT NULL")
+        ledger.query("SELECT text FROM event WHERE job = 'api' AND until_idx NOT NULL")
     };
     add(182, 200);
     assert!(add(329, 365).ends_with("at a time; complete\n"), "nobody is known to have taken it over");
@@ -243,7 +243,7 @@ fn a_problem_that_ended_in_a_gap_is_closed_by_the_copy_that_fills_it() {
     for (base, last) in [(306, 370), (433, 450), (329, 440), (433, 460)] {
         cluster.add(&ledger, LogCopy { server: 0, base, trailing: 1, last });
     }
-    assert_eq!(ledger.ask("SELECT until_idx FROM problem WHERE object = 'flaky'"), "371\n");
+    assert_eq!(ledger.query("SELECT until_idx FROM problem WHERE object = 'flaky'"), "371\n");
 }
 
 /// The job `report` fails at entry 278, and is collected at entry 407. Returns the end of its problem.
@@ -252,7 +252,7 @@ fn end_of_collected_failure(copies: &[(u64, u64, u64)]) -> String {
     for &(base, trailing, last) in copies {
         cluster.add(&ledger, LogCopy { server: 0, base, trailing, last });
     }
-    ledger.ask("SELECT until_idx FROM problem WHERE object = 'report'")
+    ledger.query("SELECT until_idx FROM problem WHERE object = 'report'")
 }
 
 #[test]
@@ -294,7 +294,7 @@ fn a_failure_ends_a_day_after_a_collection_that_was_never_replayed() {
     ] {
         let ledger = TestLedger::new();
         copies.iter().for_each(|copy| cluster.add(&ledger, *copy));
-        assert_eq!(ledger.ask(sql), expected, "{copies:?}");
+        assert_eq!(ledger.query(sql), expected, "{copies:?}");
     }
 }
 
@@ -308,7 +308,7 @@ fn a_later_gap_does_not_delay_the_end_of_a_collected_failure() {
     for (base, trailing, last) in [(409, 20, 412), (433, 1, 440), (386, 1, 390)] {
         cluster.add(&ledger, LogCopy { server: 0, base, trailing, last });
     }
-    assert_eq!(ledger.ask("SELECT until_idx FROM problem WHERE object = 'report'"), "411\n");
+    assert_eq!(ledger.query("SELECT until_idx FROM problem WHERE object = 'report'"), "411\n");
 }
 
 #[test]
@@ -321,9 +321,9 @@ fn a_job_that_is_gone_after_a_gap_has_the_same_end_in_either_order() {
 fn an_older_copy_leaves_a_restart_alone_whose_labels_the_ledger_lacks() {
     let (cluster, ledger) = (Cluster::recorded(&SERVERS[..1]), TestLedger::new());
     cluster.add(&ledger, LogCopy { server: 0, base: 0, trailing: 0, last: 185 });
-    ledger.ask("DELETE FROM restart_write");
+    ledger.query("DELETE FROM restart_write");
     cluster.add(&ledger, LogCopy { server: 0, base: 0, trailing: 0, last: 130 });
-    assert!(ledger.ask("SELECT text FROM event WHERE job = 'web' AND until_idx NOT NULL").ends_with("; complete\n"));
+    assert!(ledger.query("SELECT text FROM event WHERE job = 'web' AND until_idx NOT NULL").ends_with("; complete\n"));
 }
 
 #[test]
@@ -331,7 +331,7 @@ fn an_older_copy_leaves_a_restart_alone_whose_labels_the_ledger_lacks() {
 fn an_older_copy_supplies_the_reason_that_garbage_collection_has_removed() {
     let cluster = Cluster::recorded(&["incidents/collections/raft.tar.xz"]);
     let ledger = TestLedger::new();
-    let open = || ledger.ask("SELECT check_name, idx, cause_idx FROM problem WHERE object = 'sync' AND lasts");
+    let open = || ledger.query("SELECT check_name, idx, cause_idx FROM problem WHERE object = 'sync' AND lasts");
     cluster.add(&ledger, LogCopy { server: 0, base: 883, trailing: 1, last: 1100 });
     assert_eq!(open(), "too_few_running|883|\n");
     cluster.add(&ledger, LogCopy { server: 0, base: 0, trailing: 0, last: 883 });

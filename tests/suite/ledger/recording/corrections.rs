@@ -45,7 +45,7 @@ fn a_copy_without_times_leaves_the_times_of_faults_and_problems() {
     }
     let ledger = ledger_of_two_purges();
     add(&ledger, &undated);
-    let times = |table| ledger.ask(&format!("SELECT time, until_time FROM {table} WHERE idx = 5"));
+    let times = |table| ledger.query(&format!("SELECT time, until_time FROM {table} WHERE idx = 5"));
     assert_eq!(times("fault"), "2025-01-01T00:05:00.123000000Z|2025-01-01T00:09:00.123000000Z\n");
     assert_eq!(times("problem"), "2025-01-01T00:05:00.123456789Z|2025-01-01T00:09:00.123456789Z\n");
 }
@@ -55,16 +55,16 @@ fn the_rest_of_a_refuted_fault_has_the_terms_of_its_entries() {
     let ledger = ledger_of_two_purges();
     add(&ledger, &without_first_purge()[..5]);
     let sql = "SELECT kind, term, cause_idx, cause_term, leader_idx FROM finding WHERE idx = 6 ORDER BY kind";
-    assert_eq!(ledger.ask(sql), "drift|3|6|3|\nnegative|3|6|3|3\n");
+    assert_eq!(ledger.query(sql), "drift|3|6|3|\nnegative|3|6|3|3\n");
 }
 
 #[test]
 fn a_refuted_problem_does_not_pass_its_id_to_a_later_one() {
     let ledger = ledger_of_two_purges();
-    let open_ids = || ledger.run(1, &["doctor", "--jq", ".problems[] | select(.open) | .id"]).stdout;
+    let open_ids = || ledger.answer(1, &["doctor", "--jq", ".problems[] | select(.open) | .id"]).stdout;
     let before = open_ids();
     add(&ledger, &without_first_purge());
-    assert_eq!(ledger.ask("SELECT idx FROM problem"), "10\n");
+    assert_eq!(ledger.query("SELECT idx FROM problem"), "10\n");
     assert_eq!(open_ids(), before);
 }
 

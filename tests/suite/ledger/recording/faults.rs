@@ -42,14 +42,14 @@ fn two_faults_that_turn_out_to_be_one_keep_the_older_ids() {
     let ledger = TestLedger::new();
     let faults = "SELECT id, idx, until_idx FROM fault WHERE namespace = 'prod' AND job = 'etl' ORDER BY id";
     let ids = r#"[.problems[] | select(.check == "wrong_count" and .namespace == "prod" and .open) | .id]"#;
-    let open_problems = || ledger.run(1, &["doctor", "--jq", ids]).json();
+    let open_problems = || ledger.answer(1, &["doctor", "--jq", ids]).json();
     add(&ledger, RULES, cut(790..=791, 790));
     let first_problems = open_problems();
     assert_eq!(first_problems.as_array().unwrap().len(), 1);
     add(&ledger, RULES, cut(757..=758, 757));
-    assert_eq!(ledger.ask(faults), "2|789|\n4|756|788\n");
+    assert_eq!(ledger.query(faults), "2|789|\n4|756|788\n");
     add(&ledger, RULES, cut(757..=791, 757));
-    assert_eq!(ledger.ask(faults), "2|756|\n");
+    assert_eq!(ledger.query(faults), "2|756|\n");
     assert_eq!(open_problems(), first_problems);
 }
 
@@ -60,8 +60,8 @@ fn a_problem_that_ends_in_a_gap_has_the_time_of_the_next_state() {
     add(&ledger, RULES, cut(790..=791, 790));
     add(&ledger, RULES, cut(757..=758, 757));
     assert_eq!(
-        ledger.ask("SELECT until_idx, until_time FROM problem WHERE check_name = 'wrong_count' AND object = 'tick'"),
-        ledger.ask("SELECT idx, appended_at FROM entry WHERE idx = 790")
+        ledger.query("SELECT until_idx, until_time FROM problem WHERE check_name = 'wrong_count' AND object = 'tick'"),
+        ledger.query("SELECT idx, appended_at FROM entry WHERE idx = 790")
     );
 }
 
@@ -80,7 +80,7 @@ fn an_older_copy_leaves_the_repair_of_an_open_problem() {
     add(&ledger, RULES, cut(93..=94, 93));
     add(&ledger, RULES, cut(25..=65, 64));
     assert_eq!(
-        ledger.ask("SELECT idx, text, json ->> '$.repair.command' FROM problem WHERE object = 'etl'"),
+        ledger.query("SELECT idx, text, json ->> '$.repair.command' FROM problem WHERE object = 'etl'"),
         "33|prod/etl: Running is -1, should be 0|nomad system reconcile summaries\n"
     );
 }
@@ -90,9 +90,9 @@ fn older_entries_add_counts_that_end_at_the_stored_snapshot() {
     let ledger = TestLedger::new();
     add(&ledger, RULES, cut(111..=112, 111));
     let latest = "SELECT * FROM v_children WHERE until_idx IS NULL ORDER BY namespace, parent";
-    let before = ledger.ask(latest);
+    let before = ledger.query(latest);
     add(&ledger, RULES, cut(25..=112, 111));
-    assert_eq!(ledger.ask(latest), before);
+    assert_eq!(ledger.query(latest), before);
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn an_older_copy_leaves_the_exact_numbers_of_an_open_problem() {
     add(&ledger, RULES, cut(111..=112, 111));
     add(&ledger, RULES, cut(25..=65, 64));
     assert_eq!(
-        ledger.ask("SELECT idx, text FROM problem WHERE object = 'etl'"),
+        ledger.query("SELECT idx, text FROM problem WHERE object = 'etl'"),
         "33|prod/etl: Running is 0, should be 1\n"
     );
 }
@@ -111,9 +111,9 @@ fn other_rules_add_no_fault_to_entries_that_the_ledger_has() {
     for (stored, again, snapshot) in [(1..=40, 1..=40, 0), (111..=112, 25..=112, 111)] {
         let ledger = TestLedger::new();
         add(&ledger, RULES, cut(stored, snapshot));
-        let before = ledger.ask(FAULTS);
+        let before = ledger.query(FAULTS);
         add(&ledger, OLD_RULES, cut(again, snapshot));
-        assert_eq!(ledger.ask(FAULTS), before);
+        assert_eq!(ledger.query(FAULTS), before);
     }
 }
 
@@ -122,7 +122,7 @@ fn a_state_from_other_rules_does_not_hide_a_reconstructed_cause() {
     let ledger = TestLedger::new();
     add(&ledger, OLD_RULES, cut(1..=80, 0));
     add(&ledger, RULES, cut(80..=94, 93));
-    assert_eq!(ledger.ask("SELECT idx, cause_rule FROM fault WHERE job = 'tick' AND lasts"), "85|lost_parent\n");
+    assert_eq!(ledger.query("SELECT idx, cause_rule FROM fault WHERE job = 'tick' AND lasts"), "85|lost_parent\n");
 }
 
 /// The first copy ends with another purge of `prod/etl`, which the election at entry 94 overwrites.
@@ -135,7 +135,7 @@ fn the_state_after_an_overwritten_entry_does_not_hide_reconstructed_counts() {
     let ledger = TestLedger::new();
     add(&ledger, RULES, first_copy);
     add(&ledger, RULES, cut(94..=112, 111));
-    let counts = ledger.ask(CHILDREN);
+    let counts = ledger.query(CHILDREN);
     assert!(counts.contains("prod|etl|1|-1|1|109|110\n"), "{counts}");
 }
 
@@ -144,7 +144,7 @@ fn the_state_after_an_overwritten_entry_does_not_hide_reconstructed_counts() {
 fn a_copy_of_an_undone_history_does_not_change_an_open_problem() {
     let ledger = TestLedger::new();
     add(&ledger, RULES, cut(64..=66, 64));
-    ledger.ask("UPDATE entry SET appended_at = '2028-01-01T00:00:00.000000000Z'");
+    ledger.query("UPDATE entry SET appended_at = '2028-01-01T00:00:00.000000000Z'");
     add(&ledger, RULES, cut(65..=94, 93));
-    assert_eq!(ledger.ask("SELECT text FROM problem"), "prod/etl: Running is 0, should be 1\n");
+    assert_eq!(ledger.query("SELECT text FROM problem"), "prod/etl: Running is 0, should be 1\n");
 }

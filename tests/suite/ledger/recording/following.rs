@@ -122,8 +122,8 @@ fn a_recorder_that_is_killed_and_restarted_writes_the_ledger_of_one_run() {
     // It reads once more after the signal.
     recorder.terminate();
     assert_eq!(fs::read_dir(scene.ledger.dir.path()).unwrap().count(), 2);
-    assert_eq!(scene.ledger.ask("PRAGMA journal_mode"), "delete\n");
-    assert!(scene.ledger.ask(FAULTS).contains("register_with_status"));
+    assert_eq!(scene.ledger.query("PRAGMA journal_mode"), "delete\n");
+    assert!(scene.ledger.query(FAULTS).contains("register_with_status"));
     scene.assert_complete();
 }
 
@@ -166,7 +166,7 @@ fn a_snapshot_that_arrives_while_it_runs_has_its_own_time() {
     playback.install(&mut server, 883, 0, 890);
     wait_for(&ledger, 890);
     recorder.terminate();
-    assert_eq!(ledger.ask("SELECT DISTINCT time(until_time) FROM problem WHERE until_idx = 883"), "00:34:10\n");
+    assert_eq!(ledger.query("SELECT DISTINCT time(until_time) FROM problem WHERE until_idx = 883"), "00:34:10\n");
 }
 
 #[test]
@@ -186,7 +186,7 @@ fn a_recorder_that_runs_into_a_gap_counts_as_a_new_one_does() {
     wait_for(&stalled, snapshot + 5);
     recorder.terminate();
     restarted.add(&["--rules", "1.11.3", playback.compacted(snapshot, 120, snapshot + 5).path().to_str().unwrap()]);
-    assert_ne!(stalled.ask(&format!("SELECT count(*) FROM v_negative WHERE idx < {snapshot}")), "0\n");
+    assert_ne!(stalled.query(&format!("SELECT count(*) FROM v_negative WHERE idx < {snapshot}")), "0\n");
     stalled.assert_like(&restarted, &[CHILDREN, FAULTS, "SELECT * FROM v_negative"]);
 }
 
@@ -204,7 +204,7 @@ fn a_reader_does_not_stop_it_and_a_second_writer_is_refused() {
     assert!(scene.record().ends_with(2).contains("one writer at a time"));
     scene.grow(90);
     scene.wait_for(400);
-    assert!(scene.ledger.run(0, &["history"]).stdout.contains("registered"));
+    assert!(scene.ledger.answer(0, &["history"]).stdout.contains("registered"));
     recorder.terminate();
     drop(reader);
     scene.assert_complete();
@@ -230,12 +230,12 @@ fn entries_that_a_new_leader_overwrites_leave_the_ledger() {
 fn a_file_that_cannot_grow_gets_a_clear_error_and_loses_nothing() {
     let mut scene = Scene::new();
     scene.ledger.add(&[&scene.log]);
-    let (before, blocks) = (scene.ledger.ask(ACTS), fs::metadata(&scene.ledger.path).unwrap().len() / 1024);
+    let (before, blocks) = (scene.ledger.query(ACTS), fs::metadata(&scene.ledger.path).unwrap().len() / 1024);
     scene.grow(1500);
     let messages = scene.audit(&format!("trap '' XFSZ; ulimit -f {blocks};"), "--quiet").ends_with(2);
     assert!(messages.contains("full disk") && messages.contains("intact"), "{messages}");
     scene.wait_for(300);
-    assert_eq!(scene.ledger.ask(ACTS), before);
+    assert_eq!(scene.ledger.query(ACTS), before);
     scene.ledger.add(&[&scene.log]);
     scene.assert_complete();
 }
@@ -254,13 +254,13 @@ fn a_ledger_in_a_searched_folder_loses_nothing_to_a_query_and_a_kill() {
     command.args(["record", &scene.ledger.path]).arg(&folder);
     let recorder = Running(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
     scene.wait_for(300);
-    assert_eq!(scene.ledger.ask("SELECT max(idx) FROM entry"), "300\n");
+    assert_eq!(scene.ledger.query("SELECT max(idx) FROM entry"), "300\n");
     scene.grow(10);
     scene.wait_for(310);
-    assert_eq!(scene.ledger.ask("SELECT max(idx) FROM entry"), "310\n");
+    assert_eq!(scene.ledger.query("SELECT max(idx) FROM entry"), "310\n");
     assert!(folder.join("ledger.db-wal").exists());
     drop(recorder);
-    assert_eq!(scene.ledger.ask("SELECT count(*) FROM entry"), "310\n");
+    assert_eq!(scene.ledger.query("SELECT count(*) FROM entry"), "310\n");
 }
 
 #[test]

@@ -40,14 +40,15 @@ fn only_answers_that_touch_a_gap_exit_with_3() {
         (0, "spec ancient"),
         (2, "history nobody --since 943"),
     ] {
-        let ran = ledger.run(code, &Vec::from_iter(line.split(' ')));
+        let ran = ledger.answer(code, &Vec::from_iter(line.split(' ')));
         assert_eq!(ran.stderr.contains(LACKS), code == 3, "{line}: {}", ran.stderr);
     }
-    assert!(ledger.run(0, &["history", "--allow-incomplete"]).stdout.contains("lacks entries 766 to 942"));
-    assert!(ledger.run(0, &["spec", "job1", "--until", "1006"]).stdout.contains("mark-376"));
-    let info = ledger.run(3, &["info", "--jq", "[.first_index, .last_index, .entries, .complete, .gaps[].last_index]"]);
+    assert!(ledger.answer(0, &["history", "--allow-incomplete"]).stdout.contains("lacks entries 766 to 942"));
+    assert!(ledger.answer(0, &["spec", "job1", "--until", "1006"]).stdout.contains("mark-376"));
+    let info =
+        ledger.answer(3, &["info", "--jq", "[.first_index, .last_index, .entries, .complete, .gaps[].last_index]"]);
     assert_eq!(info.json(), json!([635, 1052, 241, false, 942]));
-    check_schema("info-ledger", &ledger.run(3, &["info", "--json"]).json());
+    check_schema("info-ledger", &ledger.answer(3, &["info", "--json"]).json());
 }
 
 #[test]
@@ -56,7 +57,7 @@ fn older_copies_fill_a_gap() {
     let ledger = TestLedger::of(&["run-1", "run-4"]);
     assert!(ledger.add(&[&copy("run-2-missed")]).stderr.contains("lacks entries 924 to 942"));
     assert!(ledger.add(&[&copy("run-3")]).stderr.contains("filled the ledger's gap, entries 924 to 942"));
-    assert!(ledger.run(0, &["info"]).stdout.contains("Gaps       no entry is missing"));
+    assert!(ledger.answer(0, &["info"]).stdout.contains("Gaps       no entry is missing"));
     let before = fs::read(&ledger.path).unwrap();
     assert!(ledger.add(&[&copy("run-3")]).stderr.contains("nothing was saved"));
     assert!(fs::read(&ledger.path).unwrap() == before);
@@ -68,7 +69,7 @@ fn another_servers_log_fills_a_gap() {
     let [ledger, whole] = [TestLedger::new(), TestLedger::new()];
     ledger.add(&["--until", "100", &fixture("oracles/real-2.0.5/s1")]);
     ledger.add(&[&fixture("oracles/real-2.0.5/s2.tar.gz")]);
-    assert_eq!(ledger.ask(GAPS), "101|252\n");
+    assert_eq!(ledger.query(GAPS), "101|252\n");
     ledger.add(&[&fixture("oracles/real-2.0.5/s3.tar.gz")]);
     whole.add(&[&fixture("oracles/real-2.0.5/s1")]);
     ledger.assert_like(&whole, &[GAPS, ACTS, super::FAULTS, super::TIMELINE]);
@@ -79,7 +80,7 @@ fn a_snapshot_from_the_leader_leaves_a_gap_and_a_restore_does_not() {
     let ledger = TestLedger::new();
     assert!(ledger.add(&[&fixture("servers/three_servers/lagged.tar.xz")]).stderr.contains("lacks entries 16 to 117"));
     ledger.add(&[&fixture("servers/three_servers/restore-deleted.tar.xz")]);
-    assert_eq!(ledger.ask(GAPS), "16|112\n");
+    assert_eq!(ledger.query(GAPS), "16|112\n");
 }
 
 #[test]
@@ -87,10 +88,10 @@ fn a_snapshot_from_the_leader_leaves_a_gap_and_a_restore_does_not() {
 fn a_run_without_keep_specs_does_not_leave_an_outdated_file_unremarked() {
     let ledger = TestLedger::of(&["run-3"]);
     run_to(0, &["audit", "--db", &ledger.path, &copy("run-4")]);
-    assert!(ledger.run(3, &["spec", "job1"]).stderr.contains("--keep-specs"));
-    ledger.run(0, &["spec", "ancient"]);
+    assert!(ledger.answer(3, &["spec", "job1"]).stderr.contains("--keep-specs"));
+    ledger.answer(0, &["spec", "ancient"]);
     ledger.add(&[&copy("run-4")]);
-    assert_eq!(ledger.run(0, &["spec", "job1"]).stdout, run_to(0, &["spec", "job1", &copy("run-4")]).stdout);
+    assert_eq!(ledger.answer(0, &["spec", "job1"]).stdout, run_to(0, &["spec", "job1", &copy("run-4")]).stdout);
 }
 
 #[test]
@@ -100,18 +101,20 @@ fn older_schemas_know_their_gaps_and_can_be_filled() {
     for (schema, gap) in [(7, "766 to 1038"), (8, "766 to 942")] {
         let (dir, path) = released(schema, "run-1-and-4");
         let (before, ledger) = (fs::read(&path).unwrap(), TestLedger { dir, path });
-        assert!(ledger.run(3, &["history"]).stderr.contains(gap) && ledger.run(3, &["info"]).stdout.contains(gap));
+        assert!(
+            ledger.answer(3, &["history"]).stderr.contains(gap) && ledger.answer(3, &["info"]).stdout.contains(gap)
+        );
         assert!(fs::read(&ledger.path).unwrap() == before);
         ledger.add(&[&copy("run-1")]);
-        assert!(ledger.run(3, &["info"]).stdout.contains(gap));
+        assert!(ledger.answer(3, &["info"]).stdout.contains(gap));
         ["run-4", "run-3", "run-2-missed"].iter().for_each(|name| _ = ledger.add(&[&copy(name)]));
-        assert_eq!(ledger.run(0, &["history"]).stdout, whole.run(0, &["history"]).stdout);
+        assert_eq!(ledger.answer(0, &["history"]).stdout, whole.answer(0, &["history"]).stdout);
     }
     run_to(0, &["info", &released(8, "restore").1]);
 
     let (dir, path) = released(4, "real-2.0.5-s1");
     let ledger = TestLedger { dir, path };
-    ledger.run(0, &["info"]);
-    ledger.ask("DELETE FROM entry WHERE idx BETWEEN 40 AND 49");
-    assert!(ledger.run(3, &["info"]).stdout.contains("entries 40 to 49"));
+    ledger.answer(0, &["info"]);
+    ledger.query("DELETE FROM entry WHERE idx BETWEEN 40 AND 49");
+    assert!(ledger.answer(3, &["info"]).stdout.contains("entries 40 to 49"));
 }

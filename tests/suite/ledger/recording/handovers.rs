@@ -32,7 +32,7 @@ fn add(ledger: &TestLedger, log: &str, entries: usize) {
 /// A query for the rows of each table. SQLite reuses the IDs of deleted rows, so those are left out. A
 /// checkpoint lists its hash maps in no fixed order, so only its entry is compared.
 fn every_table(ledger: &TestLedger) -> String {
-    ledger.ask(
+    ledger.query(
         "SELECT format('SELECT %s FROM %s ORDER BY %s', group_concat(c.name), t.name, group_concat(c.name))
            FROM sqlite_schema t, pragma_table_info(t.name) c
           WHERE t.type = 'table' AND t.name != 'problem_revision' AND c.name NOT IN ('id', 'doctor') GROUP BY t.name",
@@ -50,7 +50,7 @@ fn assert_handovers_change_nothing(start: impl Fn() -> TestLedger, logs: &[Strin
         logs.iter().for_each(|log| add(&ledger, log, entries));
         ledger
     });
-    assert_ne!(at_once.ask("SELECT count(*) FROM event"), "0\n");
+    assert_ne!(at_once.query("SELECT count(*) FROM event"), "0\n");
     let queries = every_table(&at_once);
     piecemeal.assert_like(&at_once, &Vec::from_iter(queries.lines().chain([REVISIONS, super::ACTS])));
     piecemeal
@@ -73,7 +73,7 @@ fn the_shortfalls_of_a_long_log_are_the_same() {
     let log = dir.path().join("raft.db");
     write_bolt(&log, Layout::default(), &mut History::new(Plot { seed: 1, ..Plot::default() }), 5_000).unwrap();
     let ledger = assert_handovers_change_nothing(TestLedger::new, &[log.to_str().unwrap().to_owned()]);
-    assert_ne!(ledger.ask("SELECT count(*) FROM event WHERE NOT lasts AND until_idx < 3000"), "0\n");
+    assert_ne!(ledger.query("SELECT count(*) FROM event WHERE NOT lasts AND until_idx < 3000"), "0\n");
 }
 
 #[test]
@@ -105,5 +105,5 @@ fn a_migrated_ledger_is_the_same() {
 fn a_new_ledger_has_all_its_indexes() {
     let ledger = TestLedger::of(&["small"]);
     let sql = "SELECT sql FROM sqlite_schema WHERE type = 'index' ORDER BY name";
-    assert_eq!(ledger.ask(sql), crate::ledger::queries::rows(Ledger::temporary().unwrap().connection(), sql));
+    assert_eq!(ledger.query(sql), crate::ledger::queries::rows(Ledger::temporary().unwrap().connection(), sql));
 }

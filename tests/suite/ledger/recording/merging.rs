@@ -49,7 +49,7 @@ fn shared_entries_link_a_log_whose_only_snapshot_is_another_clusters_backup() {
         ledger
     });
     forwards.assert_like(&backwards, &[ACTS, "SELECT * FROM meta WHERE key GLOB 'cluster*'"]);
-    assert_eq!(forwards.run(0, &["info", "--jq", ".last_index"]).json(), 442);
+    assert_eq!(forwards.answer(0, &["info", "--jq", ".last_index"]).json(), 442);
 }
 
 #[test]
@@ -57,9 +57,9 @@ fn shared_entries_link_a_log_whose_only_snapshot_is_another_clusters_backup() {
 fn another_inferred_version_is_no_upgrade() {
     for (kept, sections) in [("1.11.1", "0\n"), ("2.0.5", "0\n"), ("1.9.7", "1\n")] {
         let ledger = TestLedger::of(&["run-1"]);
-        ledger.ask(&format!("UPDATE meta SET value = '{kept}' WHERE key = 'rules'"));
+        ledger.query(&format!("UPDATE meta SET value = '{kept}' WHERE key = 'rules'"));
         ledger.add(&[&copy("run-2-missed")]);
-        assert_eq!(ledger.ask("SELECT count(*) FROM snapshot WHERE role = 'rules'"), sections, "{kept}");
+        assert_eq!(ledger.query("SELECT count(*) FROM snapshot WHERE role = 'rules'"), sections, "{kept}");
     }
 }
 
@@ -99,7 +99,7 @@ fn a_token_that_only_another_copy_knows_is_named() {
     let [early, late] = [Cut { first: 1, base: 0, last: 17 }, Cut { first: 17, base: deleted, last: deleted }];
     let sql =
         format!("SELECT done_by, accessor, object, instr(text, '9eb97794-') FROM event WHERE idx IN (18, {deleted})");
-    assert!(ledger_of(log, &[late]).ask(&sql).starts_with("unknown token|"));
+    assert!(ledger_of(log, &[late]).query(&sql).starts_with("unknown token|"));
     for cuts in [[early, late], [late, early]] {
         ledger_of(log, &cuts).assert_like(&whole, &[&sql]);
     }
@@ -111,14 +111,14 @@ fn a_deleted_token_and_a_purged_node_are_found_by_name() {
     let (ledger, log) = (TestLedger::new(), fixture("history/acts/1.11.3.tar.xz"));
     ledger.add(&[&log]);
     assert_eq!(history(&["short", &ledger.path]), history(&["short", &log]));
-    assert!(ledger.run(0, &["history", "n1"]).stdout.contains("node n1 purged"));
+    assert!(ledger.answer(0, &["history", "n1"]).stdout.contains("node n1 purged"));
 }
 
 #[test]
 fn no_secret_is_in_a_ledger_without_specifications() {
     let ledger = TestLedger::new();
     run_to(0, &["audit", "--exit-zero", "--db", &ledger.path, &fixture("oracles/secrets")]);
-    assert_ne!(ledger.ask("SELECT count(*) FROM token"), "0\n");
+    assert_ne!(ledger.query("SELECT count(*) FROM token"), "0\n");
     let file = String::from_utf8_lossy(&fs::read(&ledger.path).unwrap()).into_owned();
     planted_secrets().iter().for_each(|secret| assert!(!file.contains(secret), "{secret}"));
 }
@@ -151,8 +151,8 @@ fn the_log_with_the_later_leader_wins_in_either_order() {
 fn a_trigger_that_fails_is_named_and_loses_nothing() {
     let (ledger, log) = (TestLedger::new(), fixture("oracles/real-2.0.5/s1"));
     ledger.add(&["--until", "10", &log]);
-    ledger.ask("CREATE TRIGGER harmless AFTER INSERT ON entry BEGIN SELECT 1; END");
-    ledger.ask("CREATE TRIGGER keep_index AFTER INSERT ON event BEGIN INSERT INTO lost VALUES (new.text); END");
+    ledger.query("CREATE TRIGGER harmless AFTER INSERT ON entry BEGIN SELECT 1; END");
+    ledger.query("CREATE TRIGGER keep_index AFTER INSERT ON event BEGIN INSERT INTO lost VALUES (new.text); END");
     let before = fs::read(&ledger.path).unwrap();
     let message = run_to(2, &["audit", "--until", "40", "--db", &ledger.path, &log]).stderr;
     assert!(message.contains("keep_index") && !message.contains("harmless"), "{message}");

@@ -33,8 +33,8 @@ fn ledger_without_the_drain() -> TestLedger {
 #[test]
 fn a_range_before_the_ledger_is_not_taken_for_a_quiet_time() {
     let ledger = late_ledger();
-    assert_eq!(ledger.run(0, &["history", "--since=20"]).stderr, "note: the ledger begins at entry 45\n");
-    assert_eq!(ledger.run(3, &["history", "--until=30"]).stderr, "warning: the ledger lacks entries 1 to 44\n");
+    assert_eq!(ledger.answer(0, &["history", "--since=20"]).stderr, "note: the ledger begins at entry 45\n");
+    assert_eq!(ledger.answer(3, &["history", "--until=30"]).stderr, "warning: the ledger lacks entries 1 to 44\n");
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_token_that_only_a_snapshot_shows_can_be_looked_up() {
 
 #[test]
 fn a_report_leaves_the_time_of_a_gap_out_of_its_shares() {
-    let report = ledger_without_the_drain().run(3, &REPORT).stdout;
+    let report = ledger_without_the_drain().answer(3, &REPORT).stdout;
     assert_has(&report, "The ledger covers 20 s of it. The rest is unknown: 8 s in gaps.");
     assert_has(&report, "| api | 83.27% of 18 s | 3 s | under 1 s | none | 1 (1 open) | 1 | none |");
     assert_has(&report, "The time from 01:36:03 to 01:36:11 (entries 39 to 49) was not examined.");
@@ -56,7 +56,10 @@ fn a_report_leaves_the_time_of_a_gap_out_of_its_shares() {
 fn a_report_says_that_the_entries_after_the_last_state_were_not_examined() {
     let ledger = TestLedger::new();
     ledger.add(&[RULES, &TypedLog::new([parent("cron"), at(3, parent("other")), barrier()]).path]);
-    assert_has(&ledger.run(3, &REPORT).stdout, "The time from 00:01:00 to 00:04:00 (entries 2 to 4) was not examined.");
+    assert_has(
+        &ledger.answer(3, &REPORT).stdout,
+        "The time from 00:01:00 to 00:04:00 (entries 2 to 4) was not examined.",
+    );
 }
 
 #[test]
@@ -71,7 +74,7 @@ fn filling_a_gap_without_a_state_says_that_counts_are_still_missing() {
 #[test]
 fn the_last_acts_before_a_gap_are_unproven_only_if_it_hides_an_election() {
     let unproven = |ledger: &TestLedger| {
-        let history = ledger.run(3, &["history", "--format=ndjson", "--until=40"]).ndjson();
+        let history = ledger.answer(3, &["history", "--format=ndjson", "--until=40"]).ndjson();
         Vec::from_iter(history.iter().filter(|act| act["standing"] == "unproven").map(|act| act["index"].clone()))
     };
     assert!(unproven(&ledger_without_the_drain()).is_empty());
@@ -93,7 +96,7 @@ fn a_job_that_is_gone_after_a_gap_does_not_keep_its_last_health() {
     add(&ledger, &log, 1..=31, &[]);
     add(&ledger, &log, 34..=35, &[33]);
     assert_has(
-        &ledger.run(3, &["doctor", "etl/dispatch-1798805645-5f544627"]).stdout,
+        &ledger.answer(3, &["doctor", "etl/dispatch-1798805645-5f544627"]).stdout,
         "etl/dispatch-1798805645-5f544627 was removed; the entry that did it is unknown.",
     );
 }

@@ -27,10 +27,9 @@ mod stored_facts;
 
 use std::fs::{self, Permissions};
 
-use rusqlite::Connection;
 use tempfile::TempDir;
 
-use crate::ledger::queries::rows;
+use crate::ledger::queries::query;
 use crate::support::commands::{Output, fixture, run_to};
 use crate::support::memo::Memo;
 
@@ -92,18 +91,18 @@ impl TestLedger {
     }
 
     /// Runs a command on the ledger.
-    fn run(&self, code: i32, args: &[&str]) -> Output {
+    fn answer(&self, code: i32, args: &[&str]) -> Output {
         run_to(code, &[args, &[&self.path]].concat())
     }
 
-    fn ask(&self, sql: &str) -> String {
-        rows(&Connection::open(&self.path).unwrap(), sql)
+    fn query(&self, sql: &str) -> String {
+        query(&self.path, sql)
     }
 
     #[track_caller]
     fn assert_like(&self, other: &TestLedger, queries: &[&str]) {
         for sql in queries {
-            let (ours, theirs) = (self.ask(sql), other.ask(sql));
+            let (ours, theirs) = (self.query(sql), other.query(sql));
             ours.lines().zip(theirs.lines()).for_each(|(ours, theirs)| assert_eq!(ours, theirs, "{sql}"));
             assert_eq!(ours.lines().count(), theirs.lines().count(), "{sql}");
         }

@@ -75,7 +75,7 @@ impl Story {
         let mut request = AuditRequest::new(&everything, &types);
         request.options.db = Some(ledger.path.as_ref());
         let cost = measure(|| drop(audit(AuditSource::Replay(&mut replay), &request, ()).unwrap()));
-        assert!(ledger.ask("SELECT idx FROM v_negative").lines().count() >= runs, "{self:?}");
+        assert!(ledger.query("SELECT idx FROM v_negative").lines().count() >= runs, "{self:?}");
         cost.bytes_total
     }
 }
@@ -125,9 +125,9 @@ fn a_commit_leaves_the_unchanged_rows_alone() {
     drop(conn);
     record_in_steps(&log, RULES, &ledger.path, 5);
     // A finding changes once, when enough entries follow it to make it committed.
-    let committed = ledger.ask("SELECT count(*) FROM finding WHERE committed != 'unknown'");
-    assert_eq!(ledger.ask("SELECT count(*) FROM written WHERE name = 'UPDATE finding'"), committed);
-    let others = ledger.ask("SELECT name, count(*) FROM written WHERE name != 'UPDATE finding' GROUP BY 1");
+    let committed = ledger.query("SELECT count(*) FROM finding WHERE committed != 'unknown'");
+    assert_eq!(ledger.query("SELECT count(*) FROM written WHERE name = 'UPDATE finding'"), committed);
+    let others = ledger.query("SELECT name, count(*) FROM written WHERE name != 'UPDATE finding' GROUP BY 1");
     assert_eq!(others, "INSERT fault|12\nINSERT finding|36\n");
 }
 
@@ -146,7 +146,7 @@ fn assert_same_in_steps(log: &str, rules: &str, step: u64) -> HeardFindings {
         "SELECT namespace, object, text FROM problem WHERE check_name = 'wrong_count' AND lasts ORDER BY 1, 2";
     println!("{log} in steps of {step}");
     in_steps.assert_like(&at_once, &[faults, findings, problems]);
-    let stored = at_once.ask("SELECT idx, kind, coalesce(counter, '-') FROM finding");
+    let stored = at_once.query("SELECT idx, kind, coalesce(counter, '-') FROM finding");
     assert_eq!(heard.rows, BTreeSet::from_iter(stored.lines().map(str::to_owned)));
     heard
 }
@@ -166,7 +166,7 @@ fn a_long_list_of_guilty_entries_stays_whole_and_out_of_the_row() {
     let log = Story::Arriving("running").write(1200, &ledger);
     record_in_steps(&log, RULES, &ledger.path, 150);
     let listed = "SELECT json_array_length(causes, '$[1].entries'), causes ->> '$[1].times' FROM fault";
-    assert_eq!(ledger.ask(listed), "1000|1199\n");
+    assert_eq!(ledger.query(listed), "1000|1199\n");
     let [stored, replayed] =
         [&ledger.path, &log].map(|path| run_to(1, &["audit", "--jq", ".faults[].causes[].entries", path]));
     assert_eq!(stored.stdout, replayed.stdout);

@@ -34,7 +34,8 @@ fn a_ledger_that_grew_has_the_problems_of_the_log() {
     assert!(kept.len() == expected.len() && kept.len() > 13);
     let payments = |until| run(&["doctor", "--json", "--until", until, &ledger.path]).stdout.contains("payments");
     assert!(!payments("200") && payments("330"));
-    for parent in ledger.ask("SELECT DISTINCT namespace || '/' || parent FROM job_row WHERE parent NOT NULL").lines() {
+    for parent in ledger.query("SELECT DISTINCT namespace || '/' || parent FROM job_row WHERE parent NOT NULL").lines()
+    {
         assert_eq!(history(&[parent, &ledger.path]), history(&[parent, &log]));
     }
 }
@@ -46,7 +47,7 @@ fn a_problem_keeps_its_start_and_cause_when_the_log_has_lost_them() {
     let [early, late] = [&["--until", "420", &log][..], &[&backup]];
     let whole = TestLedger::of_fixture(&log);
     let payments = "crash_loop|payments|228||206|contractor";
-    assert!(whole.ask(PROBLEMS).contains(payments) && !ledger_of(&[late]).ask(PROBLEMS).contains(payments));
+    assert!(whole.query(PROBLEMS).contains(payments) && !ledger_of(&[late]).query(PROBLEMS).contains(payments));
     for runs in [[early, late], [late, early]] {
         ledger_of(&runs).assert_like(&whole, &[PROBLEMS]);
     }
@@ -74,7 +75,7 @@ fn a_problem_has_ended_at_the_entry_that_closes_it() {
     story.make_ineligible("ash").wait(1.hour()).make_eligible("ash");
     let ledger = TestLedger::new();
     story.ask(&["audit", "--db", &ledger.path]).expect_code(0);
-    let problems = ledger.run(0, &["doctor", "--all", "--jq", "[.problems[] | [.object, .open]]"]).json();
+    let problems = ledger.answer(0, &["doctor", "--all", "--jq", "[.problems[] | [.object, .open]]"]).json();
     assert_eq!(problems, json!([["ash", false]]));
 }
 
@@ -89,7 +90,7 @@ fn an_ended_problem_no_longer_blames_its_update_once_another_job_has_the_same_er
     story.fail_to_start(web, ERROR).stop_job(web).shut_down(web).wait(5.seconds());
     let record = |story: &Story, ledger: &TestLedger| {
         story.ask(&["audit", "--db", &ledger.path]).expect_code(0);
-        ledger.ask("SELECT lasts, cause_idx FROM problem WHERE object = 'web'")
+        ledger.query("SELECT lasts, cause_idx FROM problem WHERE object = 'web'")
     };
     let ledger = TestLedger::new();
     assert_eq!(record(&story, &ledger), format!("0|{update}\n"));
@@ -111,11 +112,11 @@ fn ledger_of_failing_runs(copies: &[&str]) -> TestLedger {
 fn assert_runs_have_failed(runs: &str, copies: &[&str]) {
     let ledger = ledger_of_failing_runs(copies);
     assert_eq!(
-        ledger.ask("SELECT severity, idx, until_idx, text FROM problem WHERE object = 'backup'"),
+        ledger.query("SELECT severity, idx, until_idx, text FROM problem WHERE object = 'backup'"),
         format!("error|20||backup failed in {runs}: task t ended with exit code 3\n"),
         "{copies:?}"
     );
-    ledger.run(1, &["doctor", "backup"]);
+    ledger.answer(1, &["doctor", "backup"]);
 }
 
 #[test]
@@ -136,7 +137,7 @@ fn an_outage_that_the_later_copy_shows_to_be_repaired_ends_at_the_gap() {
     for (base, last) in [(433, 450), (159, 182)] {
         ledger.add(&[playback.compacted(base, 1, last).path().to_str().unwrap()]);
     }
-    assert_eq!(ledger.ask("SELECT idx, until_idx FROM problem WHERE object = 'picky'"), "172|433\n");
+    assert_eq!(ledger.query("SELECT idx, until_idx FROM problem WHERE object = 'picky'"), "172|433\n");
 }
 
 #[test]
@@ -149,7 +150,7 @@ fn only_good_news_in_a_later_copy_ends_a_problem_in_either_order() {
             ledger.add(&[copy.path().to_str().unwrap()]);
         }
         assert_eq!(
-            ledger.ask("SELECT object, lasts FROM problem ORDER BY object"),
+            ledger.query("SELECT object, lasts FROM problem ORDER BY object"),
             "broken|1\ncollected|1\nmended|0\npay|0\npurged|0\n"
         );
     }

@@ -31,7 +31,7 @@ fn both_histories_stay_whether_the_new_term_is_higher_or_lower() {
     for (name, last) in [("deletes", 2387), ("records-nothing", 2548)] {
         let Rebuild { ledger, raft, truth } = rebuild(name);
         assert!(ledger.add(&[&raft]).stderr.contains("rebuilt from a backup"));
-        let history = ledger.run(0, &["history", "--json"]).json();
+        let history = ledger.answer(0, &["history", "--json"]).json();
         check_schema("history", &history);
         for act in truth.iter().filter(|act| act["index"].as_u64().is_some_and(|index| index <= last)) {
             let is_undone = act["phase"].as_str().unwrap().ends_with("after-backup");
@@ -42,12 +42,12 @@ fn both_histories_stay_whether_the_new_term_is_higher_or_lower() {
             assert_eq!(history.as_array().unwrap().iter().filter(is_listed).count(), 1, "{name}: {act}");
         }
         // The released tables have one history.
-        assert_eq!(ledger.ask("SELECT max(idx) FROM entry"), format!("{last}\n"));
+        assert_eq!(ledger.query("SELECT max(idx) FROM entry"), format!("{last}\n"));
         let backwards =
             "SELECT count(*) FROM entry a JOIN entry b ON b.idx = a.idx + 1 WHERE b.appended_at < a.appended_at";
-        assert_eq!(ledger.ask(backwards), "0\n");
+        assert_eq!(ledger.query(backwards), "0\n");
         ledger.add(&[&raft]);
-        assert_eq!(ledger.run(0, &["history", "--json"]).json(), history);
+        assert_eq!(ledger.answer(0, &["history", "--json"]).json(), history);
     }
 }
 
@@ -57,10 +57,10 @@ fn a_time_can_fall_among_the_undone_acts() {
     let Rebuild { ledger, raft, .. } = rebuild("deletes");
     ledger.add(&[&raft]);
     let range = ["--since", "2026-12-25T18:39:30Z", "--until", "2026-12-25T18:39:35Z"];
-    let history = ledger.run(0, &[&["history"], &range[..]].concat()).stdout;
+    let history = ledger.answer(0, &[&["history"], &range[..]].concat()).stdout;
     assert!(history.contains("namespace n951 deleted (undone") && !history.contains("r1226"), "{history}");
-    assert!(ledger.run(0, &["history", "r1226"]).stdout.contains("created (undone"));
-    assert!(ledger.run(0, &["why", "2362"]).stdout.contains("n951 deleted (undone"));
+    assert!(ledger.answer(0, &["history", "r1226"]).stdout.contains("created (undone"));
+    assert!(ledger.answer(0, &["why", "2362"]).stdout.contains("n951 deleted (undone"));
 }
 
 #[test]
@@ -69,11 +69,11 @@ fn a_copy_from_before_the_backup_undoes_nothing() {
     let (old, new) = (rebuild("deletes"), rebuild("records-nothing"));
     new.ledger.add(&[&new.raft]);
     let current = "SELECT * FROM entry WHERE idx > 2387";
-    let before = new.ledger.ask(current);
+    let before = new.ledger.query(current);
     // This log is of the cluster that the second rebuild replaced, from before the backup.
     new.ledger.add(&[&old.raft]);
-    assert_eq!(new.ledger.ask(current), before);
-    assert_eq!(new.ledger.ask("SELECT count(*) FROM undone"), "1\n");
+    assert_eq!(new.ledger.query(current), before);
+    assert_eq!(new.ledger.query("SELECT count(*) FROM undone"), "1\n");
 }
 
 #[test]
@@ -82,11 +82,11 @@ fn a_log_that_no_longer_shows_the_restore_loses_no_act() {
     for name in ["deletes", "records-nothing"] {
         let Rebuild { ledger, raft, .. } = rebuild(name);
         let acts = |history: Value| Vec::from_iter(history.as_array().unwrap().iter().map(|act| act["time"].clone()));
-        let before = acts(ledger.run(0, &["history", "--json"]).json());
+        let before = acts(ledger.answer(0, &["history", "--json"]).json());
         let snapshots = fs::read_dir(format!("{raft}/snapshots")).unwrap().map(|entry| entry.unwrap().path());
         fs::remove_dir_all(snapshots.min().unwrap()).unwrap();
         assert!(ledger.add(&[&raft]).stderr.contains("as undone"));
-        let after = acts(ledger.run(0, &["history", "--json"]).json());
+        let after = acts(ledger.answer(0, &["history", "--json"]).json());
         assert!(before.iter().all(|act| after.contains(act)) && after.last() != before.last(), "{name}");
     }
 }
@@ -103,7 +103,7 @@ fn the_old_servers_disk_adds_the_acts_that_the_recorder_missed() {
     for name in ["new", "old", "new", "old"] {
         ledger.add(&[&one_server(name)]);
     }
-    let history = ledger.run(0, &["history", "--by", "dana"]).stdout;
+    let history = ledger.answer(0, &["history", "--by", "dana"]).stdout;
     let last: Vec<&str> = history.lines().skip_while(|line| !line.contains("lost/a")).collect();
     let [a, b, c] = last[..] else { panic!("{history}") };
     assert!(a.contains("(undone") && b.contains("lost/b created (undone") && !c.contains("undone"), "{history}");
@@ -113,6 +113,6 @@ fn the_old_servers_disk_adds_the_acts_that_the_recorder_missed() {
 fn a_cluster_that_runs_beside_the_recorded_one_is_refused() {
     let ledger = TestLedger::new();
     ledger.add(&[&one_server("old")]);
-    ledger.ask("UPDATE entry SET appended_at = '2027-01-01T00:00:00.000000000Z' WHERE idx = 51");
+    ledger.query("UPDATE entry SET appended_at = '2027-01-01T00:00:00.000000000Z' WHERE idx = 51");
     refused(&["audit", "--db", &ledger.path, &one_server("new")], &["another cluster"]);
 }

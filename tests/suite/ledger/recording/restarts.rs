@@ -97,7 +97,7 @@ fn without_checkpoints_the_errors_keep_their_ids_and_starts_until_their_ends() {
     let last = playback.last_index();
     let unstopped = record_with_stops(&playback, &[last], &mut dice, |_| ());
     let stops = random_stops(&playback, 8, &mut dice);
-    let stopped = record_with_stops(&playback, &stops, &mut dice, |ledger| _ = ledger.ask("DELETE FROM checkpoint"));
+    let stopped = record_with_stops(&playback, &stops, &mut dice, |ledger| _ = ledger.query("DELETE FROM checkpoint"));
     let errors = |ledger, until| {
         let problems = diagnosis(ledger, until).into_iter().filter(|one| one["object"].is_string());
         let open = problems.filter(|one| one["open"] == true && one["severity"] == "error");
@@ -142,7 +142,7 @@ fn a_damaged_checkpoint_and_that_of_another_release_are_passed_over() {
     let playback = Playback::of(&[COLLECTIONS]);
     let stops = [playback.snapshot_indexes()[5] + 9, playback.snapshot_indexes()[7]];
     let after = |sql| {
-        let ledger = record_with_stops(&playback, &stops, &mut Dice(1), |ledger| _ = ledger.ask(sql));
+        let ledger = record_with_stops(&playback, &stops, &mut Dice(1), |ledger| _ = ledger.query(sql));
         diagnosis(&ledger, stops[1])
     };
     let without = after("DELETE FROM checkpoint");
@@ -199,7 +199,7 @@ fn an_outage_in_the_last_copy_of_a_job_restart_stays_in_either_order() {
         for copy in copies {
             add(&ledger, fixture(&format!("reports/restart-hides-outage/{copy}.tar.xz")).as_ref());
         }
-        let history = ledger.run(0, &["history", "web"]).stdout;
+        let history = ledger.answer(0, &["history", "web"]).stdout;
         assert!(history.contains("restarted in place") && history.contains("down to 0 of 3 running"), "{history}");
         assert!(!history.contains("at least"), "{history}");
     }
@@ -211,7 +211,7 @@ fn a_job_restart_has_a_lowest_count_only_once_a_copy_has_all_of_it() {
     let (playback, ledger) = (Playback::of(&["servers/copies/s1.tar.xz"]), TestLedger::new());
     let line_after = |base, last| {
         add(&ledger, playback.compacted(base, 1, last).path());
-        ledger.ask("SELECT text FROM event WHERE job = 'api' AND verb = 'restarted' AND until_idx NOT NULL")
+        ledger.query("SELECT text FROM event WHERE job = 'api' AND verb = 'restarted' AND until_idx NOT NULL")
     };
     assert!(line_after(182, 200).contains("at least"));
     assert!(!line_after(329, 365).contains("at least"));

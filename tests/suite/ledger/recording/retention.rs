@@ -16,21 +16,21 @@ fn answers_within_the_period_stay_the_same() {
     }
     let first = "SELECT min(idx) FROM entry
                   WHERE unixepoch(appended_at, 'subsec') >= (SELECT unixepoch(max(appended_at), 'subsec') - 20 FROM entry)";
-    let first = whole.ask(first).trim().to_owned();
-    assert_eq!(ledger.run(0, &["info", "--jq", ".first_index"]).stdout.trim(), first);
+    let first = whole.query(first).trim().to_owned();
+    assert_eq!(ledger.answer(0, &["info", "--jq", ".first_index"]).stdout.trim(), first);
     for args in
         [&["history", "--json", "--since", &first][..], &["spec", "ancient"], &["spec", "job1", "--until", &first]]
     {
-        assert_eq!(ledger.run(0, args).stdout, whole.run(0, args).stdout, "{args:?}");
+        assert_eq!(ledger.answer(0, args).stdout, whole.answer(0, args).stdout, "{args:?}");
     }
-    ledger.run(3, &["history", "--until", "700"]);
+    ledger.answer(3, &["history", "--until", "700"]);
     let then = format!(
         "SELECT job, version, status FROM job_change WHERE idx <= {first} AND coalesce(until_idx > {first}, 1) ORDER BY 1"
     );
     ledger.assert_like(&whole, &[&then]);
     for table in ["entry", "event", "job_row", "spec"] {
         let rows =
-            |ledger: &TestLedger| ledger.ask(&format!("SELECT count(*) FROM {table}")).trim().parse::<u64>().unwrap();
+            |ledger: &TestLedger| ledger.query(&format!("SELECT count(*) FROM {table}")).trim().parse::<u64>().unwrap();
         assert!(rows(&ledger) * 3 < rows(&whole) * 2, "{table}");
     }
 }
@@ -41,10 +41,10 @@ fn a_fault_that_lasts_outlives_the_period() {
     let ledger = TestLedger::new();
     for _ in 0..2 {
         ledger.add(&["--retention", "10min", &fixture("horizontal_hey")]);
-        assert_eq!(ledger.ask("SELECT min(idx) > 1609, max(idx) FROM entry"), "1|3045\n");
-        assert_eq!(ledger.ask(FAULTS), "default|horizontal_hey|1609||1|register_with_status|1609\n");
+        assert_eq!(ledger.query("SELECT min(idx) > 1609, max(idx) FROM entry"), "1|3045\n");
+        assert_eq!(ledger.query(FAULTS), "default|horizontal_hey|1609||1|register_with_status|1609\n");
         assert_eq!(
-            ledger.ask("SELECT running FROM v_children WHERE parent = 'horizontal_hey' AND until_idx IS NULL"),
+            ledger.query("SELECT running FROM v_children WHERE parent = 'horizontal_hey' AND until_idx IS NULL"),
             "-18\n"
         );
     }
@@ -54,7 +54,7 @@ fn a_fault_that_lasts_outlives_the_period() {
 #[ignore = "slow"]
 fn each_object_keeps_the_health_that_it_had_at_the_start_unless_it_was_idle() {
     let ledger = TestLedger::of_fixture(&fixture("horizontal_hey"));
-    ledger.ask(
+    ledger.query(
         "INSERT INTO health (idx, object_kind, namespace, object, condition, facts)
          SELECT column1, column2, '', column3, column4, '{}'
            FROM (VALUES (1, 'job', 'mine-1', 'starting'), (2, 'job', 'mine-1', 'healthy'),
@@ -62,7 +62,7 @@ fn each_object_keeps_the_health_that_it_had_at_the_start_unless_it_was_idle() {
                         (3045, 'job', 'mine-1', 'idle'))",
     );
     ledger.add(&["--retention", "10min", &fixture("horizontal_hey")]);
-    let kept = ledger.ask("SELECT idx, condition FROM health WHERE object GLOB 'mine-*' ORDER BY id");
+    let kept = ledger.query("SELECT idx, condition FROM health WHERE object GLOB 'mine-*' ORDER BY id");
     assert_eq!(kept, "2|healthy\n3|degraded\n3045|idle\n");
 }
 
@@ -80,5 +80,5 @@ fn a_problem_is_kept_if_it_ended_within_the_period() {
     story.wait(3.hours()).make_eligible("birch").wait(1.hour());
     let ledger = TestLedger::new();
     story.ask(&["audit", "--db", &ledger.path, "--retention", "2h"]).expect_code(0);
-    assert_eq!(ledger.ask("SELECT object FROM problem"), "birch\n");
+    assert_eq!(ledger.query("SELECT object FROM problem"), "birch\n");
 }

@@ -19,7 +19,7 @@ fn long_day() -> TestLedger {
 }
 
 fn report(ledger: &TestLedger, args: &[&str]) -> String {
-    ledger.run(0, &[&["report", "--format", "markdown", "--allow-incomplete"], args].concat()).stdout
+    ledger.answer(0, &[&["report", "--format", "markdown", "--allow-incomplete"], args].concat()).stdout
 }
 
 fn review(ledger: &TestLedger, args: &[&str]) -> String {
@@ -78,7 +78,7 @@ fn the_figures_agree_with_the_api_with_the_story_and_with_doctor() {
     let ledger = long_day();
     let report = report(&ledger, &["--since", "7d"]);
     let query = r#".problems[] | select(.shortfall) | {job: (.namespace + "/" + .object)}"#;
-    let outages = ledger.run(1, &["doctor", "--all", "--jq", query]).ndjson();
+    let outages = ledger.answer(1, &["doctor", "--all", "--jq", query]).ndjson();
     let count = |cell: &str| cell.split(' ').next().unwrap().parse::<usize>().unwrap();
     let mut wrong = Vec::new();
     for (job, changes) in &changes {
@@ -110,7 +110,7 @@ fn the_review_comes_first_and_agrees_with_the_impact() {
     let at_zero = &impact.iter().find(|row| row[0] == "prod/thumbnails").unwrap()[2];
     assert_eq!(cells(&report, "thumbnails")[4], format!("1 with {at_zero} down"));
 
-    let page = ledger.run(0, &["report", "-o", "-"]).stdout;
+    let page = ledger.answer(0, &["report", "-o", "-"]).stdout;
     let parts =
         ["Review of 2026-12-28</h1>", "id=\"review\"", "id=\"overview\"", "id=\"impact\"", "made from a ledger"];
     assert!(parts.map(|part| page.find(part).unwrap()).is_sorted());
@@ -136,7 +136,7 @@ fn it_is_about_the_period_and_the_jobs_that_were_asked_for() {
     assert_eq!(names(&["backup"]), ["prod/backup"]);
     assert_eq!(names(&["--namespace", "ci"]), ["ci/build"]);
     assert!(!report(&ledger, &["--by", "on-call"]).contains(HEADING));
-    let page = ledger.run(0, &["report", "-o", "-", "log-agent"]).stdout;
+    let page = ledger.answer(0, &["report", "-o", "-", "log-agent"]).stdout;
     assert!(page.split_once("id=\"review\"").unwrap().1.contains("<td>prod/log-agent</td>"));
 }
 
@@ -218,5 +218,5 @@ fn a_job_with_health_checks_is_marked() {
 fn retention_keeps_the_name_of_a_job_that_runs_quietly() {
     let ledger = TestLedger::new();
     ledger.add(&["--retention", "1min", &fixture("post-mortem/acl.tar.xz")]);
-    assert!(ledger.run(0, &["doctor", "shop/orders-db"]).stdout.contains("1 of 1"));
+    assert!(ledger.answer(0, &["doctor", "shop/orders-db"]).stdout.contains("1 of 1"));
 }

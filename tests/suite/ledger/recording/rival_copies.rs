@@ -24,7 +24,7 @@ fn after_a_return_to_an_older_store_the_later_entry_wins_in_either_order() {
         add(&ledger, &after),
         "warning: the cluster went back to an earlier state; the ledger keeps entry 3 as undone\n"
     );
-    assert_eq!(ledger.ask("SELECT idx, text FROM undone_event"), "3|launched periodic-3\n");
+    assert_eq!(ledger.query("SELECT idx, text FROM undone_event"), "3|launched periodic-3\n");
 
     let reversed = TestLedger::new();
     add(&reversed, &after);
@@ -43,7 +43,7 @@ fn overwritten_entries_after_a_hole_are_not_added() {
         &add(&ledger, &[at(3, launch("cron", 3)), launch("cron", 4)]),
         "nothing was saved to the ledger: the cluster has overwritten this log from entry 3 on",
     );
-    assert_eq!(ledger.ask("SELECT idx, term FROM entry"), "1|2\n2|2\n3|3\n");
+    assert_eq!(ledger.query("SELECT idx, term FROM entry"), "1|2\n2|2\n3|3\n");
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn an_undecodable_entry_does_not_replace_the_intact_one() {
     let ledger = TestLedger::new();
     add(&ledger, &[parent("cron")]);
     assert_has(&add(&ledger, &[undecodable()]), "nothing was saved to the ledger: this log has lost entries");
-    assert_eq!(ledger.ask("SELECT outcome, job FROM entry JOIN job_row USING (idx)"), "applied|cron\n");
+    assert_eq!(ledger.query("SELECT outcome, job FROM entry JOIN job_row USING (idx)"), "applied|cron\n");
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn json_that_fills_a_gap_does_not_hide_the_values_of_a_stored_specification() {
     let ledger = TestLedger::new();
     add(&ledger, &[submit("original")]);
     add(&ledger, &[barrier(), submit("[Meta#1]")]);
-    assert_eq!(ledger.run(0, &["spec", "web"]).json()["Job"]["Meta"], json!({"key": "original"}));
+    assert_eq!(ledger.answer(0, &["spec", "web"]).json()["Job"]["Meta"], json!({"key": "original"}));
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn an_unknown_sender_is_no_reason_to_replace_a_replayed_act() {
     let ledger = TestLedger::new();
     add(&ledger, &[barrier(), submit("a0000001-0000-4000-8000-000000000000")]);
     add(&ledger, &[submit("[AuthToken#1]")]);
-    assert_eq!(ledger.ask("SELECT verb, sender_kind FROM event"), "registered|unknown_token\n");
+    assert_eq!(ledger.query("SELECT verb, sender_kind FROM event"), "registered|unknown_token\n");
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn a_later_term_cannot_overwrite_the_entries_of_a_snapshot() {
     }
     let rival = log.part(|index| index <= 26, &[]);
     refused(&["audit", "--db", &ledger.path, rival.path().to_str().unwrap()], &["entry 23 has other content"]);
-    assert_eq!(ledger.ask("SELECT max(idx), max(term) FROM entry"), "25|2\n");
+    assert_eq!(ledger.query("SELECT max(idx), max(term) FROM entry"), "25|2\n");
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn counts_that_were_reconstructed_under_other_rules_are_not_saved() {
     for (rules, first) in [("--rules=1.11.3", 25), ("--rules=1.9.5", 14)] {
         ledger.add(&[rules, log.part(|index| (first..=25).contains(&index), &[24]).path().to_str().unwrap()]);
     }
-    assert_eq!(ledger.ask("SELECT idx, running FROM count_row WHERE parent = 'etl'"), "24|-1\n25|0\n");
+    assert_eq!(ledger.query("SELECT idx, running FROM count_row WHERE parent = 'etl'"), "24|-1\n25|0\n");
 }
 
 #[test]
@@ -104,9 +104,9 @@ fn a_snapshot_from_before_a_rebuild_does_not_become_part_of_the_new_history() {
     let ledger = TestLedger::of_fixture(&fixture("servers/disasters/one-server-new.tar.xz"));
     let old = RecordedLog::open("servers/disasters/one-server-old.tar.xz");
     ledger.add(&[old.part(|index| !(4..49).contains(&index), &[49]).path().to_str().unwrap()]);
-    assert_eq!(ledger.ask("SELECT idx, role FROM snapshot"), "0|base\n50|restored\n");
+    assert_eq!(ledger.query("SELECT idx, role FROM snapshot"), "0|base\n50|restored\n");
     assert_eq!(
-        ledger.ask("SELECT idx, text FROM undone_event WHERE idx > 49"),
+        ledger.query("SELECT idx, text FROM undone_event WHERE idx > 49"),
         "50|variable lost/a created\n51|variable lost/b created\n"
     );
 }

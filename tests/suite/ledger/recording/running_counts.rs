@@ -56,6 +56,6 @@ fn the_whole_descriptions_of_schema_11_are_read_before_and_after_a_migration() {
     let has_backlog = || problems_at(1015, &ledger.path).to_string().contains("a flood of 1003 pending evaluations");
     assert!(has_backlog());
     ledger.add(&[&fixture(BACKLOG)]);
-    assert_ne!(ledger.ask("PRAGMA user_version"), "11\n");
+    assert_ne!(ledger.query("PRAGMA user_version"), "11\n");
     assert!(has_backlog());
 }

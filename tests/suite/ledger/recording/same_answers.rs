@@ -27,13 +27,13 @@ const WITH_JOBS: [&str; 12] = [
 fn assert_same_answers(name: &str) {
     let log = fixture(name);
     let ledger = TestLedger::of_fixture(&log);
-    let number = |sql| ledger.ask(sql).trim().parse::<usize>().unwrap();
+    let number = |sql| ledger.query(sql).trim().parse::<usize>().unwrap();
     let (base, last) = (number("SELECT min(idx) FROM snapshot"), number("SELECT max(idx) FROM entry"));
     // Only these moments and jobs can show a difference that the last entry hides.
     let busy = "SELECT idx, namespace || '/' || object FROM problem
                  WHERE json ->> 'object_kind' = 'job' AND idx > (SELECT min(idx) FROM snapshot)
                 UNION ALL SELECT known_idx, namespace || '/' || job FROM event_revision";
-    let busy = ledger.ask(busy);
+    let busy = ledger.query(busy);
     let busy: Vec<_> = busy.lines().map(|line| line.split_once('|').unwrap()).collect();
     let mut dice = Dice(seed(0x5eed_0043));
     for round in 0..size(3, 6) {
@@ -68,10 +68,13 @@ fn assert_same_answers(name: &str) {
 /// asks about three jobs.
 fn assert_same_verdicts(log: &str, dice: &mut Dice) {
     let ledger = TestLedger::of_fixture(log);
-    let last: usize =
-        ledger.ask("SELECT max(idx) FROM (SELECT idx FROM entry UNION SELECT idx FROM health)").trim().parse().unwrap();
+    let last: usize = ledger
+        .query("SELECT max(idx) FROM (SELECT idx FROM entry UNION SELECT idx FROM health)")
+        .trim()
+        .parse()
+        .unwrap();
     let sql = "SELECT group_concat(idx), namespace || '/' || object FROM health WHERE object_kind = 'job' GROUP BY 2";
-    let jobs = ledger.ask(sql);
+    let jobs = ledger.query(sql);
     let mut jobs = Vec::from_iter(jobs.lines().map(|line| line.split_once('|').unwrap()));
     assert!(!jobs.is_empty(), "{log}");
     for _ in 0..size(3, MOST_JOBS).min(jobs.len()) {
@@ -149,7 +152,7 @@ fn a_node_has_a_history() {
     let log = fixture("post-mortem/acl.tar.xz");
     let ledger = TestLedger::of_fixture(&log);
     assert_eq!(
-        ledger.run(0, &["history", "--json", "worker-b"]).stdout,
+        ledger.answer(0, &["history", "--json", "worker-b"]).stdout,
         run(&["history", "--json", "worker-b", &log]).stdout
     );
 }
@@ -159,9 +162,9 @@ fn a_node_has_a_history() {
 fn readers_render_the_facts_and_ignore_the_stored_text() {
     for log in ["night-1/server.tar.gz", "post-mortem/acl.tar.xz", "reports/role-lost-policy/raft.tar.gz"] {
         let ledger = TestLedger::of_fixture(&fixture(log));
-        let before = ledger.run(0, &["history", "--all", "--json"]).stdout;
-        ledger.ask("UPDATE event SET text = 'reworded'");
-        assert_eq!(ledger.run(0, &["history", "--all", "--json"]).stdout, before, "{log}");
+        let before = ledger.answer(0, &["history", "--all", "--json"]).stdout;
+        ledger.query("UPDATE event SET text = 'reworded'");
+        assert_eq!(ledger.answer(0, &["history", "--all", "--json"]).stdout, before, "{log}");
     }
 }
 
@@ -170,8 +173,8 @@ fn readers_render_the_facts_and_ignore_the_stored_text() {
 fn every_command_that_explains_reads_a_ledger() {
     let ledger = TestLedger::new();
     ledger.add(&["--rules", "1.0.4", &fixture("horizontal_hey")]);
-    let why = ledger.run(0, &["why", "1609"]).stdout;
+    let why = ledger.answer(0, &["why", "1609"]).stdout;
     assert!(why.contains("launched periodic-1610940918") && why.contains("Running -1"), "{why}");
-    assert!(ledger.run(0, &["report", "-o", "-"]).stdout.contains("Running is -18"));
-    assert!(ledger.run(1, &[]).stdout.contains("Running is -18"));
+    assert!(ledger.answer(0, &["report", "-o", "-"]).stdout.contains("Running is -18"));
+    assert!(ledger.answer(1, &[]).stdout.contains("Running is -18"));
 }

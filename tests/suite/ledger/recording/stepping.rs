@@ -179,5 +179,5 @@ fn a_reader_that_blocks_the_first_commit_makes_the_recorder_start_over() {
     ledger.add(&["--rules", RULES, "--until", "1", &log]);
     let mut reader = LateReader(Connection::open(&ledger.path).unwrap());
     assert!(run_recorder(&log, RULES, &ledger.path, 5, &mut reader).unwrap().is_none());
-    assert_eq!(ledger.ask("SELECT max(idx) FROM entry"), "1\n");
+    assert_eq!(ledger.query("SELECT max(idx) FROM entry"), "1\n");
 }

@@ -21,7 +21,7 @@ fn ledger_of(entries: impl IntoIterator<Item = Value>) -> TestLedger {
 fn an_audit_that_ends_before_an_upgrade_names_the_earlier_version() {
     let ledger = ledger_of([cluster_id(), parent("cron")]);
     ledger.add(&["--rules=1.9.5", &TypedLog::new([cluster_id(), parent("cron"), launch("cron", 3)]).path]);
-    let audit = |until| ledger.run(0, &["audit", "--until", until]).stdout;
+    let audit = |until| ledger.answer(0, &["audit", "--until", until]).stdout;
     assert_eq!(audit("2"), "Every count is right. 2 entries, replayed as Nomad 1.0.4.\n");
     assert_eq!(audit("3"), "Every count is right. 3 entries, replayed as Nomad 1.9.5.\n");
 }
@@ -33,7 +33,7 @@ fn a_harmless_count_stays_harmless_after_its_purge_has_expired() {
     let entries = [vec![parent("cron"), launch("cron", 2), finish, purge("cron"), parent("cron")], vec![barrier(); 4]];
     let ledger = TestLedger::new();
     ledger.add(&[RULES, "--retention=150s", &TypedLog::new(entries.concat()).path]);
-    let audit = ledger.run(0, &["audit", "--until=8"]).stdout;
+    let audit = ledger.answer(0, &["audit", "--until=8"]).stdout;
     assert_has(&audit, "! cron: Dead is 0, should be at least 1 since 2026-01-01 00:05:00 UTC, entry 5");
     assert_has(&audit, "1 job is counted wrong now, which is harmless.");
 }
@@ -57,7 +57,7 @@ fn growing_error_of_a_group() -> [Value; 4] {
 #[test]
 fn a_group_whose_error_has_grown_has_its_last_numbers() {
     let ledger = ledger_of(growing_error_of_a_group());
-    assert_has(&ledger.run(1, &["audit"]).stdout, "web: Starting in group g is 3, should be 1");
+    assert_has(&ledger.answer(1, &["audit"]).stdout, "web: Starting in group g is 3, should be 1");
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn a_review_counts_the_time_before_a_late_verdict_on_health_as_down() {
     story.start(new).miss_healthy_deadline(new);
     let ledger = TestLedger::new();
     story.ask(&["audit", "--db", &ledger.path]).expect_code(0);
-    let report = ledger.run(0, &["report", "--format=md", "-o", "-"]).stdout;
+    let report = ledger.answer(0, &["report", "--format=md", "-o", "-"]).stdout;
     let row = report.lines().find(|line| line.starts_with("| web |")).unwrap();
     assert_eq!(row.split(" | ").nth(2), Some("5 min"), "{report}");
 }
