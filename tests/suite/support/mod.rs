@@ -28,6 +28,7 @@ pub mod sampling;
 pub mod schemas;
 pub mod scrape;
 pub mod served_ui;
+pub mod shown;
 pub mod source;
 pub mod story;
 pub mod suggestions;
