@@ -5,9 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde_json::{Value, json};
 
 use super::server::{PlayedCluster, Token, recorded, recorded_answer};
-use super::{diagnosis, problem, text};
+use super::{diagnosis, problem, reproducible, text};
 use crate::metrics::Metrics;
 use crate::support::commands::{check_sarif, check_schema, run_to};
+use crate::support::shown::messages_of;
+use crate::support::transcript::snapshot;
 
 #[test]
 #[ignore = "runs in CI"]
@@ -73,7 +75,7 @@ fn an_audit_finds_the_negative_count_in_the_lists_alone() {
     let report = cluster.run(1, "audit --json").json();
     check_schema("audit", &report);
     assert_eq!([&report["wrong_now"], &report["evidence"]["store"]], [&json!(1), &json!("live")]);
-    assert!(cluster.run(1, "audit").stdout.contains("shop/sweep: Running is -2, should be 0"));
+    snapshot!(reproducible([cluster.run(1, "audit")]));
     let is_detail =
         |request: &String| ["/v1/job/", "/v1/node", "/v1/client/"].iter().any(|part| request.contains(part));
     assert_eq!(cluster.requests().into_iter().find(is_detail), None);
@@ -116,20 +118,18 @@ fn a_summary_that_changes_between_the_lists_is_not_judged() {
                 answer.edit(|jobs| of_web(jobs, "ID", |job| job["JobSummary"]["ModifyIndex"] = json!(9999)));
             }
         });
-        cluster.run(1, "audit").stdout
+        cluster.run(1, "audit")
     };
-    assert!(audit(false).contains("2 jobs are counted wrong"));
-    let torn = audit(true);
-    assert!(torn.contains("1 job is counted wrong") && torn.contains("taken while 1 job changed"), "{torn}");
+    snapshot!(reproducible([audit(false), audit(true)]));
 }
 
 #[test]
 fn a_healthy_job_needs_only_its_own_rows() {
     let cluster = PlayedCluster::new(Token::Recommended);
     let output = cluster.run(0, "doctor --json web");
-    assert!(text(&diagnosis(&output)["summary"]).ends_with("2 of 2 running; it passes its health checks"));
+    snapshot!("summary_of_a_healthy_job", text(&diagnosis(&output)["summary"]));
     assert_eq!(diagnosis(&output)["standing"], "healthy");
-    assert!(!cluster.run(0, "doctor web").stdout.contains("missing"));
+    snapshot!(reproducible([cluster.run(0, "doctor web")]));
     let is_whole_list = |request: &String| {
         ["allocations", "evaluations", "nodes"].iter().any(|list| request.starts_with(&format!("GET /v1/{list}")))
     };
@@ -169,12 +169,12 @@ fn a_name_is_resolved_from_the_lists() {
             answer.set(200, "[]");
         }
     });
-    assert!(cluster.run(2, "doctor rankre").stderr.contains("did you mean `ranker`?"));
-    assert!(cluster.run(2, "doctor w").stderr.contains("write more of it"));
+    let mut shown = vec![cluster.run(2, "doctor rankre"), cluster.run(2, "doctor w")];
     assert_eq!(["job/", "node/", "service/"].map(|start| cluster.count(start)), [0; 3]);
-    assert!(cluster.run(0, "doctor we").stdout.contains("2 of 2 running"));
+    shown.push(cluster.run(0, "doctor we"));
     assert_eq!(cluster.count("allocations"), 0);
     assert!(cluster.run(1, "doctor node-1").stdout.contains("shop/cart"));
+    snapshot!(reproducible(shown));
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn a_job_that_cannot_be_read_is_unknown_and_hides_no_other() {
     });
     let report = diagnosis(&cluster.run(1, "doctor --json"));
     assert!(problem(&report, "web").is_null() && problem(&report, "api").is_object());
-    assert!(text(&report["coverage"]["text"]).contains("lacks the details of default/web"), "{}", report["coverage"]);
+    snapshot!(reproducible([text(&report["coverage"]["text"])]));
     assert!(diagnosis(&cluster.run(3, "doctor --json web"))["summary"].is_null());
 }
 
@@ -203,24 +203,19 @@ fn a_version_that_is_newer_than_the_lists_is_not_judged_by_them() {
             });
         }
     });
-    assert!(cluster.run(0, "doctor web").stdout.contains("2 of 2 running"));
+    snapshot!(reproducible([cluster.run(0, "doctor web")]));
 }
 
 #[test]
 fn a_narrow_token_is_told_what_it_lacks() {
     let output = PlayedCluster::new(Token::Shop).run(1, "doctor --json --task-logs");
     let report = diagnosis(&output);
-    assert!(
-        output.stderr.contains("read the namespace shop") && output.stderr.contains("\"read-logs\""),
-        "{}",
-        output.stderr
-    );
     assert_eq!(report["complete"], false);
     assert_eq!(
         report["coverage"]["missing_rights"],
         json!(["node read", "operator read", "plugin read", "variables list"])
     );
-    assert!(text(&report["coverage"]["text"]).contains("covers only the namespace shop"));
+    snapshot!(reproducible([&output.stderr, text(&report["coverage"]["text"])]));
     assert_eq!(problem(&report, "cart")["check"], "check_failing");
 }
 
@@ -234,7 +229,7 @@ fn a_list_is_whole_only_if_the_rules_prove_it() {
         }
     });
     let coverage = &cluster.run(1, "audit --json").json()["coverage"];
-    assert!(text(&coverage["text"]).contains("covers only the namespaces default and shop"), "{coverage}");
+    snapshot!(reproducible([text(&coverage["text"])]));
 }
 
 #[test]
@@ -259,11 +254,11 @@ fn the_metrics_show_a_token_that_can_see_no_job() {
 #[test]
 fn a_misspelt_namespace_is_no_empty_cluster() {
     let cluster = PlayedCluster::new(Token::Recommended);
-    for output in [cluster.run(2, "doctor --namespace shpo"), cluster.run_with(&[("NOMAD_NAMESPACE", "shpo")], "audit")]
-    {
-        assert!(output.code == 2 && output.stderr.contains("no namespace `shpo`"), "{}", output.stderr);
-    }
-    assert!(cluster.run(2, "doctor --namespace default shop/api").stderr.contains("not in the namespace `default`"));
+    snapshot!(reproducible([
+        cluster.run(2, "doctor --namespace shpo"),
+        cluster.run_with(&[("NOMAD_NAMESPACE", "shpo")], "audit").expect_code(2),
+        cluster.run(2, "doctor --namespace default shop/api")
+    ]));
 }
 
 #[test]
@@ -289,9 +284,7 @@ fn without_a_leader_the_answer_says_so_first_and_gives_no_all_clear() {
         }
     });
     let output = cluster.run(3, "doctor --json web");
-    let first = output.stderr.lines().next().unwrap();
-    assert!(first.contains("no leader") && first.contains("42 s old"), "{first}");
     assert_eq!(diagnosis(&output)["coverage"]["stale"]["age_seconds"], 42);
-    assert!(cluster.run(1, "audit").stdout.contains("Running is -2"));
+    snapshot!(reproducible([messages_of(output), cluster.run(1, "audit").to_string()]));
     assert!(cluster.requests().iter().all(|request| request.contains("stale")));
 }

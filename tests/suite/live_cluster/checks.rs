@@ -3,7 +3,9 @@
 use serde_json::{Value, json};
 
 use super::server::{Delivery, PlayedCluster, Token};
-use super::{diagnosis, problem, text};
+use super::{diagnosis, problem, reproducible, text};
+use crate::support::shown::joined;
+use crate::support::transcript::snapshot;
 
 fn is_checks(path: &str) -> bool {
     path.starts_with("client/allocation/")
@@ -12,15 +14,16 @@ fn is_checks(path: &str) -> bool {
 #[test]
 fn a_failing_check_is_named_with_its_status() {
     let report = diagnosis(&PlayedCluster::new(Token::Recommended).run(1, "doctor --json"));
-    for (job, check, severity, words) in [
-        ("cart", "check_failing", "error", "check \"alive\" of service cart has the status failure (HTTP 404)"),
-        ("search", "check_failing", "error", "check \"alive\" of service search has the status critical"),
-        ("warm", "check_warning", "warning", "which deployments ignore"),
-    ] {
+    let mut shown = Vec::new();
+    for (job, check, severity) in
+        [("cart", "check_failing", "error"), ("search", "check_failing", "error"), ("warm", "check_warning", "warning")]
+    {
         let found = problem(&report, job);
         assert_eq!([&found["check"], &found["severity"]], [check, severity], "{job}");
-        assert!(text(&found["text"]).contains(words) && found.get("output").is_none(), "{found}");
+        assert!(found.get("output").is_none(), "{found}");
+        shown.push(text(&found["text"]));
     }
+    snapshot!(joined(shown));
     assert_eq!(problem(&report, "cart")["outage"], true);
     assert!(problem(&report, "web").is_null() && problem(&report, "front").is_null());
 }
@@ -54,10 +57,7 @@ fn the_grace_of_a_new_allocation_ends_with_its_deadline_or_once_it_was_healthy()
         alloc["DeploymentStatus"] = Value::Null;
     });
     let warning = problem(&new, "web");
-    assert!(
-        text(&warning["text"]).contains("does not pass a health check in any allocation of version 0 yet"),
-        "{new}"
-    );
+    snapshot!(text(&warning["text"]));
     assert_eq!([&warning["severity"], &new["standing"], &new["condition"]], ["warning", "starting", "starting"]);
     let pending = web_with("pending", |_| {});
     assert_eq!([&pending["problems"], &pending["standing"]], [&json!([]), &json!("starting")]);
@@ -112,7 +112,7 @@ fn a_client_that_does_not_answer_is_asked_once_and_gives_unknown() {
     });
     let report = diagnosis(&cluster.run(3, "doctor --json --task-logs web"));
     assert!(report["standing"].is_null() && report["summary"].is_null());
-    assert!(text(&report["coverage"]["text"]).contains("2 allocations are unknown, because the client on node node-1"));
+    snapshot!(reproducible([text(&report["coverage"]["text"])]));
     assert_eq!(cluster.requests().iter().filter(|request| request.contains("/client/")).count(), 1);
 }
 
@@ -121,7 +121,7 @@ fn checks_in_consul_are_unknown_without_its_address() {
     let cluster = PlayedCluster::new(Token::Recommended);
     let report = diagnosis(&cluster.run_with(&[("CONSUL_HTTP_ADDR", "")], "doctor --json"));
     assert!(problem(&report, "search").is_null() && report["coverage"]["unread_checks"] == 2);
-    assert!(text(&report["coverage"]["text"]).contains("CONSUL_HTTP_ADDR is not set"));
+    snapshot!(reproducible([text(&report["coverage"]["text"])]));
     assert!(!cluster.requests().iter().any(|request| request.contains("/health/")));
 }
 
@@ -131,12 +131,9 @@ fn task_logs_quote_the_reason_without_the_secrets_of_the_job() {
     let cluster = PlayedCluster::new(Token::Recommended);
     cluster.run(1, "doctor");
     assert!(!cluster.requests().iter().any(|request| request.contains("/fs/")));
-    let printed = cluster.run(1, "doctor --task-logs").stdout;
-    for line in
-        ["\n  | cannot reach port 5433 with [Env#1]\n", "| lost the database\n", "| The requested URL was not found\n"]
-    {
-        assert!(printed.contains(line), "{line} is not in {printed}");
-    }
+    let output = cluster.run(1, "doctor --task-logs");
+    assert!(!output.stdout.contains("hunter2"), "{output}");
+    snapshot!(reproducible([output]));
     let report = diagnosis(&cluster.run(1, "doctor --json --task-logs"));
     assert_eq!(problem(&report, "api")["output"][0]["origin"], "stderr");
     assert!(text(&problem(&report, "api")["next"]).starts_with("nomad alloc logs -stderr"));
@@ -168,8 +165,6 @@ fn quoted_output_is_bounded_escaped_and_searched_before_it_is_shortened() {
 fn only_a_verbose_answer_has_entries_and_limits_that_do_not_matter() {
     let cluster = PlayedCluster::new(Token::Shop);
     let [short, verbose] = ["doctor", "doctor -v"].map(|line| cluster.run_with(&[], line).stdout);
-    for words in [", entry ", "root keys", "management token"] {
-        assert!(!short.contains(words) && verbose.contains(words), "{words}: {short}\n{verbose}");
-    }
-    assert!(short.contains("\"node read\""), "{short}");
+    assert!(!short.contains(", entry ") && verbose.contains(", entry "), "{short}\n{verbose}");
+    snapshot!(reproducible([&short, &verbose].map(|answer| answer.lines().last().unwrap())));
 }

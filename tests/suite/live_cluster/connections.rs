@@ -4,8 +4,10 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use super::reproducible;
 use super::server::{Answer, Delivery, PlayedCluster, Token, recorded};
 use crate::support::run::run_with_variables;
+use crate::support::transcript::snapshot;
 
 #[test]
 #[ignore = "runs in CI"]
@@ -41,7 +43,7 @@ fn without_the_option_no_cluster_is_contacted_but_it_is_suggested() {
 #[test]
 fn what_needs_a_log_is_refused_before_any_request() {
     let cluster = PlayedCluster::new(Token::Recommended);
-    for line in [
+    let lines = [
         "doctor --until 5m",
         "doctor --follow",
         "state --last-index 3",
@@ -49,38 +51,30 @@ fn what_needs_a_log_is_refused_before_any_request() {
         "audit --fail-on ever",
         "report -o - --prove",
         "audit --backup backup.snap",
-    ] {
-        assert!(cluster.run(2, line).stderr.contains("needs a log"), "{line}");
-    }
-    assert!(cluster.run(2, "doctor ./server/raft").stderr.contains("takes the place of PATH"));
+        "doctor ./server/raft",
+    ];
+    snapshot!(reproducible(lines.map(|line| cluster.run(2, line))));
     assert_eq!(cluster.requests(), [""; 0]);
 }
 
 #[test]
 fn each_wrong_answer_gets_one_clear_line() {
     type Change = fn(&mut Answer);
-    let cases: [(&str, Change, &str); 7] = [
-        (
-            "namespaces",
-            |answer| answer.set(403, &format!("ACL token not found: {}", Token::Recommended.secret())),
-            "check NOMAD_TOKEN",
-        ),
-        ("namespaces", |answer| answer.set(200, "<html>Sign in</html>"), "login page"),
-        ("namespaces", |answer| answer.set(401, "<html>Sign in</html>"), "login page"),
-        ("namespaces", |answer| answer.set(400, "Client sent an HTTP request to an HTTPS server."), "expects TLS"),
-        ("namespaces", |answer| answer.set(500, "No path to region"), "check NOMAD_REGION"),
-        ("jobs", |answer| answer.delivery = Delivery::Half, "truncated"),
-        (
-            "jobs",
-            |answer| {
-                answer.edit(|jobs| *jobs = jobs[0].take());
-                answer.body.push(',');
-                answer.delivery = Delivery::Endless;
-            },
-            "does not end",
-        ),
+    let cases: [(&str, Change); 7] = [
+        ("namespaces", |answer| answer.set(403, &format!("ACL token not found: {}", Token::Recommended.secret()))),
+        ("namespaces", |answer| answer.set(200, "<html>Sign in</html>")),
+        ("namespaces", |answer| answer.set(401, "<html>Sign in</html>")),
+        ("namespaces", |answer| answer.set(400, "Client sent an HTTP request to an HTTPS server.")),
+        ("namespaces", |answer| answer.set(500, "No path to region")),
+        ("jobs", |answer| answer.delivery = Delivery::Half),
+        ("jobs", |answer| {
+            answer.edit(|jobs| *jobs = jobs[0].take());
+            answer.body.push(',');
+            answer.delivery = Delivery::Endless;
+        }),
     ];
-    for (wrong_path, change, words) in cases {
+    let mut shown = Vec::new();
+    for (wrong_path, change) in cases {
         let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
             if path.starts_with(wrong_path) {
                 change(answer);
@@ -88,8 +82,9 @@ fn each_wrong_answer_gets_one_clear_line() {
         });
         let output = cluster.run(2, "doctor");
         assert!(output.stdout.is_empty() && output.stderr.lines().count() == 1, "{}", output.stderr);
-        assert!(output.stderr.contains(words), "{words}: {}", output.stderr);
+        shown.push(output.stderr);
     }
+    snapshot!(reproducible(shown));
 }
 
 #[test]
@@ -100,7 +95,7 @@ fn a_redirect_is_not_followed() {
         answer.status = 307;
         answer.headers.push(location.clone());
     });
-    assert!(cluster.run(2, "audit").stderr.contains("redirect"));
+    snapshot!(reproducible([cluster.run(2, "audit")]));
     assert_eq!(elsewhere.requests(), [""; 0]);
 }
 
@@ -129,8 +124,10 @@ fn a_request_is_sent_again_after_the_status_429() {
 fn an_error_names_the_option_that_has_overridden_a_variable() {
     let refusing = |status, text| PlayedCluster::changed(Token::Recommended, move |_, answer| answer.set(status, text));
     let (cluster, other) = (refusing(500, "No path to region"), refusing(404, "no such page"));
-    assert!(cluster.run(2, "doctor --region mars").stderr.contains("check --region"));
-    assert!(cluster.run(2, &format!("doctor --address {}", other.address)).stderr.contains("--address must lead"));
+    snapshot!(reproducible([
+        cluster.run(2, "doctor --region mars"),
+        cluster.run(2, &format!("doctor --address {}", other.address))
+    ]));
 }
 
 /// The tests of nomad-restart cover the other kinds of proxies, with the same client.
@@ -156,7 +153,5 @@ fn a_proxy_gets_plain_requests_and_is_named_in_errors() {
 fn ignored_settings_of_consul_get_warnings() {
     let settings = [("CONSUL_HTTP_SSL", "yes"), ("CONSUL_PARTITION", "shop")];
     let told = PlayedCluster::new(Token::Recommended).run_with(&settings, "doctor").expect_code(1).stderr;
-    for (name, _) in settings {
-        assert_eq!(told.matches(&format!("warning: {name} is ignored")).count(), 1, "{told}");
-    }
+    snapshot!(reproducible([told]));
 }

@@ -3,8 +3,10 @@
 use serde_json::{Value, json};
 
 use super::server::{PlayedCluster, Token, recorded_answer};
-use super::{diagnosis, problem, text};
+use super::{diagnosis, problem};
 use crate::support::run::Output;
+use crate::support::shown::joined;
+use crate::support::transcript::snapshot;
 
 /// Diagnoses `front`, whose service has one passing check, after a change of that service and of Consul's results.
 fn front_with(change_service: fn(&mut Value), change_results: fn(&mut Vec<Value>)) -> Output {
@@ -36,19 +38,18 @@ fn of_node(id: &str, status: &str) -> Value {
     json!({"Node": "vm", "CheckID": id, "Name": id, "Status": status, "ServiceID": "", "ServiceName": ""})
 }
 
+/// Requires an exit code, and returns what the answer says of the job and of its own limits.
 #[track_caller]
-fn expect(output: Output, code: i32, words: &str) -> Value {
-    assert!(!output.stdout.contains("; it passes its health checks"), "{}", output.stdout);
+fn sentences(output: Output, code: i32) -> String {
     let report = diagnosis(&output.expect_code(code));
-    let said = [&problem(&report, "front")["text"], &report["coverage"]["text"]].map(text).join(" ");
-    assert!(said.contains(words), "{said}");
-    report
+    let sentences = [&report["summary"], &problem(&report, "front")["text"], &report["coverage"]["text"]];
+    joined(sentences.into_iter().filter_map(Value::as_str)) + "\n"
 }
 
 #[test]
 fn a_job_passes_if_every_declared_check_does() {
     let output = front_with(|service| service["Name"] = json!("${NOMAD_JOB_NAME}"), |_| {});
-    assert!(text(&diagnosis(&output.expect_code(0))["summary"]).ends_with("; it passes its health checks"));
+    snapshot!(sentences(output, 0));
 }
 
 #[test]
@@ -57,29 +58,27 @@ fn an_ignored_check_with_a_variable_in_its_name_only_warns() {
         |service| service["Checks"] = json!([{"Name": "${NOMAD_META_check}", "OnUpdate": "ignore"}]),
         |results| results[0]["Status"] = json!("critical"),
     );
-    expect(output, 0, "which deployments ignore");
+    snapshot!(sentences(output, 0));
 }
 
 #[test]
 fn the_checks_of_the_node_count_and_are_not_blamed_on_the_job() {
-    let output = front_with(|_| {}, |results| results.push(of_node("_node_maintenance", "critical")));
-    let report = expect(output, 1, "the Consul node vm is in maintenance");
+    let maintenance = front_with(|_| {}, |results| results.push(of_node("_node_maintenance", "critical")));
+    let report = maintenance.json();
     assert!(["cause", "repair"].iter().all(|field| problem(&report, "front")[field].is_null()));
-    let output = front_with(|_| {}, |results| results.push(of_node("serfHealth", "critical")));
-    expect(output, 1, "of the Consul node vm has the status critical");
-    let output = front_with(|_| {}, |results| results.push(of_node("disk", "warning")));
-    expect(output, 0, "check \"disk\" of the Consul node vm has the status warning");
+    let failing = front_with(|_| {}, |results| results.push(of_node("serfHealth", "critical")));
+    let warning = front_with(|_| {}, |results| results.push(of_node("disk", "warning")));
+    snapshot!(joined([sentences(maintenance, 1), sentences(failing, 1), sentences(warning, 0)]));
 }
 
 #[test]
 fn a_check_that_consul_does_not_show_is_unknown() {
-    for output in [
+    let outputs = [
         front_with(|_| {}, Vec::clear),
         front_with(|service| service["Checks"] = json!([{"Name": "alive"}, {"Name": "ready"}]), |_| {}),
         front_with(|service| service["Connect"] = json!({"SidecarService": {}}), |_| {}),
-    ] {
-        expect(output, 3, "may be in another datacenter or Consul namespace");
-    }
+    ];
+    snapshot!(joined(outputs.map(|output| sentences(output, 3))));
 }
 
 #[test]
@@ -92,5 +91,5 @@ fn a_failure_that_may_be_that_of_an_ignored_check_is_unknown() {
             results[1]["Status"] = json!("critical");
         },
     );
-    expect(output, 3, "give them different names");
+    snapshot!(sentences(output, 3));
 }

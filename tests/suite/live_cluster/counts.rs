@@ -1,9 +1,9 @@
 //! `audit --live` vouches only for the counts that it has read.
 
 use super::server::{PlayedCluster, Token, plain, unpacked};
-use super::text;
+use super::{reproducible, text};
 use crate::support::commands::fixture;
-use crate::support::printed::assert_has;
+use crate::support::transcript::snapshot;
 
 #[test]
 fn the_verdict_on_one_job_is_only_about_its_counts() {
@@ -12,5 +12,5 @@ fn the_verdict_on_one_job_is_only_about_its_counts() {
         let own = &recording["answers"][plain(path)];
         answer.set(own["status"].as_u64().unwrap_or(501) as u16, text(&own["body"]));
     });
-    assert_has(&cluster.run(0, "audit good").stdout, "Every matching count is right.");
+    snapshot!(reproducible([cluster.run(0, "audit good")]));
 }

@@ -6,8 +6,9 @@ use std::sync::LazyLock;
 use serde_json::{Value, json};
 
 use super::server::{Answer, PlayedCluster, Token};
-use super::{diagnosis, problem, text};
+use super::{diagnosis, problem, reproducible, text};
 use crate::support::commands::fixture;
+use crate::support::transcript::snapshot;
 
 static RECORDING: LazyLock<Value> = LazyLock::new(|| {
     let packed = std::fs::read(fixture("servers/live-dependencies/answers.json.xz")).unwrap();
@@ -62,16 +63,9 @@ fn each_chain_is_one_incident_that_leads_with_its_root() {
 #[ignore = "runs in CI"]
 fn the_answer_about_one_job_has_its_chain() {
     let cluster = cluster();
-    for (job, steps) in [
-        (
-            "frontend",
-            ["updated shop/orders-db to version 1", "which shop/orders-api reads", "which shop/frontend reads"],
-        ),
-        ("basket-web", ["shop/cart-api failed", "the service cart-api", "which shop/basket-web reads"]),
-    ] {
-        let printed = cluster.run(1, &format!("doctor {job}")).stdout;
-        assert!(steps.iter().all(|step| printed.contains(step)) && !printed.contains("lab-only-pw"), "{printed}");
-    }
+    let shown = reproducible(["doctor frontend", "doctor basket-web"].map(|line| cluster.run(1, line)));
+    assert!(!shown.contains("lab-only-pw"), "{shown}");
+    snapshot!(shown);
 }
 
 #[test]
@@ -97,13 +91,13 @@ fn the_answer_stands_if_the_providers_cannot_be_read() {
         }
     });
     let output = cluster.run_with(&[("NOMAD_NAMESPACE", "shop")], "doctor accounts").expect_code(1);
-    assert!(output.stderr.contains("cannot read the other jobs"), "{}", output.stderr);
-    assert!(output.stdout.contains("shop/accounts"), "{}", output.stdout);
+    snapshot!(reproducible([output]));
 }
 
 #[test]
 fn a_missing_registration_may_be_a_restart_that_waits_for_its_shutdown_delay() {
-    for (seconds, is_reported) in [(0_i64, true), (30, false)] {
+    let mut shown = Vec::new();
+    for seconds in [0_i64, 30] {
         let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
             answer.headers = vec!["Date: Fri, 01 Jan 2027 00:00:00 GMT".to_owned()];
             if path.starts_with("job/web/services") {
@@ -113,9 +107,9 @@ fn a_missing_registration_may_be_a_restart_that_waits_for_its_shutdown_delay() {
                     .edit(|job| job["Versions"][0]["TaskGroups"][0]["ShutdownDelay"] = json!(seconds * 1_000_000_000));
             }
         });
-        let printed = cluster.run(0, "doctor web").stdout;
-        assert_eq!(printed.contains("lacks a registration"), is_reported, "{printed}");
+        shown.push(format!("With a delay of {seconds} s:\n{}", cluster.run(0, "doctor web")));
     }
+    snapshot!(reproducible(shown));
 }
 
 #[test]

@@ -9,7 +9,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::server::{Answer, Delivery, PlayedCluster, Token};
-use super::{diagnosis, problem};
+use super::{diagnosis, problem, reproducible, text};
+use crate::support::shown::messages_of;
+use crate::support::transcript::snapshot;
 
 type Fault = fn(&mut Answer);
 
@@ -98,10 +100,10 @@ fn a_part_that_cannot_be_read_is_unknown_and_the_rest_is_answered() {
 #[test]
 fn a_gateway_or_an_election_is_not_taken_for_a_wrong_setting() {
     let election: Fault = |answer| answer.set(500, "No cluster leader");
-    for (fault, words) in [(BAD_GATEWAY, "cannot reach Nomad"), (election, "electing"), (DROP, "try again")] {
-        let told = failing("jobs", fault).run(2, "doctor --wait 0s web").stderr;
-        assert!(told.contains(words) && !told.contains("login") && !told.contains("NOMAD_"), "{told}");
-    }
+    let answer_after = |fault| failing("jobs", fault).run(2, "doctor --wait 0s web");
+    let shown = reproducible([BAD_GATEWAY, election, DROP].map(answer_after));
+    assert!(!shown.contains("NOMAD_"), "{shown}");
+    snapshot!(shown);
 }
 
 #[test]
@@ -110,7 +112,7 @@ fn a_lasting_502_leaves_only_its_part_unknown() {
     let cluster = failing("job/web/versions", BAD_GATEWAY);
     let output = cluster.run(1, "doctor --json");
     let report = diagnosis(&output);
-    assert!(output.stderr.contains("HTTP 502") && !output.stderr.contains("login"), "{}", output.stderr);
+    snapshot!(reproducible([&output.stderr]));
     assert!(report["complete"] == false && problem(&report, "cart").is_object());
     assert_eq!(cluster.count("job/web/versions"), 6);
 }
@@ -118,8 +120,7 @@ fn a_lasting_502_leaves_only_its_part_unknown() {
 #[test]
 fn unknown_regions_get_a_warning() {
     let cluster = failing("regions", BAD_GATEWAY);
-    let told = cluster.run(0, "doctor web").stderr;
-    assert!(told.contains("may have other regions"), "{told}");
+    snapshot!(reproducible([messages_of(cluster.run(0, "doctor web"))]));
     assert_eq!(cluster.count("regions"), 3);
 }
 
@@ -132,8 +133,7 @@ fn a_failed_lookup_of_an_id_gets_a_warning() {
             answer.set(200, "[]");
         }
     });
-    let told = cluster.run_with(&[], "doctor 87b4f799").stderr;
-    assert!(told.contains("may lack the problems of its job"), "{told}");
+    snapshot!(reproducible([messages_of(cluster.run_with(&[], "doctor 87b4f799"))]));
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn a_failed_request_about_rights_ends_no_diagnosis_and_is_not_a_missing_right() 
     assert!(report["complete"] == false && problem(&report, "cart").is_object());
     assert_eq!(report["coverage"]["missing_rights"], Value::Null);
     assert_eq!(report["coverage"]["answered"], false);
-    assert!(!report["coverage"].to_string().contains("needs a rule"), "{report}");
+    snapshot!(reproducible([text(&report["coverage"]["text"])]));
 }
 
 #[test]

@@ -3,6 +3,8 @@
 use std::process::Command;
 
 use super::server::{PlayedCluster, Token};
+use crate::support::shown::joined;
+use crate::support::transcript::snapshot;
 
 /// A user whose shell has `NOMAD_ADDR` and `NOMAD_TOKEN`, in a folder without a log.
 struct NewUser {
@@ -120,21 +122,24 @@ fn any_other_guess_gets_a_command_that_answers() {
 #[test]
 fn an_error_is_about_the_mistake_that_was_made() {
     let user = NewUser::new();
-    for (line, wanted, unwanted) in [
-        ("doctor api.v2", "`raftscope doctor --live api.v2`", "--live`"),
-        ("doctor minecraft", "`raftscope doctor --live minecraft`", "--live`"),
-        ("doctor web data", "`raftscope doctor --live web`", "--live data"),
-        ("why 1609", "raft", "--live 1609"),
-        ("job stop", "`nomad job stop`", "doctor"),
-        ("--live job delete web", "`nomad job -help`", "nomad job delete"),
-        ("--live node drain", "`nomad node drain`", "doctor"),
-        ("doctor --since 1hx", "1hx", "--live"),
-        ("spec --live --all -o out web", "leave out JOB", "PATH"),
-        ("doctor --live --address=", "--address needs a value", "URL"),
+    let mut shown = Vec::new();
+    for line in [
+        "doctor api.v2",
+        "doctor minecraft",
+        "doctor web data",
+        "why 1609",
+        "job stop",
+        "--live job delete web",
+        "--live node drain",
+        "doctor --since 1hx",
+        "spec --live --all -o out web",
+        "doctor --live --address=",
     ] {
         let Reply { code, text } = user.types(line);
-        assert!(code == 2 && text.contains(wanted) && !text.contains(unwanted), "{line}: {text}");
+        assert_eq!(code, 2, "{line}: {text}");
+        shown.push(format!("$ raftscope {line}\n{text}\n"));
     }
+    snapshot!(joined(shown));
     assert_eq!(user.cluster.requests(), [""; 0]);
 }
 

@@ -5,8 +5,10 @@ use std::sync::LazyLock;
 use serde_json::{Value, json};
 
 use super::server::{Answer, PlayedCluster, Token, plain, unpacked};
-use super::{diagnosis, text};
+use super::{diagnosis, reproducible, text};
 use crate::support::commands::{fixture, run_to};
+use crate::support::shown::messages_of;
+use crate::support::transcript::snapshot;
 
 static RECORDING: LazyLock<Value> = LazyLock::new(|| unpacked(&fixture("servers/live-named/answers.json.xz")));
 
@@ -115,19 +117,16 @@ fn an_earlier_run_is_quoted_by_its_name_its_parent_or_its_allocation() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_named_job_without_a_quotation_gets_the_reason() {
-    for (status, name, reason) in [
-        (404, FAILED_RUN, "the client no longer has it"),
-        (200, FAILED_RUN, "none could be found"),
-        (200, "good", "no open problem"),
-    ] {
+    let mut shown = Vec::new();
+    for (status, name) in [(404, FAILED_RUN), (200, FAILED_RUN), (200, "good")] {
         let cluster = cluster_with(move |path, answer| {
             if path.starts_with("client/fs/logs/") {
                 answer.set(status, "");
             }
         });
-        let notes = cluster.run(0, &format!("doctor --task-logs {name}")).stderr;
-        assert!(notes.contains(reason), "{notes}");
+        shown.push(messages_of(cluster.run(0, &format!("doctor --task-logs {name}"))));
     }
+    snapshot!(reproducible(shown));
 }
 
 #[test]

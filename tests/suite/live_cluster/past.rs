@@ -2,8 +2,11 @@
 
 use serde_json::Value;
 
+use super::reproducible;
 use super::server::{PlayedCluster, Token, recorded, recorded_answer};
 use crate::support::commands::run_to;
+use crate::support::shown::{joined, messages_of};
+use crate::support::transcript::snapshot;
 
 /// Returns the recorded cluster without submitted files. It also gives any part of a recorded list.
 pub fn cluster() -> PlayedCluster {
@@ -56,9 +59,7 @@ fn why_prefers_a_crashed_allocation_to_one_that_was_stopped_later() {
             answer.edit(|alloc| alloc["ModifyIndex"] = 999.into());
         }
     });
-    let output = cluster.run(0, "why shop/api");
-    assert!(output.stdout.contains("exit code 1"), "{}", output.stdout);
-    assert!(output.stderr.contains("`raftscope history --live shop/api`"), "{}", output.stderr);
+    snapshot!(reproducible([cluster.run(0, "why shop/api")]));
 }
 
 /// Returns the notes of `why JOB` after a change to one allocation.
@@ -78,7 +79,7 @@ fn why_prefers_a_crashed_allocation_to_its_stopped_replacement() {
         alloc["DesiredStatus"] = "stop".into();
         alloc["ModifyIndex"] = 200.into();
     });
-    assert!(notes.contains("its latest failed allocation"), "{notes}");
+    snapshot!(reproducible([notes]));
 }
 
 #[test]
@@ -90,7 +91,7 @@ fn why_does_not_take_an_allocation_with_another_name_for_a_replacement() {
         alloc["CreateIndex"] = 200.into();
         alloc["ModifyIndex"] = 200.into();
     });
-    assert!(notes.contains("its latest failed allocation"), "{notes}");
+    snapshot!(reproducible([notes]));
 }
 
 #[test]
@@ -98,27 +99,28 @@ fn why_prefers_a_restarting_allocation_to_a_healthy_one() {
     let notes = why_after("web", "73e556a4", |alloc| {
         alloc["TaskStates"].as_object_mut().unwrap().values_mut().for_each(|task| task["Restarts"] = 2.into());
     });
-    assert!(notes.contains("with a restarted task"), "{notes}");
+    snapshot!(reproducible([notes]));
 }
 
 #[test]
 fn the_id_of_an_allocation_reads_only_its_job() {
     let cluster = cluster();
-    assert!(cluster.run(0, "why 87b4f799").stdout.contains("exit code 1"));
+    snapshot!(reproducible([cluster.run(0, "why 87b4f799")]));
     assert!(cluster.requests().iter().all(|request| !request.contains("job/web")));
 }
 
 #[test]
 fn a_token_that_may_not_list_tokens_is_not_told_that_there_are_none() {
-    assert!(!cluster().run(0, "why web").stderr.contains("no ACL tokens"));
+    snapshot!(reproducible([messages_of(cluster().run(0, "why web"))]));
 }
 
 #[test]
 fn why_names_evidence_that_is_not_a_log() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, of_backup("state")).unwrap();
+    let mut shown = Vec::new();
     for (what, code) in [("max claims reached", 1), ("panic: log not found", 1), ("20", 3)] {
-        let told = run_to(code, &["why", what, file.path().to_str().unwrap()]).stderr;
-        assert!(told.contains("this printed state") && !told.contains("this log"), "{told}");
+        shown.push(messages_of(run_to(code, &["why", what, file.path().to_str().unwrap()])));
     }
+    snapshot!(joined(shown));
 }

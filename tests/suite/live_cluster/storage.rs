@@ -3,8 +3,10 @@
 use serde_json::{Value, json};
 
 use super::server::{PlayedCluster, Token};
-use super::{diagnosis, problem, text};
+use super::{diagnosis, problem, reproducible, text};
 use crate::support::commands::{fixture, run_to};
+use crate::support::shown::joined;
+use crate::support::transcript::snapshot;
 
 fn backup() -> String {
     fixture("servers/live-csi/backup.snap")
@@ -29,9 +31,7 @@ fn refusing(start: &'static str, status: u16) -> PlayedCluster {
 fn an_unhealthy_plugin_and_a_stuck_claim_are_found_as_in_the_backup() {
     let live = diagnosis(&PlayedCluster::new(Token::OfCsiCluster).run(1, "doctor --json"));
     let whole = run_to(1, &["doctor", "--json", &backup()]).json();
-    let controller = "the controller of CSI plugin disk (provided by infra/disk-controllers)";
-    let release = format!("the node and then {controller} must detach the volume");
-    assert!(text(&problem(&whole, "orders-data")["text"]).ends_with(&release));
+    snapshot!(text(&problem(&whole, "orders-data")["text"]));
     for (object, check) in [("nfs", "plugin_unhealthy"), ("orders-data", "claim_stuck"), ("orders", "unplaceable")] {
         assert_eq!(problem(&live, object)["check"], check);
         for field in ["text", "severity"] {
@@ -94,7 +94,7 @@ fn a_table_that_is_refused_in_whole_or_in_part_is_unknown() {
         assert_eq!(report["coverage"]["unchecked"], json!(["csi_plugins"]), "{line}");
     }
     let report = diagnosis(&refusing("volume/csi/ledger-data", 500).run(1, "doctor --json"));
-    assert!(text(&report["coverage"]["text"]).contains("has only some of the CSI volumes"), "{}", report["coverage"]);
+    snapshot!(reproducible([text(&report["coverage"]["text"])]));
     assert_eq!(problem(&report, "orders-data")["check"], "claim_stuck");
 }
 
@@ -115,11 +115,10 @@ fn the_claim_of_an_allocation_that_is_newer_than_the_list_is_not_stuck() {
 
 #[test]
 fn a_plugin_is_unhealthy_even_if_some_volumes_are_unseen() {
-    for (path, status, words) in [
-        ("volumes?type=csi", 403, "an unknown number of volumes"),
-        ("volume/csi/ledger-data", 500, "at least 1 volume"),
-    ] {
+    let mut shown = Vec::new();
+    for (path, status) in [("volumes?type=csi", 403), ("volume/csi/ledger-data", 500)] {
         let report = diagnosis(&refusing(path, status).run_with(&[], "doctor --json"));
-        assert!(text(&problem(&report, "nfs")["text"]).contains(words), "{}", report["problems"]);
+        shown.push(format!("Without {path}: {}", text(&problem(&report, "nfs")["text"])));
     }
+    snapshot!(joined(shown));
 }

@@ -3,7 +3,8 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::server::{Answer, Delivery, PlayedCluster, Token, recorded_answer};
-use super::{diagnosis, problem, text};
+use super::{diagnosis, problem, reproducible, text};
+use crate::support::transcript::snapshot;
 
 /// Changes the first answer of each reading. `change` also gets the number of the reading, from 0.
 fn by_reading(change: impl Fn(usize, &mut Answer) + Send + Sync + 'static) -> PlayedCluster {
@@ -22,8 +23,9 @@ fn a_failed_deploy_ends_with_its_diagnosis_and_the_output_of_its_task() {
     let report = diagnosis(&cluster.run(1, "doctor --wait 0s --task-logs --json shop/api"));
     assert!(report["gate"]["outcome"] == "failed" && report["gate"]["version"] == 1, "{}", report["gate"]);
     assert_eq!(problem(&report, "api")["output"][0]["origin"], "stderr");
-    let printed = cluster.run(1, "doctor --wait 0s shop/api").stdout;
-    assert!(printed.starts_with(text(&report["gate"]["text"])) && printed.contains("exit code 1"), "{printed}");
+    let output = cluster.run(1, "doctor --wait 0s shop/api");
+    assert!(output.stdout.starts_with(text(&report["gate"]["text"])), "{output}");
+    snapshot!(reproducible([output]));
 }
 
 #[test]
@@ -42,9 +44,7 @@ fn a_check_in_consul_fails_the_deploy_and_is_never_read_from_a_stale_server() {
             answer.set(200, "[]");
         }
     });
-    assert!(
-        cluster.run(1, "doctor --wait 0s shop/search").stdout.contains("still waits for its health checks to pass")
-    );
+    snapshot!(reproducible([cluster.run(1, "doctor --wait 0s shop/search")]));
     assert!(!cluster.requests().iter().find(|request| request.contains("/health/")).unwrap().contains("stale"));
 }
 
@@ -61,8 +61,9 @@ fn the_last_poll_gives_the_diagnosis_if_no_more_can_be_read() {
         }
     });
     let output = cluster.run(1, "doctor --wait 0s --json shop/api");
-    assert!(diagnosis(&output)["gate"]["outcome"] == "failed" && output.stderr.contains("uses the last poll"));
-    assert!(text(&problem(&diagnosis(&output), "api")["text"]).contains("exit code 1"));
+    let report = diagnosis(&output);
+    assert_eq!(report["gate"]["outcome"], "failed");
+    snapshot!(reproducible([&output.stderr, text(&problem(&report, "api")["text"])]));
 }
 
 #[test]
@@ -75,6 +76,7 @@ fn a_job_that_cannot_be_read_at_the_time_limit_gets_no_verdict() {
         ("job/web/evaluations", |answer| answer.set(500, "No cluster leader")),
         ("job/web/allocations", |answer| answer.delivery = Delivery::Half),
     ];
+    let mut shown = Vec::new();
     for (wrong_path, change) in cases {
         let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
             if path.starts_with(wrong_path) {
@@ -82,9 +84,11 @@ fn a_job_that_cannot_be_read_at_the_time_limit_gets_no_verdict() {
             }
         });
         let output = cluster.run(2, "doctor --wait 0s web");
-        assert!(output.stdout.is_empty() && output.stderr.contains("at the time limit"), "{}", output.stderr);
+        assert_eq!(output.stdout, "");
+        shown.push(output);
         assert!(!cluster.requests().iter().any(|request| request.contains("stale")));
     }
+    snapshot!(reproducible(shown));
 }
 
 #[test]
@@ -107,7 +111,7 @@ fn it_waits_through_the_restart_of_a_server_and_says_each_state_once() {
 #[test]
 fn it_does_not_wait_for_a_token_or_for_a_job() {
     let refusing = by_reading(|_, answer| answer.set(403, "ACL token not found"));
-    assert!(refusing.run(2, "doctor --wait 10m web").stderr.contains("NOMAD_TOKEN"));
+    let refused = refusing.run(2, "doctor --wait 10m web");
     assert_eq!(refusing.count("namespaces"), 1);
     // Both `nomad` and `doctor` would take `we` for a prefix of `web`.
     let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
@@ -115,22 +119,20 @@ fn it_does_not_wait_for_a_token_or_for_a_job() {
             answer.set(200, "[]");
         }
     });
-    let error = cluster.run(2, "doctor --wait 10m we").stderr;
-    assert!(error.contains("the cluster has no job `we`") && error.contains("garbage collection"), "{error}");
+    snapshot!(reproducible([refused, cluster.run(2, "doctor --wait 10m we")]));
 }
 
 #[test]
 fn wrong_arguments_are_refused_before_any_request() {
     let cluster = PlayedCluster::new(Token::Recommended);
-    for (line, words) in [
-        ("doctor --wait 10m", "needs the name of a job"),
-        ("doctor --wait 10m --submitted /dev/null web", "does not show one successful submission"),
-        ("doctor --wait 600 web", "such as 90s or 10m"),
-        ("doctor --wait=-1m web", "such as 90s or 10m"),
-        ("doctor --wait 10m --format prometheus web", "cannot print metrics"),
-    ] {
-        assert!(cluster.run(2, line).stderr.contains(words), "{line}");
-    }
+    let lines = [
+        "doctor --wait 10m",
+        "doctor --wait 10m --submitted /dev/null web",
+        "doctor --wait 600 web",
+        "doctor --wait=-1m web",
+        "doctor --wait 10m --format prometheus web",
+    ];
+    snapshot!(reproducible(lines.map(|line| cluster.run(2, line))));
     assert_eq!(cluster.requests(), [""; 0]);
 }
 
@@ -141,8 +143,7 @@ fn a_replaced_submission_fails_with_the_diagnosis() {
     let receipt = concat!("\u{feff}", r#"{"EvalCreateIndex":47,"JobModifyIndex":47}"#, "\r\n");
     std::fs::write(&file, Vec::from_iter(receipt.encode_utf16().flat_map(u16::to_le_bytes))).unwrap();
     let line = format!("doctor --wait 10m --submitted {} shop/api", file.path().display());
-    let printed = PlayedCluster::new(Token::Recommended).run(1, &line).stdout;
-    assert!(printed.contains("with version 0: version 1 replaced it") && printed.contains("exit code 1"), "{printed}");
+    snapshot!(reproducible([PlayedCluster::new(Token::Recommended).run(1, &line)]));
 }
 
 #[test]
