@@ -1,7 +1,9 @@
 //! `--db`: the ledger that a command keeps, asked with SQLite.
 
 use crate::ledger::queries::query;
-use crate::support::commands::{fixture, refused, run_to};
+use crate::support::commands::{fixture, run_to};
+use crate::support::shown::{joined, refusal};
+use crate::support::transcript::snapshot;
 use tempfile::tempdir;
 
 #[test]
@@ -26,14 +28,14 @@ fn a_ledger_of_another_log_or_of_a_history_that_did_not_happen_is_refused() {
     let dir = tempdir().unwrap();
     let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     run_to(0, &["audit", "--rules", "2.0.5", "--db", &db, &fixture("oracles/healthy")]);
-    refused(&["audit", "--rules", "2.0.5", "--db", &db, &fixture("oracles/last_index")], &[&db, "name another file"]);
+    let other_log = refusal(&["audit", "--rules", "2.0.5", "--db", &db, &fixture("oracles/last_index")]);
     // A question about other rules changes nothing that is known.
     run_to(1, &["audit", "--rules", "1.0.3", "--db", &db, &fixture("oracles/healthy")]);
     assert_eq!(
         query(&db, "SELECT count(*) || ' ' || (SELECT value FROM meta WHERE key = 'rules') FROM finding"),
         "0 2.0.5\n"
     );
-    refused(&["audit", "--skip", "9", "--db", &db, &fixture("oracles/healthy")], &["--skip", "--db"]);
+    snapshot!(joined([other_log, refusal(&["audit", "--skip", "9", "--db", &db, &fixture("oracles/healthy")])]));
 }
 
 #[test]

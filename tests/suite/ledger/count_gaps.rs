@@ -7,6 +7,8 @@ use super::file::released;
 use super::migration::migrate;
 use super::queries::{query, rows};
 use crate::support::commands::run_to;
+use crate::support::shown::{answer_in, joined};
+use crate::support::transcript::snapshot;
 
 #[test]
 fn info_lists_the_entries_without_counts() {
@@ -37,10 +39,8 @@ fn a_migrated_view_carries_no_count_across_them() {
 
 #[test]
 fn a_job_that_was_registered_in_a_gap_is_found_by_name() {
-    let (_dir, db) = released(14, "born-in-a-gap");
-    assert!(run_to(1, &["doctor", "ingap", &db]).stdout.contains("Running is -1"));
-    let audit = run_to(1, &["audit", "ingap", &db]).stdout;
-    assert!(audit.contains("entry 1637 or earlier (no later than 2027-01-01 12:22:26 UTC)"), "{audit}");
+    let (dir, _) = released(14, "born-in-a-gap");
+    snapshot!(joined([answer_in(&dir, 1, "doctor ingap ledger.db"), answer_in(&dir, 1, "audit ingap ledger.db")]));
 }
 
 #[test]

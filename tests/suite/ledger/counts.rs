@@ -9,7 +9,9 @@ use tempfile::{TempDir, tempdir};
 use super::file::released;
 use super::queries::rows;
 use crate::support::cases::{self, Recording};
-use crate::support::commands::{check_schema, fixture, refused, run, run_to};
+use crate::support::commands::{check_schema, fixture, run, run_to};
+use crate::support::shown::{answer_in, joined, messages_of, refusal};
+use crate::support::transcript::snapshot;
 
 const ETL: &str = "reports/status-behind-a-negative-count/raft.tar.xz";
 const REAL: &str = "oracles/real-2.0.5/s1";
@@ -99,32 +101,32 @@ fn options_select_the_same_from_a_ledger() {
 #[test]
 fn a_typo_or_a_key_that_a_ledger_lacks_gives_no_all_clear() {
     let (_dir, db) = ledger_of(&[&fixture(ETL)]);
+    let mut refusals = Vec::new();
     for command in ["audit", "timeline"] {
-        refused(&[command, "etk", &db], &["etk"]);
-        refused(&[command, "--filter", "job=tick", "--filter", "job=etk", &db], &["job=etk: not found"]);
-        refused(&[command, "--filter", "node!=a", &db], &["--filter node=", "ledger"]);
+        refusals.push(refusal(&[command, "etk", &db]));
+        refusals.push(refusal(&[command, "--filter", "job=tick", "--filter", "job=etk", &db]));
+        refusals.push(refusal(&[command, "--filter", "node!=a", &db]));
     }
-    refused(&["audit", "--namespace", "shop", &db], &["shop"]);
+    refusals.push(refusal(&["audit", "--namespace", "shop", &db]));
+    snapshot!(joined(refusals));
 }
 
 #[test]
 fn a_ledger_is_only_read_even_while_it_is_being_written() {
-    let (_dir, db) = ledger_of(&[&fixture(ETL)]);
+    let (dir, db) = ledger_of(&[&fixture(ETL)]);
     let writer = Connection::open(&db).unwrap();
     writer.execute_batch("PRAGMA journal_mode = WAL").unwrap();
     let before = fs::read(&db).unwrap();
     writer.execute_batch("BEGIN IMMEDIATE; DELETE FROM finding; DELETE FROM job_row").unwrap();
-    let text = run_to(1, &["audit", &db]).stdout.replace("\n  ", " ");
-    assert!(text.contains("c0c9ab41 went from running to dead") && text.contains("remedy was not checked"), "{text}");
+    snapshot!(answer_in(&dir, 1, "audit ledger.db"));
     assert!(run_to(0, &["timeline", "etl", &db]).stdout.contains(" -3 "));
     assert!(fs::read(&db).unwrap() == before);
 }
 
 #[test]
 fn a_gap_makes_the_answers_that_touch_it_incomplete() {
-    let (_dir, db) = released(8, "run-1-and-4");
-    assert!(run(&["audit", &db]).stdout.contains("the ledger has a gap"));
-    assert!(run_to(3, &["timeline", &db]).stderr.contains("the ledger has a gap"));
+    let (dir, db) = released(8, "run-1-and-4");
+    snapshot!(joined([answer_in(&dir, 3, "audit ledger.db").to_string(), messages_of(run_to(3, &["timeline", &db]))]));
     assert_eq!(run(&["audit", "--json", &db]).json()["complete"], false);
     assert_eq!(run(&["audit", "--json", "--since=-1", &db]).json()["complete"], true);
 }
@@ -132,21 +134,15 @@ fn a_gap_makes_the_answers_that_touch_it_incomplete() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_fault_outlives_the_retention_of_its_entry() {
-    let (_dir, db) = ledger_of(&["--retention", "10min", &fixture("horizontal_hey")]);
-    let text = run_to(1, &["audit", &db]).stdout;
-    for words in ["Running is -18, should be 0", "entry 1609 (term 3", "retention has removed"] {
-        assert!(text.contains(words), "{text}");
-    }
+    let (dir, db) = ledger_of(&["--retention", "10min", &fixture("horizontal_hey")]);
+    snapshot!(answer_in(&dir, 1, "audit ledger.db"));
     run_to(3, &["audit", "--until", "1609", &db]);
 }
 
 #[test]
 fn the_oldest_schema_has_the_counts_and_knows_children() {
-    let (_dir, db) = released(4, "horizontal_hey");
-    let text = run_to(1, &["audit", "horizontal_hey", &db]).stdout.replace("\n  ", " ");
-    for words in ["Running is -18, should be 0", "arrived as running", "an older schema"] {
-        assert!(text.contains(words), "{text}");
-    }
+    let (dir, db) = released(4, "horizontal_hey");
+    snapshot!(answer_in(&dir, 1, "audit horizontal_hey ledger.db"));
     assert!(run_to(0, &["timeline", "horizontal_hey/periodic-1610940918", &db]).stdout.contains("1609"));
 }
 

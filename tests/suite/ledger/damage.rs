@@ -5,17 +5,21 @@ use std::fs;
 use rusqlite::Connection;
 
 use crate::ledger::file::released;
-use crate::support::commands::{fixture, refused, run_to};
+use crate::support::commands::{fixture, run_to};
+use crate::support::shown::{joined, refusal};
+use crate::support::transcript::snapshot;
 use crate::support::typed_log::{RULES, TypedLog, cluster_id, parent};
 
 #[test]
 fn a_flipped_bit_in_an_index_is_named_and_nothing_is_added() {
     let (_dir, db) = released(9, "one-bit");
     let before = fs::read(&db).unwrap();
+    let mut refusals = Vec::new();
     for args in [&["history", &db][..], &["info", &db], &["audit", "--db", &db, &fixture("oracles/healthy")]] {
-        refused(args, &["the ledger is damaged", "event_by_idx"]);
+        refusals.push(refusal(args));
     }
     assert!(fs::read(&db).unwrap() == before);
+    snapshot!(joined(refusals));
 }
 
 #[test]
@@ -23,7 +27,7 @@ fn info_checks_a_large_ledger_too() {
     let (_dir, db) = released(9, "one-bit");
     let padding = "CREATE TABLE padding AS SELECT zeroblob(17 << 20)";
     Connection::open(&db).unwrap().execute_batch(padding).unwrap();
-    refused(&["info", &db], &["the ledger is damaged", "event_by_idx"]);
+    snapshot!(refusal(&["info", &db]));
 }
 
 #[test]
@@ -31,7 +35,7 @@ fn a_ledger_that_was_cut_short_is_damaged() {
     let (_dir, db) = released(9, "real-2.0.5-s1");
     let file = fs::OpenOptions::new().write(true).open(&db).unwrap();
     file.set_len(file.metadata().unwrap().len() / 2).unwrap();
-    refused(&["history", &db], &["the ledger is damaged"]);
+    snapshot!(refusal(&["history", &db]));
 }
 
 #[cfg(unix)]
@@ -60,7 +64,7 @@ fn a_write_ahead_log_that_cannot_be_used_is_not_ignored() {
     fs::write(format!("{db}-wal"), "pages").unwrap();
     // Permissions do not stop root, but SQLite follows no link.
     std::os::unix::fs::symlink("nowhere", format!("{db}-shm")).unwrap();
-    refused(&["history", &db], &["a part of the ledger is in its -wal file; copy both to a folder that is writable"]);
+    snapshot!(refusal(&["history", &db]));
 }
 
 #[test]

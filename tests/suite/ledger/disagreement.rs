@@ -7,8 +7,10 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::ledger::queries::query;
-use crate::support::commands::{check_schema, fixture, refused, run_to};
+use crate::support::commands::{Output, check_schema, fixture, run_to};
 use crate::support::parts::RecordedLog;
+use crate::support::shown::{answer_in, joined, refusal};
+use crate::support::transcript::snapshot;
 use crate::support::typed_log::{purge, register};
 
 const CLUSTER: &str = "0ebc9057-9fba-aa82-a700-b98c7dacddfd";
@@ -36,6 +38,11 @@ impl Folder {
     /// Adds a copy to the ledger, and returns the warnings of a quiet run.
     fn add(&self, args: &[&str]) -> String {
         run_to(0, &[&["audit", "--quiet", "--exit-zero", "--db", &self.path("ledger.db")], args].concat()).stderr
+    }
+
+    /// Audits the ledger alone.
+    fn audit(&self, code: i32, options: &str) -> Output {
+        answer_in(&self.0, code, &format!("audit {options} ledger.db"))
     }
 
     fn query(&self, sql: &str) -> String {
@@ -88,19 +95,16 @@ fn a_changed_entry_wins_and_is_named_now_and_later() {
     folder.add(&[&folder.write("intact.json", &story())]);
     run_to(1, &["audit", &ledger]);
     let changed = folder.write("changed.json", &without_times(story_without_purge()));
-    let warnings = folder.add(&[&changed]);
-    assert!(warnings.contains("disagrees with the ledger on entry 4") && warnings.contains("job etl"), "{warnings}");
-    assert!(warnings.contains("removed a fault") && warnings.contains("etl since entry 5"), "{warnings}");
-    assert!(run_to(0, &["audit", &ledger]).stdout.contains("disagreed on entry 4"));
+    snapshot!("warnings_about_a_changed_entry", folder.add(&[&changed]));
+    snapshot!("audits_of_a_disputed_ledger", joined([folder.audit(0, ""), folder.audit(0, "--until 3")]));
     assert_eq!(folder.disputed(), json!([PURGE]));
-    assert!(!run_to(0, &["audit", "--until", "3", &ledger]).stdout.contains("disagreed"));
     assert_eq!(
         folder.query("SELECT idx FROM entry WHERE appended_at IS NULL UNION SELECT idx FROM event WHERE time IS NULL"),
         ""
     );
-    assert!(!folder.add(&[&changed]).contains("disagree"));
+    assert_eq!(folder.add(&[&changed]), "");
     let intact = run_to(0, &["timeline", "--quiet", "--db", &ledger, &folder.path("intact.json")]);
-    assert!(intact.stderr.contains("disagrees with the ledger on entry 4"), "{}", intact.stderr);
+    snapshot!("warnings_about_the_intact_copy", intact.stderr);
     run_to(1, &["audit", &ledger]);
 }
 
@@ -110,10 +114,10 @@ fn other_bytes_are_named_at_the_entry_where_their_effect_shows() {
     let mut entries = story();
     entries[2]["Body"]["Job"]["Priority"] = json!(70);
     folder.add(&[&folder.write("first.json", &story())]);
-    assert!(!folder.add(&[&folder.write("harmless.json", &entries)]).contains("disagree"));
+    assert_eq!(folder.add(&[&folder.write("harmless.json", &entries)]), "");
     assert_eq!(folder.disputed(), Value::Null);
     entries[5]["Body"]["JobID"] = json!("nobody");
-    assert!(folder.add(&[&folder.write("harmful.json", &entries)]).contains("on entry 6"));
+    snapshot!(folder.add(&[&folder.write("harmful.json", &entries)]));
 }
 
 #[test]
@@ -126,8 +130,7 @@ fn the_same_bytes_after_another_snapshot_are_named_too() {
     let change = "UPDATE job_row SET dead = dead + 7 WHERE job = 'twice' AND idx > 1000";
     Connection::open(folder.path("ledger.db")).unwrap().execute(change, []).unwrap();
     let later = log.part(|index| (1033..=1050).contains(&index), &[1033]);
-    let warnings = folder.add(&[later.path().to_str().unwrap()]);
-    assert!(warnings.contains("disagrees with the ledger") && warnings.contains("job twice"), "{warnings}");
+    snapshot!(folder.add(&[later.path().to_str().unwrap()]));
 }
 
 #[test]
@@ -145,7 +148,7 @@ fn a_changed_entry_before_the_cluster_id_is_named_too() {
     let mut entries = story();
     entries[0]["Body"]["Job"]["ID"] = json!("etm");
     folder.add(&[&folder.write("first.json", &story())]);
-    assert!(folder.add(&[&folder.write("second.json", &entries)]).contains("on entry 1"));
+    snapshot!(folder.add(&[&folder.write("second.json", &entries)]));
 }
 
 #[test]
@@ -172,14 +175,16 @@ fn another_cluster_is_refused_with_or_without_an_id() {
         entries[1] = json!({"LogType": "LogBarrier", "Index": 2, "Term": 2});
         entries
     };
+    let mut refusals = Vec::new();
     for (ours, theirs) in [(story(), other_id), (without_id(story()), without_id(story_without_purge()))] {
         let folder = Folder::new();
         folder.add(&[&folder.write("ours.json", &ours)]);
         let before = fs::read(folder.path("ledger.db")).unwrap();
         let theirs = folder.write("theirs.json", &theirs);
-        refused(&["audit", "--rules", "2.0.5", "--db", &folder.path("ledger.db"), &theirs], &["another cluster"]);
+        refusals.push(refusal(&["audit", "--rules", "2.0.5", "--db", &folder.path("ledger.db"), &theirs]));
         assert!(fs::read(folder.path("ledger.db")).unwrap() == before);
     }
+    snapshot!(joined(refusals));
 }
 
 #[test]
@@ -195,7 +200,7 @@ fn a_sender_that_a_later_copy_hides_is_kept() {
     folder.add(&[&folder.write("shown.json", &sent_with(story(), &token["SecretID"]))]);
     let mut hidden = sent_with(story(), &json!("[AuthToken#1]"));
     hidden[2]["Body"]["Job"]["ID"] = json!("other");
-    assert!(folder.add(&[&folder.write("hidden.json", &hidden)]).contains("on entry 3"));
+    snapshot!(folder.add(&[&folder.write("hidden.json", &hidden)]));
     assert_eq!(folder.query("SELECT done_by FROM event WHERE idx = 5").trim(), "ci");
 }
 

@@ -2,7 +2,9 @@
 
 use std::fs;
 
-use crate::support::commands::{fixture, refused, run_to};
+use crate::support::commands::{fixture, run_to};
+use crate::support::shown::{joined, refusal};
+use crate::support::transcript::snapshot;
 use crate::support::typed_log::{RULES, TypedLog, cluster_id, launch, parent};
 
 #[test]
@@ -11,7 +13,7 @@ fn a_file_is_not_taken_for_the_folder_to_write_to() {
     let file = dir.path().join("raft.db");
     fs::copy(fixture("oracles/healthy/raft.db"), &file).unwrap();
     let before = fs::read(&file).unwrap();
-    refused(&["export", "-o", file.to_str().unwrap(), &fixture("oracles/healthy")], &["raft.db", "name a folder"]);
+    snapshot!(refusal(&["export", "-o", file.to_str().unwrap(), &fixture("oracles/healthy")]));
     assert!(fs::read(&file).unwrap() == before);
 }
 
@@ -30,7 +32,7 @@ fn tables_are_exported_as_text_and_replace_only_earlier_exports() {
     assert_eq!(entries.lines().count(), 303);
     assert!(entries.starts_with(r#"{"idx":1,"term":1,"log_type":"LogConfiguration","bytes":"#));
     fs::write(dir.path().join("entry.csv"), "mine").unwrap();
-    refused(&args("csv"), &["entry.csv"]);
+    snapshot!(refusal(&args("csv")));
     assert_eq!(read("entry.csv"), "mine");
 }
 
@@ -45,12 +47,13 @@ fn a_sqlite_export_replaces_an_export_but_not_a_kept_ledger() {
     };
     run_to(0, &["export", "--skip", "3", "-o", db, RULES, &log.path]);
     assert_eq!(last(), 3);
-    refused(&["audit", "-q", "--db", db, RULES, &log.path], &["altered history"]);
+    let altered = refusal(&["audit", "-q", "--db", db, RULES, &log.path]);
     run_to(0, &["export", "--until", "2", "-o", db, RULES, &log.path]);
     assert_eq!(last(), 2);
     run_to(0, &["audit", "--db", db, RULES, &log.path]);
-    refused(&["export", "-q", "--format", "sqlite", "--until", "2", "-o", db, RULES, &log.path], &["kept with --db"]);
+    let kept = refusal(&["export", "-q", "--format", "sqlite", "--until", "2", "-o", db, RULES, &log.path]);
     assert_eq!(last(), 3);
+    snapshot!(joined([altered, kept]));
 }
 
 #[cfg(not(feature = "parquet"))]
@@ -59,6 +62,9 @@ fn a_program_without_parquet_says_how_to_build_one_with_it() {
     let dir = tempfile::tempdir().unwrap();
     let output = dir.path().to_str().unwrap();
     let words = ["built without Parquet", "cargo install --path . --features parquet"];
-    refused(&["export", "--cluster", "global", "-o", output, &fixture("oracles/healthy")], &words);
+    crate::support::commands::refused(
+        &["export", "--cluster", "global", "-o", output, &fixture("oracles/healthy")],
+        &words,
+    );
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
 }

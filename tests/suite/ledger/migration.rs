@@ -8,7 +8,9 @@ use rusqlite::Connection;
 
 use crate::ledger::file::released;
 use crate::ledger::queries::{query, rows};
-use crate::support::commands::{fixture, refused, run, run_to};
+use crate::support::commands::{fixture, run, run_to};
+use crate::support::shown::refusal;
+use crate::support::transcript::snapshot;
 
 /// The schema and name of every ledger in `fixtures/ledgers`, except the damaged one.
 pub fn every_ledger() -> Vec<(i64, String)> {
@@ -123,6 +125,6 @@ fn a_users_table_with_the_name_of_a_new_one_stops_the_migration_but_no_reader() 
     query(&db, "CREATE TABLE health AS SELECT 'good' AS opinion");
     let before = fs::read(&db).unwrap();
     run_to(0, &["history", &db]);
-    refused(&["audit", "--db", &db, &fixture("oracles/real-2.0.5/s1")], &["table health", "column opinion"]);
+    snapshot!(refusal(&["audit", "--db", &db, &fixture("oracles/real-2.0.5/s1")]));
     assert!(fs::read(&db).unwrap() == before);
 }

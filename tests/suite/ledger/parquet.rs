@@ -14,11 +14,13 @@ use parquet::record::Field;
 use rusqlite::Connection;
 use rusqlite::types::Value;
 
-use crate::support::commands::{fixture, planted_secrets, refused, run, run_to};
+use crate::support::commands::{fixture, planted_secrets, run, run_to};
 use crate::support::run::cost;
+use crate::support::shown::{joined, refusal};
 use crate::support::synth::bolt::Layout;
 use crate::support::synth::history::{History, Plot};
 use crate::support::synth::write_bolt;
+use crate::support::transcript::snapshot;
 use raftscope::ledger::parquet::TABLES;
 
 fn path(path: &Path) -> &str {
@@ -188,16 +190,17 @@ fn an_export_to_parquet_leaves_a_file_for_each_table_and_replaces_only_its_own()
 
     let args = |cluster| ["export", "--server", "s1", "--cluster", cluster, "-o", path(&fleet)];
     let healthy = fixture("oracles/healthy");
-    let refused = |cluster, words: &[&str]| refused(&[&args(cluster)[..], &[&healthy]].concat(), words);
+    let refusal_for = |cluster| refusal(&[&args(cluster)[..], &[&healthy]].concat());
+    let mut refusals = vec![refusal_for("a/b")];
     // Another program's file, and another server's.
     fs::write(fleet.join("finding/other.s1.parquet"), "PAR1").unwrap();
     fs::copy(fleet.join("entry/prod-us.s2.parquet"), fleet.join("entry/third.s1.parquet")).unwrap();
     for (cluster, file) in [("other", "finding/other.s1.parquet"), ("third", "entry/third.s1.parquet")] {
         let before = fs::read(fleet.join(file)).unwrap();
-        refused(cluster, &[file, "name another"]);
+        refusals.push(refusal_for(cluster));
         assert!(fs::read(fleet.join(file)).unwrap() == before);
     }
-    refused("a/b", &["--cluster", "letters, digits"]);
+    snapshot!(joined(refusals));
     assert!(files(dir.path()).keys().all(|name| name.ends_with(".parquet")));
 }
 
@@ -219,7 +222,7 @@ fn parquet_rows_are_named_by_the_path_and_the_cluster_or_not_at_all() {
     let [id, folder] = &names[..] else { panic!("{names:?}") };
     assert_eq!(folder, "prod-eu.s7.parquet");
     assert!(id.ends_with(".s7.parquet") && id.len() == 36 + 11, "{id}");
-    refused(&["export", "-o", path(&fleet), "-"], &["give --server NAME"]);
+    snapshot!(refusal(&["export", "-o", path(&fleet), "-"]));
 }
 
 #[test]

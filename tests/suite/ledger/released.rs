@@ -12,9 +12,11 @@ use crate::ledger::file::released;
 use crate::ledger::queries::query;
 use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, refused, run, run_to};
+use crate::support::shown::{joined, refusal};
 use crate::support::synth::bolt::{Db, Transaction};
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::put;
+use crate::support::transcript::snapshot;
 
 /// The released schemas. The last one can be today's, which needs no migration.
 const SCHEMAS: [i64; 11] = [4, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16];
@@ -519,10 +521,12 @@ fn a_kill_during_a_migration_loses_nothing() {
 fn another_clusters_log_migrates_nothing() {
     let (_dir, db) = released(4, "real-2.0.5-s1-until-180");
     let before = fs::read(&db).unwrap();
+    let mut refusals = Vec::new();
     for log in ["horizontal_hey", "oracles/real-1.0.4/s2", "servers/production/run-4.tar.xz"] {
-        refused(&["audit", "--db", &db, &fixture(log)], &["cluster"]);
+        refusals.push(refusal(&["audit", "--db", &db, &fixture(log)]));
         assert!(fs::read(&db).unwrap() == before);
     }
+    snapshot!(joined(refusals));
 }
 
 #[test]
@@ -531,7 +535,7 @@ fn rules_that_no_release_has_never_share_a_ledger_with_those_of_a_release() {
     let writer = Ledger::open(db.as_ref()).unwrap().writer("reset-child-status".into(), MessageTypes::new());
     assert!(writer.is_err_and(|error| error.to_string().contains("--rules 2.0.5")));
     query(&db, "UPDATE meta SET value = 'reset-child-status' WHERE key = 'rules'");
-    refused(&["audit", "--db", &db, &fixture("oracles/real-2.0.5/s1")], &["--rules reset-child-status"]);
+    snapshot!(refusal(&["audit", "--db", &db, &fixture("oracles/real-2.0.5/s1")]));
 }
 
 #[test]

@@ -13,6 +13,7 @@ use crate::support::commands::{fixture, run, run_to};
 use crate::support::dice::{Dice, seed};
 use crate::support::synth::history::{History, Plot};
 use crate::support::synth::server::{Backend, StandInServer};
+use crate::support::transcript::snapshot;
 
 const MOMENTS: usize = 40;
 
@@ -113,6 +114,5 @@ fn a_time_before_a_restore_does_not_get_the_restored_state() {
 fn a_time_in_a_gap_is_answered_from_before_it_and_is_incomplete() {
     let log = fixture("servers/disasters/frozen-leader-thawed.tar.xz");
     let last = run(&["logs", "--jq", ".[0].AppendedAt", "-r", "--since", "1578", "--until", "1578", &log]).stdout;
-    let error = run_to(3, &["state", "--tables", "Jobs", "--until", &format!("@{}", last.trim()), &log]).stderr;
-    assert!(error.contains("the answer is for entry 1578") && error.contains("1579 to 1783"), "{error}");
+    snapshot!(run_to(3, &["state", "--tables", "Jobs", "--until", &format!("@{}", last.trim()), &log]).stderr);
 }

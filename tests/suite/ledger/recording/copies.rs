@@ -14,6 +14,8 @@ use crate::ledger::queries;
 use crate::support::dice::{Dice, seed};
 use crate::support::fact_tally::FactKind::{Cause, End, EndedProblem, RestartOrShortfall};
 use crate::support::fact_tally::FactTally;
+use crate::support::shown::joined;
+use crate::support::transcript::snapshot;
 
 /// Three servers with a snapshot every few dozen entries. Problems, faults and job restarts span several snapshots.
 const SERVERS: [&str; 3] = ["servers/copies/s1.tar.xz", "servers/copies/s2.tar.xz", "servers/copies/s3.tar.xz"];
@@ -233,8 +235,8 @@ fn the_copy_that_fills_a_gap_completes_a_restart_across_it() {
         ledger.query("SELECT text FROM event WHERE job = 'api' AND until_idx NOT NULL")
     };
     add(182, 200);
-    assert!(add(329, 365).ends_with("at a time; complete\n"), "nobody is known to have taken it over");
-    assert!(add(182, 345).ends_with("; paused by alice; resumed by bob; complete\n"));
+    // With the gap, nobody is known to have taken the restart over.
+    snapshot!(joined([add(329, 365), add(182, 345)]));
 }
 
 #[test]

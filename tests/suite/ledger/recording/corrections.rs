@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::TestLedger;
 use super::old_faults::{RULES, Story};
 use crate::support::commands::Output;
+use crate::support::transcript::snapshot;
 
 /// A parent is purged at entries 4 and 9. It is wrong from entry 5 to 9, and since entry 10. Term 3 begins at entry 3.
 fn two_purges() -> Vec<Value> {
@@ -72,6 +73,5 @@ fn a_refuted_problem_does_not_pass_its_id_to_a_later_one() {
 fn a_later_run_recalls_that_copies_disagreed() {
     let ledger = ledger_of_two_purges();
     add(&ledger, &without_first_purge());
-    let notes = add(&ledger, &without_first_purge()).stderr;
-    assert!(notes.contains("disagreed on entry 4"), "{notes}");
+    snapshot!(add(&ledger, &without_first_purge()).stderr);
 }

@@ -11,7 +11,9 @@ use crate::follow::server;
 use crate::support::commands::{check_schema, fixture, run};
 use crate::support::dice::{Dice, seed};
 use crate::support::full;
+use crate::support::shown::joined;
 use crate::support::synth::server::Backend;
+use crate::support::transcript::snapshot;
 
 /// A snapshot dates an event by its client's clock. The entry that reports the event comes a little later.
 const REPORT_DELAY: SignedDuration = SignedDuration::from_secs(2);
@@ -143,12 +145,8 @@ fn a_run_between_two_crashes_proves_no_end() {
 fn the_time_that_an_older_recorder_gave_the_end_of_a_gap_is_corrected() {
     let (ledger, packed) = (TestLedger::new(), File::open(fixture("reports/gap-end-time/gap.db.xz")).unwrap());
     std::io::copy(&mut lzma_rust2::XzReader::new(packed, true), &mut File::create(&ledger.path).unwrap()).unwrap();
-    let text = ledger.answer(3, &["doctor", "--all", "mail"]).stdout;
-    assert!(text.contains("for 94 s to 5 min"), "{text}");
-    assert!(text.contains("ended between 11:07:45, entry 530, and 11:11:20, entry 831"), "{text}");
-    assert!(!text.contains("unless it outlasted"), "{text}");
+    let whole = ledger.portable_answer(3, "doctor --all mail");
     // Just after the gap, `mail` has not yet run for ten minutes.
-    let early = ledger.answer(3, &["doctor", "--all", "--until", "832", "mail"]).stdout;
-    assert!(early.contains("unless it outlasted that gap"), "{early}");
+    snapshot!(joined([whole, ledger.portable_answer(3, "doctor --all --until 832 mail")]));
     check_schema("doctor", &ledger.answer(3, &["doctor", "--all", "--json"]).json());
 }

@@ -7,6 +7,8 @@ use serde_json::json;
 use super::{ACTS, GAPS, TestLedger, copy};
 use crate::ledger::file::released;
 use crate::support::commands::{check_schema, fixture, run_to};
+use crate::support::shown::{joined, messages_of};
+use crate::support::transcript::snapshot;
 
 const LACKS: &str = "warning: the ledger lacks entries 766 to 942";
 
@@ -55,12 +57,12 @@ fn only_answers_that_touch_a_gap_exit_with_3() {
 #[ignore = "slow"]
 fn older_copies_fill_a_gap() {
     let ledger = TestLedger::of(&["run-1", "run-4"]);
-    assert!(ledger.add(&[&copy("run-2-missed")]).stderr.contains("lacks entries 924 to 942"));
-    assert!(ledger.add(&[&copy("run-3")]).stderr.contains("filled the ledger's gap, entries 924 to 942"));
-    assert!(ledger.answer(0, &["info"]).stdout.contains("Gaps       no entry is missing"));
+    let mut shown = vec![ledger.add(&[&copy("run-2-missed")]).stderr, ledger.add(&[&copy("run-3")]).stderr];
+    shown.push(ledger.answer(0, &["info"]).stdout.lines().find(|line| line.starts_with("Gaps")).unwrap().to_owned());
     let before = fs::read(&ledger.path).unwrap();
-    assert!(ledger.add(&[&copy("run-3")]).stderr.contains("nothing was saved"));
+    shown.push(ledger.add(&[&copy("run-3")]).stderr);
     assert!(fs::read(&ledger.path).unwrap() == before);
+    snapshot!(joined(shown));
 }
 
 #[test]
@@ -78,7 +80,7 @@ fn another_servers_log_fills_a_gap() {
 #[test]
 fn a_snapshot_from_the_leader_leaves_a_gap_and_a_restore_does_not() {
     let ledger = TestLedger::new();
-    assert!(ledger.add(&[&fixture("servers/three_servers/lagged.tar.xz")]).stderr.contains("lacks entries 16 to 117"));
+    snapshot!(ledger.add(&[&fixture("servers/three_servers/lagged.tar.xz")]).stderr);
     ledger.add(&[&fixture("servers/three_servers/restore-deleted.tar.xz")]);
     assert_eq!(ledger.query(GAPS), "16|112\n");
 }
@@ -88,7 +90,7 @@ fn a_snapshot_from_the_leader_leaves_a_gap_and_a_restore_does_not() {
 fn a_run_without_keep_specs_does_not_leave_an_outdated_file_unremarked() {
     let ledger = TestLedger::of(&["run-3"]);
     run_to(0, &["audit", "--db", &ledger.path, &copy("run-4")]);
-    assert!(ledger.answer(3, &["spec", "job1"]).stderr.contains("--keep-specs"));
+    snapshot!(messages_of(ledger.answer(3, &["spec", "job1"])));
     ledger.answer(0, &["spec", "ancient"]);
     ledger.add(&[&copy("run-4")]);
     assert_eq!(ledger.answer(0, &["spec", "job1"]).stdout, run_to(0, &["spec", "job1", &copy("run-4")]).stdout);

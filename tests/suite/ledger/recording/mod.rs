@@ -32,6 +32,7 @@ use tempfile::TempDir;
 use crate::ledger::queries::query;
 use crate::support::commands::{Output, fixture, run_to};
 use crate::support::memo::Memo;
+use crate::support::shown::answer_in;
 
 /// Every event that stands for one entry.
 const ACTS: &str = "SELECT idx, term, time, kind, done_by, accessor, namespace, job, object, text, scope
@@ -93,6 +94,12 @@ impl TestLedger {
     /// Runs a command on the ledger.
     fn answer(&self, code: i32, args: &[&str]) -> Output {
         run_to(code, &[args, &[&self.path]].concat())
+    }
+
+    /// Runs a command line on the ledger with a relative path, so that a snapshot can show the answer.
+    #[track_caller]
+    fn portable_answer(&self, code: i32, line: &str) -> Output {
+        answer_in(&self.dir, code, &format!("{line} ledger.db"))
     }
 
     fn query(&self, sql: &str) -> String {

@@ -8,7 +8,9 @@ use crate::follow::recordings::Playback;
 use crate::history::command::history;
 use crate::ledger::file::released;
 use crate::support::commands::{fixture, run, run_to};
+use crate::support::shown::messages_of;
 use crate::support::story::{Story, service};
+use crate::support::transcript::snapshot;
 
 const NIGHT: &str = "night-1/server.tar.gz";
 
@@ -66,7 +68,7 @@ fn what_no_run_examined_is_no_all_clear() {
         let ran = run(&[&["doctor", "--jq", ".complete", &ledger.path], args].concat());
         assert!(ran.json() == is_complete && (is_complete || ran.code != 0), "{args:?}: {}", ran.stderr);
     }
-    assert!(run_to(3, &["doctor", &released(8, "real-2.0.5-s1").1]).stderr.contains("not recorded"));
+    snapshot!(messages_of(run_to(3, &["doctor", &released(8, "real-2.0.5-s1").1])));
 }
 
 #[test]

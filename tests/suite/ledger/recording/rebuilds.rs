@@ -6,7 +6,9 @@ use serde_json::Value;
 
 use super::TestLedger;
 use crate::support::archives::unpack_into;
-use crate::support::commands::{check_schema, fixture, refused};
+use crate::support::commands::{check_schema, fixture};
+use crate::support::shown::{joined, refusal};
+use crate::support::transcript::snapshot;
 
 struct Rebuild {
     ledger: TestLedger,
@@ -56,11 +58,11 @@ fn both_histories_stay_whether_the_new_term_is_higher_or_lower() {
 fn a_time_can_fall_among_the_undone_acts() {
     let Rebuild { ledger, raft, .. } = rebuild("deletes");
     ledger.add(&[&raft]);
-    let range = ["--since", "2026-12-25T18:39:30Z", "--until", "2026-12-25T18:39:35Z"];
-    let history = ledger.answer(0, &[&["history"], &range[..]].concat()).stdout;
-    assert!(history.contains("namespace n951 deleted (undone") && !history.contains("r1226"), "{history}");
-    assert!(ledger.answer(0, &["history", "r1226"]).stdout.contains("created (undone"));
-    assert!(ledger.answer(0, &["why", "2362"]).stdout.contains("n951 deleted (undone"));
+    snapshot!(joined([
+        ledger.portable_answer(0, "history --since 2026-12-25T18:39:30Z --until 2026-12-25T18:39:35Z"),
+        ledger.portable_answer(0, "history r1226"),
+        ledger.portable_answer(0, "why 2362")
+    ]));
 }
 
 #[test]
@@ -104,9 +106,8 @@ fn the_old_servers_disk_adds_the_acts_that_the_recorder_missed() {
         ledger.add(&[&one_server(name)]);
     }
     let history = ledger.answer(0, &["history", "--by", "dana"]).stdout;
-    let last: Vec<&str> = history.lines().skip_while(|line| !line.contains("lost/a")).collect();
-    let [a, b, c] = last[..] else { panic!("{history}") };
-    assert!(a.contains("(undone") && b.contains("lost/b created (undone") && !c.contains("undone"), "{history}");
+    let last = history.lines().skip_while(|line| !line.contains("lost/a"));
+    snapshot!(joined(last));
 }
 
 #[test]
@@ -114,5 +115,5 @@ fn a_cluster_that_runs_beside_the_recorded_one_is_refused() {
     let ledger = TestLedger::new();
     ledger.add(&[&one_server("old")]);
     ledger.query("UPDATE entry SET appended_at = '2027-01-01T00:00:00.000000000Z' WHERE idx = 51");
-    refused(&["audit", "--db", &ledger.path, &one_server("new")], &["another cluster"]);
+    snapshot!(refusal(&["audit", "--db", &ledger.path, &one_server("new")]));
 }

@@ -11,6 +11,8 @@ use crate::ledger::file::released;
 use crate::support::commands::{fixture, run};
 use crate::support::dice::{Dice, seed};
 use crate::support::full;
+use crate::support::shown::{answer_in, joined};
+use crate::support::transcript::snapshot;
 
 /// This recording has its whole log, and a snapshot from every 26 seconds.
 const COLLECTIONS: &str = "incidents/collections/raft.tar.xz";
@@ -169,17 +171,12 @@ fn open_problems(path: &str) -> String {
 #[test]
 #[ignore = "runs in CI"]
 fn an_upgrade_continues_the_problems_whose_evidence_was_collected() {
-    let (_dir, path) = upgraded("collected");
+    let (dir, path) = upgraded("collected");
     let expected = "862686345eda pay error 543 release-bot\n8cf5a83c9e17 flappy warning 2891 null\n\
                     9162ebcd054a search error 1050 alice\nbc128a6903ff nightly error 2315 null\n\
                     be60f6c9e278 pay error 1555 release-bot\ne330b57dce10 ledger-sync error 795 null";
     assert_eq!(open_problems(&path), expected);
-    let text = run(&["doctor", &path]).stdout;
-    assert!(text.contains(
-        "ledger-sync is down: 0 of 1 running\n  \
-         prod/ledger-sync failed, and its policy allows no rescheduling: task t ended with exit code 3\n"
-    ));
-    assert!(text.contains("nightly failed in its last 3 runs"), "{text}");
+    snapshot!(answer_in(&dir, 1, "doctor ledger.db"));
 }
 
 #[test]
@@ -194,15 +191,15 @@ fn a_rebuild_does_not_take_the_blame_for_an_older_incident() {
 
 #[test]
 fn an_outage_in_the_last_copy_of_a_job_restart_stays_in_either_order() {
+    let mut shown = Vec::new();
     for copies in [["first", "second"], ["second", "first"]] {
         let ledger = TestLedger::new();
         for copy in copies {
             add(&ledger, fixture(&format!("reports/restart-hides-outage/{copy}.tar.xz")).as_ref());
         }
-        let history = ledger.answer(0, &["history", "web"]).stdout;
-        assert!(history.contains("restarted in place") && history.contains("down to 0 of 3 running"), "{history}");
-        assert!(!history.contains("at least"), "{history}");
+        shown.push(format!("After the copies {copies:?}:\n{}", ledger.portable_answer(0, "history web")));
     }
+    snapshot!(joined(shown));
 }
 
 #[test]
@@ -213,7 +210,5 @@ fn a_job_restart_has_a_lowest_count_only_once_a_copy_has_all_of_it() {
         add(&ledger, playback.compacted(base, 1, last).path());
         ledger.query("SELECT text FROM event WHERE job = 'api' AND verb = 'restarted' AND until_idx NOT NULL")
     };
-    assert!(line_after(182, 200).contains("at least"));
-    assert!(!line_after(329, 365).contains("at least"));
-    assert!(line_after(182, 365).contains("at least"));
+    snapshot!(joined([line_after(182, 200), line_after(329, 365), line_after(182, 365)]));
 }

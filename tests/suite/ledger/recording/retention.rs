@@ -3,8 +3,10 @@
 use jiff::ToSpan;
 
 use super::{FAULTS, TestLedger, copy};
-use crate::support::commands::{fixture, refused};
+use crate::support::commands::fixture;
+use crate::support::shown::{joined, refusal};
 use crate::support::story::Story;
+use crate::support::transcript::snapshot;
 
 #[test]
 #[ignore = "slow"]
@@ -68,9 +70,9 @@ fn each_object_keeps_the_health_that_it_had_at_the_start_unless_it_was_idle() {
 
 #[test]
 fn an_unclear_period_is_refused() {
-    for period in ["6m", "0s", "90", "5d ago"] {
-        refused(&["audit", "--db", &TestLedger::new().path, "--retention", period, &copy("small")], &["try 90d"]);
-    }
+    let refusal_of =
+        |period| refusal(&["audit", "--db", &TestLedger::new().path, "--retention", period, &copy("small")]);
+    snapshot!(joined(["6m", "0s", "90", "5d ago"].map(refusal_of)));
 }
 
 #[test]

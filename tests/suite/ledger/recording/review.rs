@@ -10,6 +10,7 @@ use super::{TestLedger, copy};
 use crate::report::markdown::{rows, section};
 use crate::support::commands::fixture;
 use crate::support::sampled_shares::{ServiceSample, disagreements, review_cells, seconds_in};
+use crate::support::transcript::snapshot;
 
 const HEADING: &str = "Review of the period";
 const LONG_DAY: &str = "incidents/long-day/raft.tar.xz";
@@ -24,6 +25,11 @@ fn report(ledger: &TestLedger, args: &[&str]) -> String {
 
 fn review(ledger: &TestLedger, args: &[&str]) -> String {
     section(&report(ledger, args), HEADING).to_owned()
+}
+
+/// Returns the review's first paragraph, which says how much of the period the ledger covers.
+fn coverage(report: &str) -> &str {
+    section(report, HEADING).lines().find(|line| !line.is_empty()).unwrap()
 }
 
 #[track_caller]
@@ -92,7 +98,7 @@ fn the_figures_agree_with_the_api_with_the_story_and_with_doctor() {
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 
-    assert!(report.contains("covers 1 h 16 min of it. The rest is unknown: 6 days 22 h at its start."), "{report}");
+    snapshot!(coverage(&report));
     assert_eq!(rows(section(&report, HEADING))[0][0], "prod/consumer");
     assert_eq!(cells(&report, "thumbnails")[5], "3 (1 reverted)");
     assert_eq!(cells(&report, "review-102")[3], "43 min 18 s");
@@ -161,17 +167,18 @@ fn an_outage_does_not_last_through_a_gap() {
     let after = report(&ledger, &[]);
     assert_eq!(cells(&after, "consumer")[..4], cells(&before, "consumer")[..4]);
     assert_eq!(cells(&after, "review-104")[0], "unknown");
-    assert!(after.contains("The rest is unknown"), "{after}");
+    snapshot!(coverage(&after));
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_gap_is_unknown_until_a_copy_fills_it() {
     let ledger = TestLedger::of(&["run-1", "run-3"]);
-    assert!(review(&ledger, &[]).contains(" in gaps."));
+    let with_gap = report(&ledger, &[]);
     ledger.add(&[&copy("run-2-missed")]);
-    assert!(!review(&ledger, &[]).contains(" in gaps."));
-    assert_eq!(review(&ledger, &[]), review(&TestLedger::of(&["run-1", "run-2-missed", "run-3"]), &[]));
+    let filled = report(&ledger, &[]);
+    snapshot!(format!("With the gap:\n{}\n\nWithout it:\n{}", coverage(&with_gap), coverage(&filled)));
+    assert_eq!(section(&filled, HEADING), review(&TestLedger::of(&["run-1", "run-2-missed", "run-3"]), &[]));
 }
 
 #[test]
@@ -180,7 +187,7 @@ fn the_time_that_retention_removed_is_unknown() {
     let ledger = TestLedger::new();
     ledger.add(&["--retention", "20min", &fixture(LONG_DAY)]);
     let report = report(&ledger, &["--since", "1h"]);
-    assert!(report.contains("The rest is unknown: 40 min"), "{report}");
+    snapshot!(coverage(&report));
     let covered = seconds_in(cells(&report, "consumer")[0].strip_prefix("100% of ").unwrap());
     assert!((1140.0..=1200.0).contains(&covered), "{report}");
     assert_eq!(cells(&report, "search")[1], "1 min 41 s");

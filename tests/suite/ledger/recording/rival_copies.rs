@@ -3,9 +3,11 @@
 use serde_json::{Value, json};
 
 use super::TestLedger;
-use crate::support::commands::{fixture, refused};
+use crate::support::commands::fixture;
 use crate::support::parts::RecordedLog;
 use crate::support::printed::assert_has;
+use crate::support::shown::refusal;
+use crate::support::transcript::snapshot;
 use crate::support::typed_log::{RULES, TypedLog, at, barrier, cluster_id, launch, parent, register, undecodable};
 
 /// Adds a log that begins with the cluster's ID, and returns the notes.
@@ -85,7 +87,7 @@ fn a_later_term_cannot_overwrite_the_entries_of_a_snapshot() {
         entry.term += 1;
     }
     let rival = log.part(|index| index <= 26, &[]);
-    refused(&["audit", "--db", &ledger.path, rival.path().to_str().unwrap()], &["entry 23 has other content"]);
+    snapshot!(refusal(&["audit", "--db", &ledger.path, rival.path().to_str().unwrap()]));
     assert_eq!(ledger.query("SELECT max(idx), max(term) FROM entry"), "25|2\n");
 }
 

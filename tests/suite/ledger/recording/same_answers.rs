@@ -6,7 +6,9 @@ use super::TestLedger;
 use crate::support::commands::{fixture, run};
 use crate::support::dice::{Dice, seed};
 use crate::support::sampling::size;
+use crate::support::shown::joined;
 use crate::support::suggestions::comparable;
+use crate::support::transcript::snapshot;
 
 const MOST_JOBS: usize = 40;
 const WITH_JOBS: [&str; 12] = [
@@ -173,8 +175,6 @@ fn readers_render_the_facts_and_ignore_the_stored_text() {
 fn every_command_that_explains_reads_a_ledger() {
     let ledger = TestLedger::new();
     ledger.add(&["--rules", "1.0.4", &fixture("horizontal_hey")]);
-    let why = ledger.answer(0, &["why", "1609"]).stdout;
-    assert!(why.contains("launched periodic-1610940918") && why.contains("Running -1"), "{why}");
+    snapshot!(joined([ledger.portable_answer(0, "why 1609"), ledger.portable_answer(1, "")]));
     assert!(ledger.answer(0, &["report", "-o", "-"]).stdout.contains("Running is -18"));
-    assert!(ledger.answer(1, &[]).stdout.contains("Running is -18"));
 }

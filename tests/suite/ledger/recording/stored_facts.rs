@@ -4,9 +4,10 @@ use jiff::ToSpan;
 use serde_json::{Value, json};
 
 use super::TestLedger;
-use crate::support::commands::refused;
 use crate::support::printed::assert_has;
+use crate::support::shown::refusal;
 use crate::support::story::{Story, service};
+use crate::support::transcript::snapshot;
 use crate::support::typed_log::{RULES, TypedLog, barrier, cluster_id, command, launch, parent, purge, register};
 
 const EVAL: &str = "e0000001-0000-4000-8000-000000000000";
@@ -73,7 +74,7 @@ fn a_group_whose_numbers_are_unknown_is_described_by_its_error() {
 #[test]
 fn the_short_name_of_a_child_is_not_taken_for_another_job() {
     let ledger = ledger_of([parent("cron"), launch("cron", 2), parent("periodic-24h")]);
-    refused(&["history", "periodic-2", &ledger.path], &["job default/cron/periodic-2, job default/periodic-24h"]);
+    snapshot!(refusal(&["history", "periodic-2", &ledger.path]));
 }
 
 #[test]
