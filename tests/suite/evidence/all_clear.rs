@@ -7,7 +7,9 @@ use tempfile::{TempDir, tempdir};
 use super::input::{bytes, info, put};
 use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, refused, run_to};
+use crate::support::shown::{answer_in, refusal};
 use crate::support::synth::bolt::{Db, Transaction};
+use crate::support::transcript::snapshot;
 
 fn unpack(name: &str) -> TempDir {
     let dir = tempdir().unwrap();
@@ -85,13 +87,13 @@ fn a_write_ahead_log_that_ends_before_its_snapshot_is_incomplete() {
 
 #[test]
 fn a_compacted_consul_log_with_only_coordinates_is_named() {
-    refused(&["audit", &fixture("reports/not-nomad/consul-idle.tar.gz")], &["this is Consul's raft log"]);
+    snapshot!(refusal(&["audit", &fixture("reports/not-nomad/consul-idle.tar.gz")]));
 }
 
 #[test]
 fn info_calls_a_snapshot_with_an_undecodable_record_incomplete() {
     let dir = tempdir().unwrap();
     // The index of a table, then a job whose ID is a boolean.
-    let path = put(&dir, "state.bin", b"\x80\x02\x82\xa3Key\xa4jobs\xa5Value\x05\x01\x81\xa2ID\xc3");
-    assert!(run_to(3, &["info", &path]).stdout.contains("1 of its records cannot be decoded"));
+    put(&dir, "state.bin", b"\x80\x02\x82\xa3Key\xa4jobs\xa5Value\x05\x01\x81\xa2ID\xc3");
+    snapshot!(answer_in(&dir, 3, "info state.bin"));
 }

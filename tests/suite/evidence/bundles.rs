@@ -10,7 +10,9 @@ use super::input::{info, put};
 use super::prints::{RELEASES, SECRETS, recorded};
 use crate::support::archives::unpack_into;
 use crate::support::cases;
-use crate::support::commands::{check_schema, refused, run, run_to};
+use crate::support::commands::{check_schema, run, run_to};
+use crate::support::shown::{joined, refusal};
+use crate::support::transcript::snapshot;
 
 fn audit(code: i32, arguments: &[&str]) -> Value {
     let document = run_to(code, &[&["audit", "--json"], arguments].concat()).json();
@@ -111,9 +113,11 @@ fn state_prints_stubs_as_stubs_and_other_commands_say_what_to_use() {
     assert!(tables["Jobs"][0].get("TaskGroups").is_none() && tables.get("JobVersions").is_none());
     assert!(tables["Coverage"].as_array().unwrap().contains(&json!({"table": "Jobs", "rows": "all", "stubs": true})));
     assert!(SECRETS.iter().all(|secret| !state.stdout.contains(secret)));
+    let mut refusals = Vec::new();
     for command in
         [&["doctor"][..], &["history"], &["spec", "web"], &["logs"], &["report", "--format=markdown"], &["timeline"]]
     {
-        refused(&[command, &[&path]].concat(), &["no job specifications", "nomad operator snapshot save"]);
+        refusals.push(refusal(&[command, &[&path]].concat()));
     }
+    snapshot!(joined(refusals));
 }

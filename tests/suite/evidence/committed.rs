@@ -1,10 +1,12 @@
 //! How sure it is that an entry was committed: what one log proves, what other servers add, and `--committed-only`.
 
 use crate::support::cases;
-use crate::support::commands::{check_schema, fixture, refused, run_to};
+use crate::support::commands::{check_schema, fixture, run_to};
+use crate::support::shown::{joined, refusal};
 use crate::support::synth::bolt::Layout;
 use crate::support::synth::history::{Entry, History, LogType, Plot};
 use crate::support::synth::write_entries;
+use crate::support::transcript::snapshot;
 use serde_json::Value;
 use tempfile::{TempDir, tempdir};
 
@@ -106,14 +108,17 @@ fn a_log_that_proves_nothing_gives_no_committed_state() {
     let entry = |index| Entry { index, term: 1, kind: LogType::Noop, data: Vec::new(), appended_at: None };
     let log = write(&dir, "noops.db", &(1..=20).map(entry).collect::<Vec<_>>());
     let told = run_to(3, &["state", "--committed-only", &log]);
-    assert!(told.stdout.is_empty() && told.stderr.contains("no entry of the log is proven"), "{}", told.stderr);
+    assert_eq!(told.stdout, "");
+    snapshot!(told);
 }
 
 #[test]
 fn servers_of_other_clusters_and_paths_that_are_not_there_are_no_witnesses() {
     let (new, old) = (fixture("oracles/real-2.0.5/s1"), fixture("oracles/real-1.0.4/s2"));
-    refused(&["audit", &new, &old], &["different clusters"]);
-    refused(&["audit", &new, &new], &["twice"]);
-    refused(&["audit", "5", &new], &["--until 5"]);
-    refused(&["audit", "-", &new], &["standard input: the file is empty"]);
+    snapshot!(joined([
+        refusal(&["audit", &new, &old]),
+        refusal(&["audit", &new, &new]),
+        refusal(&["audit", "5", &new]),
+        refusal(&["audit", "-", &new])
+    ]));
 }

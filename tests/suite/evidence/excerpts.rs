@@ -7,8 +7,10 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::typed_logs::{child, parent, registration, write_log};
-use crate::support::commands::{check_schema, fixture, refused, run, run_to};
+use crate::support::commands::{check_schema, fixture, run, run_to};
 use crate::support::recordings::logs;
+use crate::support::shown::{answer_in, answer_in_fixtures, joined, messages_of, refusal};
+use crate::support::transcript::snapshot;
 
 const ASSUMED: &str = "--ignore-gaps assumes that the missing entries changed nothing";
 
@@ -69,11 +71,7 @@ fn each_export_of_horizontal_hey_shows_entry_1609() {
 
 #[test]
 fn the_verdict_is_about_the_end_of_the_excerpt_and_an_election_lies_between_two_entries() {
-    let text = run_to(1, &["audit", "--ignore-gaps", &sample()]).stdout;
-    for words in ["cron: Running is -1", "wrong at the end of the excerpt", "between entries 20 and 30", ASSUMED] {
-        assert!(text.contains(words), "{words}\n{text}");
-    }
-    assert!(!text.contains("was at entry") && !text.contains("newer copy"), "{text}");
+    snapshot!(answer_in_fixtures(1, "audit --ignore-gaps hand-written/log.ndjson"));
     let audit = run_to(1, &["audit", "--ignore-gaps", "--json", &sample()]).json();
     check_schema("audit", &audit);
     assert_eq!(audit["faults"][0]["leader_change"], Value::Null);
@@ -83,11 +81,9 @@ fn the_verdict_is_about_the_end_of_the_excerpt_and_an_election_lies_between_two_
 #[test]
 fn a_verdict_before_the_last_entry_is_not_about_the_end() {
     let folder = TempDir::new().unwrap();
-    let ledger = path_in(&folder, "ledger.db");
-    let early = run_to(0, &["audit", "--ignore-gaps", "--rules", "1.0.4", "--until", "25", "--db", &ledger, &sample()]);
-    for answer in [early, run_to(0, &["audit", &ledger])] {
-        assert!(answer.stdout.contains("No wrong count was found after entry 2"), "{}", answer.stdout);
-    }
+    std::fs::copy(sample(), folder.path().join("log.ndjson")).unwrap();
+    let early = answer_in(&folder, 0, "audit --ignore-gaps --rules 1.0.4 --until 25 --db ledger.db log.ndjson");
+    snapshot!(joined([early, answer_in(&folder, 0, "audit ledger.db")]));
 }
 
 #[test]
@@ -118,17 +114,20 @@ fn every_command_and_format_says_what_was_assumed() {
 
 #[test]
 fn nothing_is_assumed_without_the_option_but_it_is_suggested() {
+    let mut shown = Vec::new();
     for (code, line) in [(3, &["audit"][..]), (0, &["audit", "--quiet", "--allow-incomplete"]), (3, &["logs"])] {
-        let ran = run_to(code, &[line, &[&sample()]].concat());
-        assert!(ran.stderr.contains("add --ignore-gaps"), "{line:?}\n{}", ran.stderr);
+        shown.push(messages_of(run_to(code, &[line, &[&sample()]].concat())));
     }
+    snapshot!(joined(shown));
 }
 
 #[test]
 fn other_evidence_is_refused() {
-    refused(&["audit", "--ignore-gaps", &fixture("horizontal_hey")], &["--ignore-gaps", "JSON"]);
-    refused(&["state", "--ignore-gaps", &fixture("compacted/purge/older.snap")], &["--ignore-gaps", "JSON"]);
-    refused(&["logs", "--ignore-gaps", "--backup", ".", &sample()], &["exclude each other"]);
+    snapshot!(joined([
+        refusal(&["audit", "--ignore-gaps", &fixture("horizontal_hey")]),
+        refusal(&["state", "--ignore-gaps", &fixture("compacted/purge/older.snap")]),
+        refusal(&["logs", "--ignore-gaps", "--backup", ".", &sample()])
+    ]));
 }
 
 #[test]
@@ -136,10 +135,7 @@ fn an_assumed_parent_is_no_good_news() {
     let folder = TempDir::new().unwrap();
     let job = json!({"ID": "etl/dispatch-1", "ParentID": "etl", "Namespace": "shop", "NodePool": "gpu"});
     let log = write_log(&folder, &[registration(7, job)]);
-    let text = run_to(3, &["audit", "--ignore-gaps", "--rules", "1.11.3", &log]).stdout;
-    for words in ["namespace shop is assumed", "node pool gpu is assumed", "raftscope logs --json shop/etl"] {
-        assert!(text.contains(words), "{words}\n{text}");
-    }
+    snapshot!(answer_in(&folder, 3, "audit --ignore-gaps --rules 1.11.3 log.ndjson"));
     let state = run_to(0, &["state", "--ignore-gaps", "--rules", "1.11.3", &log]).json();
     check_schema("state", &state);
     assert_eq!(state["Jobs"][0]["ID"], "etl");
@@ -287,9 +283,8 @@ fn text_that_cannot_be_read_is_no_deliberate_gap() {
     let folder = TempDir::new().unwrap();
     let mut broken = child(20, "running");
     broken["Index"] = "20".into();
-    let log = write_log(&folder, &[parent(10), broken, child(30, "")]);
-    let text = run_to(3, &["audit", "--ignore-gaps", "--rules", "1.0.4", &log]).stdout;
-    assert!(text.contains("line 2: Index must be a whole number"), "{text}");
+    write_log(&folder, &[parent(10), broken, child(30, "")]);
+    snapshot!(answer_in(&folder, 3, "audit --ignore-gaps --rules 1.0.4 log.ndjson"));
 }
 
 #[test]
@@ -304,9 +299,7 @@ fn an_unknown_type_keeps_its_index_beside_a_gap() {
 
 #[test]
 fn the_history_of_a_job_lists_no_gaps() {
-    let text = run_to(0, &["why", "--ignore-gaps", "cron", &sample()]).stdout;
-    assert!(text.contains("launched periodic-200") && !text.contains("not in this log"), "{text}");
-    assert!(!text.contains("unproven"), "{text}");
+    snapshot!(answer_in_fixtures(0, "why --ignore-gaps cron hand-written/log.ndjson"));
 }
 
 #[test]
@@ -327,8 +320,7 @@ fn a_ledger_remembers_its_excerpt_and_takes_no_other_evidence() {
     for _ in 0..2 {
         run_to(1, &["audit", "--ignore-gaps", "--db", &ledger, &sample()]);
     }
-    let text = run_to(1, &["audit", &ledger]).stdout;
-    assert!(text.contains(ASSUMED) && text.contains("between entries 20 and 30"), "{text}");
+    snapshot!("audit_of_the_ledger_of_an_excerpt", answer_in(&folder, 1, "audit excerpt.db"));
     run_to(0, &["timeline", "--until", "25", &ledger]);
     assert!(run_to(3, &["report", "-o", "-", &ledger]).stdout.contains(ASSUMED));
     assert!(run_to(0, &["timeline", &ledger]).stderr.contains(ASSUMED));
@@ -339,7 +331,5 @@ fn a_ledger_remembers_its_excerpt_and_takes_no_other_evidence() {
     let sample = sample();
     let mixtures: [&[&str]; 3] =
         [&[&ledger, &whole], &[&ledger, &whole, "--ignore-gaps"], &[&other, &sample, "--ignore-gaps"]];
-    for line in mixtures {
-        assert!(run_to(2, &[&["audit", "--db"], line].concat()).stderr.contains("name another file"));
-    }
+    snapshot!(joined(mixtures.map(|line| run_to(2, &[&["audit", "--db"], line].concat()))));
 }

@@ -6,6 +6,8 @@ use std::io::Write;
 use std::ops::ControlFlow;
 use std::path::Path;
 
+use crate::support::shown::joined;
+use crate::support::transcript::snapshot;
 use raftscope::entry::json::write_body;
 use raftscope::entry::redact::Redactor;
 use raftscope::evidence::snapshot::Integrity;
@@ -103,8 +105,6 @@ fn a_write_ahead_log_wins_over_an_old_raft_db_and_a_note_names_both() {
     let evidence = open(&fixture("oracles/wal_and_stale_db"));
     let rows = rows(&evidence);
     assert_eq!((rows.first().unwrap().index, rows.last().unwrap().index, rows.len()), (1, 45, 45));
-    let notes = evidence.window.notes.join("\n");
-    assert!(notes.contains("ends at entry 45") && notes.contains("ends at entry 20"), "{notes}");
     // The directory itself, and the same log without its list of segments.
     assert_eq!(open(&fixture("oracles/wal_and_stale_db/wal")).log.bounds(), Some((Index(1), Index(45))));
     let dir = tempfile::tempdir().unwrap();
@@ -117,7 +117,7 @@ fn a_write_ahead_log_wins_over_an_old_raft_db_and_a_note_names_both() {
     let orphaned = open(dir.path());
     assert_eq!(orphaned.log.bounds(), Some((Index(1), Index(45))));
     let damage = evidence::damage_outside(&*orphaned.log, Index(1)).unwrap();
-    assert!(damage[0].detail.contains("wal-meta.db cannot be read"));
+    snapshot!(joined(evidence.window.notes.iter().chain([&damage[0].detail])));
 }
 
 #[test]

@@ -5,9 +5,11 @@ use std::fs;
 use tempfile::tempdir;
 
 use crate::support::commands::{fixture, run, run_to};
+use crate::support::shown::{answer_in_fixtures, messages_of};
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::requests::configuration;
 use crate::support::synth::server::{Backend, StandInServer};
+use crate::support::transcript::snapshot;
 
 const MOVED: &str = "reports/state-of-another-cluster/raft.tar.xz";
 const OTHER_CLUSTER: &str = "the state of another cluster";
@@ -28,8 +30,7 @@ fn the_snapshot_of_another_cluster_gets_a_warning_that_changes_no_exit_code() {
 
 #[test]
 fn after_a_gap_the_servers_are_compared_with_those_of_the_snapshot() {
-    let text = run(&["why", "147", &fixture(MOVED)]).stdout;
-    assert!(text.contains("server 127.0.0.1:27047 added") && !text.contains("removed"), "{text}");
+    snapshot!(run(&["why", "147", &fixture(MOVED)]));
 }
 
 /// Returns the warnings for a log of two entries and the `later` ones, with snapshots at 2 and 3.
@@ -61,8 +62,7 @@ fn only_a_restore_explains_another_cluster_id() {
 
 #[test]
 fn a_server_with_a_new_node_id_gets_a_warning() {
-    let warnings = run_to(0, &["doctor", &fixture("reports/server-is-not-its-voter/server.tar.xz")]).stderr;
-    assert!(warnings.contains("its node-id is 0eb2faaa-") && warnings.contains("only 6d4af0f1-"), "{warnings}");
+    snapshot!(messages_of(answer_in_fixtures(0, "doctor reports/server-is-not-its-voter/server.tar.xz")));
 }
 
 #[test]

@@ -11,8 +11,10 @@ use tempfile::{TempDir, tempdir};
 use zip::write::SimpleFileOptions;
 
 use crate::support::archives::unpack_into;
-use crate::support::commands::{check_schema, fixture, refused, run, run_to};
+use crate::support::commands::{check_schema, fixture, run, run_to};
 use crate::support::run::cost;
+use crate::support::shown::{joined, refusal};
+use crate::support::transcript::snapshot;
 
 pub fn bytes(name: &str) -> Vec<u8> {
     fs::read(fixture(name)).unwrap()
@@ -75,13 +77,13 @@ fn a_zip_with_bzip2_and_a_long_zstd_window_are_read() {
 fn a_bad_zip_is_refused_or_incomplete() {
     let (dir, log) = (tempdir().unwrap(), bytes("oracles/healthy/raft.db"));
     let mut whole = zipped("raft.db", &log);
-    refused(&["audit", &put(&dir, "cut", &whole[..whole.len() / 2])], &["cut off"]);
-    refused(&["audit", &put(&dir, "outside", &zipped("../raft.db", &log))], &["no raft log in this archive"]);
+    let cut = refusal(&["audit", &put(&dir, "cut", &whole[..whole.len() / 2])]);
+    let outside = refusal(&["audit", &put(&dir, "outside", &zipped("../raft.db", &log))]);
     let deep = (0..5).fold(whole.clone(), |inner, _| zipped("inner.zip", &inner));
-    refused(&["audit", &put(&dir, "deep", &deep)], &["packed more than 5 times"]);
+    snapshot!(joined([cut, outside, refusal(&["audit", &put(&dir, "deep", &deep)])]));
     // Only the archive's checksum covers the unused part of a meta page.
     whole[2000] ^= 1;
-    assert!(run_to(3, &["info", &put(&dir, "flipped", &whole)]).stderr.contains("raft.db is damaged"));
+    snapshot!("warning_about_a_damaged_zip", run_to(3, &["info", &put(&dir, "flipped", &whole)]).stderr);
 }
 
 #[test]
@@ -89,7 +91,7 @@ fn a_folder_of_backups_means_the_newest_one_of_nomad() {
     assert_eq!(info(fixture("servers/production/backups"))["snapshots"][0]["index"], 95);
     let dir = tempdir().unwrap();
     put(&dir, "a", &bytes("reports/not-nomad/vault.snap"));
-    refused(&["audit", dir.path().to_str().unwrap()], &["Vault"]);
+    snapshot!(refusal(&["audit", dir.path().to_str().unwrap()]));
     put(&dir, "b", &bytes("servers/production/backups/b1.snap"));
     assert_eq!(info(&dir)["snapshots"][0]["index"], 19);
 }
@@ -98,10 +100,10 @@ fn a_folder_of_backups_means_the_newest_one_of_nomad() {
 fn a_folder_with_one_json_log_is_read_and_several_are_named() {
     let dir = tempdir().unwrap();
     put(&dir, "notes.txt", b"the cluster is down");
-    let first = put(&dir, "s1.gz", &bytes("oracles/real-2.0.5/s1.logs.ndjson.gz"));
+    put(&dir, "s1.gz", &bytes("oracles/real-2.0.5/s1.logs.ndjson.gz"));
     assert_eq!(info(&dir)["last_index"], 303);
-    let second = put(&dir, "s2.json", &bytes("servers/production/first-line.ndjson"));
-    refused(&["audit", dir.path().to_str().unwrap()], &["several logs", &first, &second]);
+    put(&dir, "s2.json", &bytes("servers/production/first-line.ndjson"));
+    snapshot!(refusal(&["audit", dir.path().to_str().unwrap()]));
 }
 
 #[test]
@@ -132,12 +134,11 @@ fn stray_first_lines_are_skipped() {
 #[test]
 fn other_files_are_called_what_they_are() {
     let dir = tempdir().unwrap();
-    refused(&["audit", &put(&dir, "a", b"7z\xbc\xaf\x27\x1c\0\x04")], &["7z", "unpack"]);
-    refused(&["audit", &put(&dir, "b", br#"{"Job": {}}"#)], &["without JSON log entries"]);
-    refused(
-        &["audit", &put(&dir, "c", br#"{"LogType":"LogNoop","Index":"1"}"#)],
-        &["line 1", "Index must be a whole number"],
-    );
+    snapshot!(joined([
+        refusal(&["audit", &put(&dir, "a", b"7z\xbc\xaf\x27\x1c\0\x04")]),
+        refusal(&["audit", &put(&dir, "b", br#"{"Job": {}}"#)]),
+        refusal(&["audit", &put(&dir, "c", br#"{"LogType":"LogNoop","Index":"1"}"#)])
+    ]));
 }
 
 #[test]
@@ -162,7 +163,7 @@ fn commands_read_standard_input_like_a_file() {
         assert!(file.code < 2, "{line}: {}", file.stderr);
         assert_eq!(piped.stdout, file.stdout.replace(&path, "standard input"), "{line}");
     }
-    refused(&["-"], &["standard input", "empty"]);
+    snapshot!(refusal(&["-"]));
 }
 
 #[test]
@@ -184,19 +185,11 @@ fn moments_are_read_as_people_type_them() {
             assert_eq!(text.parse::<LogMoment>().map(|moment| moment.to_string()).as_deref(), Ok(meant), "{text}");
         }
     }
-    for (text, cause) in [
-        ("14:06 CET", "time zone"),
-        ("01/02/26", "invalid date"),
-        ("30.11.2026 14:06", "invalid date"),
-        ("14:00-15:00", "invalid time"),
-        ("25:00:00", "invalid time"),
-        ("2 months ago", "no fixed length"),
-        ("16,09", "invalid index"),
-        ("1M", "invalid index"),
-    ] {
-        assert!(text.parse::<LogMoment>().expect_err(text).contains(cause), "{text}");
-    }
-    refused(&["audit", "--since", "10", "minutes", "ago", &fixture("oracles/healthy")], &["--since '10 minutes ago'"]);
+    let mistakes =
+        ["14:06 CET", "01/02/26", "30.11.2026 14:06", "14:00-15:00", "25:00:00", "2 months ago", "16,09", "1M"];
+    let errors = mistakes.map(|text| format!("{text}: {}", text.parse::<LogMoment>().expect_err(text)));
+    snapshot!("invalid_moments", joined(errors));
+    snapshot!(refusal(&["audit", "--since", "10", "minutes", "ago", &fixture("oracles/healthy")]));
     for since in ["10 minutes ago", "yesterday"] {
         assert!(run_to(1, &["audit", "--since", since, &fixture("horizontal_hey")]).stdout.contains("-18"));
     }
@@ -213,14 +206,16 @@ fn filters_ignore_case_and_refuse_what_cannot_match() {
     assert_eq!(first("Index=1,609")["Index"], 1609);
     let register = first("type=NODEREG*");
     assert_eq!(first(&format!("node={}", register["Body"]["Node"]["ID"].as_str().unwrap().to_uppercase())), register);
+    let mut refusals = Vec::new();
     for filter in ["status=runing", "status!=runing", "status=failed"] {
-        refused(&["audit", "--filter", filter, &hey], &[filter, "pending, running, dead"]);
+        refusals.push(refusal(&["audit", "--filter", filter, &hey]));
     }
     for filter in ["alloc=", "index=100,200", "term=99"] {
-        refused(&["audit", "--filter", filter, &hey], &["not found"]);
+        refusals.push(refusal(&["audit", "--filter", filter, &hey]));
     }
     run_to(0, &["restarts", "--filter", "status=FAILED", &hey]);
-    refused(&["restarts", "--filter", "status=dead", &hey], &["cancelled"]);
+    refusals.push(refusal(&["restarts", "--filter", "status=dead", &hey]));
+    snapshot!(joined(refusals));
 }
 
 #[test]

@@ -14,11 +14,13 @@ use raftscope::error::Error;
 use raftscope::evidence::{self, Damage, Scanned};
 use raftscope::replay::{self, ReplayPlan, ReplaySource, Replayed, Subscriber};
 use raftscope::types::Index;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::support::archives::unpack_into;
 use crate::support::commands::{check_schema, run_to};
 use crate::support::dice::{Dice, seed};
+use crate::support::shown::joined;
+use crate::support::transcript::snapshot;
 
 const PAGE: usize = 4096;
 
@@ -467,6 +469,11 @@ fn unpack(archive: &str) -> tempfile::TempDir {
     dir
 }
 
+/// Returns the sentence of each finding that is about the log, and not about a count.
+fn findings_about_the_log(report: &Value) -> String {
+    joined(report["findings"].as_array().unwrap().iter().map(|finding| finding["detail"].as_str().unwrap()))
+}
+
 #[test]
 fn what_lies_before_a_hole_and_after_the_next_snapshot_is_audited() {
     let dir = unpack("oracles/real-1.0.4/s3.tar.gz");
@@ -481,8 +488,7 @@ fn what_lies_before_a_hole_and_after_the_next_snapshot_is_audited() {
     assert_eq!((&report["complete"], &report["evidence"]["base"]["index"]), (&json!(false), &json!(0)));
     let fault = report["faults"].as_array().unwrap().iter().find(|fault| fault["parent"] == "render_report").unwrap();
     assert_eq!((&fault["since"]["index"], &fault["until"]), (&json!(15), &json!({ "between": [142, 281] })));
-    let told = report["findings"].to_string();
-    assert!(told.contains("what entries 143 to 281 did is unknown"), "{told}");
+    snapshot!(findings_about_the_log(&report));
     assert_eq!(run_to(0, &["why", "138", "--json", path]).json()["index"], 138);
 }
 
@@ -495,9 +501,10 @@ fn a_damaged_snapshot_leaves_an_audit_unsure() {
     let from = fixture("oracles/compacted_old_rules");
     fs::copy(from.join("raft.db"), dir.path().join("raft.db")).unwrap();
     let audit = |code| run_to(code, &["audit", "--json", dir.path().to_str().unwrap()]).json();
-    for (harmed, place, other, word) in [
-        ("meta.json", &b"\"Index\":90"[..], &b"\"Index\":91"[..], "meta.json says term 3 and index 91"),
-        ("state.bin", &b"stock_sync"[..], &b"stock_sink"[..], "its CRC does not fit"),
+    let mut shown = Vec::new();
+    for (harmed, place, other) in [
+        ("meta.json", &b"\"Index\":90"[..], &b"\"Index\":91"[..]),
+        ("state.bin", &b"stock_sync"[..], &b"stock_sink"[..]),
     ] {
         for file in ["meta.json", "state.bin"] {
             fs::copy(from.join("snapshots/3-90-1610953454943").join(file), snapshot.join(file)).unwrap();
@@ -508,7 +515,8 @@ fn a_damaged_snapshot_leaves_an_audit_unsure() {
         bytes[at..at + place.len()].copy_from_slice(other);
         fs::write(snapshot.join(harmed), bytes).unwrap();
         let report = audit(3);
-        assert!(report["complete"] == false && report["findings"].to_string().contains(word), "{report}");
+        assert_eq!(report["complete"], false);
+        shown.push(format!("With a changed {harmed}:\n{}\n", findings_about_the_log(&report)));
     }
 
     let dir = unpack("oracles/real-2.0.5/s2.tar.gz");
@@ -516,7 +524,8 @@ fn a_damaged_snapshot_leaves_an_audit_unsure() {
     fs::write(path.join("snapshots/3-292-1796047682289/state.bin"), "").unwrap();
     let report = run_to(3, &["audit", "--json", path.to_str().unwrap()]).json();
     assert_eq!((&report["complete"], &report["evidence"]["entries"]), (&json!(false), &json!(0)));
-    assert!(report["findings"].to_string().contains("entries 228 to 252 are missing"), "{report}");
+    shown.push(format!("With an empty state.bin:\n{}", findings_about_the_log(&report)));
+    snapshot!(joined(shown));
 }
 
 #[test]
@@ -525,7 +534,7 @@ fn snapshots_without_the_log_beside_them_are_not_all() {
     let path = dir.path().join("s2");
     fs::remove_file(path.join("raft.db")).unwrap();
     let path = path.to_str().unwrap();
-    assert!(run_to(2, &["logs", path]).stderr.contains("the log is missing"));
+    snapshot!(run_to(2, &["logs", path]));
     assert_eq!(run_to(3, &["audit", "--json", path]).json()["complete"], false);
 }
 
@@ -540,5 +549,5 @@ fn a_hole_in_a_write_ahead_log_ends_a_stretch() {
     let report = run_to(3, &["audit", "--json", dir.path().to_str().unwrap()]).json();
     // 40 entries before the hole, and 13 after the snapshot at 290.
     assert_eq!((&report["complete"], &report["evidence"]["entries"]), (&json!(false), &json!(53)));
-    assert!(report["findings"].to_string().contains("what entries 41 to 290 did is unknown"), "{report}");
+    snapshot!(findings_about_the_log(&report));
 }

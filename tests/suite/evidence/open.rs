@@ -4,6 +4,8 @@ use crate::support::cases::fixture;
 use std::fs;
 use std::path::Path;
 
+use crate::support::shown::joined;
+use crate::support::transcript::snapshot;
 use raftscope::evidence::Evidence;
 use raftscope::replay;
 
@@ -47,8 +49,7 @@ fn of_several_logs_the_one_with_the_newest_entry_is_read_and_a_note_says_so() {
     let evidence = replay::open(dir.path()).unwrap();
     assert_eq!(last(&evidence), 22);
     assert_eq!(evidence.window.notes.len(), 1);
-    let note = &evidence.window.notes[0];
-    assert!(note.starts_with("3 logs were found") && note.contains("newest"), "{note}");
+    snapshot!(evidence.window.notes[0]);
 }
 
 #[test]
@@ -66,7 +67,7 @@ fn a_log_beside_the_servers_own_is_named_in_a_note() {
 fn a_link_that_leads_round_in_a_circle_ends() {
     let dir = tempfile::tempdir().unwrap();
     std::os::unix::fs::symlink(dir.path(), dir.path().join("again")).unwrap();
-    assert!(refusal(dir.path()).contains("no raft log in this directory"));
+    snapshot!(refusal(dir.path()));
     put("oracles/healthy/raft.db", &dir.path().join("z/log"));
     assert_eq!(last(&replay::open(dir.path()).unwrap()), 22);
 }
@@ -82,25 +83,22 @@ fn what_is_no_log_is_said_in_one_line_with_the_next_step() {
     let mut tar = tar::Builder::new(Vec::new());
     tar.append_path_with_name(fixture("README.md"), "notes.txt").unwrap();
     let tar = tar.into_inner().unwrap();
-    for (path, word) in [
-        (file("notes.tar", &tar), "no raft log in this archive"),
-        (dir.path().join("nowhere"), "no such file or directory"),
-        (file("empty", b""), "the file is empty"),
-        (file("notes.txt", b"the cluster is down\nplease help\n"), "this is a text file"),
-        (file("short", &[1, 2, 3, 0xff]), "too short"),
-        (file("zeros", &[0; 8192]), "begins with zeros"),
-        (file("noise", &[0xd7; 8192]), "no file that raftscope reads"),
-        (dir.path().to_path_buf(), "no raft log in this directory"),
-    ] {
-        let message = refusal(&path);
-        assert!(message.contains(word) && message.contains("give a Nomad data dir"), "{message}");
-    }
+    let paths = [
+        file("notes.tar", &tar),
+        dir.path().join("nowhere"),
+        file("empty", b""),
+        file("notes.txt", b"the cluster is down\nplease help\n"),
+        file("short", &[1, 2, 3, 0xff]),
+        file("zeros", &[0; 8192]),
+        file("noise", &[0xd7; 8192]),
+        dir.path().to_path_buf(),
+    ];
+    snapshot!(joined(paths.map(|path| refusal(&path))));
 }
 
 #[test]
 fn a_bolt_file_of_another_program_is_named_by_its_buckets() {
-    let message = refusal(&fixture("oracles/wal_and_stale_db/wal/wal-meta.db"));
-    assert!(message.contains("buckets stable, wal-meta") && message.contains("write-ahead log"), "{message}");
+    snapshot!(refusal(&fixture("oracles/wal_and_stale_db/wal/wal-meta.db")));
 }
 
 #[test]
@@ -111,19 +109,19 @@ fn a_file_whose_meta_pages_are_both_bad_names_the_reason_and_salvage() {
     bytes[40] ^= 1;
     bytes[4096 + 40] ^= 1;
     fs::write(&path, bytes).unwrap();
-    let message = refusal(&path);
-    assert!(message.contains("its checksum does not fit") && message.contains("--salvage"), "{message}");
+    snapshot!(refusal(&path));
 }
 
 #[test]
 fn a_log_cut_to_its_first_page_says_how_much_is_missing() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");
+    let mut shown = Vec::new();
     for len in [100, 4096, 5000, 8192, 12000] {
         fs::write(&path, &fs::read(fixture("oracles/healthy/raft.db")).unwrap()[..len]).unwrap();
-        let message = refusal(&path);
-        assert!(message.contains("beyond the end of the file") || message.contains("cannot be read"), "{message}");
+        shown.push(format!("{len} bytes: {}", refusal(&path)));
     }
+    snapshot!(joined(shown));
 }
 
 #[test]
@@ -131,8 +129,7 @@ fn an_older_state_without_entries_does_not_stand_in_for_a_lost_log() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");
     fs::write(&path, &fs::read(fixture("horizontal_hey/raft.db")).unwrap()[..2_000_000]).unwrap();
-    let message = refusal(&path);
-    assert!(message.contains("page 836 lies beyond the end") && message.contains("has no entries"), "{message}");
+    snapshot!(refusal(&path));
 }
 
 #[test]

@@ -7,8 +7,10 @@ use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
 use super::input::{bytes, put};
-use crate::support::commands::{check_schema, fixture, refused, run, run_to};
+use crate::support::commands::{check_schema, fixture, run, run_to};
 use crate::support::run::cost;
+use crate::support::shown::{answer_in, joined, messages_of, refusal};
+use crate::support::transcript::snapshot;
 
 pub const RELEASES: [&str; 3] = ["1.3.14", "1.7.7", "1.11.3"];
 
@@ -104,12 +106,14 @@ fn encodings_and_messages_before_the_json_change_no_answer() {
 fn a_truncated_print_is_refused_without_quoting_it() {
     let (dir, text) = (tempdir().unwrap(), print_text());
     let after_secret = text.find(SECRETS[0]).unwrap() + SECRETS[0].len();
+    let mut refusals = Vec::new();
     for end in [40, after_secret, text.len() / 2, text.trim_end().len() - 1] {
         let path = put(&dir, "state.json", &text.as_bytes()[..end]);
-        refused(&["audit", &path], &["printed state", "truncated"]);
+        refusals.push(refusal(&["audit", &path]));
         assert!(!run(&["audit", &path]).stderr.contains(SECRETS[0]));
     }
-    refused(&["audit", &put(&dir, "twice", text.repeat(2).as_bytes())], &["a second printed state"]);
+    refusals.push(refusal(&["audit", &put(&dir, "twice", text.repeat(2).as_bytes())]));
+    snapshot!(joined(refusals));
 }
 
 #[test]
@@ -170,7 +174,7 @@ fn rows_that_were_cut_down_give_no_false_problem() {
                 .for_each(|row| *row.pointer_mut(field).unwrap() = value.clone());
         });
         if table == "Jobs" {
-            refused(&["doctor", &path], &["no job specifications"]);
+            snapshot!(refusal(&["doctor", &path]));
             continue;
         }
         let report = doctor(1, &[&path]);
@@ -194,18 +198,20 @@ fn the_filtered_output_of_state_gives_no_all_clear() {
 fn no_command_takes_a_missing_table_for_an_empty_one() {
     let dir = tempdir().unwrap();
     let metrics = run_to(0, &["doctor", "--format", "prometheus", &without(&dir, "Allocs")]);
-    assert!(!metrics.stdout.contains("raftscope_job_down{") && metrics.stderr.contains("lacks allocations"));
-    for (table, command, words) in [
-        ("Allocs", &["find", ".Allocs | length == 0"][..], "lacks Allocs"),
-        ("Allocs", &["why", "0000aaaa"], "lacks allocations"),
-        ("Allocs", &["restarts"], "lacks allocations"),
-        ("Allocs", &["audit", "--filter=namespace=default", "--format=junit"], "lacks allocations"),
-        ("Jobs", &["history", "nothing"], "lacks jobs"),
-        ("JobVersions", &["spec", "--version=7", "web"], "lacks JobVersions"),
+    assert!(!metrics.stdout.contains("raftscope_job_down{"));
+    let mut shown = vec![messages_of(metrics)];
+    for (table, command) in [
+        ("Allocs", &["find", ".Allocs | length == 0"][..]),
+        ("Allocs", &["why", "0000aaaa"]),
+        ("Allocs", &["restarts"]),
+        ("Allocs", &["audit", "--filter=namespace=default", "--format=junit"]),
+        ("Jobs", &["history", "nothing"]),
+        ("JobVersions", &["spec", "--version=7", "web"]),
     ] {
         let output = run_to(3, &[command, &[&without(&dir, table)]].concat());
-        assert!(output.stderr.contains(words), "{command:?}: {}", output.stderr);
+        shown.push(format!("Without {table}:\n{}", messages_of(output)));
     }
+    snapshot!(joined(shown));
 }
 
 #[test]
@@ -236,7 +242,7 @@ fn a_repair_becomes_a_hint_while_the_scheduler_may_be_paused() {
     let problem = &doctor(1, &["shop/api", &path])["problems"][0];
     let hint = problem["hints"][0].as_str().unwrap();
     assert!(problem["repair"].is_null(), "{problem}");
-    assert!(hint.contains("`nomad job revert -namespace=shop api 0`") && hint.contains("not paused"), "{hint}");
+    snapshot!(hint);
 }
 
 #[test]
@@ -247,7 +253,7 @@ fn the_output_of_state_keeps_its_coverage_when_it_is_read_again() {
     assert!(state.json().get("Nodes").is_none());
     let again = doctor(1, &[&put(&dir, "again.json", state.stdout.as_bytes())]);
     assert!(again["coverage"]["unchecked"].as_array().unwrap().contains(&json!("nodes")));
-    assert!(run_to(3, &["state", "--tables", "Nodes", &without(&dir, "Nodes")]).stderr.contains("lacks Nodes"));
+    snapshot!(messages_of(run_to(3, &["state", "--tables", "Nodes", &without(&dir, "Nodes")])));
     run_to(3, &["state", "--jq", ".Nodes | length", &without(&dir, "Nodes")]);
 }
 
@@ -255,12 +261,14 @@ fn the_output_of_state_keeps_its_coverage_when_it_is_read_again() {
 fn a_ledger_and_the_option_backup_refuse_prints_and_bundles() {
     let dir = tempdir().unwrap();
     let ledger = dir.path().join("ledger.db");
-    for (name, noun) in [("raft-state.json.xz", "printed state"), ("debug-all.tgz", "debug bundle")] {
+    let mut refusals = Vec::new();
+    for name in ["raft-state.json.xz", "debug-all.tgz"] {
         let path = recorded("1.7.7", name);
-        refused(&["audit", "--db", ledger.to_str().unwrap(), &path], &[noun, "ledger"]);
-        refused(&["state", "--backup", &path, &fixture("oracles/healthy")], &[noun, "--backup"]);
+        refusals.push(refusal(&["audit", "--db", ledger.to_str().unwrap(), &path]));
+        refusals.push(refusal(&["state", "--backup", &path, &fixture("oracles/healthy")]));
         assert!(!ledger.exists());
     }
+    snapshot!(joined(refusals));
 }
 
 #[test]
@@ -280,9 +288,8 @@ fn a_json_log_keeps_its_times_and_its_hidden_values_are_unknown() {
 #[ignore = "runs in CI"]
 fn an_answer_from_a_print_speaks_of_no_log_that_begins_later() {
     let dir = tempdir().unwrap();
-    let print = put(&dir, "hey.json", run_to(0, &["state", "--json", &fixture("horizontal_hey")]).stdout.as_bytes());
-    let audit = run_to(1, &["audit", &print]).stdout;
-    assert!(audit.contains("since entry 3045 or earlier\n"), "{audit}");
+    put(&dir, "hey.json", run_to(0, &["state", "--json", &fixture("horizontal_hey")]).stdout.as_bytes());
+    snapshot!(answer_in(&dir, 1, "audit hey.json"));
     let report = run(&["report", "--format", "md", "-o", "-", &recorded("1.11.3", "snapshot-state.json.xz")]).stdout;
     assert!(report.contains("version 0 submitted") && !report.contains("before the log"), "{report}");
 }

@@ -10,6 +10,7 @@ use crate::support::synth::bolt::{Db, Layout, Order, Transaction};
 use crate::support::synth::history::{Entry, History, LogType, Plot};
 use crate::support::synth::wal::Wal;
 use crate::support::synth::{put, write_bolt};
+use crate::support::transcript::snapshot;
 use serde_json::Value;
 
 const PAGE: usize = 4096;
@@ -148,7 +149,7 @@ fn a_file_without_a_page_says_that_nothing_can_be_carved() {
     fs::write(&path, [0; 20_000]).unwrap();
     let ran = run(&["logs", "--salvage", path.to_str().unwrap()]);
     assert_eq!(ran.code, 2);
-    assert!(ran.stderr.contains("nothing can be carved"), "{}", ran.stderr);
+    snapshot!(ran);
 }
 
 /// The carved rows of a write-ahead log whose live rows are those of `logs`.

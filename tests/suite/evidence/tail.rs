@@ -7,10 +7,12 @@ use std::path::Path;
 
 use crate::support::cases;
 use crate::support::commands::{fixture, run_to};
+use crate::support::shown::joined;
 use crate::support::synth::bolt::Layout;
 use crate::support::synth::history::{History, Plot};
 use crate::support::synth::wal::Wal;
 use crate::support::synth::{write_bolt, write_wal};
+use crate::support::transcript::snapshot;
 use flate2::Compression;
 
 const PAGE: usize = 4096;
@@ -139,8 +141,11 @@ fn a_whole_log_misses_nothing() {
 fn a_list_of_segments_without_them_is_no_empty_log() {
     let dir = tempfile::tempdir().unwrap();
     fs::copy(fixture("oracles/wal_and_stale_db/wal/wal-meta.db"), dir.path().join("wal-meta.db")).unwrap();
+    let mut shown = Vec::new();
     for command in ["info", "logs", "audit", "state"] {
         let told = run_to(2, &[command, dir.path().to_str().unwrap()]);
-        assert!(told.stdout.is_empty() && told.stderr.contains("none of its segments can be read"), "{}", told.stderr);
+        assert_eq!(told.stdout, "");
+        shown.push(told);
     }
+    snapshot!(joined(shown));
 }

@@ -4,6 +4,8 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::support::commands::{Output, fixture, run_to};
+use crate::support::shown::{answer_in, joined, messages_of};
+use crate::support::transcript::snapshot;
 
 pub(super) fn registration(index: u64, job: Value) -> Value {
     let namespace = job["Namespace"].as_str().unwrap_or("default").to_owned();
@@ -31,7 +33,8 @@ pub(super) fn write_log(folder: &TempDir, entries: &[Value]) -> String {
 
 fn audit(code: i32, entries: &[Value]) -> Output {
     let folder = TempDir::new().unwrap();
-    run_to(code, &["audit", "--all", "--rules", "1.0.4", &write_log(&folder, entries)])
+    write_log(&folder, entries);
+    answer_in(&folder, code, "audit --all --rules 1.0.4 log.ndjson")
 }
 
 #[track_caller]
@@ -94,12 +97,9 @@ fn copies_are_one_entry_and_other_content_names_its_index() {
     let folder = TempDir::new().unwrap();
     let mut reordered = parent(1);
     reordered.sort_all_objects();
-    let log = write_text(&folder, &format!("{}\n{reordered:#}\n", parent(1)));
-    assert_says(&run_to(0, &["audit", "--rules", "1.0.4", &log]), "1 entry is a copy");
-
-    let ran = audit(3, &[parent(1), child(2, ""), child(3, ""), child(2, "running")]);
-    assert_says(&ran, "line 4: index 2 already belongs to another entry, in line 2");
-    assert!(!ran.stdout.contains("entry 4"), "{}", ran.stdout);
+    write_text(&folder, &format!("{}\n{reordered:#}\n", parent(1)));
+    let copies = answer_in(&folder, 0, "audit --rules 1.0.4 log.ndjson");
+    snapshot!(joined([copies, audit(3, &[parent(1), child(2, ""), child(3, ""), child(2, "running")])]));
 }
 
 #[test]
@@ -110,17 +110,14 @@ fn a_mistake_names_its_key_and_its_line() {
         entry
     };
     let groups = json!({"Job": {"TaskGroups": [{"Count": 1}, {"Count": "2"}]}});
-    for (entry, words) in [
-        (with("Body", Value::Null), "line 2: the entry has no Body"),
-        (with("Body", json!({"Job": {"Periodic": true}})), "line 2: Body.Job.Periodic holds a boolean"),
-        (with("Body", groups), "line 2: Body.Job.TaskGroups[1].Count holds"),
-        (with("CommandType", "Register".into()), "line 2: unknown CommandType \"Register\""),
-        (with("Term", "2".into()), "line 2: Term must be a whole number"),
-    ] {
-        let ran = audit(3, &[parent(1), entry]);
-        assert_says(&ran, words);
-        assert!(!ran.stdout.contains("crashes") && !ran.stdout.contains("term 0"), "{}", ran.stdout);
-    }
+    let entries = [
+        with("Body", Value::Null),
+        with("Body", json!({"Job": {"Periodic": true}})),
+        with("Body", groups),
+        with("CommandType", "Register".into()),
+        with("Term", "2".into()),
+    ];
+    snapshot!(joined(entries.map(|entry| audit(3, &[parent(1), entry]))));
 }
 
 #[test]
@@ -139,11 +136,11 @@ fn a_request_without_a_namespace_names_that_key() {
 #[test]
 fn a_typed_log_gets_no_needless_advice() {
     let folder = TempDir::new().unwrap();
-    let log = write_log(&folder, &[parent(1), child(2, "running")]);
-    let ran = run_to(1, &["audit", &log]);
-    assert_eq!((ran.stderr.as_str(), ran.stdout.matches("--rules").count()), ("", 1));
-    assert!(!ran.stdout.contains("newer copy"), "{}", ran.stdout);
-    assert_says(&run_to(1, &["audit", "-v", &log]), "does not preserve binary values");
+    write_log(&folder, &[parent(1), child(2, "running")]);
+    snapshot!(joined([
+        answer_in(&folder, 1, "audit log.ndjson").to_string(),
+        messages_of(answer_in(&folder, 1, "audit -v log.ndjson"))
+    ]));
 }
 
 #[test]

@@ -3,6 +3,8 @@
 use serde_json::Value;
 
 use crate::support::commands::{fixture, run_to};
+use crate::support::shown::{answer_in, joined, messages_of};
+use crate::support::transcript::snapshot;
 
 fn thawed() -> String {
     fixture("servers/disasters/frozen-leader-thawed.tar.xz")
@@ -14,7 +16,7 @@ fn history_marks_them_and_spec_warns() {
     let unproven: Vec<&Value> =
         acts.iter().filter(|act| act["standing"] == "unproven").map(|act| &act["index"]).collect();
     assert_eq!(unproven, [1571, 1572, 1573, 1574, 1576, 1577, 1578]);
-    assert!(run_to(3, &["spec", "j773", &thawed()]).stderr.contains("entry 1578 is unproven"));
+    snapshot!(messages_of(run_to(3, &["spec", "j773", &thawed()])));
 }
 
 #[test]
@@ -23,9 +25,11 @@ fn a_ledger_knows_them_too() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     run_to(0, &["audit", "--keep-specs", "--db", &ledger, &thawed()]);
-    assert!(run_to(3, &["history", "web", &ledger]).stdout.contains("purged (unproven"));
-    assert!(!run_to(3, &["history", "--committed-only", "web", &ledger]).stdout.contains("purged"));
-    assert!(run_to(3, &["spec", "j773", &ledger]).stderr.contains("entry 1578 is unproven"));
+    snapshot!(joined([
+        answer_in(&dir, 3, "history web ledger.db").to_string(),
+        answer_in(&dir, 3, "history --committed-only web ledger.db").to_string(),
+        messages_of(answer_in(&dir, 3, "spec j773 ledger.db"))
+    ]));
     assert_eq!(run_to(3, &["spec", "--committed-only", "j773", &ledger]).stdout, "");
 }
 

@@ -17,7 +17,9 @@ use serde_json::Value;
 use crate::support::cases::fixture;
 use crate::support::dice::{Dice, seed};
 use crate::support::rows::whole_state;
+use crate::support::shown::joined;
 use crate::support::table_judge::{differences, saved_tables};
+use crate::support::transcript::snapshot;
 
 /// A log without its entries before `first`, and with `added_terms` more in the term of each entry.
 struct Compacted {
@@ -113,7 +115,7 @@ fn a_backup_and_a_compacted_log_give_the_states_of_the_whole_log() {
 fn a_backup_with_another_term_than_its_entry_is_refused() {
     let mut source = compacted(&fixture("reports/backups-hide-the-past/raft.tar.gz"), 77, 1);
     let error = source.add_backups(&[fixture("reports/backups-hide-the-past/backups/noon.snap")], ()).unwrap_err();
-    assert!(error.to_string().contains("entry 148 of term 2, but the log's entry 148 has term 3"), "{error}");
+    snapshot!(error);
 }
 
 #[test]
@@ -126,5 +128,5 @@ fn a_replay_from_a_backup_is_checked_even_if_it_ends_before_the_next_snapshot() 
     let range = Range { since: None, until: Some(LogMoment::At(160)) };
     let mut warnings = Warnings::default();
     source.replay(&ReplayPlan { purpose: Purpose::State, range, ..ReplayPlan::default() }, &mut warnings).unwrap();
-    assert!(warnings.0.iter().any(|text| text.contains("the snapshot at entry 175 disagrees")), "{:?}", warnings.0);
+    snapshot!(joined(&warnings.0));
 }

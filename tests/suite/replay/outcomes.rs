@@ -4,7 +4,9 @@ use serde_json::{Value, json};
 
 use crate::follow::recordings::Playback;
 use crate::support::commands::{fixture, run, run_to};
+use crate::support::shown::answer_in;
 use crate::support::story::wire::Request;
+use crate::support::transcript::snapshot;
 
 /// A message type of Nomad Enterprise, with an empty map as its body.
 const ENTERPRISE_ENTRY: [u8; 2] = [68, 0x80];
@@ -150,7 +152,7 @@ fn a_snapshot_after_a_made_up_unknown_filter_is_no_finding() {
         Request::EvalDelete.encode(&json!({"Filter": r"JobID matches `\pLispatch-`", "PerPage": 2}));
     let dir = log.compacted(log.snapshot_indexes()[0], u64::MAX, log.last_index());
     let audit = run_to(0, &["audit", "--all", "--json", dir.path().to_str().unwrap()]);
-    assert!(audit.stderr.contains("entry 12: raftscope cannot evaluate the filter"), "{}", audit.stderr);
+    snapshot!(audit.stderr);
     assert!(!audit.stdout.contains("snapshot_mismatch"), "{}", audit.stdout);
 
     // The doubt does not explain a job that the snapshot lacks.
@@ -198,7 +200,7 @@ fn a_ledger_keeps_the_doubt() {
     let ledger = dir.path().join("ledger.db");
     let ledger = ledger.to_str().unwrap();
     run_to(0, &["audit", "--db", ledger, &log("tag-of-old-version")]);
-    assert!(run_to(0, &["why", "17", ledger]).stdout.contains("job_tracked_versions"));
+    snapshot!(answer_in(&dir, 0, "why 17 ledger.db"));
 }
 
 #[test]

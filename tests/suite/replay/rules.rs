@@ -1,6 +1,8 @@
 //! `rules`: the list of switches, and what differs between two versions.
 
-use crate::support::commands::{check_schema, fixture, refused, run, run_to};
+use crate::support::commands::{check_schema, fixture, run, run_to};
+use crate::support::shown::{joined, messages_of, refusal};
+use crate::support::transcript::snapshot;
 use serde_json::json;
 
 #[test]
@@ -27,14 +29,15 @@ fn two_versions_are_compared_and_one_is_described() {
     let one = run_to(0, &["rules", "1.0.4", "--json"]).json();
     check_schema("rules", &one);
     assert!(one.as_array().unwrap().iter().any(|r| r["switch"] == "sysbatch" && r["a"] == false));
-    let same = run_to(0, &["rules", "1.0.4", "1.0.4"]);
-    assert!(same.stderr.contains("alike"), "{}", same.stderr);
+    snapshot!(run_to(0, &["rules", "1.0.4", "1.0.4"]));
 }
 
 #[test]
 fn what_is_no_version_is_refused() {
-    refused(&["rules", "1.0", "1.0.4"], &["rules: ", "1.6.2"]);
-    refused(&["timeline", "--rules", "1.0.3", "--rules", "1.0.4"], &["only `diff`"]);
+    snapshot!(joined([
+        refusal(&["rules", "1.0", "1.0.4"]),
+        refusal(&["timeline", "--rules", "1.0.3", "--rules", "1.0.4"])
+    ]));
 }
 
 #[test]
@@ -42,18 +45,16 @@ fn what_is_no_version_is_refused() {
 fn the_rules_are_mentioned_only_if_others_are_possible_and_would_count_differently() {
     let hey = fixture("horizontal_hey");
     assert_eq!(run_to(1, &["audit", &hey]).stderr, "", "the last line of an audit has the version");
+    let mut shown = Vec::new();
     for command in ["timeline", "state"] {
-        let brief = run_to(0, &[command, &hey]).stderr;
-        assert!(brief.starts_with("note: replaying as Nomad 1.0.5; other versions that fit may differ (see -v)\n"));
-        let told = run_to(0, &[command, "-v", &hey]).stderr;
-        let note = "replaying as Nomad 1.0.5 (1.0.0 to 1.0.5 fit); 1.0.0 to 1.0.3 would count differently at entry 15";
-        assert!(told.contains(note), "{told}");
+        shown.push(messages_of(run_to(0, &[command, &hey])));
+        shown.push(messages_of(run_to(0, &[command, "-v", &hey])));
         for case in ["oracles/healthy", "oracles/compacted_mismatch", "oracles/compacted_old_rules"] {
-            let told = run_to(0, &[command, &fixture(case)]).stderr;
-            assert!(!told.contains("replaying as"), "{case}: {told}");
+            shown.push(messages_of(run_to(0, &[command, &fixture(case)])));
         }
-        assert!(!run_to(0, &[command, "--rules", "1.0.4", &hey]).stderr.contains("replaying as"));
+        shown.push(messages_of(run_to(0, &[command, "--rules", "1.0.4", &hey])));
     }
+    snapshot!(joined(shown));
 }
 
 #[test]

@@ -20,7 +20,9 @@ use crate::support::archives::unpack_into;
 use crate::support::cases;
 use crate::support::commands::{check_schema, fixture, run_to};
 use crate::support::sampling::every_nth;
+use crate::support::shown::{answer_in_fixtures, joined, messages_of};
 use crate::support::synth::server::{Backend, StandInServer, describe_state};
+use crate::support::transcript::snapshot;
 
 const RECORDED: [&str; 9] = ["1.3.14", "1.4.9", "1.5.0", "1.5.6", "1.6.3", "1.7.7", "1.9.7", "1.11.2", "1.11.3"];
 
@@ -170,17 +172,16 @@ fn a_later_evaluation_or_plan_proves_that_a_scaling_was_applied() {
         source.evidence.log = Box::new(log);
         replayed(source, RulesName::Auto).0.chosen.to_string()
     };
-    assert!(chosen(scaling, None).contains("2.0.1 to 2.0.4 would refuse entry 20"));
-    assert_eq!(chosen(evaluation, None), "replaying as Nomad 1.11.3 (1.11.1 to 2.0.0 fit)");
-    assert_eq!(chosen(plan, Some(evaluation)), "replaying as Nomad 1.11.3 (1.11.1 to 2.0.0 fit)");
+    snapshot!(joined([chosen(scaling, None), chosen(evaluation, None), chosen(plan, Some(evaluation))]));
 }
 
 #[test]
 fn a_disagreement_on_a_refusal_is_mentioned_if_the_answer_includes_it() {
     let log = fixture("replay/versions/1.5.6/raft.tar.xz");
-    let notes = run_to(0, &["timeline", "-v", &log]).stderr;
-    assert!(notes.contains("1.5.6 (1.5.0 to 1.5.17 fit); 1.5.13 to 1.5.17 would refuse entry 44"), "{notes}");
-    assert!(!run_to(0, &["timeline", "--until", "20", &log]).stderr.contains("replaying as"));
+    snapshot!(joined([
+        messages_of(run_to(0, &["timeline", "-v", &log])),
+        messages_of(run_to(0, &["timeline", "--until", "20", &log]))
+    ]));
 }
 
 #[test]
@@ -251,8 +252,7 @@ fn three_upgrades_are_three() {
     assert_eq!(versions(&replay), ["1.4.9", "1.6.3", "1.7.7", "1.9.7"]);
     let firsts: Vec<u64> = replay.chosen.stretches.iter().map(|stretch| stretch.first_index.0).collect();
     assert_eq!(firsts, [0, 25, 36, 59]);
-    let info = run_to(0, &["info", &fixture(name)]).stdout;
-    assert!(info.contains("before 1.8.0, in term 4 (by the keys of entry 48)"), "{info}");
+    snapshot!(answer_in_fixtures(0, &format!("info {name}")));
 }
 
 #[test]
@@ -397,14 +397,9 @@ fn a_snapshot_that_cannot_be_decoded_in_full_makes_answers_incomplete() {
 #[test]
 fn enterprise_entries_and_records_are_called_that() {
     let (replay, answers) = inferred("reports/enterprise-entry/logs.ndjson");
-    assert!(answers.refusals[0].starts_with("a Nomad Enterprise entry (type 71)"), "{:?}", answers.refusals);
-    assert_eq!(
-        replay.reached.reasons(),
-        ["entries of Nomad Enterprise, at index 3: what they did is not in the answer"]
-    );
 
     let (_dir, raft) = unpacked("servers/production/run-4.tar.xz");
     append_to_snapshots(&raft, b"\x42\x80");
     let warnings = run_to(0, &["audit", raft.to_str().unwrap()]).stderr;
-    assert!(warnings.contains("Nomad Enterprise records are left out: 1 of type 66"), "{warnings}");
+    snapshot!(joined([answers.refusals[0].clone(), joined(replay.reached.reasons()), warnings]));
 }

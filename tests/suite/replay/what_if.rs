@@ -5,8 +5,10 @@ use crate::support::commands;
 use std::ops::RangeInclusive;
 
 use crate::support::cases::{self, Store};
-use crate::support::commands::{fixture, refused, run, run_to};
+use crate::support::commands::{fixture, run, run_to};
 use crate::support::rows::whole_state;
+use crate::support::shown::{joined, refusal};
+use crate::support::transcript::snapshot;
 use raftscope::audit::Audit;
 use raftscope::audit::finding::FindingKind;
 use raftscope::entry::encode;
@@ -213,13 +215,15 @@ fn altered_output_says_so_and_what_cannot_be_altered_is_told() {
     let hey = fixture("horizontal_hey");
     let ran = run(&["timeline", "--skip", "1609", "--patch", "1668: .Job.Status = \"\"", "--last-index", "5", &hey]);
     assert_eq!(ran.code, 0);
-    assert!(ran.stderr.contains("did not happen (skip 1609; patch 1668: .Job.Status = \"\")"), "{}", ran.stderr);
-    refused(&["timeline", "--skip", "9999", &hey], &["there is no entry 9999", "the last one is 3045"]);
-    refused(&["timeline", "--skip", "1609", "--skip", "1609", &hey], &["--skip 1609"]);
-    refused(&["timeline", "--patch", "1609 .Job", &hey], &["1609: .Job.Status"]);
-    refused(&["timeline", "--patch", "1609: .Job.", &hey], &["--patch"]);
-    refused(&["timeline", "--patch", "1609: .Job.Status, 1", &hey], &["--patch 1609", "2 values"]);
-    refused(&["timeline", "--patch", "1609: .Job = 5", &hey], &["--patch 1609", "none of its type"]);
+    snapshot!("warning_about_an_altered_log", ran.stderr);
+    snapshot!(joined([
+        refusal(&["timeline", "--skip", "9999", &hey]),
+        refusal(&["timeline", "--skip", "1609", "--skip", "1609", &hey]),
+        refusal(&["timeline", "--patch", "1609 .Job", &hey]),
+        refusal(&["timeline", "--patch", "1609: .Job.", &hey]),
+        refusal(&["timeline", "--patch", "1609: .Job.Status, 1", &hey]),
+        refusal(&["timeline", "--patch", "1609: .Job = 5", &hey])
+    ]));
 }
 
 #[test]

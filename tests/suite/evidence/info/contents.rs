@@ -5,6 +5,8 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::support::commands::{check_schema, fixture, run_to};
+use crate::support::shown::answer_in_fixtures;
+use crate::support::transcript::snapshot;
 
 const BACKUP: &str = "reports/snapshot-size/backup.snap";
 
@@ -34,12 +36,7 @@ fn tables_have_the_sizes_that_nomad_reports() {
 
 #[test]
 fn children_count_for_their_parent() {
-    let text = run_to(0, &["info", "--types", &fixture(BACKUP)]).stdout;
-    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    for expected in ["777 records, 3.4 MiB", "Eval 302 219 KiB", "Evaluations default thumbs 3.3 MiB 150 151 0 300"] {
-        assert!(text.contains(expected), "{expected}: {text}");
-    }
-    assert!(!text.contains("The largest entries"), "{text}");
+    snapshot!(answer_in_fixtures(0, &format!("info --types {BACKUP}")));
 }
 
 #[test]

@@ -3,6 +3,8 @@
 use std::fs;
 
 use crate::support::commands::{check_schema, fixture, run_to};
+use crate::support::shown::{joined, messages_of};
+use crate::support::transcript::snapshot;
 use serde_json::{Value, json};
 
 mod contents;
@@ -64,12 +66,14 @@ fn a_snapshot_alone_is_told_and_a_truncated_one_is_told_to_be() {
     check_schema("info", &told.json());
     assert_eq!(told.json()["snapshots"][0]["checksum"], "bad");
     assert!(told.json()["window"].get("base").is_none(), "{}", told.stdout);
-    assert!(told.stderr.contains("it is truncated: state.bin ends at byte"), "{}", told.stderr);
+    let mut shown = vec![messages_of(told)];
     // No partial state as if it were whole.
     for command in ["state", "audit", "timeline"] {
         let ran = run_to(2, &[command, cut]);
-        assert!(ran.stdout.is_empty() && ran.stderr.contains("it is truncated"), "{command}: {}", ran.stderr);
+        assert_eq!(ran.stdout, "");
+        shown.push(ran.to_string());
     }
+    snapshot!(joined(shown));
 }
 
 #[test]

@@ -9,6 +9,7 @@ use crate::support::commands::{copy_tree, fixture, run_to};
 use crate::support::synth::bolt::Layout;
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::write_entries;
+use crate::support::transcript::snapshot;
 
 const EXTENT: &str = "[.store, .first_index, .last_index, .gaps, .restores]";
 
@@ -18,9 +19,7 @@ fn a_server_that_went_back_uses_raft_db_and_the_write_ahead_log_fills_its_gap() 
     let path = recording("back-to-bolt-rename-early");
     let ran = run_to(3, &["info", "--jq", EXTENT, &path]);
     assert_eq!(ran.json(), json!(["boltdb", 24, 289, [{"first": 128, "last": 132}], null]));
-    for words in ["raft.db, which ends at entry 289", "wal, which ends at entry 232", "entries 133 to 232 come from"] {
-        assert!(ran.stderr.contains(words), "{}", ran.stderr);
-    }
+    snapshot!(ran.stderr);
     // From the snapshot at 228, past the one at 232.
     let audit = run_to(0, &["audit", "--jq", "[.evidence.entries, .restores]", &path]);
     assert_eq!(audit.json(), json!([61, null]));

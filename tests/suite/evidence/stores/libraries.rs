@@ -5,7 +5,8 @@ use std::fs;
 use serde_json::json;
 
 use super::{Migrating, info, recording, unpacked};
-use crate::support::commands::refused;
+use crate::support::shown::{joined, refusal};
+use crate::support::transcript::snapshot;
 
 const EXTENT: &str = "[.first_index, .last_index, .gaps, .damage]";
 
@@ -25,13 +26,13 @@ fn zeros_are_damage_in_a_segment_that_had_entries() {
     let mut bytes = vec![0; 3 << 20];
     bytes[(3 << 20) - 1] = 1;
     fs::write(newest, bytes).unwrap();
-    assert!(info(3, dir.path(), ".damage").to_string().contains("does not begin like a segment"));
+    let damage = info(3, dir.path(), ".damage");
 
     let mut compacted = Migrating::new();
     compacted.migrate();
     compacted.store().compact(2);
     fs::write(compacted.raft.join("wal/00000000000000000001-0000000000000000.wal"), vec![0; 1 << 20]).unwrap();
-    refused(&["info", compacted.raft.to_str().unwrap()], &["does not begin like a segment"]);
+    snapshot!(joined([format!("{damage:#}"), refusal(&["info", compacted.raft.to_str().unwrap()]).to_string()]));
 }
 
 #[test]
@@ -41,5 +42,5 @@ fn a_meta_page_in_the_wrong_place_is_damage_in_a_copy_too() {
     let mut bytes = fs::read(&path).unwrap();
     bytes.copy_within(4096..8192, 0);
     fs::write(&path, bytes).unwrap();
-    assert!(info(3, &path, ".damage").to_string().contains("it is a copy of the other one"));
+    snapshot!(format!("{:#}", info(3, &path, ".damage")));
 }

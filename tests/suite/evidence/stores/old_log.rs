@@ -6,6 +6,8 @@ use serde_json::json;
 
 use super::info;
 use crate::support::commands::{fixture, run_to};
+use crate::support::shown::{answer_in_fixtures, joined, messages_of};
+use crate::support::transcript::snapshot;
 
 const VERSIONS: &str = "[.writer.at_least, .writer.before, .versions[].rules]";
 
@@ -13,9 +15,10 @@ const VERSIONS: &str = "[.writer.at_least, .writer.before, .versions[].rules]";
 fn it_is_replayed_as_0_8_and_says_so() {
     let path = fixture("servers/stores/very-old-log.ndjson");
     assert_eq!(info(0, &path, VERSIONS), json!(["0.1.0", "0.12.0", "0.8.0"]));
-    let words = "0.8.0 (the oldest known rules; the log is older than Nomad 0.8.0; a node reports 0.3.2)";
-    assert!(run_to(0, &["info", &path]).stdout.contains(words));
-    assert!(run_to(0, &["state", &path]).stderr.contains("replaying it as 0.8.0"));
+    snapshot!(joined([
+        answer_in_fixtures(0, "info servers/stores/very-old-log.ndjson").to_string(),
+        messages_of(run_to(0, &["state", &path]))
+    ]));
 }
 
 #[test]
