@@ -37,7 +37,8 @@ fn the_failures_of_a_system_job_need_no_right_to_read_nodes() {
     snapshot!(reproducible([
         cluster.run(1, "doctor --task-logs ingress"),
         cluster.run(1, "doctor --task-logs half"),
-        cluster.run(1, "doctor --task-logs patch"),
+        // The start of this problem varies by a second from run to run.
+        cluster.run(1, "doctor --task-logs -r --jq .problems[].text patch"),
         cluster.run(3, "doctor agent")
     ]));
 }
