@@ -169,7 +169,8 @@ pub struct DiskFull {
 #[test]
 fn a_stored_symptom_needs_no_field_that_old_ledgers_lack() {
     let listed = BTreeSet::from_iter(include_str!("stored_fields.txt").split_whitespace());
-    let mut unlisted = required_fields(&code_in(&in_repository("src/doctor/checks")));
+    let code = code_in(&in_repository("src/doctor/checks")) + &code_in(&in_repository("src/doctor/types"));
+    let mut unlisted = required_fields(&code);
     unlisted.retain(|field| !listed.contains(field.as_str()));
     assert!(
         unlisted.is_empty(),

@@ -11,7 +11,7 @@ use raftscope::audit::{Audit, AuditResults};
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::fsm::Fsm;
 use raftscope::fsm::state::State;
-use raftscope::replay::reconstruct::{Reconstruction, StatelessEntries};
+use raftscope::replay::reconstruct::{Reconstruction, UnreplayedEntries};
 use raftscope::replay::{Replay, ReplayPlan, ReplaySource, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
 
@@ -127,7 +127,7 @@ impl WholeLog {
     fn cut(&self, first: usize, snapshot: usize) -> BTreeSet<Statement> {
         let state = &self.states[snapshot];
         let range = Index(first as u64)..=Index(snapshot as u64);
-        let entries = StatelessEntries { log: &*self.replay.evidence.log, range, snapshot: Some(state), anchor: None };
+        let entries = UnreplayedEntries { log: &*self.replay.evidence.log, range, snapshot: Some(state), anchor: None };
         let stretches = entries.reconstruct(&Fsm::new(self.replay.chosen.rules.clone()));
         let reconstruction = Arc::new(Reconstruction::from(stretches));
         let mut audit = Audit::new(MessageTypes::new()).with_reconstruction(reconstruction.clone());

@@ -167,7 +167,7 @@ const READERS_OF_OTHER_ROWS: &[&str] = &[
     "src/cluster/acts/read/before_log.rs",
     "src/cluster/acts/read/jobs.rs",
     "src/cluster/acts/read/links.rs",
-    "src/cluster/acts/read/lives.rs",
+    "src/cluster/acts/read/lifecycles.rs",
     "src/cluster/acts/read/object_acts.rs",
     "src/cluster/acts/senders.rs",
     "src/cluster/acts/storage.rs",

@@ -9,15 +9,15 @@
 
 mod answers;
 mod before_log;
-mod carried_lives;
+mod carried_lifecycles;
 mod cluster;
 mod context;
 mod deployments;
 mod inferred;
 mod jobs;
 mod launches;
+mod lifecycles;
 mod links;
-mod lives;
 mod losses;
 mod names;
 mod nodes;
@@ -55,7 +55,7 @@ use crate::replay::{Rebased, Replay, Replayed, Subscriber, committed};
 use crate::rows::{self, Bodies, LogBodies, Row, StateRow};
 use crate::types::{Index, JobKey, Term};
 use answers::OpenRequests;
-pub(crate) use carried_lives::{carried_evals, is_placement};
+pub(crate) use carried_lifecycles::{carried_evals, is_placement};
 use context::StopOrders;
 use inferred::InferredState;
 pub(crate) use jobs::is_launch;

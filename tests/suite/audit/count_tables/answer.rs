@@ -36,7 +36,7 @@ impl Answer {
 
     /// Returns `None` unless the entry was reconstructed.
     fn balance(&self, index: Index) -> Option<Balance> {
-        let balances = self.reconstruction.stretch_with(index)?.balances_after(index);
+        let balances = self.reconstruction.range_with(index)?.balances_after(index);
         Some(balances.get(&parent()).copied().unwrap_or(Balance::UNKNOWN))
     }
 

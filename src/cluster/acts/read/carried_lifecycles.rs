@@ -75,8 +75,8 @@ impl ActReader<'_> {
             trigger: is_new.then_some(trigger),
             status,
             unplaced,
-            error: lives::eval_error(eval, request),
-            waits_until: lives::waits_until(eval.status(), request.record.data, eval.at),
+            error: lifecycles::eval_error(eval, request),
+            waits_until: lifecycles::waits_until(eval.status(), request.record.data, eval.at),
             ..EvalAction::default()
         };
         self.add(Sender::Server, Action::Eval(JobPart::of(&id, &job), action));
@@ -129,7 +129,7 @@ impl ActReader<'_> {
         self.read_outcomes(body, request);
         self.inferred.losses.remove(&alloc.id);
         let status = Word::new(&body.client_status);
-        let failure = lives::failure(&alloc.id, request);
+        let failure = lifecycles::failure(&alloc.id, request);
         let before = self.inferred.statuses.insert(alloc.id.clone(), status.clone());
         let action = match &before {
             None => Some(AllocAction::Reported { status, failure }),
