@@ -7,7 +7,7 @@ use std::sync::Arc;
 use foldhash::fast::RandomState;
 
 use super::cause::BaseReason;
-use super::lasting::Lasting;
+use super::open::Lasting;
 use super::survivors::{self, Survivors};
 use super::{Detector, cause};
 use crate::audit::finding::FindingKind::{GroupDrift, Negative};

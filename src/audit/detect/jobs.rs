@@ -6,7 +6,7 @@ use std::collections::{HashMap, VecDeque};
 use foldhash::fast::RandomState;
 
 use super::Detector;
-use super::lasting::Lasting;
+use super::open::Lasting;
 use crate::audit::finding::{Finding, FindingKind};
 use crate::audit::list::FindingList;
 use crate::fsm::id::Id;

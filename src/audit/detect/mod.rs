@@ -9,7 +9,7 @@ pub(super) mod commitment;
 pub(super) mod entries;
 pub(super) mod groups;
 pub(super) mod jobs;
-mod lasting;
+mod open;
 mod survivors;
 
 use super::list::FindingList;
