@@ -10,25 +10,25 @@ pub trait AcceptedFindings {
     fn accepts(&self, finding: &Finding) -> bool;
 }
 
-/// Marks the findings that a baseline `lists`. A fault is known if the baseline lists each of its findings that could
-/// fail the audit. `base` is the index of the replay's first state.
+/// Marks as known the findings that a baseline lists. A fault is known if the baseline lists each of its findings that
+/// could fail the audit. `base` is the index of the replay's first state.
 pub(super) fn mark_known(
     faults: &mut [Fault],
     findings: &mut [Finding],
     base: Index,
     fail_on: FailOn,
-    lists: impl Fn(&Finding) -> bool,
+    is_listed: impl Fn(&Finding) -> bool,
 ) {
     for finding in faults.iter_mut().flat_map(|fault| &mut fault.findings).chain(findings) {
-        finding.known |= lists(finding);
+        finding.known |= is_listed(finding);
     }
     for fault in faults {
         // A baseline from a snapshot or from an older release lacks the symptoms that had ended before the base.
         let ignores_healed = fault.wrong_now && matches!(fail_on, FailOn::Now | FailOn::New);
         let can_fail =
             |finding: &&Finding| if ignores_healed { finding.end().is_none() } else { finding.reaches(base) };
-        let mut later = fault.findings.iter().filter(can_fail).peekable();
-        if later.peek().is_some() && later.all(|finding| finding.known) {
+        let mut relevant = fault.findings.iter().filter(can_fail).peekable();
+        if relevant.peek().is_some() && relevant.all(|finding| finding.known) {
             for finding in &mut fault.findings {
                 finding.known = true;
             }

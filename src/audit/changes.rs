@@ -1,11 +1,14 @@
 //! Passes on only what has changed, and forgets what is settled, so that an audit can run indefinitely.
 //!
-//! The audit calls the recorder's observer after each entry. A follower asks for the changes after each read of the log.
+//! There are two consumers. The recorder of a ledger has an observer, which the audit calls after each entry. A
+//! *follower* watches a growing log, and asks for the changes after each read.
+//!
+//! The *outline* of a fault is the fault without the findings that only repeat others; see `fault/kept.rs`.
 
 use std::collections::BTreeMap;
 use std::mem::take;
 
-use super::detect::jobs::PATIENCE;
+use super::detect::jobs::MAX_WAIT_ENTRIES;
 use super::fault::kept::KeptFault;
 use super::fault::{Fault, job_of};
 use super::finding::Finding;
@@ -20,18 +23,19 @@ use crate::types::{Index, JobKey};
 pub struct ForgottenFindings {
     /// The audit still has every finding that reaches this entry.
     pub before: Index,
-    /// The number of faults.
+    /// The number of healed faults that were dropped.
     pub healed: usize,
+    /// True if a dropped finding was about the evidence, such as a gap.
     pub has_damage: bool,
 }
 
-/// What a follower has yet to take, and what it has to be told again if that changes.
+/// The changes that a follower has yet to take, and the facts that it must be given again if they change.
 #[derive(Default)]
 pub(super) struct PendingChanges {
     changed: ChangedFindings,
-    /// The findings about restarts are worked out anew each time. These are the ones that the follower knows.
+    /// The findings about restarts that the follower has been given. They are computed anew each time.
     restarts: Vec<Finding>,
-    /// What the follower knows of the recent entries with a finding that are not proven to be committed.
+    /// The commitment that the follower was given for each recent finding whose entry is not proven to be committed.
     unproven: BTreeMap<FindingEntry, Committed>,
 }
 
@@ -43,13 +47,13 @@ struct FindingEntry {
 }
 
 impl Audit<'_> {
-    /// Stays the same as long as the findings do.
+    /// Returns a number that stays the same as long as the findings do.
     pub fn revision(&self) -> u64 {
         // Any entry can change a restart.
         self.findings.revision + if self.restarts.is_some() { self.audited.entries } else { 0 }
     }
 
-    /// Ends the work on an entry or a snapshot.
+    /// Passes the changes of an entry or a snapshot to the observer, and keeps them for a follower.
     pub(super) fn pass_on_changes(&mut self, state: &State) {
         if self.findings.changed.is_empty() {
             return;
@@ -77,27 +81,29 @@ impl Audit<'_> {
             changed.has_new = true;
             self.pending.restarts = restarts;
         }
-        for (entry, known) in take(&mut self.pending.unproven) {
-            if self.commit_signs.judge(entry.index, self.proven, self.last_read()) != known {
+        for (entry, commitment) in take(&mut self.pending.unproven) {
+            if self.commit_signs.judge(entry.index, self.proven, self.last_read()) != commitment {
                 changed.insert(entry.job.as_ref());
             } else if entry.index >= self.forgotten.before {
-                self.pending.unproven.insert(entry, known);
+                self.pending.unproven.insert(entry, commitment);
             }
         }
         changed
     }
 
-    /// Makes each of these findings count as changed once its entry is more surely committed than it is now.
+    /// Makes each of these findings count as changed as soon as more is known about whether its entry was committed.
     pub(crate) fn await_commitment(&mut self, audited: &Audited) {
         for finding in audited.all_findings() {
-            if let Some(known @ (Committed::Unknown | Committed::Inferred)) = finding.committed {
-                self.pending.unproven.insert(FindingEntry { index: finding.at.index, job: job_of(finding) }, known);
+            if let Some(commitment @ (Committed::Unknown | Committed::Inferred)) = finding.committed {
+                self.pending
+                    .unproven
+                    .insert(FindingEntry { index: finding.at.index, job: job_of(finding) }, commitment);
             }
         }
     }
 
-    /// Returns the part of the results that has changed. It lists no parents. No entry may have come since
-    /// [`Audit::take_changes`], which has worked out the restarts.
+    /// Returns the part of the results that has changed, without a list of parents. The audit must not have read an
+    /// entry since [`Audit::take_changes`], because this reuses the restarts which that call computed.
     pub(crate) fn changed_results(&self, changed: &ChangedFindings, state: &State) -> AuditResults {
         let mut others = Vec::new();
         if changed.has_others {
@@ -125,10 +131,10 @@ impl Audit<'_> {
     }
 
     /// Drops the findings that no later entry can change, so that an audit can run indefinitely. An open fault keeps
-    /// those that its description needs.
+    /// the findings that its description needs.
     pub fn forget_settled(&mut self, state: &State) {
-        // A wait is reported late, under the entry at which it began.
-        let before = Index(self.last.0.saturating_sub(PATIENCE + 1));
+        // An overdue job or evaluation is reported late, under the entry at which its wait began.
+        let before = Index(self.last.0.saturating_sub(MAX_WAIT_ENTRIES + 1));
         self.forgotten.before = before;
         let healed = self.findings.take_faults_before(before);
         self.forgotten.healed += self.outlines(&healed, state).len();
@@ -143,7 +149,7 @@ impl Audit<'_> {
         self.audited.rebased.retain(|index| *index >= before);
     }
 
-    /// Shortens the lists of guilty entries to the first and the recent ones, for a caller that has passed on the others.
+    /// Keeps only the first and the recent guilty entries of each cause. The caller must have passed on the others.
     pub(crate) fn forget_old_guilty_entries(&mut self) {
         let kept = self.findings.faults.values_mut().flatten().flat_map(KeptFault::outline_mut);
         for (_, entries) in kept.flat_map(|kept| &mut kept.finding.worsened) {

@@ -7,7 +7,8 @@ use super::report::{AuditReport, EvidenceSummary, FailOn, SCHEMA_VERSION, depend
 use super::verdict::{self, AuditDoubt};
 use super::{Audited, restore};
 use crate::cluster::coverage::CoverageLimits;
-use crate::entry::message_type::short;
+use crate::entry::message_type::numbers::JOB_REGISTER;
+use crate::entry::message_type::{known_type, short};
 use crate::query::filter::Filter;
 use crate::replay::Replay;
 use crate::replay::base::Base;
@@ -15,7 +16,7 @@ use crate::replay::notes::Notes;
 use crate::replay::rules::VersionStretch;
 use crate::types::{Index, JobKey};
 
-/// The fields that [`AuditReport`] also has are explained there.
+/// A report without a verdict. [`AuditReport`] explains the fields that both types have.
 pub(crate) struct DraftReport {
     pub evidence: EvidenceSummary,
     pub versions: Vec<VersionStretch>,
@@ -31,7 +32,7 @@ pub(crate) struct DraftReport {
 }
 
 impl DraftReport {
-    /// Takes all that an audit has found, with the doubts that its findings and its evidence show.
+    /// Makes a draft of all that an audit has found, with the doubts that its findings and its evidence raise.
     pub fn new(evidence: EvidenceSummary, audited: Audited) -> Self {
         let Audited { faults, findings, parents, .. } = audited;
         let mut doubts = Vec::new();
@@ -58,7 +59,7 @@ impl DraftReport {
         }
     }
 
-    /// Takes the faults and findings that reach the range, which begins at the entry `from`.
+    /// Makes a draft of the faults and findings that reach into the range, which begins at the entry `from`.
     pub fn of_range(evidence: EvidenceSummary, mut audited: Audited, from: Index, mut notes: impl Notes) -> Self {
         let Audited { faults, findings, .. } = &mut audited;
         // Damage before the range is not listed, but a fault in the range could hide behind it.
@@ -79,7 +80,8 @@ impl DraftReport {
         draft
     }
 
-    /// Takes every fault and finding of a replay's range. The filter only says which rows the question needs.
+    /// Makes a draft of every fault and finding in a replay's range. The filter is not applied here; it only says which
+    /// rows the evidence must have.
     pub fn of_replay(audited: Audited, replay: &Replay, filter: &Filter, notes: impl Notes) -> Self {
         let from = replay.since().unwrap_or_default();
         let mut draft = DraftReport::of_range(EvidenceSummary::of(replay, &audited), audited, from, notes);
@@ -101,7 +103,7 @@ impl DraftReport {
     /// Notes that no job has ever existed. That is a doubt if an entry has tried to register one.
     pub fn note_lack_of_jobs(&mut self) {
         let mut refusals = self.findings.iter().filter(|finding| finding.kind == FindingKind::RejectedEntry);
-        if refusals.any(|refusal| short(&refusal.at.entry) == "JobRegister") {
+        if refusals.any(is_about_job_registration) {
             self.doubts.push(AuditDoubt::AllJobsRefused);
         }
     }
@@ -110,7 +112,9 @@ impl DraftReport {
     pub fn into_report(mut self, fail_on: FailOn, accepted: Option<&dyn AcceptedFindings>) -> AuditReport {
         if let Some(accepted) = accepted {
             let base = self.evidence.base.index;
-            baseline::mark_known(&mut self.faults, &mut self.findings, base, fail_on, |found| accepted.accepts(found));
+            baseline::mark_known(&mut self.faults, &mut self.findings, base, fail_on, |finding| {
+                accepted.accepts(finding)
+            });
         }
         let wrong_now = self.faults.iter().filter(|fault| fault.wrong_now).count();
         AuditReport {
@@ -131,4 +135,9 @@ impl DraftReport {
             parents: self.parents,
         }
     }
+}
+
+/// A finding has only the name of its entry's type, so this compares names.
+fn is_about_job_registration(finding: &Finding) -> bool {
+    known_type(JOB_REGISTER).is_some_and(|registration| short(registration.name) == short(&finding.at.entry))
 }

@@ -1,4 +1,6 @@
-//! What an audit finds, and why.
+//! Defines a finding, which is one thing that an audit has found to be wrong, and its cause.
+//!
+//! The doc comments on the variants of [`FindingKind`] and [`Rule`] are printed as their descriptions.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -71,7 +73,7 @@ finding_enum! {
 }
 
 impl FindingKind {
-    /// Of most findings of this kind.
+    /// Returns the severity that most findings of this kind have.
     pub fn severity(self) -> Severity {
         use FindingKind::{GroupDrift, Orphan, RejectedEntry, RestartBelowThreshold, StatusMismatch, SummaryShape};
         match self {
@@ -138,7 +140,7 @@ finding_enum! {
 }
 
 impl Rule {
-    /// The public number of a bug in Nomad, and which releases have it.
+    /// Returns the public issue number of the bug in Nomad, with the releases that have it.
     pub fn known_bug(self) -> Option<&'static str> {
         match self {
             Rule::RegisterWithStatus => Some("nomad#10145: leaders older than Nomad 1.0.6 write such entries"),
@@ -162,37 +164,41 @@ pub struct Cause {
     pub status: Option<Arc<str>>,
     /// The sender: an ACL token's name, or its accessor ID if it has none.
     pub by: Option<Arc<str>>,
-    /// What happened, for people. The first sentence is about this entry, the others are about its kind.
+    /// An explanation for people. The first sentence is about this entry, and the others are about its mechanism.
     pub detail: String,
     pub proof: Option<CauseProof>,
 }
 
+/// The result of a replay in which the guilty entry was altered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CauseProof {
-    /// `skip N` or `patch N: EXPR`.
+    /// The alteration, which is `skip N` or `patch N: EXPR`.
     pub altered: String,
-    /// `gone`; a cause without which the symptom stays has no proof.
+    /// This is always `gone`, because a cause has no proof if the symptom stays.
     pub symptom: &'static str,
 }
 
-/// A new field needs a line here and, for CSV, one among the fields of `audit`. The kind decides which are there.
+/// One thing that is wrong. Its kind decides which of the optional fields are set.
+///
+/// To appear in CSV, a field must also be listed among the fields of `audit`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Finding {
     pub kind: FindingKind,
     pub severity: Severity,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub namespace: Option<Arc<str>>,
-    /// The job with the wrong children counters.
+    /// The parent job whose counters of children are wrong.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parent: Option<Arc<str>>,
-    /// Any other job; with `parent`, its child.
+    /// The job, if it is not a parent. If `parent` is set too, this is its child.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub job: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub counter: Option<&'static str>,
-    /// The stored counter if it is negative, else stored minus counted; both at the start.
+    /// The number at the start: the stored counter for a negative count, and otherwise the stored minus the actual
+    /// count.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -201,24 +207,24 @@ pub struct Finding {
     pub stored: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recount: Option<i64>,
-    /// Stored minus counted at the end.
+    /// The stored minus the actual count at the end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub final_value: Option<i64>,
     /// The entry with the symptom.
     #[serde(flatten)]
     pub at: EntryRef,
-    /// Only for what lasts.
+    /// The end of the finding. It is `None` for a finding about a single entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Until>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until_entry: Option<Arc<str>>,
-    /// Of an unknown or undecodable entry.
+    /// The type number of an unknown or undecodable entry.
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     pub message_type: Option<u8>,
-    /// Nomad skips an unknown entry with this flag.
+    /// True if the entry has the flag that makes Nomad skip an unknown type.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ignore_flag: Option<bool>,
-    /// A part of a refused entry took effect.
+    /// True if a part of a refused entry took effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partial: Option<bool>,
     /// The last lost entry.
@@ -229,18 +235,19 @@ pub struct Finding {
     pub detail: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub committed: Option<Committed>,
-    /// The last one before the finding.
+    /// The last change of leader before the finding.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader_change: Option<EntryRef>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<Cause>,
-    /// A baseline lists it or, with `--fail-on new`, the ledger knew it before.
+    /// True if a baseline lists the finding or, with `--fail-on new`, if the ledger already had it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub known: bool,
     /// The wrong counter, as faults show it.
     #[serde(skip)]
     pub count: Option<WrongCount>,
-    /// What made the count still worse later: the first cause of each rule, and all its entries.
+    /// The later causes that made the count worse: the first cause of each mechanism, with all entries of that
+    /// mechanism.
     #[serde(skip)]
     pub worsened: Vec<(Cause, Vec<Index>)>,
     #[serde(skip)]
@@ -250,9 +257,9 @@ pub struct Finding {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum Until {
-    /// It lasts to the end of the log.
+    /// The finding lasts to the end of the log.
     Never,
-    /// The first entry without it.
+    /// The first entry after which the symptom was gone.
     Index(Index),
 }
 
@@ -261,7 +268,7 @@ impl Finding {
         Finding { kind, severity: kind.severity(), at, ..Finding::default() }
     }
 
-    /// About a counter that is below zero or differs from our own count.
+    /// Returns a finding about a counter that is below zero or differs from its recount.
     pub(super) fn of_count(kind: FindingKind, at: &EntryRef, counter: &'static str, stored: i64, recount: i64) -> Self {
         let counter = Some(counter);
         let count = Some(WrongCount::new(stored, recount));
@@ -275,13 +282,13 @@ impl Finding {
         }
     }
 
-    /// Takes in the same counter after a later entry.
+    /// Updates the finding with the numbers that its counter has after a later entry.
     pub(super) fn recounted(&mut self, stored: i64, recount: i64, is_wrong: bool) {
         match self.kind {
             FindingKind::Negative => self.min_value = self.min_value.min(Some(stored)),
             _ => self.final_value = Some(if is_wrong { stored.saturating_sub(recount) } else { 0 }),
         }
-        for count in self.count.iter_mut().filter(|_| is_wrong) {
+        if is_wrong && let Some(count) = &mut self.count {
             count.becomes(stored, recount);
         }
     }
@@ -299,7 +306,7 @@ impl Finding {
         Finding { namespace: Some(job.namespace.clone()), job: Some(job.id.clone()), ..self }
     }
 
-    /// `None` if it is not about a parent.
+    /// Returns `None` if the finding is not about a parent.
     pub fn parent_key(&self) -> Option<JobKey> {
         Some(JobKey::new(self.namespace.clone()?, self.parent.clone()?))
     }
@@ -310,6 +317,7 @@ impl Finding {
         Counter::ALL.iter().copied().find(|counter| Some(counter.name()) == self.counter)
     }
 
+    /// Returns the entry that ended the finding, or `None` if it is still open or is about a single entry.
     pub fn end(&self) -> Option<Index> {
         match self.until {
             Some(Until::Index(index)) => Some(index),
@@ -317,7 +325,7 @@ impl Finding {
         }
     }
 
-    /// The entries that play a part in it: its symptom, its causes, and the election before it.
+    /// Returns the entries that play a part in the finding: its causes, its symptom, and the election before it.
     pub(crate) fn entries(&self) -> impl Iterator<Item = Index> {
         self.causes().map(|cause| &cause.at).chain([&self.at]).chain(&self.leader_change).map(|at| at.index)
     }
@@ -385,25 +393,26 @@ impl Finding {
 
     /// Notes a later entry that moved the count further away.
     pub(super) fn worsen(&mut self, cause: &Cause, index: Index) {
-        match self.worsened.iter_mut().find(|(known, _)| known.mechanism() == cause.mechanism()) {
+        match self.worsened.iter_mut().find(|(existing, _)| existing.mechanism() == cause.mechanism()) {
             Some((_, indexes)) if indexes.last() == Some(&index) => {}
             Some((_, indexes)) => indexes.push(index),
             None => self.worsened.push((cause.clone(), vec![index])),
         }
     }
 
-    /// For a stable order: by index, then by what it is about.
+    /// Returns a key that sorts findings by index, and then by what they are about.
     pub fn order(&self) -> impl Ord + '_ {
         let Finding { at, namespace, parent, job, kind, counter, .. } = self;
         (at.index, namespace, parent, job, *kind, *counter)
     }
 
-    /// Whether it is, or lasts to, an entry from `first` on.
+    /// Returns true if the finding begins at the entry `first` or later, or is still open after that entry.
     pub fn reaches(&self, first: Index) -> bool {
-        self.at.index >= first || self.until == Some(Until::Never) || self.end() > Some(first)
+        self.at.index >= first || self.until == Some(Until::Never) || self.end().is_some_and(|end| end > first)
     }
 
-    /// Whether it is about the evidence and not about Nomad's state. By itself it never makes the exit code 1.
+    /// Returns true if the finding is about the evidence, and not about Nomad's state. Such a finding never makes the
+    /// exit code 1 by itself.
     pub fn is_about_evidence(&self) -> bool {
         use FindingKind::{Checksum, Gap, KeyMismatch, TermRegression, UndecodableEntry, UnknownType};
         match self.kind {
@@ -414,7 +423,7 @@ impl Finding {
     }
 }
 
-/// The findings of faults and the others, in order of index.
+/// Returns the findings of the faults together with the other findings, in order of index.
 pub(super) fn all<'f>(faults: &'f [Fault], others: &'f [Finding]) -> Vec<&'f Finding> {
     let mut all: Vec<&Finding> = faults.iter().flat_map(|fault| &fault.findings).chain(others).collect();
     all.sort_by(|a, b| a.order().cmp(&b.order()));

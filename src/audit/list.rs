@@ -1,7 +1,7 @@
-//! The findings of a running audit, which open, change and close.
+//! Holds the findings of a running audit, which the detectors open, change and close.
 //!
-//! A finding about a count goes into the [`KeptFault`] of its job. The list notes which jobs have changed, so that nobody
-//! has to look at the others.
+//! A finding about a count goes into the [`KeptFault`] of its job. The list notes which jobs have changed, so that
+//! nobody has to look at the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ pub(crate) struct FindingList<'b> {
     pub faults: BTreeMap<JobKey, Vec<KeptFault>>,
     /// The findings that are not about counts, by their numbers.
     pub others: BTreeMap<u64, Finding>,
-    /// Grows whenever a finding may have changed.
+    /// This number grows whenever a finding may have changed.
     pub revision: u64,
     /// What the present entry has changed.
     pub changed: ChangedFindings,
@@ -36,7 +36,7 @@ pub(crate) struct FindingList<'b> {
     pub is_excerpt: bool,
 }
 
-/// The place of a finding in a [`FindingList`].
+/// Identifies a finding in a [`FindingList`].
 pub(crate) struct FindingId {
     /// This is `None` if the finding is not about a count.
     job: Option<JobKey>,
@@ -48,7 +48,7 @@ pub(crate) struct FindingId {
 pub(crate) struct ChangedFindings {
     /// The jobs whose faults may have changed.
     pub jobs: BTreeSet<JobKey>,
-    /// True if that may have happened to a finding that is not about a count.
+    /// True if a finding that is not about a count may have changed.
     pub has_others: bool,
     /// True if a finding was added.
     pub has_new: bool,
@@ -59,14 +59,16 @@ impl ChangedFindings {
         self.jobs.is_empty() && !self.has_others
     }
 
-    /// `job` is `None` for a finding that is not about a count.
+    /// Returns true if the findings about this job may have changed. `None` stands for those that are not about counts.
     pub fn includes(&self, job: Option<&JobKey>) -> bool {
         job.map_or(self.has_others, |job| self.jobs.contains(job))
     }
 
     pub fn insert(&mut self, job: Option<&JobKey>) {
         match job {
-            Some(job) => _ = self.jobs.insert(job.clone()),
+            Some(job) => {
+                self.jobs.insert(job.clone());
+            }
             None => self.has_others = true,
         }
     }
@@ -81,12 +83,12 @@ impl ChangedFindings {
 impl FindingList<'_> {
     /// Says why the audit has not seen the entries behind the counts of the state at `at`.
     pub fn base_reason(&self, at: &EntryRef, state: &State) -> BaseReason {
-        let mut here = self.others.values().rev().take_while(|finding| finding.at == *at);
+        let mut at_this_state = self.others.values().rev().take_while(|finding| finding.at == *at);
         if let Some(coverage) = state.coverage() {
             BaseReason::Partial(coverage.source)
         } else if restore::is_at(at) {
             BaseReason::Restored
-        } else if here.any(|finding| finding.kind == FindingKind::SnapshotMismatch) {
+        } else if at_this_state.any(|finding| finding.kind == FindingKind::SnapshotMismatch) {
             BaseReason::ReplayDisagrees
         } else if self.has_unreplayed_entry_up_to(at.index) {
             BaseReason::EntriesWithoutState
@@ -129,7 +131,7 @@ impl FindingList<'_> {
         id
     }
 
-    /// Returns a finding that is still open.
+    /// Returns a finding that is still open, and marks it as changed.
     pub fn change(&mut self, id: &FindingId) -> Option<&mut Finding> {
         self.note_change(id.job.as_ref());
         let Some(job) = &id.job else { return self.others.get_mut(&id.number) };
@@ -137,7 +139,8 @@ impl FindingList<'_> {
         Some(&mut kept.finding)
     }
 
-    /// Returns at least the findings that are open, and those that the last snapshot or restore has closed.
+    /// Marks all findings as changed. Returns at least the open ones, and those that the last snapshot or restore
+    /// closed.
     pub fn change_all(&mut self) -> impl Iterator<Item = &mut Finding> {
         self.note_change(None);
         self.changed.jobs.extend(self.faults.keys().cloned());

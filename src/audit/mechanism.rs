@@ -27,7 +27,7 @@ pub enum Mechanism {
 const WITHOUT_RULE: [Mechanism; 1] = [Mechanism::SurvivedPurge];
 
 impl Mechanism {
-    /// The value of `rule` in JSON, and of `cause_rule` in a ledger.
+    /// Returns the value of `rule` in JSON, and of `cause_rule` in a ledger.
     pub fn name(self) -> &'static str {
         match self {
             Mechanism::Rule(rule) => rule.name(),
@@ -35,7 +35,7 @@ impl Mechanism {
         }
     }
 
-    /// One sentence about the mechanism. It is empty if the mechanism is unknown.
+    /// Returns one sentence about the mechanism, or an empty text if the mechanism is unknown.
     pub fn description(self) -> &'static str {
         match self {
             Mechanism::Rule(rule) => rule.description(),
@@ -69,10 +69,12 @@ impl<'de> Deserialize<'de> for Mechanism {
 }
 
 impl Cause {
-    /// How the count went wrong. Unlike the field `rule`, this covers every mechanism that the audit knows.
+    /// Returns how the count went wrong. Unlike the field `rule`, this covers every mechanism that the audit knows.
     pub fn mechanism(&self) -> Mechanism {
-        let name = self.status.as_deref().filter(|_| self.rule == Rule::Unexplained);
-        let newer = WITHOUT_RULE.into_iter().find(|mechanism| Some(mechanism.name()) == name);
+        if self.rule != Rule::Unexplained {
+            return Mechanism::Rule(self.rule);
+        }
+        let newer = WITHOUT_RULE.into_iter().find(|mechanism| Some(mechanism.name()) == self.status.as_deref());
         newer.unwrap_or(Mechanism::Rule(self.rule))
     }
 
@@ -83,9 +85,9 @@ impl Cause {
         }
     }
 
-    /// The status that the entry gave the child.
+    /// Returns the status that the entry gave the child.
     pub(crate) fn child_status(&self) -> Option<&Arc<str>> {
-        self.status.as_ref().filter(|_| matches!(self.mechanism(), Mechanism::Rule(_)))
+        if matches!(self.mechanism(), Mechanism::Rule(_)) { self.status.as_ref() } else { None }
     }
 }
 

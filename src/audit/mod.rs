@@ -63,11 +63,13 @@ pub(crate) use list::ChangedFindings;
 pub use results::AuditResults;
 pub use results::Audited;
 
+/// A running audit, which subscribes to a replay and collects findings.
 #[derive(Default)]
 pub struct Audit<'b> {
     children: ChildrenDetector,
     reconstruction: Arc<Reconstruction>,
-    /// True if the replay starts from nothing. Its children counts are then wrong, and only reconstructed ones count.
+    /// True if the replay starts from nothing. Its counts of children are then wrong, so only reconstructed ones are
+    /// used.
     lacks_base: bool,
     detectors: Vec<Box<dyn Detector>>,
     findings: FindingList<'b>,
@@ -81,7 +83,7 @@ pub struct Audit<'b> {
     last: Index,
     /// The last entry without a state whose counts were audited.
     last_counted: Index,
-    /// Of the last entry that has one; at first that of the state that the replay starts from.
+    /// The time of the last entry that has one. At first, it is the time of the state that the replay starts from.
     pub time: Option<EntryTime>,
     /// The last entry that is known to be committed.
     pub proven: Index,
@@ -109,7 +111,8 @@ impl<'b> Audit<'b> {
         Audit { detectors: detectors(), types, ..Audit::default() }
     }
 
-    /// For a replay that has not run yet. With `min_running`, it also finds restarts that left fewer allocations running.
+    /// Makes an audit for a replay that has not run yet. With `min_running`, it also finds the restarts that left fewer
+    /// allocations running.
     pub fn of_log(replay: &Replay, bodies: &'b dyn Bodies, types: MessageTypes, min_running: Option<Amount>) -> Self {
         let base = replay.evidence.snapshots.iter().find(|snapshot| snapshot.info().index == replay.base.index());
         let mut audit = Audit {
@@ -135,13 +138,13 @@ impl<'b> Audit<'b> {
         Audit { reconstruction, ..self }
     }
 
-    /// Names the senders of guilty entries too. `bodies` are those of the replayed log.
+    /// Makes the audit name the senders of guilty entries. `bodies` reads the entries of the replayed log.
     pub fn naming_senders(mut self, bodies: &'b dyn Bodies) -> Self {
         self.findings.senders = Senders::out_of(bodies);
         self
     }
 
-    /// `None` for entries that the replay has not reached.
+    /// Returns how certain it is that an entry was committed, or `None` if the audit has not reached it.
     pub fn committed(&self, at: &EntryRef) -> Option<Committed> {
         let last = self.last_read();
         (at.index <= last).then(|| self.commit_signs.judge(at.index, self.proven, last))

@@ -1,5 +1,8 @@
-//! Tests causes: replays the log again without the guilty entry, or with the part altered that its rule blames, and looks
-//! at the counter where the finding begins.
+//! Tests whether the causes of findings are true.
+//!
+//! The log is replayed again with the guilty entry skipped, or with the blamed part of it patched. If the counter is
+//! then right at the entry where the finding began, the cause is proven. A *round* is one such replay, which tests the
+//! causes of several jobs at once.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
@@ -22,16 +25,16 @@ use crate::replay::{Replay, Replayed, Subscriber, UncomparedSnapshots, replay};
 use crate::support::jq::Expression;
 use crate::types::{Index, JobKey, Position};
 
-/// What takes a cause away.
+/// A change to the log that removes a cause.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Alteration {
     Skip(Index),
-    /// With a jq expression over the entry's body.
+    /// Changes the entry's body with this jq expression.
     Patch(Index, String),
 }
 
 impl Alteration {
-    /// `None` for a cause without an entry.
+    /// Returns `None` if the cause blames no entry that could be altered.
     fn of(finding: &Finding, cause: &Cause) -> Option<Self> {
         let index = cause.at.index;
         let rule = match cause.mechanism() {
@@ -80,11 +83,13 @@ impl fmt::Display for Alteration {
     }
 }
 
-/// Causes that one replay can test, since no two of them concern the same parent.
+/// The causes that one replay can test, because each job has only one alteration.
 #[derive(Default)]
 struct Round {
+    /// The snapshot to start from, if a replay from the base would lead to another state.
+    from: Option<Index>,
     parents: HashMap<JobKey, Alteration>,
-    /// By the entry where it begins, the positions of the findings to look at.
+    /// The positions of the findings to check, by the entry at which they begin.
     findings: BTreeMap<Index, Vec<usize>>,
 }
 
@@ -113,10 +118,10 @@ impl Audited {
     }
 }
 
-/// Gives each cause its proof if it has an entry to alter. A cause that does not survive becomes `unexplained`.
+/// Gives each cause its proof if it has an entry to alter. A cause that fails its test becomes `unexplained`.
 ///
-/// `rebased` has the snapshots that the replay of `log` went on from, in order. `start` makes a replay at one of them, or
-/// at the base: the machine, and its index and term.
+/// `rebased` has the snapshots from which the replay of `log` continued, in order. `start` returns the state machine
+/// and its position at one of those snapshots, or at the base for `None`.
 pub fn prove<'f>(
     log: &dyn Log,
     rebased: &[Index],
@@ -134,15 +139,18 @@ fn prove_with_snapshots<'f>(
     findings: impl IntoIterator<Item = &'f mut Finding>,
 ) -> Result<(), Error> {
     let mut findings: Vec<&mut Finding> = findings.into_iter().collect();
-    for (from, round) in rounds(&findings, rebased) {
+    for round in rounds(&findings, rebased) {
+        let from = round.from;
         let mut altered = Altered::new(log);
         let alterations: BTreeSet<&Alteration> = round.parents.values().collect();
-        alterations.iter().try_for_each(|alteration| alteration.apply(&mut altered))?;
+        for alteration in alterations {
+            alteration.apply(&mut altered)?;
+        }
         let last = round.findings.keys().next_back().copied().unwrap_or_default();
-        let mut answers = Answers { findings: &findings, round, is_right: Vec::new() };
+        let mut checker = CounterChecker { findings: &findings, round, results: Vec::new() };
         let (mut fsm, base) = start(from)?;
-        replay(&altered, &mut fsm, base, last, &mut UncomparedSnapshots(snapshots), &mut [&mut answers])?;
-        for (position, is_right) in answers.is_right {
+        replay(&altered, &mut fsm, base, last, &mut UncomparedSnapshots(snapshots), &mut [&mut checker])?;
+        for CounterResult { position, is_right } in checker.results {
             if let Some(finding) = findings.get_mut(position) {
                 conclude(finding, is_right);
             }
@@ -151,43 +159,44 @@ fn prove_with_snapshots<'f>(
     Ok(())
 }
 
-/// All causes, in few rounds. Each comes with the snapshot to start from if a replay from the base would lead elsewhere.
-fn rounds(findings: &[&mut Finding], rebased: &[Index]) -> Vec<(Option<Index>, Round)> {
+/// Distributes all causes that can be tested over few rounds.
+fn rounds(findings: &[&mut Finding], rebased: &[Index]) -> Vec<Round> {
     let mut by_mechanism: BTreeMap<(Mechanism, Option<Index>), Vec<Round>> = BTreeMap::new();
     for (position, finding) in findings.iter().enumerate() {
-        let Some(parent) = subject(finding).map(|(parent, _)| parent).or_else(|| job_of_group(finding)) else {
+        let Some(parent) = parent_counter(finding).map(|(parent, _)| parent).or_else(|| job_of_group(finding)) else {
             continue;
         };
         let Some(cause) = &finding.cause else { continue };
         let Some(alteration) = Alteration::of(finding, cause) else { continue };
         let from = rebased.iter().rfind(|index| **index < cause.at.index).copied();
         let rounds = by_mechanism.entry((cause.mechanism(), from)).or_default();
-        let fits = |round: &Round| round.parents.get(&parent).is_none_or(|known| *known == alteration);
-        let at = rounds.iter().position(fits).unwrap_or(rounds.len());
-        if at == rounds.len() {
-            rounds.push(Round::default());
+        let fits = |round: &Round| round.parents.get(&parent).is_none_or(|planned| *planned == alteration);
+        let number = rounds.iter().position(fits).unwrap_or(rounds.len());
+        if number == rounds.len() {
+            rounds.push(Round { from, ..Round::default() });
         }
-        let Some(round) = rounds.get_mut(at) else { continue };
+        let Some(round) = rounds.get_mut(number) else { continue };
         round.parents.insert(parent, alteration);
         round.findings.entry(finding.at.index).or_default().push(position);
     }
-    by_mechanism
-        .into_iter()
-        .flat_map(|((_, from), rounds)| rounds.into_iter().map(move |round| (from, round)))
-        .collect()
+    by_mechanism.into_values().flatten().collect()
 }
 
-/// `None` if it is not about the counter of a parent.
-fn subject(finding: &Finding) -> Option<(JobKey, Counter)> {
+/// Returns `None` if the finding is not about the counter of a parent.
+fn parent_counter(finding: &Finding) -> Option<(JobKey, Counter)> {
     finding.parent_key().zip(finding.children_counter())
 }
 
-/// `None` if it is not about the counter of a task group.
+/// Returns `None` unless the finding is about the drift of a task group's counter.
 fn job_of_group(finding: &Finding) -> Option<JobKey> {
-    let job = finding.job.clone().filter(|_| finding.kind == FindingKind::GroupDrift)?;
-    Some(JobKey::new(finding.namespace.clone()?, job))
+    if finding.kind != FindingKind::GroupDrift {
+        return None;
+    }
+    Some(JobKey::new(finding.namespace.clone()?, finding.job.clone()?))
 }
 
+/// Gives the finding's cause its proof if the counter was right in the altered replay, and withdraws the cause
+/// otherwise.
 fn conclude(finding: &mut Finding, is_right: bool) {
     let Some(cause) = &finding.cause else { return };
     let Some(altered) = Alteration::of(finding, cause).map(|alteration| alteration.to_string()) else { return };
@@ -204,19 +213,25 @@ fn conclude(finding: &mut Finding, is_right: bool) {
     finding.cause = Some(cause);
 }
 
-/// Looks at the counters of findings along an altered replay.
-struct Answers<'f> {
+/// Checks the counter of each finding during an altered replay, at the entry where the finding began.
+struct CounterChecker<'f> {
     findings: &'f [&'f mut Finding],
     round: Round,
-    /// By the position of the finding.
-    is_right: Vec<(usize, bool)>,
+    results: Vec<CounterResult>,
 }
 
-impl Subscriber for Answers<'_> {
+struct CounterResult {
+    /// The position of the finding in [`CounterChecker::findings`].
+    position: usize,
+    is_right: bool,
+}
+
+impl Subscriber for CounterChecker<'_> {
     fn entry(&mut self, entry: Replayed<'_>) {
         for position in self.round.findings.remove(&entry.record.index).unwrap_or_default() {
-            let answer = self.findings.get(position).map(|finding| (position, is_right(finding, entry.state)));
-            self.is_right.extend(answer);
+            if let Some(finding) = self.findings.get(position) {
+                self.results.push(CounterResult { position, is_right: is_right(finding, entry.state) });
+            }
         }
     }
 }
@@ -225,7 +240,7 @@ fn is_right(finding: &Finding, state: &State) -> bool {
     if let (Some(job), Some(group), Some(name)) = (&job_of_group(finding), &finding.group, finding.counter) {
         return GroupCounter { job, group, name }.is_right(state);
     }
-    let Some((parent, counter)) = subject(finding) else { return true };
+    let Some((parent, counter)) = parent_counter(finding) else { return true };
     let balance = Balance::in_state(&parent, state);
     match finding.kind {
         FindingKind::Negative => balance.stored[counter].min >= 0,

@@ -1,4 +1,4 @@
-//! The audit as one document, with its verdict.
+//! Defines the report of an audit, with its verdict, and decides which findings fail an audit.
 
 use std::sync::Arc;
 
@@ -27,6 +27,7 @@ pub(super) const SCHEMA_VERSION: u32 = 2;
 /// The value of `store` and of `rules_from` if the evidence is a ledger.
 pub(crate) const LEDGER: &str = "ledger";
 
+/// What an audit has read, and under which rules.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct EvidenceSummary {
     pub path: String,
@@ -38,7 +39,7 @@ pub struct EvidenceSummary {
     pub last_index: Option<Index>,
     pub entries: u64,
     pub base: ReplayBase,
-    /// Those before the base too.
+    /// The ranges of missing entries, including those before the base.
     pub gaps: Vec<MissingEntries>,
     pub undecodable: u64,
     pub rejected: u64,
@@ -47,7 +48,7 @@ pub struct EvidenceSummary {
     pub rules_from: String,
     /// Other rules that the evidence allows and that would answer differently.
     pub rules_also_possible: Vec<String>,
-    /// What `--skip` and the like changed: this history did not happen.
+    /// The changes that `--skip` and similar options made. If there are any, the audited history did not happen.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub altered: Vec<String>,
     #[serde(skip)]
@@ -58,9 +59,9 @@ pub struct EvidenceSummary {
 }
 
 impl EvidenceSummary {
-    /// Of a log, or a range of it, without entries.
+    /// Returns the summary of a log, or of a range of it, that has no entries.
     pub fn of_nothing(window: &Window) -> Self {
-        // The name that other documents have for it.
+        // The store gets the name that it has in other JSON documents.
         let store = serde_json::to_value(window.store).ok().and_then(|store| Some(store.as_str()?.to_owned()));
         EvidenceSummary {
             path: window.path.clone(),
@@ -95,9 +96,9 @@ impl EvidenceSummary {
         gaps.dedup();
         let base = replay.base;
         let chosen = &replay.chosen;
-        let mut of_window = EvidenceSummary::of_nothing(&replay.evidence.window);
+        let mut summary = EvidenceSummary::of_nothing(&replay.evidence.window);
         if let Some(coverage) = replay.evidence.coverage() {
-            of_window.store = coverage.source.name().to_owned();
+            summary.store = coverage.source.name().to_owned();
         }
         EvidenceSummary {
             entries: audited.entries,
@@ -111,11 +112,12 @@ impl EvidenceSummary {
             altered: replay.altered.clone(),
             cluster: replay.state().cluster_id().cloned(),
             stopped_at: replay.reached.stopped_by.as_ref().map(|_| replay.reached.index),
-            ..of_window
+            ..summary
         }
     }
 }
 
+/// Returns true if the hole consists of the indexes that the restore of a backup skipped.
 pub(super) fn is_restore(hole: &Hole, replay: &Replay) -> bool {
     !hole.is_damage && replay.evidence.restore_explains_gap(hole.last)
 }
@@ -165,7 +167,7 @@ pub struct AuditReport {
     /// `versions` as a phrase that follows the word "Nomad".
     pub version_words: String,
     pub verdict: AuditVerdict,
-    /// Nothing could hide behind a hole or an unreadable entry, or in a missing table.
+    /// True if no fault could hide behind a hole or an unreadable entry, or in a missing table.
     pub complete: bool,
     pub wrong_now: usize,
     pub healed: usize,
@@ -174,13 +176,14 @@ pub struct AuditReport {
     pub wrong_outside_filter: Vec<JobKey>,
     /// The indexes in the range at which a backup was restored.
     pub restores: Vec<Index>,
-    /// First those that last to the end, with the harmless ones after the others. Each part is in order of index.
+    /// The faults that last to the end come first, with the harmless ones after the others. Each part is in order of
+    /// index.
     pub faults: Vec<Fault>,
-    /// Those about anything else, in order of index.
+    /// The findings that are not part of a fault, in order of index.
     pub findings: Vec<Finding>,
-    /// Every parent, for the formats that list what is right too.
+    /// Every parent job, for the formats that also list what is right.
     pub parents: Vec<JobKey>,
-    /// A baseline decided what is known.
+    /// True if a baseline, and not a ledger, decided which faults are known.
     pub has_baseline: bool,
 }
 
@@ -214,6 +217,7 @@ impl FailOn {
         }
     }
 
+    /// Returns true if the fault makes the verdict `findings`.
     pub fn fails_by(self, fault: &Fault) -> bool {
         if self.least_severity().is_some() {
             return fault.findings.iter().any(|finding| self.fails(finding));
@@ -221,7 +225,7 @@ impl FailOn {
         self.objects_to_fault(fault) && !fault.known
     }
 
-    /// Whether a finding that is no part of a fault makes the verdict `findings`.
+    /// Returns true if a finding that is not part of a fault makes the verdict `findings`.
     pub fn fails(self, finding: &Finding) -> bool {
         self.objects_to(finding) && !finding.known
     }
@@ -232,7 +236,9 @@ impl FailOn {
         match self {
             FailOn::Now | FailOn::New => fault.wrong_now && !fault.is_harmless(),
             FailOn::Ever => fault.findings.iter().any(|finding| !finding.is_harmless()),
-            FailOn::Error | FailOn::Warning | FailOn::Note => fault.findings.iter().any(|found| self.objects_to(found)),
+            FailOn::Error | FailOn::Warning | FailOn::Note => {
+                fault.findings.iter().any(|finding| self.objects_to(finding))
+            }
         }
     }
 
@@ -244,7 +250,7 @@ impl FailOn {
         }
         let ever = self == FailOn::Ever;
         match finding.kind {
-            // Somebody asked for it.
+            // Such a finding exists only if the user has asked for it with `--min-running`.
             FindingKind::RestartBelowThreshold => true,
             FindingKind::StatusMismatch | FindingKind::SummaryShape => ever || finding.until == Some(Until::Never),
             FindingKind::SnapshotMismatch => ever,
@@ -252,7 +258,7 @@ impl FailOn {
         }
     }
 
-    /// Whether people see a finding without `--all`.
+    /// Returns true if the finding is listed without `--all`.
     pub fn lists(self, finding: &Finding) -> bool {
         finding.is_about_evidence() || self.fails(finding)
     }
@@ -290,7 +296,7 @@ pub(super) fn depends_on_guess(versions: &[VersionStretch]) -> bool {
 }
 
 impl AuditReport {
-    /// `reaches` is false if the replay ended early or began without a base.
+    /// Makes a report with its verdict. `reaches` is false if the replay ended early or began without a base.
     pub fn new(evidence: EvidenceSummary, audited: Audited, fail_on: FailOn, reaches: bool) -> Self {
         let mut draft = DraftReport::new(evidence, audited);
         if !reaches {
@@ -339,7 +345,7 @@ impl AuditReport {
         self.wrong_now > 0 && harmless.count() == self.wrong_now
     }
 
-    /// False once the list was shortened: a job without a listed fault may then have one.
+    /// Returns false if the list of faults was shortened. A job without a listed fault may then have one.
     pub(crate) fn lists_all_faults(&self) -> bool {
         self.faults.len() == self.wrong_now + self.healed
     }

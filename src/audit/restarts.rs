@@ -1,4 +1,4 @@
-//! Restarts of jobs that fell below a threshold, as findings (`audit --min-running`).
+//! Turns a restart that left too few allocations running into a finding, for `audit --min-running`.
 
 use std::sync::Arc;
 
@@ -8,13 +8,18 @@ use crate::entry::message_type::MessageTypes;
 use crate::query::restarts::{Moment, Restart};
 use crate::replay::clock::EntryRef;
 
-/// `None` if enough allocations ran.
+/// Returns `None` if enough allocations kept running.
 pub(crate) fn finding(restart: &Restart, types: &MessageTypes) -> Option<Finding> {
     let below = restart.below.as_ref()?;
-    let name = |at: &Moment| -> Arc<str> { at.command.map_or_else(|| "".into(), |n| types.name(n).as_ref().into()) };
+    let type_name = |at: &Moment| -> Arc<str> {
+        match at.command {
+            Some(number) => types.name(number).as_ref().into(),
+            None => "".into(),
+        }
+    };
     let index = below.first.index;
     let term = below.first.term;
-    let at = EntryRef { index, term, entry: name(&below.first), ..EntryRef::default() };
+    let at = EntryRef { index, term, entry: type_name(&below.first), ..EntryRef::default() };
     let longest = match below.longest {
         Some(nanos) => format!(", for up to {:.1} seconds at a time", nanos as f64 / 1e9),
         None => String::new(),
@@ -29,11 +34,11 @@ pub(crate) fn finding(restart: &Restart, types: &MessageTypes) -> Option<Finding
         if below.threshold == 1 { "was" } else { "were" }
     );
     Some(Finding {
-        group: if let [one] = restart.groups.as_slice() { Some(one.clone()) } else { None },
+        group: if let [group] = restart.groups.as_slice() { Some(group.clone()) } else { None },
         value: Some(below.lowest),
         min_value: Some(below.lowest),
         until: Some(below.until.as_ref().map_or(Until::Never, |until| Until::Index(until.index))),
-        until_entry: below.until.as_ref().map(name),
+        until_entry: below.until.as_ref().map(type_name),
         detail: Some(detail),
         ..Finding::new(FindingKind::RestartBelowThreshold, at).about_job(&restart.job)
     })

@@ -1,4 +1,4 @@
-//! How findings refer to `nomad operator snapshot restore`, which has an index but no entry.
+//! Lets findings refer to `nomad operator snapshot restore`, which has an index but no entry.
 
 use std::collections::BTreeMap;
 
@@ -8,6 +8,7 @@ use crate::replay::clock::{EntryRef, EntryTime};
 use crate::replay::{Rebased, Replay};
 use crate::types::Index;
 
+/// A reference to a restore has this in place of an entry's type.
 pub(crate) const NAME: &str = "restore";
 
 pub fn entry(restored: &Rebased<'_>) -> EntryRef {
@@ -29,14 +30,21 @@ pub(super) fn times(replay: &Replay) -> BTreeMap<Index, Option<EntryTime>> {
     indexes(replay).map(|index| (index, EntryTime::at(&*evidence.log, index.next()).ok().flatten())).collect()
 }
 
-/// Gives the restore at `index` its time. The leader appends an entry right after it; the one before can be much older.
+/// Sets the time of the restore at `index` wherever a finding refers to it. `time` is that of the entry which the
+/// leader appends right after a restore, because the entry before it can be much older.
 pub(super) fn date<'f>(findings: impl Iterator<Item = &'f mut Finding>, index: Index, time: Option<EntryTime>) {
     for finding in findings {
-        let cause = finding.cause.as_mut().map(|cause| &mut cause.at);
-        for at in cause.into_iter().chain([&mut finding.at]).filter(|at| at.index == index) {
-            at.time = time;
+        if let Some(cause) = &mut finding.cause
+            && cause.at.index == index
+        {
+            cause.at.time = time;
         }
-        if let Some(FaultEnd::Entry(end)) = finding.ended.as_mut().filter(|end| end.index() == index) {
+        if finding.at.index == index {
+            finding.at.time = time;
+        }
+        if let Some(FaultEnd::Entry(end)) = &mut finding.ended
+            && end.at.index == index
+        {
             end.time = time;
         }
     }

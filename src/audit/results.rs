@@ -14,18 +14,19 @@ use crate::cluster::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
 use crate::fsm::state::State;
 use crate::types::{Index, JobKey};
 
+/// What an audit has found.
 #[derive(Clone, Debug, Default)]
 pub struct Audited {
-    /// In order of index.
+    /// The faults, in order of index.
     pub faults: Vec<Fault>,
-    /// Those about anything else, in order of index.
+    /// The findings that are not part of a fault, in order of index.
     pub findings: Vec<Finding>,
     pub entries: u64,
     pub undecodable: u64,
     pub rejected: u64,
     /// Every parent that exists at the end or has a finding, in order.
     pub parents: Vec<JobKey>,
-    /// The snapshots that the replay went on from.
+    /// The snapshots from which the replay continued.
     pub rebased: Vec<Index>,
 }
 
@@ -55,7 +56,7 @@ impl Audit<'_> {
         self.sum_up(faults, self.other_findings(), state).with_parents(state)
     }
 
-    /// What [`Audit::finish`] would return now.
+    /// Returns what [`Audit::finish`] would return now.
     pub fn so_far(&self, state: &State) -> Audited {
         self.results_so_far(state).audited
     }
@@ -142,6 +143,7 @@ fn is_supported(finding: &Finding, state: &State) -> bool {
         FindingKind::StatusMismatch | FindingKind::SummaryShape => return true,
         _ => return finding.is_about_evidence(),
     };
-    let job = finding.namespace.clone().zip(finding.job.clone().or_else(|| finding.parent.clone()));
-    job.is_some_and(|(namespace, id)| topic.can_judge(&JobKey::new(namespace, id), Some(coverage)))
+    let id = finding.job.as_ref().or(finding.parent.as_ref());
+    let (Some(namespace), Some(id)) = (&finding.namespace, id) else { return false };
+    topic.can_judge(&JobKey::new(namespace.clone(), id.clone()), Some(coverage))
 }

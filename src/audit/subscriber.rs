@@ -1,4 +1,9 @@
 //! Passes each state and each entry of a replay to the detectors.
+//!
+//! A replay starts from its *base*. At a *rebase*, it continues from a later snapshot, because entries are missing or
+//! its state differs from that snapshot. A rebase or a restore closes the open findings, and the detectors start again
+//! from the new state. Only the findings about counts of children stay open, if those counts were reconstructed in
+//! between.
 
 use std::sync::Arc;
 
@@ -12,7 +17,7 @@ use crate::evidence::{Damage, DamageKind, LogType, Record};
 use crate::fsm::outcome::Outcome;
 use crate::fsm::state::State;
 use crate::replay::clock::{EntryRef, EntryTime, entry_name};
-use crate::replay::committed::{self};
+use crate::replay::committed;
 use crate::replay::reconstruct::Reconstruction;
 use crate::replay::{Rebased, Replayed, Subscriber};
 use crate::types::{Index, Term};
@@ -22,7 +27,7 @@ impl Subscriber for Audit<'_> {
         self.findings.senders.base(state);
         if self.lacks_base {
             self.count_remaining();
-            // The replay is yet to come to the elections among those entries.
+            // The replay has yet to reach the elections among the entries that were just counted.
             self.findings.leader_change = None;
         } else {
             self.count_up_to(index, term, state);
@@ -92,16 +97,16 @@ impl Subscriber for Audit<'_> {
         self.findings.senders.base(rebased.state);
         self.count_up_to(at.index, at.term, rebased.state);
         // The accounts of the parents show whether a wrong count of children lasts up to the snapshot.
-        let goes_on = |finding: &Finding| range.is_some() && finding.children_counter().is_some();
+        let stays_open = |finding: &Finding| range.is_some() && finding.children_counter().is_some();
         if range.is_none() {
-            self.children.end_turned_faults(at.index, rebased.state, &mut self.findings);
+            self.children.end_faults_with_changed_sign(at.index, rebased.state, &mut self.findings);
             self.children = ChildrenDetector::default();
         }
         self.lacks_base = false;
-        let lasting = self.findings.change_all().filter(|finding| finding.until == Some(Until::Never));
+        let open = self.findings.change_all().filter(|finding| finding.until == Some(Until::Never));
         self.audited.rebased.push(at.index);
         let between = (self.last, at.index);
-        for finding in lasting.filter(|finding| !goes_on(finding)) {
+        for finding in open.filter(|finding| !stays_open(finding)) {
             finding.close(&at);
             if self.last < at.index {
                 finding.ended = Some(FaultEnd::Between { between });
@@ -109,10 +114,10 @@ impl Subscriber for Audit<'_> {
         }
         self.last = at.index;
         if !rebased.differences.is_empty() {
-            let detail = Some(mismatch(rebased.differences));
+            let detail = Some(describe_mismatch(rebased.differences));
             self.findings.add(Finding { detail, ..Finding::new(FindingKind::SnapshotMismatch, at.clone()) });
         }
-        // The detectors know a history that led elsewhere.
+        // What the detectors remember belongs to the state before the snapshot.
         self.detectors = detectors();
         self.start(rebased.state, &at);
         if let Some((collector, _)) = &mut self.restarts {
@@ -122,8 +127,8 @@ impl Subscriber for Audit<'_> {
 
     fn restore(&mut self, restored: Rebased<'_>) {
         let at = EntryRef { time: self.restores.get(&restored.index).copied().flatten(), ..restore::entry(&restored) };
-        let lasting = self.findings.change_all().filter(|finding| finding.until == Some(Until::Never));
-        for finding in lasting {
+        let open = self.findings.change_all().filter(|finding| finding.until == Some(Until::Never));
+        for finding in open {
             finding.close(&at);
         }
         self.audited.rebased.push(at.index);
@@ -157,6 +162,7 @@ impl Subscriber for Audit<'_> {
 }
 
 impl Audit<'_> {
+    /// Notes the start of a new term, and whether it is a change of leader.
     fn note_term(&mut self, record: &Record<'_>) {
         if record.term > self.term {
             // After a gap, only a leader's empty entry shows where its term begins.
@@ -172,12 +178,13 @@ impl Audit<'_> {
                 self.findings.leader_change = Some(EntryRef { index, term, time: self.time, ..EntryRef::default() });
             }
         }
-        // No leader wrote the bootstrap entry, so the first election changes none.
+        // No leader wrote the bootstrap entry, so the first election is not a change of leader.
         if self.first_term.is_none() && record.index != Index(1) {
             self.first_term = Some(record.term);
         }
     }
 
+    /// Lets the detectors inspect a state that the replay starts or continues from.
     fn start(&mut self, state: &State, at: &EntryRef) {
         self.commit_signs.skip_to(at.index);
         self.forecast.forget_jobs();
@@ -191,7 +198,8 @@ impl Audit<'_> {
         self.pass_on_changes(state);
     }
 
-    /// The description of a fault also depends on whether its job is a parent, and on whether the remedy is safe.
+    /// Marks the faults whose descriptions the entry changes, because a job became or stopped being a parent, or
+    /// because the remedy became safe or unsafe.
     fn follow_jobs(&mut self, entry: &Replayed<'_>) {
         for row in &entry.net.jobs {
             if row.before.map(|job| job.is_parent()) != row.after.map(|job| job.is_parent()) {
@@ -206,8 +214,8 @@ impl Audit<'_> {
     }
 }
 
-/// The first few differences to a snapshot, and how many there are.
-fn mismatch(differences: &[String]) -> String {
+/// Lists the first few differences between the replay and a snapshot, and says how many there are.
+fn describe_mismatch(differences: &[String]) -> String {
     const SHOWN: usize = 3;
     let shown: Vec<String> = differences.iter().take(SHOWN).cloned().collect();
     let more = differences.len().saturating_sub(SHOWN);

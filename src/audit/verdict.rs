@@ -18,7 +18,7 @@ pub(crate) enum AuditDoubt {
     MissingEntries,
     /// A printed state, a debug bundle or a running cluster lacks rows that the question needs.
     MissingRows,
-    /// Such evidence answers the question, but some jobs or namespaces could not be checked.
+    /// Partial evidence answers the question, but some jobs or namespaces could not be checked.
     UncheckedJobs,
     /// The log does not show its version of Nomad, and another version would apply some entry differently.
     GuessedVersion,

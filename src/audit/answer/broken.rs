@@ -43,19 +43,25 @@ impl BrokenCount {
         findings: impl IntoIterator<Item = &'f Finding>,
         children: &NegativeChildren,
     ) -> Vec<Self> {
-        // The explanation of an entry has the counts after the move of each known child.
+        // The explanation of an entry already shows the counts after the move of each known child. A negative count
+        // is therefore listed only if the child behind it is unknown.
         let lacks_child = |finding: &Finding| finding.detail.is_some() && children.of(finding).is_empty();
-        let news = findings.into_iter().filter(|finding| finding.kind != FindingKind::Negative || lacks_child(finding));
-        let mut counts: Vec<_> = news.filter_map(|finding| BrokenCount::new(entry, finding)).collect();
+        let listed =
+            findings.into_iter().filter(|finding| finding.kind != FindingKind::Negative || lacks_child(finding));
+        let mut counts: Vec<_> = listed.filter_map(|finding| BrokenCount::new(entry, finding)).collect();
         counts.sort_by_key(|count| (count.since, count.counter == Counter::Dead.name()));
         counts
     }
 
+    /// Returns `None` if the finding is not about a count, or if the entry played no part in it.
     fn new(entry: Index, finding: &Finding) -> Option<Self> {
         let job = job_of(finding)?;
         let mut later_causes = finding.worsened.iter().filter(|(cause, _)| cause.rule != Rule::Base);
         let effect = if finding.kind == FindingKind::Negative {
-            (finding.at.index == entry).then_some(EntryEffect::WentNegative)?
+            if finding.at.index != entry {
+                return None;
+            }
+            EntryEffect::WentNegative
         } else if finding.at.index == entry && !finding.at.is_state() {
             EntryEffect::Broke
         } else if finding.cause.as_ref().is_some_and(|cause| cause.at.index == entry && cause.rule != Rule::Base) {
@@ -81,7 +87,10 @@ impl fmt::Display for BrokenCount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let BrokenCount { counter, since, first_count, .. } = self;
         let job = job_name(&JobKey::new(self.namespace.clone(), self.job.clone()));
-        let owner = self.group.as_ref().map_or(job.clone(), |group| format!("group {group} of {job}"));
+        let owner = match &self.group {
+            Some(group) => format!("group {group} of {job}"),
+            None => job,
+        };
         match self.effect {
             EntryEffect::Broke => write!(f, "this entry broke a count of {owner}: {counter} is {first_count}"),
             EntryEffect::LedTo => {

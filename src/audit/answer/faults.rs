@@ -1,4 +1,4 @@
-//! Shows the faults of an answer to a program.
+//! Lets a program that uses this library read the faults of an audit's answer.
 
 use super::AuditAnswer;
 use crate::audit::fault::Fault;

@@ -1,4 +1,4 @@
-//! The JSON of an answer, which `docs/schema/audit.schema.json` describes.
+//! Serializes the answer of an audit as the JSON that `docs/schema/audit.schema.json` describes.
 //!
 //! A released [`AuditReport`] or [`Fault`] has the same form, but lacks the children of its negative counts.
 

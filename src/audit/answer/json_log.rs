@@ -1,4 +1,6 @@
-//! Records what limits the audit of a log in JSON, which somebody may have filtered or typed.
+//! Records what limits the audit of a log in JSON, which somebody may have filtered or written by hand.
+//!
+//! An *excerpt* is such a log that lacks entries on purpose. Its replay assumes the objects that it does not create.
 
 use serde::Serialize;
 
@@ -11,7 +13,7 @@ use crate::query::filter::{Filter, JobFact};
 use crate::replay::Replay;
 use crate::types::JobKey;
 
-/// The fields are keys in the JSON of `audit`. The default suits all other evidence.
+/// The limits of a log in JSON. The fields are keys in the JSON of `audit`. Any other evidence has the default value.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct JsonLogScope {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -28,16 +30,17 @@ pub struct JsonLogScope {
 }
 
 impl JsonLogScope {
-    /// The replay must have reached the end of its range.
+    /// Collects the limits of a replay, which must have reached the end of its range.
     pub(crate) fn after_replay(replay: &Replay) -> Self {
         let log = &replay.evidence.log;
         let unused = replay.unused_entries();
-        let is_typed = log.facts().json.is_some_and(|json| json.begins_with_command) || replay.chosen.is_guess();
+        let may_be_handwritten =
+            log.facts().json.is_some_and(|json| json.begins_with_command) || replay.chosen.is_guess();
         JsonLogScope {
             excerpt: log.facts().excerpt.cloned(),
             missing_parents: unused.missing_parents.keys().cloned().collect(),
             without_effect: json_log::without_effect(replay),
-            is_edited: is_typed || log.facts().excerpt.is_some(),
+            is_edited: may_be_handwritten || log.facts().excerpt.is_some(),
         }
     }
 
@@ -49,7 +52,8 @@ impl JsonLogScope {
     pub(crate) fn doubt(&self, filter: &Filter) -> Option<AuditDoubt> {
         let is_asked_for =
             |parent: &JobKey| filter.asks_for(&JobFact { parent: Some((*parent.id).into()), ..JobFact::of(parent) });
-        self.excerpt.as_ref()?.assumed_parents.iter().any(is_asked_for).then_some(AuditDoubt::AssumedParent)
+        let excerpt = self.excerpt.as_ref()?;
+        if excerpt.assumed_parents.iter().any(is_asked_for) { Some(AuditDoubt::AssumedParent) } else { None }
     }
 
     /// Returns the lines that follow the totals of the report.
@@ -66,7 +70,8 @@ impl JsonLogScope {
     }
 }
 
-/// A fault names the election before it only if its entry is known. This places the others.
+/// Returns a clause for each election that came before a fault, but whose entry the excerpt lacks. A fault itself names
+/// its election only if that entry is known.
 fn elections_before_faults(excerpt: &Excerpt, report: &AuditReport) -> Vec<String> {
     let causes = report.faults.iter().flat_map(|fault| &fault.causes).map(|cause| &cause.first);
     let terms: Vec<_> =

@@ -1,4 +1,5 @@
-//! Says what has happened since the last run with the same ledger, as far as that fails no audit.
+//! Warns of events since the last run with the same ledger that do not fail the audit: a log that has stopped growing,
+//! and faults that came and went.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -24,14 +25,14 @@ impl AuditAnswer {
     #[doc(hidden)]
     pub fn stalled_log(&self, now: Timestamp) -> Option<String> {
         let LastRun { ledger_end, log_end_time } = self.last_run?;
-        let at = log_end_time?;
-        if self.last > ledger_end || now.duration_since(at.time) <= LONGEST_SILENCE {
+        let end_time = log_end_time?;
+        if self.last > ledger_end || now.duration_since(end_time.time) <= LONGEST_SILENCE {
             return None;
         }
         Some(format!(
             "the log has not grown since the last run, and ends at {} with entry {}; check that {} still belongs to a \
              running server",
-            times::of_entry(at),
+            times::of_entry(end_time),
             self.last,
             self.report.evidence.path
         ))
@@ -49,8 +50,8 @@ impl AuditAnswer {
             let mut harmful = fault.findings.iter().filter(|finding| !finding.is_harmless());
             let Some(finding) = harmful.find(|finding| finding.at.index > ledger_end) else { continue };
             // The summary of an open fault has only the harmless count that is left of it.
-            let account = if fault.wrong_now { words::finding(finding) } else { words::summary(fault) };
-            warnings.push(format!("a count was wrong between the last run and this one: {account}"));
+            let description = if fault.wrong_now { words::finding(finding) } else { words::summary(fault) };
+            warnings.push(format!("a count was wrong between the last run and this one: {description}"));
         }
         warnings
     }

@@ -1,7 +1,7 @@
 //! The one answer of an audit, from which every format is printed. A log, a state and a ledger all give this type.
 //!
-//! `selection` applies the filter, and `scope` records what was checked. `json_log` adds the limits of a
-//! filtered or hand-written log. `json` has the answer's form in JSON, and `faults` has what other programs can read of it.
+//! `selection` applies the filter, and `scope` records what was checked. `json_log` adds the limits of a filtered or
+//! hand-written log. `json` serializes the answer, and `faults` lets other programs read its faults.
 
 pub mod broken;
 pub(crate) mod faults;
@@ -49,7 +49,8 @@ pub struct AuditAnswer {
 }
 
 impl AuditAnswer {
-    /// Gives a draft its verdict, and returns an answer that knows no more than that draft.
+    /// Gives a draft its verdict, and returns an answer that has only what the draft contains. The caller adds the
+    /// rest.
     pub(crate) fn judge(draft: DraftReport, fail_on: FailOn, baseline: Option<&dyn AcceptedFindings>) -> Self {
         AuditAnswer {
             scope: AuditScope { doubts: draft.doubts.clone(), ..AuditScope::default() },
@@ -82,7 +83,8 @@ impl AuditAnswer {
         self.shortened.as_ref().unwrap_or(&self.report)
     }
 
-    /// Returns the findings that match the filter as rows of their own, as NDJSON and CSV list them.
+    /// Returns each finding that matches the filter by itself, and not only through its fault. NDJSON and CSV list
+    /// these.
     #[doc(hidden)]
     pub fn rows(&self, plan: &AuditPlan<'_>) -> Vec<&Finding> {
         let mut rows = self.report.all_findings();

@@ -1,4 +1,4 @@
-//! Says which entries of an answer have reconstructed counts.
+//! Lists the ranges of entries that had no state to be applied to, and whose counts of children were reconstructed.
 
 use serde::Serialize;
 
@@ -10,7 +10,7 @@ use crate::types::Index;
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct ReconstructedRanges(pub(crate) Vec<ReconstructedRange>);
 
-/// Entries without a state. The last one is that of the snapshot after them, if the evidence has one.
+/// A range of entries without a state. It ends at the index of the next snapshot, if the evidence has one.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(crate) struct ReconstructedRange {
     pub first_index: Index,
@@ -26,7 +26,7 @@ impl ReconstructedRange {
 }
 
 impl ReconstructedRanges {
-    /// Returns the ranges that have a parent, and that overlap the range of the replay.
+    /// Returns the ranges that overlap the range of the replay, and that have counts for at least one parent.
     pub fn in_replay(replay: &Replay) -> Self {
         let since = replay.since().unwrap_or_default();
         let mut ranges = Vec::new();
@@ -43,7 +43,7 @@ impl ReconstructedRanges {
         self.0.is_empty()
     }
 
-    /// Returns the end of the range that has this entry.
+    /// Returns the end of the range that contains this entry, or `None` if no range does.
     pub(crate) fn next_state(&self, index: Index) -> Option<Index> {
         let range = self.0.get(self.0.partition_point(|range| range.last_index < index))?;
         (range.first_index <= index).then_some(range.last_index)
@@ -53,18 +53,19 @@ impl ReconstructedRanges {
         self.next_state(index).is_some()
     }
 
-    /// Returns a clause for a note.
+    /// Returns a clause that names the ranges, or `None` if there are none.
     pub fn clause(&self) -> Option<String> {
+        if self.is_empty() {
+            return None;
+        }
         let ranges: Vec<_> = self.0.iter().map(ReconstructedRange::indexes).collect();
         let noun = match self.0.as_slice() {
             [only] if only.first_index == only.last_index => "entry",
             _ => "entries",
         };
-        (!ranges.is_empty()).then(|| {
-            format!(
-                "for {noun} {}, only the counts of children were reconstructed, and only where the evidence proves them",
-                list(&ranges, "and")
-            )
-        })
+        Some(format!(
+            "for {noun} {}, only the counts of children were reconstructed, and only where the evidence proves them",
+            list(&ranges, "and")
+        ))
     }
 }

@@ -17,7 +17,7 @@ use crate::query::filter::{Filter, JobFact};
 use crate::replay::Replay;
 use crate::types::{Index, JobKey};
 
-/// The fields are keys in the JSON of `audit`. The default scope knows no more than the report.
+/// What an audit has checked. The fields are keys in the JSON of `audit`. The default value adds nothing to a report.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct AuditScope {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -47,7 +47,11 @@ impl AuditScope {
         let state = replay.state();
         let jobs = state.summaries().map(|(key, summary)| {
             let job = state.job(key).map(|job| &**job);
-            let parent = job.map_or("", |job| if job.parent_id.is_empty() { &key.id } else { &job.parent_id });
+            let parent: &str = match job {
+                Some(job) if job.parent_id.is_empty() => &key.id,
+                Some(job) => &job.parent_id,
+                None => "",
+            };
             FinalSummary { key, parent, status: job.map(|job| job.status.as_str()), groups: &summary.groups, job }
         });
         self.checked = Some(CheckedJobs::select(jobs, report, filter));
@@ -64,7 +68,7 @@ pub(crate) struct FinalSummary<'s> {
     pub parent: &'s str,
     pub status: Option<&'s str>,
     pub groups: &'s [(Arc<str>, GroupSummary)],
-    /// A ledger does not have the job's specification.
+    /// This is `None` for a ledger, which does not have the job's specification.
     pub job: Option<&'s Job>,
 }
 
@@ -72,7 +76,7 @@ pub(crate) struct FinalSummary<'s> {
 pub(crate) struct CheckedJobs {
     /// The number of selected jobs that exist at the end of the range or have a fault.
     pub jobs: usize,
-    /// The stale counts come first.
+    /// The Queued counts above 0. The stale ones come first.
     pub unchecked_queued: Vec<QueuedCount>,
     /// The number of groups whose Queued a reconcile has set, which a replay cannot reproduce.
     #[serde(skip_serializing_if = "is_zero")]
@@ -85,7 +89,7 @@ fn is_zero(count: &usize) -> bool {
     *count == 0
 }
 
-/// A Queued above 0. It is what the scheduler last reported, and the state has no rows to compare it with.
+/// A Queued count above 0. The scheduler last reported that number, and the state has no rows to compare it with.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct QueuedCount {
     pub namespace: Arc<str>,
@@ -111,11 +115,8 @@ impl CheckedJobs {
             is_filtered: !filter.is_empty(),
         };
         for FinalSummary { key, parent, status, groups, job } in summaries {
-            if !filter.asks_for(&JobFact {
-                parent: Some(parent.into()),
-                status: status.map(Into::into),
-                ..JobFact::of(key)
-            }) {
+            let fact = JobFact { parent: Some(parent.into()), status: status.map(Into::into), ..JobFact::of(key) };
+            if !filter.asks_for(&fact) {
                 continue;
             }
             checked.jobs += usize::from(!faulty.contains(key));
@@ -143,7 +144,8 @@ impl QueuedCount {
     }
 }
 
-/// A job from a cluster's list of jobs has no groups, and so does not show which were removed.
+/// Returns true if the job no longer has this task group. A job from a cluster's list of jobs has no groups at all, and
+/// so does not show which were removed.
 pub(crate) fn has_lost_group(job: &Job, name: &str) -> bool {
     !job.groups.is_empty() && job.groups.iter().all(|group| *group.name != *name)
 }

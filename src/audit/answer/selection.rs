@@ -38,7 +38,7 @@ impl AuditPlan<'_> {
         self.narrow(draft, replay.since().unwrap_or_default(), replay)
     }
 
-    /// Applies the filter to the draft about a range that begins at `from`.
+    /// Applies the filter to a draft whose range begins at the entry `from`.
     pub(crate) fn narrow(
         &self,
         draft: &mut DraftReport,
@@ -49,15 +49,17 @@ impl AuditPlan<'_> {
             return Ok(());
         }
         let DraftReport { faults, findings, parents, .. } = draft;
-        let is_hidden = |fault: &mut Fault| !fault.findings.iter().any(|f| f.reaches(from) && self.wants(f, evidence));
+        let is_hidden = |fault: &mut Fault| {
+            !fault.findings.iter().any(|finding| finding.reaches(from) && self.matches_filter(finding, evidence))
+        };
         let hidden: Vec<_> = faults.extract_if(.., is_hidden).collect();
-        findings.retain(|finding| finding.is_about_evidence() || self.wants(finding, evidence));
+        findings.retain(|finding| finding.is_about_evidence() || self.matches_filter(finding, evidence));
         let has_match = !faults.is_empty()
-            || findings.iter().any(|finding| self.wants(finding, evidence))
+            || findings.iter().any(|finding| self.matches_filter(finding, evidence))
             || evidence.matches_job_or_entry(self.filter)?;
-        // A parent without a listed fault reads as a parent that has passed.
+        // A parent without a listed fault appears to have passed, so the parents of hidden faults are removed too.
         let failed: BTreeSet<_> =
-            hidden.iter().filter(|f| f.wrong_now || self.fail_on.fails_by(f)).map(Fault::key).collect();
+            hidden.iter().filter(|fault| fault.wrong_now || self.fail_on.fails_by(fault)).map(Fault::key).collect();
         parents.retain(|parent| has_match && !failed.contains(parent));
         draft.wrong_outside_filter = hidden.iter().filter(|fault| fault.wrong_now).map(Fault::key).collect();
         if !has_match {
@@ -70,7 +72,9 @@ impl AuditPlan<'_> {
         if report.nothing_checked == Some(NothingChecked::NoMatch) {
             notes.warn("the filter matches nothing that the audit checks");
         }
-        if let Some(finding) = report.findings.iter().find(|f| f.is_about_evidence() && !self.selects_row(f, last)) {
+        if let Some(finding) =
+            report.findings.iter().find(|finding| finding.is_about_evidence() && !self.selects_row(finding, last))
+        {
             let kind = finding.kind.name().replace('_', " ");
             notes.warn(format!(
                 "{kind} at index {}, outside the filter: a matching fault could hide behind it",
@@ -79,8 +83,9 @@ impl AuditPlan<'_> {
         }
     }
 
-    /// A report keeps a fault whole if one of its findings matches. This says whether a finding also matches as a row of
-    /// its own. `by` and `status` describe the cause, so they select all its findings. `last` is the end of the evidence.
+    /// Returns true if a finding matches the filter by itself. A report, in contrast, keeps a whole fault if one of its
+    /// findings matches. The filters `by` and `status` describe a cause, so they select all findings of its fault.
+    /// `last` is the end of the evidence.
     pub(super) fn selects_row(&self, finding: &Finding, last: Index) -> bool {
         if finding.is_about_evidence() {
             // An unreadable entry can belong to any job or sender, and a gap can hide any entry.
@@ -90,8 +95,8 @@ impl AuditPlan<'_> {
         self.filter.needs_sender() || self.filter.needs_status() || self.filter.matches(&self.facts(finding), last)
     }
 
-    /// Whether the filter lets a finding through: by its parent or job, or by the job of its cause.
-    fn wants(&self, finding: &Finding, evidence: &dyn AuditedEvidence) -> bool {
+    /// Returns true if the filter matches the finding's parent, its job, or the job of its cause.
+    fn matches_filter(&self, finding: &Finding, evidence: &dyn AuditedEvidence) -> bool {
         let mut facts = self.facts(finding);
         if self.filter.needs_sender()
             && let Some(cause) = &finding.cause
@@ -148,12 +153,14 @@ impl AuditedEvidence for Replay {
             });
             filter.matches(&facts, self.last())
         });
+        // If no job of the last state matches, an audited entry still can.
         let audited = self.range.0.max(self.base.index().next())..=self.reached.index;
         if !has_match && !audited.is_empty() {
             self.evidence.log.scan(audited, &mut |scanned| {
                 if let Scanned::Entry(record) = scanned {
-                    // No finding names an allocation, evaluation, node or deployment.
-                    let Facts { index, term, kind, jobs, .. } = carried::facts(&record).0;
+                    // The other facts are dropped, because no finding names an allocation, evaluation, node or
+                    // deployment.
+                    let (Facts { index, term, kind, jobs, .. }, ..) = carried::facts(&record);
                     let sender = filter.sender_of_entry(&record);
                     has_match = (jobs.iter().any(|fact| fact.job.is_some()) || !filter.needs_body())
                         && filter.matches(&Facts { jobs, sender, ..Facts::of(index, term, kind) }, self.last());

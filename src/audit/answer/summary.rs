@@ -35,7 +35,7 @@ pub struct ExplainedCount {
     pub group: Option<Arc<str>>,
     pub counter: &'static str,
     pub kind: CountKind,
-    /// A replay cannot know Queued after a reconcile.
+    /// This is `None` for Queued after a reconcile, whose result a replay cannot know.
     pub value: Option<i64>,
     /// The number of allocations or children that have this status. Queued has none, since it counts unplaced ones.
     pub existing: Option<i64>,
@@ -64,7 +64,7 @@ pub struct GoneCounts {
 }
 
 impl ExplainedCount {
-    /// The amount by which a total exceeds what exists.
+    /// Returns the amount by which a total exceeds what exists.
     fn surplus(&self) -> i64 {
         match (self.kind, self.value, self.existing) {
             (CountKind::Total, Some(value), Some(existing)) => value.saturating_sub(existing).max(0),
@@ -78,7 +78,8 @@ impl ExplainedCount {
 }
 
 impl GoneCounts {
-    /// Makes the parts add up to `surplus`. Nomad can also delete something that a wrong total never counted.
+    /// Makes the parts add up to `surplus`. They can exceed it, because Nomad can delete something that a wrong total
+    /// never counted.
     fn fitted_to(mut self, mut surplus: i64) -> Self {
         for part in [&mut self.before_snapshot, &mut self.purged, &mut self.collected] {
             *part = surplus.min(*part);
@@ -112,7 +113,8 @@ impl SummaryTracker {
         let mut counts = counts_of(&self.job, replay.state())?;
         counts.retain(|count| count.counter != "Unknown" || replay.fsm().rules().unknown_client_status);
         for count in &mut counts {
-            count.gone = self.gone.get(&count.key()).copied().unwrap_or_default().fitted_to(count.surplus());
+            let gone = self.gone.get(&count.key()).copied().unwrap_or_default();
+            count.gone = gone.fitted_to(count.surplus());
         }
         Some(ExplainedSummary {
             namespace: self.job.namespace.clone(),
@@ -173,7 +175,7 @@ impl Subscriber for SummaryTracker {
     }
 }
 
-/// The counter that counts an allocation. The summary ignores the allocations of an earlier job with the same ID.
+/// Returns the counter that counts an allocation. A summary ignores the allocations of an earlier job with the same ID.
 fn counter_of(alloc: &Alloc, summary: &Summary) -> Option<&'static str> {
     if alloc.job.as_ref()?.create_index != summary.indexes.create {
         return None;
@@ -189,7 +191,8 @@ fn counter_of(alloc: &Alloc, summary: &Summary) -> Option<&'static str> {
     }
 }
 
-/// The counts of a job in the order of `nomad job status`, which shows only the children of a parent.
+/// Returns the counts of a job in the order of `nomad job status`, which shows only the children of a parent. Returns
+/// `None` if the evidence lacks the job, its summary or the rows that the summary counts.
 fn counts_of(job: &JobKey, state: &State) -> Option<Vec<ExplainedCount>> {
     let summary = state.summary(job)?;
     if state.job(job)?.is_parent() {

@@ -16,7 +16,7 @@ pub(crate) struct AuditedEntries {
     pub replayed: u64,
     /// The entries without a state. The audit has checked only their counts of children.
     pub counted: u64,
-    /// The entries that are missing or unusable. Those before the log count only if it has no snapshot.
+    /// The entries that are missing or unusable. Entries before the start of the log count only if it has no snapshot.
     pub missing: u64,
     /// The last entry that was replayed or counted.
     #[serde(skip)]
@@ -27,7 +27,7 @@ pub(crate) struct AuditedEntries {
 }
 
 impl AuditedEntries {
-    /// The replay must have reached the end of its range, and have applied `applied` entries on the way.
+    /// Counts the entries of a replay that has reached the end of its range, and has applied `applied` entries.
     pub fn of_replay(replay: &Replay, applied: u64) -> Self {
         if replay.evidence.log.facts().excerpt.is_some() {
             // The gaps of an excerpt are deliberate, so only each text that cannot be read is a missing entry.
@@ -39,12 +39,15 @@ impl AuditedEntries {
         let ranges = &reconstruction.ranges;
         let counted = ranges.iter().map(|range| range.end.index.0 - range.start.index.0).sum();
         let before_log = replay.holdings.bounds.map_or(replay.base.index(), |(first, _)| first.prev());
-        let (start, replayed) = match replay.base {
-            Base::Nothing(_) => (Index(0), 0),
-            base => (ranges.first().map_or(before_log, |first| first.start.index).min(base.index()), applied),
+        let has_base = !matches!(replay.base, Base::Nothing(_));
+        let replayed = if has_base { applied } else { 0 };
+        let start = if has_base {
+            ranges.first().map_or(before_log, |first| first.start.index).min(replay.base.index())
+        } else {
+            Index(0)
         };
         let end = replay.range.1;
-        // A restore takes indexes at which no entry ever was.
+        // A restore skips indexes that never had an entry, so they are not missing.
         let holes = replay.holdings.holes.iter().filter(|hole| start < hole.first && hole.last <= end);
         let restores = holes.filter(|hole| is_restore(hole, replay));
         let restored: u64 = restores.map(|hole| hole.last.0 - hole.first.0 + 1).sum();

@@ -27,6 +27,7 @@ pub(crate) enum BaseReason {
     NoEarlierEntries,
 }
 
+/// Returns the cause of a count that was already wrong in the state at `at`.
 pub(crate) fn base(at: &EntryRef, reason: BaseReason) -> Cause {
     let index = at.index;
     let detail = match reason {
@@ -63,16 +64,17 @@ pub(crate) fn unexplained(at: &EntryRef) -> Cause {
     of(Rule::Unexplained, at, None, detail)
 }
 
-/// The entry deleted these allocations, which `counter` counts. `None` if there are none.
+/// Returns the cause for an entry that garbage-collected `allocs` while `counter` still counted them. Returns `None` if
+/// the list is empty.
 pub(crate) fn collected(at: &EntryRef, counter: &str, allocs: &[&Arc<Alloc>]) -> Option<Cause> {
     let first = allocs.first()?;
     let stopped = if allocs.iter().all(|alloc| alloc.desired_status != "run") { "stopped " } else { "" };
-    let what = match allocs.len() {
+    let removed = match allocs.len() {
         1 => format!("the {stopped}allocation {:.8} while it was", first.id.to_string()),
         n => format!("{n} {stopped}allocations that were"),
     };
     let detail = format!(
-        "At entry {}, garbage collection removed {what} still {}, and {counter} never went down. Nomad lowers the counter \
+        "At entry {}, garbage collection removed {removed} still {}, and {counter} never went down. Nomad lowers the counter \
          when an allocation's client status changes, but not when it deletes the allocation.",
         at.index, first.client_status
     );
@@ -85,7 +87,7 @@ pub(crate) fn of(mechanism: impl Into<Mechanism>, at: &EntryRef, job: Option<&Jo
     Cause { at: at.clone(), namespace, job, detail, ..Cause::default() }.with_mechanism(mechanism.into())
 }
 
-/// True if the entry is a garbage collection of jobs. The entry's type decides, so this also works for stored causes.
+/// Returns true if the entry is a garbage collection of jobs. Its type decides, so this also works for stored causes.
 pub(crate) fn is_collection(at: &EntryRef) -> bool {
     short(&at.entry) == "JobBatchDeregister"
 }
@@ -114,7 +116,7 @@ pub(crate) fn never_counted(status: &str) -> String {
     format!("Nomad then subtracted a {status} child that it had never counted.")
 }
 
-/// The sentence that names the sender of an entry, with a space before it.
+/// Returns the sentence that names the sender of an entry, with a space before it.
 pub(crate) fn sent_with(index: Index, TokenOwner { accessor, name }: &TokenOwner) -> String {
     format!(" Entry {index} was sent with the ACL token {name:?} (accessor {accessor}).")
 }

@@ -34,7 +34,8 @@ impl CommitSigns {
         let _ = replay.evidence.log.scan(end.next()..=replay.last(), &mut |scanned| {
             let Scanned::Entry(record) = scanned else { return ControlFlow::Break(()) };
             let message = if record.kind == LogType::Command { Message::read(record.data) } else { None };
-            signs.proven = signs.proven.max(committed::proves(&record, message.as_ref(), || None).unwrap_or_default());
+            let proven = committed::proves(&record, message.as_ref(), || None).unwrap_or_default();
+            signs.proven = signs.proven.max(proven);
             signs.continues_to = record.index;
             match Committed::of(end, signs.proven, record.index) {
                 Committed::Unknown => ControlFlow::Continue(()),
@@ -44,6 +45,7 @@ impl CommitSigns {
         signs
     }
 
+    /// Notes the number of voters if the entry changes raft's configuration.
     pub fn entry(&mut self, record: &Record<'_>) {
         if !matches!(record.kind, LogType::Command | LogType::Noop | LogType::Barrier) {
             let servers = configuration::servers(record.data).ok();
@@ -56,13 +58,14 @@ impl CommitSigns {
         self.voters.entry(index).or_insert(None);
     }
 
-    /// `proven` is the last entry that the replay has proven, and `last` is the last that it has seen.
+    /// Returns how certain it is that the entry `at` was committed. `proven` is the last entry that the replay has
+    /// proven to be committed, and `last` is the last that it has seen.
     pub fn judge(&self, at: Index, proven: Index, last: Index) -> Committed {
         let voters = self.voters.range(..at).next_back().and_then(|(_, voters)| *voters);
         match Committed::of(at, proven.max(self.proven), last.max(self.continues_to)) {
             // The only voter is a majority, so no other leader can replace what it has written.
             Committed::Unknown if voters == Some(1) => Committed::Inferred,
-            other => other,
+            committed => committed,
         }
     }
 }

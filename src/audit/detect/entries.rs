@@ -1,5 +1,5 @@
-//! What is wrong with single entries: those that Nomad refuses, those that are lost, unknown or cannot be decoded, and terms
-//! that go down.
+//! Finds what is wrong with single entries: Nomad refuses them, they are lost, they have an unknown type, they cannot
+//! be decoded, or their term is lower than the one before.
 
 use super::Detector;
 use crate::audit::finding::{Finding, FindingKind, Severity};
@@ -12,7 +12,7 @@ use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
 use crate::types::{Index, Position, Term};
 
-/// This stands for the type of an entry if damage has a place in a JSON file, but no index.
+/// A finding has this in place of an entry's type if the damage has a position in a JSON file, but no index.
 pub(crate) const IN_JSON_TEXT: &str = "json";
 
 #[derive(Default)]
@@ -29,14 +29,17 @@ impl Detector for EntryDetector {
 
     fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
         let term = at.term;
-        if let Some((before, higher)) = self.last.filter(|(_, last)| *last > term && term > Term(0)) {
+        if let Some((before, higher)) = self.last
+            && higher > term
+            && term > Term(0)
+        {
             let detail = format!(
                 "term {term} follows term {higher} of entry {before}; terms never go down in a log that one server wrote"
             );
             findings.add(Finding { detail: Some(detail), ..Finding::new(FindingKind::TermRegression, at.clone()) });
         }
         self.last = Some((at.index, term));
-        outcome(entry, at, findings);
+        report_outcome(entry, at, findings);
     }
 
     fn damage(&mut self, damage: &Damage, findings: &mut FindingList) {
@@ -59,7 +62,8 @@ impl Detector for EntryDetector {
     }
 }
 
-fn outcome(entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
+/// Adds a finding if the state machine could not apply the entry as it was written.
+fn report_outcome(entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
     let outcome = &entry.step.outcome;
     let kind = match outcome {
         Outcome::Refused(_) | Outcome::PartiallyApplied(_) | Outcome::Crashed(_) => FindingKind::RejectedEntry,
@@ -71,7 +75,9 @@ fn outcome(entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
     let mut finding = Finding { detail: entry.detail(), ..Finding::new(kind, at.clone()) };
     let is_harmless = match kind {
         FindingKind::RejectedEntry => {
-            finding.partial = matches!(outcome, Outcome::PartiallyApplied(_)).then_some(true);
+            if matches!(outcome, Outcome::PartiallyApplied(_)) {
+                finding.partial = Some(true);
+            }
             !would_have_counted(entry)
         }
         FindingKind::Orphan => {
@@ -86,7 +92,9 @@ fn outcome(entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
             let command = crate::entry::split(entry.record.data);
             let is_ignored = command.is_some_and(|command| command.ignore_unknown);
             finding.message_type = command.map(|command| command.kind);
-            finding.ignore_flag = (is_ignored || kind == FindingKind::UnknownType).then_some(is_ignored);
+            if is_ignored || kind == FindingKind::UnknownType {
+                finding.ignore_flag = Some(is_ignored);
+            }
             is_ignored
         }
     };
@@ -96,7 +104,7 @@ fn outcome(entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
     findings.add(finding);
 }
 
-/// Whether the entry would have changed a job's status or a summary.
+/// Returns true if the entry would have changed a job's status or a summary.
 fn would_have_counted(entry: &Replayed<'_>) -> bool {
     let Some(Ok(message)) = entry.message else { return false };
     match message {
@@ -109,12 +117,12 @@ fn would_have_counted(entry: &Replayed<'_>) -> bool {
         | Message::AllocUpdate(_)
         | Message::AllocClientUpdate(_)
         | Message::ReconcileJobSummaries(_) => true,
-        Message::ApplyPlanResults(m) => {
-            let lists = [&m.allocs, &m.stopped, &m.updated, &m.preempted, &m.node_preemptions];
+        Message::ApplyPlanResults(plan) => {
+            let lists = [&plan.allocs, &plan.stopped, &plan.updated, &plan.preempted, &plan.node_preemptions];
             lists.iter().any(|list| !list.is_empty())
         }
-        Message::DeploymentStatusUpdate(m) => m.job.is_some() || m.update.status == "successful",
-        Message::DeploymentAllocHealth(m) => m.job.is_some(),
+        Message::DeploymentStatusUpdate(request) => request.job.is_some() || request.update.status == "successful",
+        Message::DeploymentAllocHealth(request) => request.job.is_some(),
         _ => false,
     }
 }

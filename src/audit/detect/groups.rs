@@ -1,5 +1,7 @@
-//! Task group counters that differ from the allocations there are. Nomad keeps group counters from going below zero
-//! (nomad#4949), so it mostly takes a recount to find a wrong one. A counter that is below zero anyway needs none.
+//! Finds the counters of task groups that differ from the allocations that exist.
+//!
+//! Nomad keeps group counters from going below zero (nomad#4949), so it mostly takes a recount to find a wrong one. A
+//! counter that is below zero anyway needs none. A counter's *error* is the stored count minus the recount.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -7,7 +9,7 @@ use std::sync::Arc;
 use foldhash::fast::RandomState;
 
 use super::cause::BaseReason;
-use super::open::Lasting;
+use super::open::OpenFindings;
 use super::survivors::{self, Survivors};
 use super::{Detector, cause};
 use crate::audit::finding::FindingKind::{GroupDrift, Negative};
@@ -60,10 +62,10 @@ struct GroupSymptom {
 
 #[derive(Default)]
 pub(crate) struct GroupDetector {
-    /// The counted allocations by job, task group and CreateIndex of the job, without those that are all zero. The summary
-    /// with the same CreateIndex counts them.
+    /// The recounted allocations, by job, task group and CreateIndex of the job. The summary with the same CreateIndex
+    /// should have these counts. A key whose counts are all zero is removed.
     recounts: HashMap<(JobKey, Arc<str>, Index), LiveCounts, RandomState>,
-    open: HashMap<JobKey, Lasting<GroupSymptom>, RandomState>,
+    open: HashMap<JobKey, OpenFindings<GroupSymptom>, RandomState>,
     survivors: Survivors,
 }
 
@@ -94,19 +96,21 @@ impl GroupCounter<'_> {
         named_counts(group).contains(&(self.name, recount))
     }
 
-    /// True if the allocation has this counter's job ID, task group and client status. It can belong to a purged job.
+    /// Returns true if the allocation has this counter's job ID, task group and client status, even if its job was
+    /// purged.
     pub(crate) fn fits(&self, alloc: &Alloc) -> bool {
         alloc.job_key == *self.job
             && *alloc.task_group == *self.group
             && LiveCounts::default().plus(alloc, 1).named(self.name) == Some(1)
     }
 
+    /// Returns true if this counter should count the allocation.
     fn counts(&self, alloc: &Alloc, state: &State) -> bool {
         self.fits(alloc)
             && alloc.job.as_ref().map(|job| job.create_index) == state.summary(self.job).map(|row| row.indexes.create)
     }
 
-    /// The cause, if the entry garbage-collected allocations that this counter counts.
+    /// Returns the cause if the entry garbage-collected allocations that this counter counts.
     fn collected(&self, entry: &Replayed<'_>, at: &EntryRef) -> Option<Cause> {
         let Some(Ok(Message::EvalDelete(_))) = entry.message else { return None };
         let deleted = entry.net.allocs.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before);
@@ -128,8 +132,10 @@ impl GroupDetector {
         }
     }
 
-    /// `has_unknown` is false for Nomad versions without this status. `explain` is asked why a counter's error, which is
-    /// the stored minus the true count, changed by some amount.
+    /// Compares each group counter of a job with its recount, and opens, updates or closes the findings.
+    ///
+    /// `has_unknown` is false for Nomad versions without the client status `unknown`. `explain` gets a counter and the
+    /// amount by which its error has changed, and returns the cause if it knows one.
     fn judge(
         &mut self,
         key: &JobKey,
@@ -140,8 +146,8 @@ impl GroupDetector {
         explain: impl Fn(&GroupCounter<'_>, i64) -> Option<Cause>,
     ) {
         let summary = state.summary(key);
-        let groups = summary.map(|s| s.groups.as_slice()).unwrap_or_default();
-        let create = summary.map_or(Index(0), |s| s.indexes.create);
+        let groups = summary.map(|summary| summary.groups.as_slice()).unwrap_or_default();
+        let create = summary.map_or(Index(0), |summary| summary.indexes.create);
         let mut open = self.open.remove(key).unwrap_or_default();
         for (name, group) in groups {
             let recounts = self.recounts.get(&(key.clone(), name.clone(), create)).copied().unwrap_or_default();
@@ -168,6 +174,7 @@ impl GroupDetector {
                     open.update(|| symptom(GroupDrift), drifts, at, findings, || begin(GroupDrift, error))
                 {
                     let change = error.saturating_sub(finding.final_value.unwrap_or_default());
+                    // A change in the direction of the error has made the count worse.
                     finding.recounted(stored, recount, drifts);
                     if drifts
                         && change.signum() == error.signum()
@@ -195,9 +202,9 @@ impl Detector for GroupDetector {
         let was_right = matches!(reason, BaseReason::ReplayDisagrees);
         let cause = cause::base(at, reason);
         let explain = |counter: &GroupCounter<'_>, error: i64| {
-            survivors::suspect(counter, error.saturating_neg(), state, &cause)
-                .filter(|_| !was_right)
-                .or_else(|| Some(cause.clone()))
+            let likely_cause =
+                if was_right { None } else { survivors::suspect(counter, error.saturating_neg(), state, &cause) };
+            Some(likely_cause.unwrap_or_else(|| cause.clone()))
         };
         // Snapshots from before 1.3 have no Unknown and no such allocation either.
         for (key, _) in state.summaries() {
@@ -206,9 +213,11 @@ impl Detector for GroupDetector {
     }
 
     fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
+        /// Returns the fields that decide which counter counts an allocation.
         fn counted(alloc: Option<&Arc<Alloc>>) -> Option<(&str, Option<Index>)> {
-            alloc.map(|a| (a.client_status.as_str(), a.job.as_ref().map(|job| job.create_index)))
+            alloc.map(|alloc| (alloc.client_status.as_str(), alloc.job.as_ref().map(|job| job.create_index)))
         }
+        // Only the jobs whose allocations or group counters have changed are judged.
         let mut jobs: BTreeSet<&JobKey> = BTreeSet::new();
         for row in entry.net.allocs.iter().filter(|row| counted(row.before) != counted(row.after)) {
             for (alloc, step) in [(row.before, -1), (row.after, 1)] {

@@ -1,12 +1,16 @@
-//! Odd jobs: parents that are dead without having been stopped, summaries that lack what their job needs, children without a
-//! parent, and what waits for an evaluation or a job that never comes.
+//! Finds jobs in a state that Nomad should not produce:
+//!
+//! - a parent that is dead, but was not stopped;
+//! - a summary that lacks its job's children or one of its groups;
+//! - a child without a parent;
+//! - a pending job without an evaluation, or a pending evaluation without a job, that waits for too long.
 
 use std::collections::{HashMap, VecDeque};
 
 use foldhash::fast::RandomState;
 
 use super::Detector;
-use super::open::Lasting;
+use super::open::OpenFindings;
 use crate::audit::finding::{Finding, FindingKind};
 use crate::audit::list::FindingList;
 use crate::fsm::id::Id;
@@ -16,8 +20,8 @@ use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 
-/// In entries. Less waiting is normal.
-pub(crate) const PATIENCE: u64 = 200;
+/// A job or an evaluation is reported once it has waited for this many entries. A shorter wait is normal.
+pub(crate) const MAX_WAIT_ENTRIES: u64 = 200;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Waiting {
@@ -27,35 +31,37 @@ enum Waiting {
 
 #[derive(Default)]
 pub(crate) struct JobDetector {
-    lasting: Lasting<(JobKey, FindingKind)>,
-    since: HashMap<Waiting, Index, RandomState>,
-    /// In order of index. Some no longer wait.
+    open: OpenFindings<(JobKey, FindingKind)>,
+    /// The entry at which each present wait began.
+    waiting_since: HashMap<Waiting, Index, RandomState>,
+    /// The waits that have not been reported, in the order in which they began. Some of them have ended since.
     queue: VecDeque<(Waiting, EntryRef)>,
-    overdue: Lasting<Waiting>,
+    overdue: OpenFindings<Waiting>,
 }
 
 impl JobDetector {
-    /// A job together with its summary.
+    /// Checks a job's status, its summary and its parent.
     fn judge(&mut self, key: &JobKey, state: &State, at: &EntryRef, findings: &mut FindingList) {
         let job = state.job(key);
         let summary = state.summary(key);
         let parent = job.filter(|job| job.status != "dead").and_then(|job| job.parent());
-        let lost = parent.filter(|parent| state.job(parent).is_none());
-        let orphaned = "the parent job no longer exists, so this child is not counted anywhere";
-        let ended = job.filter(|job| job.is_parent() && !job.stop && job.status == "dead");
-        let running = "a parent that is not stopped is running under every rule book, but this one is dead";
+        let missing_parent = parent.filter(|parent| state.job(parent).is_none());
+        let orphan_detail = "the parent job no longer exists, so this child is not counted anywhere";
+        let is_dead_parent = job.is_some_and(|job| job.is_parent() && !job.stop && job.status == "dead");
+        let dead_detail = "a parent that is not stopped is running under every rule book, but this one is dead";
+        // Each kind of finding has a detail if the job has that defect.
         let faults = [
-            (FindingKind::StatusMismatch, ended.map(|_| running.into())),
-            (FindingKind::SummaryShape, job.zip(summary).and_then(|(job, summary)| shape_fault(job, summary))),
-            (FindingKind::Orphan, lost.as_ref().map(|_| orphaned.into())),
+            (FindingKind::StatusMismatch, is_dead_parent.then(|| dead_detail.into())),
+            (FindingKind::SummaryShape, job.zip(summary).and_then(|(job, summary)| summary_defect(job, summary))),
+            (FindingKind::Orphan, missing_parent.is_some().then(|| orphan_detail.into())),
         ];
         for (kind, detail) in faults {
             let key_and_kind = || (key.clone(), kind);
-            self.lasting.update(key_and_kind, detail.is_some(), at, findings, || {
+            self.open.update(key_and_kind, detail.is_some(), at, findings, || {
                 let finding = Finding { detail, ..Finding::new(kind, at.clone()) };
-                match &lost {
-                    Some(lost) if kind == FindingKind::Orphan => {
-                        Finding { parent: Some(lost.id.clone()), ..finding.about_job(key) }
+                match &missing_parent {
+                    Some(missing_parent) if kind == FindingKind::Orphan => {
+                        Finding { parent: Some(missing_parent.id.clone()), ..finding.about_job(key) }
                     }
                     _ if job.is_some_and(|job| job.is_parent()) => finding.about_parent(key),
                     _ => finding.about_job(key),
@@ -66,55 +72,59 @@ impl JobDetector {
 
     fn judge_wait(&mut self, key: &JobKey, state: &State, at: &EntryRef, findings: &mut FindingList) {
         let waits = state.job(key).is_some_and(|job| job.status == "pending") && state.evals_of(key).next().is_none();
-        self.note(|| Waiting::Job(key.clone()), waits, at, findings);
+        self.note_wait(|| Waiting::Job(key.clone()), waits, at, findings);
     }
 
     fn judge_eval(&mut self, id: &Id, state: &State, at: &EntryRef, findings: &mut FindingList) {
         let waits = state.eval(id).is_some_and(|eval| {
             eval.status == "pending" && eval.triggered_by != "job-deregister" && state.job(&eval.job).is_none()
         });
-        self.note(|| Waiting::Eval(id.clone()), waits, at, findings);
+        self.note_wait(|| Waiting::Eval(id.clone()), waits, at, findings);
     }
 
-    fn note(&mut self, what: impl Fn() -> Waiting, waits: bool, at: &EntryRef, findings: &mut FindingList) {
+    /// Starts or ends a wait. `waiter` is a closure so that a key is only cloned when it is needed.
+    fn note_wait(&mut self, waiter: impl Fn() -> Waiting, waits: bool, at: &EntryRef, findings: &mut FindingList) {
         if waits {
-            self.since.entry(what()).or_insert_with(|| {
-                self.queue.push_back((what(), at.clone()));
+            self.waiting_since.entry(waiter()).or_insert_with(|| {
+                self.queue.push_back((waiter(), at.clone()));
                 at.index
             });
-        } else if !self.since.is_empty() && self.since.remove(&what()).is_some() {
-            self.overdue.update(what, false, at, findings, Finding::default);
+        } else if !self.waiting_since.is_empty() && self.waiting_since.remove(&waiter()).is_some() {
+            self.overdue.update(waiter, false, at, findings, Finding::default);
         }
     }
 
     fn report_overdue(&mut self, now: Index, state: &State, findings: &mut FindingList) {
-        let count = self.queue.iter().take_while(|(_, at)| at.index.0.saturating_add(PATIENCE) <= now.0).count();
+        let count =
+            self.queue.iter().take_while(|(_, at)| at.index.0.saturating_add(MAX_WAIT_ENTRIES) <= now.0).count();
         let mut due: Vec<_> = self.queue.drain(..count).collect();
         // The state lists its rows in no order, so those that began to wait at one entry were queued in any order.
         due.sort_by(|(a, a_since), (b, b_since)| (a_since.index, a).cmp(&(b_since.index, b)));
-        for (what, at) in due {
-            if self.since.get(&what) != Some(&at.index) {
+        for (waiter, at) in due {
+            if self.waiting_since.get(&waiter) != Some(&at.index) {
                 continue;
             }
-            let (job, detail) = match &what {
-                Waiting::Job(key) => {
-                    (key.clone(), format!("the job is pending and has had no evaluation for {PATIENCE} entries"))
-                }
+            let (job, detail) = match &waiter {
+                Waiting::Job(key) => (
+                    key.clone(),
+                    format!("the job is pending and has had no evaluation for {MAX_WAIT_ENTRIES} entries"),
+                ),
                 Waiting::Eval(id) => {
                     let Some(eval) = state.eval(id) else { continue };
                     let detail =
-                        format!("evaluation {id} is pending, and its job has been gone for {PATIENCE} entries");
+                        format!("evaluation {id} is pending, and its job has been gone for {MAX_WAIT_ENTRIES} entries");
                     (eval.job.clone(), detail)
                 }
             };
             let finding = Finding { detail: Some(detail), ..Finding::new(FindingKind::Orphan, at.clone()) };
-            self.overdue.update(|| what, true, &at, findings, || finding.about_job(&job));
+            self.overdue.update(|| waiter, true, &at, findings, || finding.about_job(&job));
         }
     }
 }
 
-/// A reconcile leaves other jobs without children and parents without groups, which is normal.
-fn shape_fault(job: &Job, summary: &Summary) -> Option<String> {
+/// Says what a summary lacks. A reconcile leaves a parent's summary without groups, and any other summary without
+/// children, so neither is a defect.
+fn summary_defect(job: &Job, summary: &Summary) -> Option<String> {
     if job.is_parent() {
         return summary.children.is_none().then(|| "the parent's summary has no Children".into());
     }
@@ -141,7 +151,7 @@ impl Detector for JobDetector {
         for row in &entry.net.jobs {
             self.judge(row.key, state, at, findings);
             self.judge_wait(row.key, state, at, findings);
-            // A parent or a job came or went.
+            // A job that was created or deleted affects its children and its evaluations.
             if row.before.is_none() != row.after.is_none() {
                 for child in state.children(row.key) {
                     self.judge(&child.key, state, at, findings);

@@ -20,7 +20,7 @@ use crate::replay::clock::EntryRef;
 
 /// Watches a replay for one kind of fault, or a few that belong together.
 pub(super) trait Detector {
-    /// The state that the replay starts from.
+    /// Inspects the state that the replay starts or continues from.
     fn base(&mut self, _state: &State, _at: &EntryRef, _findings: &mut FindingList) {}
 
     fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList);

@@ -9,18 +9,18 @@ use crate::audit::finding::Finding;
 use crate::audit::list::{FindingId, FindingList};
 use crate::replay::clock::EntryRef;
 
-/// A detector's findings that still last, by what they are about.
-pub(super) struct Lasting<K>(HashMap<K, FindingId, RandomState>);
+/// The open findings of a detector. A key says what a finding is about.
+pub(super) struct OpenFindings<K>(HashMap<K, FindingId, RandomState>);
 
-impl<K> Default for Lasting<K> {
+impl<K> Default for OpenFindings<K> {
     fn default() -> Self {
-        Lasting(HashMap::default())
+        OpenFindings(HashMap::default())
     }
 }
 
-impl<K: Eq + Hash> Lasting<K> {
-    /// Opens a finding when something becomes wrong, and closes it when that is over. Returns the finding if it was open
-    /// before.
+impl<K: Eq + Hash> OpenFindings<K> {
+    /// Opens a finding when something becomes wrong, and closes it when that is over. Returns the finding if it was
+    /// open before. `key` and `finding` are closures because nearly all calls need neither.
     pub fn update<'f>(
         &mut self,
         key: impl FnOnce() -> K,
@@ -51,6 +51,7 @@ impl<K: Eq + Hash> Lasting<K> {
         self.0.is_empty()
     }
 
+    /// Closes each finding for whose key `is_over` returns true.
     pub fn close(&mut self, at: &EntryRef, findings: &mut FindingList, is_over: impl Fn(&K) -> bool) {
         self.0.retain(|key, id| {
             let is_over = is_over(key);

@@ -37,14 +37,15 @@ struct Purge {
 pub(super) struct Survivors(HashMap<Id, Arc<Purge>, RandomState>);
 
 impl Survivors {
-    /// Call this after [`Survivors::explain`], because it forgets the allocations that the entry moved.
+    /// Forgets the survivors that the entry ended or moved, and adds those of a job that it purged. Call this after
+    /// [`Survivors::explain`], which needs the allocations that the entry moved.
     pub fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, senders: &Senders<'_>) {
         if !self.0.is_empty() {
             for row in &entry.net.allocs {
-                let goes_on = |alloc: &Arc<Alloc>| {
+                let still_survives = |alloc: &Arc<Alloc>| {
                     !alloc.is_client_terminal() && job_created(alloc) == row.before.and_then(|old| job_created(old))
                 };
-                if !row.after.is_some_and(goes_on) {
+                if !row.after.is_some_and(still_survives) {
                     self.0.remove(row.key);
                 }
             }
@@ -55,13 +56,13 @@ impl Survivors {
             let allocs: Vec<&Arc<Alloc>> = entry.state.allocs_of(&job.key).filter(survives).collect();
             if !allocs.is_empty() {
                 let by = senders.of(entry).flatten().cloned();
-                let purge = Arc::new(Purge { at: at.clone(), by, survivors: named(&allocs) });
+                let purge = Arc::new(Purge { at: at.clone(), by, survivors: alloc_names(&allocs) });
                 self.0.extend(allocs.iter().map(|alloc| (alloc.id.clone(), purge.clone())));
             }
         }
     }
 
-    /// The cause, if the entry moved enough allocations of a purged job to account for `missed`, the number of
+    /// Returns the cause if the entry moved enough allocations of a purged job to account for `missed`, the number of
     /// allocations that it failed to add to the counter.
     pub fn explain(
         &self,
@@ -79,12 +80,12 @@ impl Survivors {
         };
         let rows = entry.net.allocs.iter().filter_map(|row| row.before.zip(row.after));
         let moved: Vec<&Arc<Alloc>> =
-            rows.filter(|(before, after)| was_moved(before, after)).map(|row| row.0).collect();
+            rows.filter(|(before, after)| was_moved(before, after)).map(|(before, _)| before).collect();
         if !(1..=moved.len() as i64).contains(&missed) {
             return None;
         }
         let index = at.index;
-        let allocs = named(&moved);
+        let allocs = alloc_names(&moved);
         let name = counter.name;
         let reason = format!(
             "Nomad raises {name} only when it creates an allocation or its client status changes, so {name} stayed too \
@@ -117,7 +118,8 @@ impl Survivors {
 /// allocations survived a purge, but not that the counter was right apart from them, so the rule stays the same.
 pub(super) fn suspect(counter: &GroupCounter<'_>, missed: i64, state: &State, base: &Cause) -> Option<Cause> {
     let registered = state.job(counter.job)?.indexes.create;
-    // A reconcile counts the survivors. It also removes the children from the summary of a job that is not a parent.
+    // A reconcile would have counted the survivors. It also removes `children` from the summary of a job that is not a
+    // parent, so a summary without that field has been reconciled.
     state.summary(counter.job)?.children?;
     // A survivor that has ended since can have lowered the counter at the expense of another allocation.
     let is_survivor = |alloc: &&Arc<Alloc>| {
@@ -133,18 +135,18 @@ pub(super) fn suspect(counter: &GroupCounter<'_>, missed: i64, state: &State, ba
         "{} A likely reason is that {} survived a purge of the job. Entry {registered} registered the job again, and \
          Nomad does not add such survivors to the new summary.",
         base.detail,
-        named(&survivors)
+        alloc_names(&survivors)
     );
     Some(cause::of(base.mechanism(), &base.at, Some(counter.job), detail))
 }
 
-/// The CreateIndex of the job that the allocation belongs to.
+/// Returns the CreateIndex of the job that the allocation belongs to.
 fn job_created(alloc: &Alloc) -> Option<Index> {
     alloc.job.as_ref().map(|job| job.create_index)
 }
 
 /// Names allocations, as in `allocation 2fcbedf0` or `allocations 0b1c7e55, 2fcbedf0`.
-fn named(allocs: &[&Arc<Alloc>]) -> String {
+fn alloc_names(allocs: &[&Arc<Alloc>]) -> String {
     const SHOWN: usize = 4;
     let mut ids: Vec<String> = allocs.iter().map(|alloc| short(&alloc.id)).collect();
     ids.sort();

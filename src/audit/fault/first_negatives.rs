@@ -26,14 +26,15 @@ pub(crate) fn among<'f>(findings: impl IntoIterator<Item = &'f Finding>) -> impl
 }
 
 impl Fault {
-    /// For each counter that went below zero later than the fault began, the first finding that says so. Other children
-    /// can keep a count that is too low at zero or above for a long time.
+    /// Returns the first negative count of each counter, unless the fault began with it. Other children can keep a
+    /// count that is too low at zero or above for a long time.
     pub fn later_negatives(&self) -> impl Iterator<Item = &Finding> {
         let start = self.findings.first().map(|first| first.at.index).unwrap_or_default();
         among(&self.findings).filter(move |finding| finding.at.index > start)
     }
 
-    /// Notes that some findings after the entry `last` can be missing. A later negative count need not be the first then.
+    /// Notes that some findings after the entry `last` can be missing. A later negative count need not be the first
+    /// then.
     pub(crate) fn lose_track_after(&mut self, last: Index) {
         let mut counters = NegativeCounters::default();
         for finding in &mut self.findings {

@@ -12,7 +12,7 @@ use crate::types::Index;
 /// The findings about one job, in one unbroken period in which its counts were wrong.
 #[derive(Clone, Default)]
 pub(crate) struct KeptFault {
-    /// The outline has every open finding, and is in order of number.
+    /// The outline has every open finding, and is sorted by [`KeptFinding::number`].
     outline: Vec<KeptFinding>,
     repeats: Vec<KeptFinding>,
 }
@@ -39,7 +39,7 @@ impl KeptFault {
         self.outline().chain(self.repeats.iter().map(|kept| &kept.finding))
     }
 
-    /// Returns all findings in order of number.
+    /// Returns all findings in the order in which they were added.
     pub fn into_findings(self) -> Vec<KeptFinding> {
         let mut all = self.repeats;
         all.extend(self.outline);
@@ -56,7 +56,7 @@ impl KeptFault {
         self.outline().any(|finding| finding.end().is_none_or(|end| index <= end))
     }
 
-    /// Adds a finding. Those that the same counter had earlier have ended by now, so some can have become repeats.
+    /// Adds a finding. The earlier findings with the same symptom have ended by now, so some can have become repeats.
     pub fn add(&mut self, new: KeptFinding) {
         while let Some(position) =
             self.outline.iter().position(|kept| kept.finding.has_same_symptom(&new.finding) && self.is_repeat(kept))
@@ -66,8 +66,9 @@ impl KeptFault {
         self.outline.push(new);
     }
 
-    /// Of the ended findings that are alike, a description needs the first, the last, and those with the lowest and the
-    /// highest count. It also needs any finding without which the fault's period would have a break.
+    /// Returns true if the fault's description can do without this finding. Of the ended findings that are alike, it
+    /// needs the first, the last, and those with the lowest and the highest count. It also needs any finding without
+    /// which the fault's period would have a break.
     fn is_repeat(&self, kept: &KeptFinding) -> bool {
         let KeptFinding { number, finding, .. } = kept;
         let worst = |finding: &Finding| finding.count.map_or(0, |count| count.worst);
@@ -91,12 +92,12 @@ impl KeptFault {
 }
 
 /// Returns true if both findings have ended, and differ only in their entries and their numbers.
-fn are_alike(one: &Finding, other: &Finding) -> bool {
-    one.has_same_symptom(other)
-        && one.end().is_some()
-        && other.end().is_some()
-        && one.severity == other.severity
-        && one.detail.is_some() == other.detail.is_some()
-        && one.count.is_some() == other.count.is_some()
-        && one.mechanisms() == other.mechanisms()
+fn are_alike(a: &Finding, b: &Finding) -> bool {
+    a.has_same_symptom(b)
+        && a.end().is_some()
+        && b.end().is_some()
+        && a.severity == b.severity
+        && a.detail.is_some() == b.detail.is_some()
+        && a.count.is_some() == b.count.is_some()
+        && a.mechanisms() == b.mechanisms()
 }

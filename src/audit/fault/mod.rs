@@ -1,4 +1,6 @@
-//! Faults: what people see of the findings about counts.
+//! Joins the findings about counts into faults, which are what an audit shows to people.
+//!
+//! A finding is one symptom of one counter. A fault has all findings about one job whose periods overlap or touch.
 
 pub(super) mod first_negatives;
 pub(super) mod kept;
@@ -27,22 +29,23 @@ use crate::types::{Index, JobKey};
 #[derive(Clone, Debug)]
 pub struct Fault {
     pub namespace: Arc<str>,
-    /// Any other job, if only its task groups were counted wrong.
+    /// The ID of the parent job. If only task groups were counted wrong, this can be a job that is not a parent.
     pub parent: Arc<str>,
     pub wrong_now: bool,
     pub since: DatedEntry,
     pub until: Option<FaultEnd>,
-    /// Every children counter that was wrong, unless its last wrong value is unknown.
+    /// Every counter of children that was wrong, unless its last wrong value is unknown.
     pub counters: BTreeMap<&'static str, WrongCount>,
     /// The counters that were wrong in each task group, unless their last wrong values are unknown.
     pub groups: BTreeMap<Arc<str>, BTreeMap<&'static str, WrongCount>>,
-    /// One for each mechanism, the oldest first. Empty for wrong group counts that no known bug explains.
+    /// One cause for each mechanism, the oldest first. The list is empty for wrong group counts that no known bug
+    /// explains.
     pub causes: Vec<FaultCause>,
-    /// The last one before it.
+    /// The last change of leader before the fault began.
     pub leader_change: Option<DatedEntry>,
-    /// Only for what is wrong now.
+    /// Only a fault that is wrong now has a remedy.
     pub remedy: Option<Remedy>,
-    /// A baseline lists it or, with `--fail-on new`, the ledger knew it before.
+    /// True if a baseline lists the fault or, with `--fail-on new`, if the ledger already had it.
     pub known: bool,
     pub findings: Vec<Finding>,
 }
@@ -51,10 +54,10 @@ pub struct Fault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WrongCount {
     pub now: i64,
-    /// For Dead the least that is right: Nomad goes on counting children that were purged. It is also only the
-    /// least for a negative counter that could not be recounted.
+    /// The right value. For Dead, this is only a lower bound, because Nomad goes on counting children that were purged.
+    /// It is also a lower bound for a negative counter that could not be recounted.
     pub should_be: i64,
-    /// The lowest value if it was too low, else the highest.
+    /// The lowest value if the counter was too low, and otherwise the highest.
     pub worst: i64,
 }
 
@@ -87,9 +90,10 @@ impl From<&EntryRef> for DatedEntry {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(untagged)]
 pub enum FaultEnd {
-    /// The first entry without it.
+    /// The first entry after which the counts were right again.
     Entry(DatedEntry),
-    /// It ended among lost entries: the last one before them, and the first snapshot after them.
+    /// The fault ended among lost entries. The indexes are the last entry before them and the first snapshot after
+    /// them.
     Between { between: (Index, Index) },
 }
 
@@ -105,7 +109,7 @@ impl FaultEnd {
 /// A mechanism that made the counts wrong.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FaultCause {
-    /// The first entry at which it struck. Its `detail` is in `explanation`.
+    /// The first entry that broke a count in this way. Its `detail` has been moved to `explanation`.
     #[serde(flatten)]
     pub first: Cause,
     #[serde(flatten)]
@@ -116,7 +120,7 @@ pub struct FaultCause {
     pub explanation: String,
 }
 
-/// The job whose counts a finding is about; `None` if it is about anything else.
+/// Returns the job whose counts a finding is about, or `None` if it is not about a count.
 pub(crate) fn job_of(finding: &Finding) -> Option<JobKey> {
     let name = match finding.kind {
         FindingKind::Negative if finding.group.is_some() => &finding.job,
@@ -152,8 +156,8 @@ impl FinalJobs for State {
     }
 }
 
-/// The last state of a replay that started from nothing, or that a hole has ended. It lacks some parents, and its children
-/// counts are not the cluster's.
+/// The last state of a replay that started from nothing, or that a hole has ended. It lacks some parents, and its
+/// children counts are not the cluster's.
 pub(super) struct JobsWithoutState<'s>(pub &'s State);
 
 impl FinalJobs for JobsWithoutState<'_> {
@@ -170,92 +174,116 @@ impl FinalJobs for JobsWithoutState<'_> {
     }
 }
 
-/// The job whose counts a finding is about. Also returns `None` if the finding is still open but nobody can see the
+/// Returns the job whose counts a finding is about. Returns `None` if the finding is still open but nobody can see the
 /// counts, because the job is gone or is no longer a parent. A count below zero is a fault even then.
 fn counted_job(finding: &Finding, state: &dyn FinalJobs) -> Option<JobKey> {
     let key = job_of(finding)?;
     let is_negative = finding.count.is_some_and(|count| count.now < 0);
-    (finding.until != Some(Until::Never) || is_negative || state.shows_counter(&key, finding)).then_some(key)
+    let is_visible = finding.until != Some(Until::Never) || is_negative || state.shows_counter(&key, finding);
+    is_visible.then_some(key)
 }
 
-/// Joins findings of one job that overlap or touch. Those that are not about counts are left over. Both are in order of
-/// index; `state` is that at the end of the replay.
+/// The latest period in which a job's counts were wrong.
+struct LatestPeriod {
+    /// The position of the period among those of all jobs.
+    position: usize,
+    /// The first entry after the period, or `None` if it has not ended.
+    end: Option<Index>,
+}
+
+/// Joins the findings of one job that overlap or touch. Returns the faults, and the findings that are not about counts.
+/// The input and both results are in order of index. `state` has the jobs at the end of the replay.
 pub(super) fn join(findings: Vec<Finding>, state: &dyn FinalJobs) -> (Vec<Fault>, Vec<Finding>) {
     let mut periods: Vec<(JobKey, Vec<Finding>)> = Vec::new();
     let mut others = Vec::new();
-    // For each job its last range, and the first entry after it; `None` if it lasts.
-    let mut last: BTreeMap<JobKey, (usize, Option<Index>)> = BTreeMap::new();
+    let mut latest: BTreeMap<JobKey, LatestPeriod> = BTreeMap::new();
     for finding in findings {
         let Some(key) = counted_job(&finding, state) else {
             others.push(finding);
             continue;
         };
-        let end = finding.end();
-        match last.get_mut(&key) {
-            Some((position, known)) if known.is_none_or(|known| finding.at.index <= known) => {
-                *known = known.zip(end).map(|(known, end)| known.max(end));
-                if let Some((_, findings)) = periods.get_mut(*position) {
+        match latest.get_mut(&key) {
+            Some(period) if period.end.is_none_or(|end| finding.at.index <= end) => {
+                period.end = match (period.end, finding.end()) {
+                    (Some(period_end), Some(finding_end)) => Some(period_end.max(finding_end)),
+                    _ => None,
+                };
+                if let Some((_, findings)) = periods.get_mut(period.position) {
                     findings.push(finding);
                 }
             }
             _ => {
-                last.insert(key.clone(), (periods.len(), end));
+                latest.insert(key.clone(), LatestPeriod { position: periods.len(), end: finding.end() });
                 periods.push((key, vec![finding]));
             }
         }
     }
-    (periods.into_iter().filter_map(|(key, findings)| Fault::new(key, findings, state)).collect(), others)
+    let faults = periods.into_iter().filter_map(|(key, findings)| Fault::new(key, findings, state)).collect();
+    (faults, others)
 }
 
-/// Returns the finding whose end is that of its fault. Of several that end at the same entry, one with an unknown result
-/// keeps the fault from ending there. Otherwise, one exact end makes the fault's end exact.
+/// Returns the finding whose end is that of its fault. Of several that end at the same entry, one with an unknown
+/// result keeps the fault from ending there. Otherwise, one exact end makes the fault's end exact.
 fn last_to_end(findings: &[Finding]) -> Option<&Finding> {
     let is_exact = |finding: &Finding| matches!(finding.ended, Some(FaultEnd::Entry(_)));
     findings.iter().max_by_key(|finding| (finding.end(), finding.has_unknown_result(), is_exact(finding)))
 }
 
+/// The values of [`Fault::counters`] and [`Fault::groups`].
+struct LastCounts {
+    counters: BTreeMap<&'static str, WrongCount>,
+    groups: BTreeMap<Arc<str>, BTreeMap<&'static str, WrongCount>>,
+}
+
+/// Returns the last and the worst value of each counter that the findings of a fault are about.
+fn last_counts(key: &JobKey, findings: &[Finding], wrong_now: bool, state: &dyn FinalJobs) -> LastCounts {
+    let mut counters = BTreeMap::new();
+    let mut groups = BTreeMap::<_, BTreeMap<_, _>>::new();
+    // Of several findings about a counter, the last to end has its value.
+    let mut by_end: Vec<&Finding> = findings.iter().collect();
+    by_end.sort_by_key(|finding| (finding.end().unwrap_or(Index(u64::MAX)), finding.count.is_some()));
+    for finding in by_end {
+        let Some(counter) = finding.counter else { continue };
+        // A counter that has healed while the fault goes on gets its present value, which is right.
+        let has_healed_early = wrong_now && finding.until != Some(Until::Never);
+        let is_known = !has_healed_early || state.knows_counter(finding);
+        let count = if is_known { finding.count } else { None };
+        let Some(mut count) = count else {
+            counters.remove(counter);
+            continue;
+        };
+        if has_healed_early {
+            let stored = state.counter(key, finding).unwrap_or_default();
+            count.now = stored;
+            count.should_be = stored;
+        }
+        let slot = match &finding.group {
+            Some(group) => groups.entry(group.clone()).or_default().entry(counter),
+            None => counters.entry(counter),
+        };
+        slot.and_modify(|earlier: &mut WrongCount| {
+            let is_earlier_worse = earlier.worst.abs_diff(count.should_be) > count.worst.abs_diff(count.should_be);
+            let worst = if is_earlier_worse { earlier.worst } else { count.worst };
+            *earlier = WrongCount { worst, ..count };
+        })
+        .or_insert(count);
+    }
+    LastCounts { counters, groups }
+}
+
 impl Fault {
-    /// `None` without findings.
+    /// Returns `None` if there are no findings.
     fn new(key: JobKey, findings: Vec<Finding>, state: &dyn FinalJobs) -> Option<Self> {
         let first = findings.first()?;
         let wrong_now = findings.iter().any(|finding| finding.until == Some(Until::Never));
         let ended = last_to_end(&findings).and_then(|finding| finding.ended.as_ref());
-        let mut counters = BTreeMap::new();
-        let mut groups = BTreeMap::<_, BTreeMap<_, _>>::new();
-        // Of several findings about a counter, the last to end has its value.
-        let mut by_end: Vec<&Finding> = findings.iter().collect();
-        by_end.sort_by_key(|finding| (finding.end().unwrap_or(Index(u64::MAX)), finding.count.is_some()));
-        for finding in by_end {
-            let Some(counter) = finding.counter else { continue };
-            let has_healed_early = wrong_now && finding.until != Some(Until::Never);
-            let is_known = !has_healed_early || state.knows_counter(finding);
-            let (Some(mut count), true) = (finding.count, is_known) else {
-                counters.remove(counter);
-                continue;
-            };
-            if has_healed_early {
-                let stored = state.counter(&key, finding).unwrap_or_default();
-                count.now = stored;
-                count.should_be = stored;
-            }
-            let known = match &finding.group {
-                Some(group) => groups.entry(group.clone()).or_default().entry(counter),
-                None => counters.entry(counter),
-            };
-            known
-                .and_modify(|known: &mut WrongCount| {
-                    let worst =
-                        [known.worst, count.worst].into_iter().max_by_key(|worst| worst.abs_diff(count.should_be));
-                    *known = WrongCount { worst: worst.unwrap_or_default(), ..count };
-                })
-                .or_insert(count);
-        }
+        let LastCounts { counters, groups } = last_counts(&key, &findings, wrong_now, state);
         Some(Fault {
             namespace: key.namespace.clone(),
             parent: key.id.clone(),
             wrong_now,
             since: (&first.at).into(),
-            until: ended.filter(|_| !wrong_now).cloned(),
+            until: if wrong_now { None } else { ended.cloned() },
             counters,
             groups,
             causes: causes(&findings),
@@ -266,27 +294,28 @@ impl Fault {
         })
     }
 
-    /// Adds what is known of a cause from elsewhere.
+    /// Adds a cause from other evidence. If the fault already has a cause with that mechanism, their entries are
+    /// merged.
     pub fn add_cause(&mut self, cause: FaultCause) {
-        match self.causes.iter_mut().find(|known| known.first.mechanism() == cause.first.mechanism()) {
-            Some(known) => {
-                known.entries.extend(cause.entries);
-                known.times = known.entries.len();
+        match self.causes.iter_mut().find(|existing| existing.first.mechanism() == cause.first.mechanism()) {
+            Some(existing) => {
+                existing.entries.extend(cause.entries);
+                existing.times = existing.entries.len();
             }
             None => self.causes.push(cause),
         }
     }
 
-    /// Returns true if nobody needs to act, because Dead only lacks the children that had ended before the job was removed
-    /// and registered again. If the fault is still open, what has healed does not count.
+    /// Returns true if nobody needs to act, because Dead only lacks the children that had ended before the job was
+    /// removed and registered again. If the fault is still open, what has healed does not count.
     #[doc(hidden)]
     pub fn is_harmless(&self) -> bool {
         let is_current = |finding: &&Finding| !self.wrong_now || finding.until == Some(Until::Never);
         !self.findings.is_empty() && self.findings.iter().filter(is_current).all(Finding::is_harmless)
     }
 
-    /// Returns the reconcile or the restore that replaced the wrong counts, if nothing shows that the new ones are right.
-    /// Such a fault is not known to be wrong now, and is not known to have healed either.
+    /// Returns the reconcile or the restore that replaced the wrong counts, if nothing shows that the new ones are
+    /// right. Such a fault is not known to be wrong now, and is not known to have healed either.
     #[doc(hidden)]
     pub fn unknown_from(&self) -> Option<Index> {
         let last = last_to_end(&self.findings)?;
@@ -301,21 +330,24 @@ impl Fault {
 
     /// Returns true if `should_be` of this counter is only a lower bound.
     pub(crate) fn has_only_bound(&self, group: Option<&str>, counter: &str) -> bool {
-        let own = self.findings.iter().filter(|f| f.counter == Some(counter) && f.group.as_deref() == group);
-        let mut counted = own.filter(|finding| finding.count.is_some()).peekable();
+        let of_counter = self
+            .findings
+            .iter()
+            .filter(|finding| finding.counter == Some(counter) && finding.group.as_deref() == group);
+        let mut counted = of_counter.filter(|finding| finding.count.is_some()).peekable();
         counter == Counter::Dead.name()
             || (counted.peek().is_some() && counted.all(|finding| finding.kind == FindingKind::Negative))
     }
 
-    /// Returns true if the findings reach back to the entry with which the fault began, and this one has its own entry.
-    /// A ledger can know an earlier part of a fault than its findings show.
+    /// Returns true if the findings reach back to the entry with which the fault began, and the exact entry of
+    /// `finding` is known. A ledger can know an earlier part of a fault than its findings show.
     pub(crate) fn has_seen_all_before(&self, finding: &Finding) -> bool {
         self.findings.first().is_some_and(|first| first.at.index == self.since.at.index)
             && !self.since.at.is_state()
             && !finding.at.is_state()
     }
 
-    /// The entries that play a part in it. A ledger can add some that its findings lack.
+    /// Returns the entries that play a part in the fault. A ledger can add some that the findings lack.
     pub(crate) fn entries(&self) -> BTreeSet<Index> {
         let dated = self.leader_change.iter().chain([&self.since]).map(|entry| entry.at.index);
         let causes = self.causes.iter().map(|cause| cause.first.at.index);
@@ -341,37 +373,52 @@ pub(super) fn counter_value(
     named_counts(group).into_iter().find(|(name, _)| *name == counter).map(|(_, count)| count)
 }
 
-/// Returns the name of a counter in the form that findings and faults have.
+/// Returns the static name of a counter, as findings and faults store it, or `None` if no counter has this name.
 pub(crate) fn counter_named(name: &str) -> Option<&'static str> {
     let of_groups = named_counts(&GroupSummary::default()).map(|(name, _)| name);
-    Counter::ALL.iter().map(|counter| counter.name()).chain(of_groups).find(|known| *known == name)
+    Counter::ALL.iter().map(|counter| counter.name()).chain(of_groups).find(|counter| *counter == name)
 }
 
+/// The entries that have broken a count through one mechanism.
+struct GuiltyEntries<'f> {
+    earliest: &'f Cause,
+    entries: BTreeSet<Index>,
+}
+
+/// Returns true if the cause only says that the count was already wrong in a snapshot, and not in a restored one.
+fn is_inherited(cause: &Cause) -> bool {
+    cause.rule == Rule::Base && !restore::is_at(&cause.at)
+}
+
+/// Groups the causes of a fault's findings by mechanism. An inherited cause comes first, and the others follow by
+/// index.
 pub(super) fn causes(findings: &[Finding]) -> Vec<FaultCause> {
-    let mut by_mechanism: BTreeMap<Mechanism, (&Cause, BTreeSet<Index>)> = BTreeMap::new();
-    let since = findings.first().map(|finding| finding.at.index);
-    // A snapshot in the middle of the range found wrong what had been wrong before.
-    let is_inherited = |cause: &Cause| cause.rule == Rule::Base && !restore::is_at(&cause.at);
-    let is_news = |cause: &Cause, seen_at: Index| !is_inherited(cause) || Some(cause.at.index.min(seen_at)) <= since;
+    let Some(since) = findings.first().map(|finding| finding.at.index) else { return Vec::new() };
+    // A snapshot in the middle of a fault only shows again what was wrong before, so it is not a further cause.
+    let is_new = |cause: &Cause, seen_at: Index| !is_inherited(cause) || cause.at.index.min(seen_at) <= since;
+    let mut by_mechanism: BTreeMap<Mechanism, GuiltyEntries<'_>> = BTreeMap::new();
     for finding in findings {
-        let first = finding.cause.iter().filter(|cause| is_news(cause, finding.at.index));
+        let first = finding.cause.iter().filter(|cause| is_new(cause, finding.at.index));
         let first = first.map(|cause| (cause, vec![cause.at.index]));
-        let later = finding.worsened.iter().filter(|(cause, _)| is_news(cause, cause.at.index));
+        let later = finding.worsened.iter().filter(|(cause, _)| is_new(cause, cause.at.index));
         let later = later.map(|(cause, indexes)| (cause, indexes.clone()));
         for (cause, indexes) in first.chain(later) {
-            let known = by_mechanism.entry(cause.mechanism()).or_insert_with(|| (cause, BTreeSet::new()));
-            if cause.at.index < known.0.at.index {
-                known.0 = cause;
+            let guilty = by_mechanism
+                .entry(cause.mechanism())
+                .or_insert_with(|| GuiltyEntries { earliest: cause, entries: BTreeSet::new() });
+            if cause.at.index < guilty.earliest.at.index {
+                guilty.earliest = cause;
             }
-            known.1.extend(indexes);
+            guilty.entries.extend(indexes);
         }
     }
-    let mut causes: Vec<(&Cause, BTreeSet<Index>)> = by_mechanism.into_values().collect();
-    causes.sort_by_key(|(cause, _)| (!is_inherited(cause), cause.at.index));
-    let shown = |(cause, entries): (&Cause, BTreeSet<Index>)| {
-        let mut first = cause.clone();
+    let mut groups: Vec<_> = by_mechanism.into_values().collect();
+    groups.sort_by_key(|guilty| (!is_inherited(guilty.earliest), guilty.earliest.at.index));
+    let mut causes = Vec::new();
+    for GuiltyEntries { earliest, entries } in groups {
+        let mut first = earliest.clone();
         let explanation = std::mem::take(&mut first.detail);
-        FaultCause { time: first.at.time, first, times: entries.len(), entries, explanation }
-    };
-    causes.into_iter().map(shown).collect()
+        causes.push(FaultCause { time: first.at.time, first, times: entries.len(), entries, explanation });
+    }
+    causes
 }

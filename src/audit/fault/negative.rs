@@ -121,9 +121,9 @@ pub(crate) fn child_name<'c>(parent: &JobKey, child: &'c str) -> &'c str {
     child.strip_prefix(&*parent.id).and_then(|rest| rest.strip_prefix('/')).unwrap_or(child)
 }
 
-/// Words a negative count for a text that has just named its entry and its child. Returns `None` unless the entry
+/// Describes a negative count for a text that has just named its entry and its child. Returns `None` unless the entry
 /// subtracted exactly one child.
-pub(crate) fn sequel(finding: &Finding, children: &[SubtractedChild]) -> Option<String> {
+pub(crate) fn follow_up_sentence(finding: &Finding, children: &[SubtractedChild]) -> Option<String> {
     let [child] = children else { return None };
     Some(format!("That took {} to {}: the child {}.", finding.counter?, finding.value?, child.change()))
 }
@@ -165,7 +165,8 @@ impl NegativeChildren {
         self.0.entry(NegativeStart { parent, counter: counter.name(), index }).or_default().push(child);
     }
 
-    /// The list is empty unless the finding is a negative count of children whose entry is known.
+    /// Returns the children behind a finding. The list is empty unless the finding is a negative count of children
+    /// whose entry is known.
     pub fn of(&self, finding: &Finding) -> &[SubtractedChild] {
         NegativeStart::of(finding).and_then(|start| self.0.get(&start)).map_or(&[], Vec::as_slice)
     }

@@ -1,4 +1,7 @@
-//! Gives a fault that is older than its log the beginning and the causes that older evidence has.
+//! Completes a fault that is older than its log, with the beginning and the causes that older evidence shows.
+//!
+//! That evidence is a ledger or an older copy of the log. A copy is used only if it ends with the same errors with
+//! which the audited log begins.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::HashMap;
@@ -23,6 +26,7 @@ impl Fault {
         self.wrong_now && self.since.at.is_state()
     }
 
+    /// Replaces the fault's beginning, and puts the older causes in place of one that only says it was already wrong.
     pub(crate) fn begin_with(&mut self, origin: FaultOrigin) {
         self.since = origin.since;
         self.leader_change = origin.leader_change;
@@ -39,7 +43,9 @@ impl Fault {
         let has_same_error = |counter: Counter| {
             let mut drifts = self.findings.iter().filter(|f| f.kind == FindingKind::Drift && f.at.is_state());
             let first = drifts.find(|finding| finding.children_counter() == Some(counter));
-            error[counter].exact() == first.map_or(Some(0), |finding| finding.value)
+            // A counter without such a finding was right.
+            let first_error = first.map_or(Some(0), |finding| finding.value);
+            error[counter].exact() == first_error
         };
         self.groups.is_empty()
             && created(earlier) == created(later)
@@ -73,7 +79,7 @@ impl OlderCopies {
         OlderCopies { waiting: copies, omissions: Vec::new() }
     }
 
-    /// Extends the faults that lack a beginning, and returns true if there was one. A second call does nothing.
+    /// Extends the faults that lack a beginning, and returns true if any was extended. A second call does nothing.
     pub fn apply(&mut self, faults: &mut [Fault]) -> bool {
         let earlier_omissions = self.omissions.len();
         for copy in std::mem::take(&mut self.waiting) {
@@ -99,39 +105,39 @@ impl OlderCopy {
         )
     }
 
-    /// Adds the earlier part to a fault whose beginning is unknown. Returns false if this copy knows no better.
+    /// Adds the earlier part to a fault whose beginning is unknown. Returns false if this copy has nothing to add.
     fn extend(&self, fault: &mut Fault) -> bool {
         let (Some(earlier), Some(first)) = (self.faults.get(&fault.key()), fault.findings.first()) else {
             return false;
         };
-        let seen = first.at.index;
-        let knows_better = match earlier.since.at.index.cmp(&fault.since.at.index) {
+        let first_seen = first.at.index;
+        let has_more = match earlier.since.at.index.cmp(&fault.since.at.index) {
             Ordering::Less => fault.lacks_beginning(),
             // A ledger has supplied this beginning, but not the findings that followed it.
-            Ordering::Equal => fault.wrong_now && fault.since.at.index < seen,
+            Ordering::Equal => fault.wrong_now && fault.since.at.index < first_seen,
             Ordering::Greater => false,
         };
-        if !knows_better {
+        if !has_more {
             return false;
         }
         let Fault { since, causes, leader_change, findings, .. } = earlier.clone();
         for later in &mut fault.findings {
-            // A ledger lends a finding the detail of an earlier one, which is about to be added itself.
-            if later.at.is_state() && findings.iter().any(|known| known.detail == later.detail) {
+            // A ledger copies the detail of an earlier finding into a later one. That earlier finding is added below.
+            if later.at.is_state() && findings.iter().any(|old| old.detail == later.detail) {
                 later.detail = None;
             }
             if later.cause.as_ref().is_some_and(|cause| cause.rule == Rule::Base)
-                && let Some(known) = findings.iter().rfind(|known| known.counter == later.counter)
+                && let Some(old) = findings.iter().rfind(|old| old.counter == later.counter)
             {
-                later.cause.clone_from(&known.cause);
+                later.cause.clone_from(&old.cause);
             }
         }
         let (ended, open): (Vec<_>, Vec<_>) = findings
             .into_iter()
-            .filter(|finding| finding.at.index <= seen)
-            .partition(|finding| finding.end().is_some_and(|end| end <= seen));
+            .filter(|finding| finding.at.index <= first_seen)
+            .partition(|finding| finding.end().is_some_and(|end| end <= first_seen));
         for finding in open {
-            self.carry_across_gap(finding, &mut fault.findings, self.next_state.max(seen));
+            self.carry_across_gap(finding, &mut fault.findings, self.next_state.max(first_seen));
         }
         fault.findings.extend(ended);
         fault.findings.sort_by(|a, b| a.order().cmp(&b.order()));
@@ -144,7 +150,7 @@ impl OlderCopy {
     fn carry_across_gap(&self, mut earlier: Finding, later: &mut Vec<Finding>, next_state: Index) {
         let next = later.iter_mut().find(|next| next.has_same_symptom(&earlier) && next.at.index <= next_state);
         match next {
-            // A detail describes the entry with which a symptom began anew.
+            // A finding with a detail has begun anew, at the entry that the detail describes.
             Some(next) if next.at.is_state() && next.detail.is_none() => next.begin_with(earlier),
             _ => {
                 if earlier.end().is_none() {
@@ -159,6 +165,7 @@ impl OlderCopy {
 }
 
 impl Finding {
+    /// Gives this finding the beginning of an earlier one with the same symptom. It keeps its end and its last numbers.
     fn begin_with(&mut self, earlier: Finding) {
         *self = Finding {
             severity: self.severity,

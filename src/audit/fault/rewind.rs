@@ -1,14 +1,14 @@
 //! Turns the findings that a ledger has stored into those of an audit that ends at any of its entries.
 //!
 //! A stored finding has only its first and its last numbers. But a ledger also has each change of each job, so
-//! [`CountHistory`] can keep the account of each parent once more. It has no allocations, so a task group's counter is
-//! taken to be wrong by as much as it was at first.
+//! [`CountHistory`] can compute the counts of each parent at every entry in between. A ledger has no allocations, so a
+//! task group's counter is taken to be wrong by as much as it was at first.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use crate::audit::answer::reconstructed::ReconstructedRanges;
 use crate::audit::detect::children::account::{ParentAccount, SentEntry};
-use crate::audit::detect::jobs::PATIENCE;
+use crate::audit::detect::jobs::MAX_WAIT_ENTRIES;
 use crate::audit::fault::{self, Fault, FinalJobs, WrongCount};
 use crate::audit::finding::{Finding, FindingKind, Severity, Until};
 use crate::query::questions::timeline::{JobView, StoredJob, StoredJobChange};
@@ -43,7 +43,8 @@ impl CountStep {
         self.account.record(&SentEntry::default(), &events);
     }
 
-    /// A ledger has the change of the stored counts in the parent's own row, so this moves only the actual ones.
+    /// Applies the change of a child. This moves only the actual counts, because a ledger has the change of the stored
+    /// counts in the parent's row.
     fn change_child(&mut self, parent: &JobKey, change: &StoredJobChange) {
         let status = |job: &Option<StoredJob>| match job {
             Some(job) if job.parent.as_ref() == Some(&parent.id) => KnownStatus::Is(job.view.status.clone()),
@@ -88,7 +89,7 @@ impl CountStep {
 /// The counts of the jobs that have findings, up to the end of an audit.
 pub(crate) struct CountHistory {
     steps: HashMap<JobKey, Vec<CountStep>>,
-    /// The ledger has only some children in these ranges, so their changes count at the state after each.
+    /// The ledger has only some children in these ranges, so a change in one of them counts at the end of its range.
     reconstructed: ReconstructedRanges,
     /// The jobs that are known to be neither periodic nor parameterized at the end.
     pub plain_jobs: HashSet<JobKey>,
@@ -117,6 +118,8 @@ impl CountHistory {
         }
     }
 
+    /// Returns the job's step for this entry, which starts as a copy of the one before. Returns `None` for a job
+    /// without findings.
     fn step_at(&mut self, job: &JobKey, index: Index) -> Option<&mut CountStep> {
         let index = self.reconstructed.next_state(index).unwrap_or(index);
         let steps = self.steps.get_mut(job)?;
@@ -126,8 +129,8 @@ impl CountHistory {
         steps.last_mut()
     }
 
-    /// Returns the faults and the other findings. `last_state` is the last index with all counts, and `end` is `None` if
-    /// the audit ends where the ledger does.
+    /// Returns the faults and the other findings. `last_state` is the last index with all counts, and `end` is `None`
+    /// if the audit ends where the ledger does.
     pub fn rewind(
         &self,
         mut findings: Vec<Finding>,
@@ -136,6 +139,7 @@ impl CountHistory {
     ) -> (Vec<Fault>, Vec<Finding>) {
         findings.retain(|finding| end.is_none_or(|end| is_found_by(finding, end)));
         for finding in &mut findings {
+            // A lasting finding that is still open at `end` loses any later end that the ledger has.
             let is_cut =
                 finding.until.is_some() && end.is_some_and(|end| finding.end().is_none_or(|until| until > end));
             if is_cut {
@@ -146,13 +150,12 @@ impl CountHistory {
             if let Some(job) = fault::job_of(finding) {
                 let first_state = self.reconstructed.next_state(finding.at.index).unwrap_or(finding.at.index);
                 let has_state = first_state <= end.unwrap_or(last_state);
-                let steps = self.steps.get(&job).map_or(&[][..], Vec::as_slice);
-                recount(
-                    finding,
-                    if has_state { steps } else { &[] },
-                    first_state.min(end.unwrap_or(first_state)),
-                    is_cut,
-                );
+                let steps: &[CountStep] = match self.steps.get(&job) {
+                    Some(steps) if has_state => steps,
+                    _ => &[],
+                };
+                let start = end.map_or(first_state, |end| first_state.min(end));
+                recount(finding, steps, start, is_cut);
             }
         }
         findings.sort_by(|a, b| a.order().cmp(&b.order()));
@@ -167,7 +170,7 @@ struct FinalCounts<'h> {
 
 impl FinalJobs for FinalCounts<'_> {
     fn shows_counter(&self, job: &JobKey, finding: &Finding) -> bool {
-        // The last state says nothing of a job that is younger.
+        // The last state says nothing about a finding that began after it.
         let may_exist = finding.at.index > self.last_state || self.counter(job, finding).is_some();
         may_exist && (finding.group.is_some() || !self.history.plain_jobs.contains(job))
     }
@@ -177,10 +180,11 @@ impl FinalJobs for FinalCounts<'_> {
     }
 }
 
-/// A wait is reported late, under the entry at which it began.
+/// Returns true if an audit that ends at `end` has the finding. An overdue job or evaluation is reported late, under
+/// the entry at which its wait began.
 fn is_found_by(finding: &Finding, end: Index) -> bool {
     let is_wait = finding.kind == FindingKind::Orphan && finding.parent.is_none() && finding.until.is_some();
-    finding.at.index.0.saturating_add(if is_wait { PATIENCE } else { 0 }) <= end.0
+    finding.at.index.0.saturating_add(if is_wait { MAX_WAIT_ENTRIES } else { 0 }) <= end.0
 }
 
 /// Returns the numbers with which a finding began, if they were known.
@@ -191,8 +195,8 @@ fn first_count(finding: &Finding) -> Option<WrongCount> {
     }
 }
 
-/// Follows a wrong counter through the steps of its job, from the first whole state since the finding began. The stored
-/// last numbers stay, unless the finding `is_cut`.
+/// Follows a wrong counter through the steps of its job, from the first whole state since the finding began. The
+/// finding keeps its stored last numbers, unless `is_cut` says that the audit ends while it is open.
 fn recount(finding: &mut Finding, steps: &[CountStep], first_state: Index, is_cut: bool) {
     let mut count = if first_state == finding.at.index { first_count(finding) } else { None };
     let mut severity = None;

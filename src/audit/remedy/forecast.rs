@@ -1,4 +1,5 @@
-//! Predicts whether a reconcile repairs the counts. A recorder cannot afford a `RemedyTrial` after every entry.
+//! Predicts whether a reconcile repairs the counts. The recorder of a ledger needs that after every entry, and cannot
+//! afford to replay a reconcile each time, as a `RemedyTrial` does.
 //!
 //! A reconcile recounts every job, but it finds children by their parent's ID alone. So it goes wrong only while a
 //! pending or running child has a parent whose ID is also that of a parent in another namespace.
@@ -20,7 +21,7 @@ pub(crate) struct RemedyForecast {
     version: Option<Version>,
     /// True while the entries have no state, so that the replay's jobs are not the cluster's.
     pub lacks_state: bool,
-    /// This is counted when a fault first needs it, and is then kept up to date.
+    /// The IDs are collected when a fault first needs them, and are then kept up to date.
     parents: OnceCell<ParentIds>,
 }
 
@@ -61,7 +62,8 @@ impl ParentIds {
         let uses = self.uses.entry(id.clone()).or_default();
         change(uses.entry(namespace.clone()).or_default());
         uses.retain(|_, used| *used != IdUse::default());
-        // Each of these namespaces has a parent or a child, so two namespaces are enough to keep some pair apart.
+        // Each remaining namespace has a parent or a live child. If there are both, and at least two namespaces, then
+        // some child is in another namespace than some parent.
         let has_pair = uses.values().any(|used| used.parents > 0) && uses.values().any(|used| used.live_children > 0);
         if has_pair && uses.len() > 1 {
             self.miscounted.insert(id.clone());

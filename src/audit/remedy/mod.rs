@@ -1,4 +1,5 @@
-//! Would `nomad system reconcile summaries` repair the counts? The entry that it writes is replayed after the last one.
+//! Tests whether `nomad system reconcile summaries` would repair the counts. The entry that this command writes is
+//! replayed after the last one, and the resulting state is audited.
 
 pub(super) mod forecast;
 
@@ -11,7 +12,7 @@ use super::Audit;
 use super::fault::Fault;
 use super::finding::{Finding, Rule};
 use crate::cluster::coverage::topics::CHILD_COUNTS;
-use crate::entry::message_type::MessageTypes;
+use crate::entry::message_type::{MessageTypes, numbers};
 use crate::evidence::{LogType, Record};
 use crate::fsm::Fsm;
 use crate::replay::{Replay, Subscriber, apply};
@@ -19,20 +20,20 @@ use crate::types::{Index, JobKey, Term, Version};
 
 pub(super) const RECONCILE: &str = "nomad system reconcile summaries";
 
-/// The first release whose leaders register children right.
+/// The first release whose leaders register children correctly.
 pub(super) const REPAIRED: Version = Version::new(1, 0, 6);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Remedy {
     pub command: &'static str,
     pub checked: RemedyCheck,
-    /// Older servers break the count again with the next launch.
+    /// The release to upgrade to first, because older servers break the count again with the next launch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub upgrade_first: Option<String>,
     /// Jobs whose counts would be wrong, or more wrong, after the command.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub breaks: Vec<JobKey>,
-    /// The IDs of jobs that would be wrong after it because they have children in several namespaces.
+    /// The IDs of the jobs that would be wrong after the command, because they have children in several namespaces.
     #[serde(skip)]
     pub namesakes: BTreeSet<Arc<str>>,
 }
@@ -41,7 +42,7 @@ pub struct Remedy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RemedyCheck {
-    /// The counts of this job are right after it, and no other's get worse.
+    /// The counts of this job are right after the command, and no other job's counts get worse.
     Repairs,
     DoesNotRepair,
     BreaksOthers,
@@ -49,9 +50,10 @@ pub enum RemedyCheck {
 
 /// Applies a reconcile as the entry after `at`.
 pub fn reconcile(fsm: &mut Fsm, at: (Index, Term), subscriber: &mut dyn Subscriber) {
-    let next = at.0.next();
-    // A message of type 10, whose body no server reads (docs/nomad/fsm.md 2.12).
-    let record = Record { index: next, term: at.1, kind: LogType::Command, data: &[10], appended_at: None };
+    let (index, term) = at;
+    // No server reads the body of this message, so its type is enough (docs/nomad/fsm.md 2.12).
+    let record =
+        Record { index: index.next(), term, kind: LogType::Command, data: &[numbers::RECONCILE], appended_at: None };
     let message = fsm.rules().decode(&record);
     apply(fsm, &record, message.as_ref(), &mut [subscriber]);
 }
@@ -60,15 +62,15 @@ pub fn reconcile(fsm: &mut Fsm, at: (Index, Term), subscriber: &mut dyn Subscrib
 pub(crate) struct RemedyTrial {
     version: Version,
     still_wrong: HashSet<JobKey>,
-    /// The jobs whose counts would be wrong, or more wrong, because of it.
+    /// The jobs whose counts the reconcile would make wrong, or more wrong.
     broken: Vec<JobKey>,
     namesakes: BTreeSet<Arc<str>>,
 }
 
 impl RemedyTrial {
     /// Tries the remedy on a copy of the state at the end of the range. `faults` must have the open faults of all jobs,
-    /// because the remedy is judged by its effect on them all. Returns `None` if no remedy is needed, or if the evidence
-    /// lacks that state or some of its jobs.
+    /// because the remedy is judged by its effect on them all. Returns `None` if no remedy is needed, or if the
+    /// evidence lacks that state or some of its jobs.
     pub fn run(faults: &[Fault], replay: &mut Replay) -> Option<Self> {
         let open = faults.iter().filter(|fault| fault.wrong_now);
         let before: HashMap<JobKey, u64> = open.map(|fault| (fault.key(), deviation(fault))).collect();
@@ -149,14 +151,14 @@ impl Fault {
     }
 }
 
-/// The first release that does not break the count again, if servers of `version` do.
+/// Returns the first release that does not break the count again, or `None` if servers of `version` do not break it.
 pub(super) fn upgrade(fault: &Fault, version: Version) -> Option<Version> {
-    let comes_back = |rule| matches!(rule, Rule::RegisterWithStatus | Rule::DoublePending);
-    let comes_back = version < REPAIRED && fault.causes.iter().any(|cause| comes_back(cause.first.rule));
-    comes_back.then_some(REPAIRED)
+    let recurs = |rule| matches!(rule, Rule::RegisterWithStatus | Rule::DoublePending);
+    let needs_upgrade = version < REPAIRED && fault.causes.iter().any(|cause| recurs(cause.first.rule));
+    needs_upgrade.then_some(REPAIRED)
 }
 
-/// By how much the children counters are wrong.
+/// Returns the sum of the amounts by which the counters of children are wrong.
 fn deviation(fault: &Fault) -> u64 {
     fault.counters.values().map(|count| count.now.abs_diff(count.should_be)).fold(0, u64::saturating_add)
 }

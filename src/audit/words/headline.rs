@@ -53,7 +53,9 @@ pub(crate) fn wrong_counts(fault: &Fault) -> String {
         clauses.push(format!("{counter} {is} {}, {should_be} {least}{}", count.now, count.should_be));
     }
     for counter in counters_without_value(fault) {
-        clauses.extend(last_error(fault, counter).map(|error| format!("{counter} {is} {error}")));
+        if let Some(error) = last_error(fault, counter) {
+            clauses.push(format!("{counter} {is} {error}"));
+        }
     }
     if clauses.is_empty() { format!("a count {is} wrong") } else { clauses.join("; ") }
 }
@@ -67,26 +69,27 @@ fn known_wrong_counts(fault: &Fault) -> Vec<KnownCount<'_>> {
         }
     }
     // People notice a negative count first, and a low Dead does the least harm.
-    wrong.sort_by_key(|known| (known.count.now >= 0, known.counter.name == Counter::Dead.name()));
+    wrong.sort_by_key(|KnownCount { counter, count }| (count.now >= 0, counter.name == Counter::Dead.name()));
     wrong
 }
 
+/// Returns the counters that the fault has no value for: those of children, and the group counters of its findings.
 fn counters_without_value(fault: &Fault) -> impl Iterator<Item = SummaryCounter<'_>> {
     let of_children = Counter::ALL.iter().map(|counter| SummaryCounter { group: None, name: counter.name() });
     let of_groups = fault.findings.iter().filter_map(SummaryCounter::of).filter(|counter| counter.group.is_some());
-    of_children.chain(of_groups.into_iter().collect::<BTreeSet<_>>()).filter(|counter| !counter.has_value_in(fault))
+    of_children.chain(of_groups.collect::<BTreeSet<_>>()).filter(|counter| !counter.has_value_in(fault))
 }
 
 /// Describes a counter whose value is unknown, as in `2 too low`. Returns `None` if it is not part of the fault.
 fn last_error(fault: &Fault, counter: SummaryCounter<'_>) -> Option<String> {
-    let own = fault.findings.iter().filter(|finding| SummaryCounter::of(finding) == Some(counter));
+    let findings = fault.findings.iter().filter(|finding| SummaryCounter::of(finding) == Some(counter));
     let is_drift = |finding: &&Finding| matches!(finding.kind, FindingKind::Drift | FindingKind::GroupDrift);
-    let drift = own.clone().rfind(is_drift).filter(|drift| !fault.wrong_now || drift.end().is_none())?;
+    let drift = findings.clone().rfind(is_drift).filter(|drift| !fault.wrong_now || drift.end().is_none())?;
     let error = if fault.wrong_now { drift.final_value } else { drift.value };
     if let Some(error) = error {
         return Some(error_in_words(error));
     }
-    Some(match own.filter_map(|finding| finding.min_value).min() {
+    Some(match findings.filter_map(|finding| finding.min_value).min() {
         Some(lowest) => format!("wrong by an unknown amount (its lowest known value was {lowest})"),
         None => "wrong by an unknown amount".to_owned(),
     })

@@ -1,4 +1,7 @@
-//! Faults and findings in words, for every output that people read. Names in them are as they are, not made visible.
+//! Puts faults and findings into words, for every output that people read.
+//!
+//! Names appear as the log has them, so the caller must escape any control characters. Where several faults have the
+//! same cause, only the first is explained in full; the parameter `like` names its job for the others.
 
 mod headline;
 mod negatives;
@@ -38,19 +41,19 @@ pub(crate) const RECONCILE_SIDE_EFFECT: &str =
 
 const HARMLESS: &str = "This is harmless and needs no repair. It ends when Nomad garbage-collects the old children.";
 
-/// What somebody who sees a wrong count wants to know, in that order.
+/// The description of a fault, in the order in which somebody who sees a wrong count wants to read it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FaultWords {
-    /// `horizontal_hey: Running is -18, should be 0`
+    /// A line such as `horizontal_hey: Running is -18, should be 0`.
     pub headline: String,
     pub since: String,
-    /// A sentence or a few each.
+    /// Each item is a paragraph of one or a few sentences.
     pub explanation: Vec<String>,
     pub remedy: Vec<String>,
 }
 
 impl FaultWords {
-    /// `like` is a job whose fault has the same cause and was explained already.
+    /// Describes a fault. `like` names a job whose fault has the same cause and has already been explained.
     pub fn of(fault: &Fault, like: Option<&str>) -> Self {
         FaultWords::with_negatives(fault, like, &NegativeChildren::default())
     }
@@ -66,18 +69,27 @@ impl FaultWords {
             explanation.push("A count below zero is wrong even without a recount.".to_owned());
         }
         let mut remedy = remedy(fault);
-        if !remedy.is_empty() && !fault.is_harmless() {
-            remedy.extend(doubt(fault));
+        if !remedy.is_empty()
+            && !fault.is_harmless()
+            && let Some(warning) = commit_warning(fault)
+        {
+            remedy.push(warning);
         }
         FaultWords { headline, since, explanation, remedy }
     }
 
-    /// Leaves out the repair and the sentences that were `said` already, if the cause is as unknown as that of `like`.
+    /// Adds the sentences of the explanation to `said`. If the fault of the job `like` also has an unknown cause, this
+    /// leaves out the repair and the sentences that were in `said` already.
     fn without_repetition(mut self, like: Option<&str>, said: &mut HashSet<String>) -> Self {
         for paragraph in &mut self.explanation {
-            let sentences = paragraph.split_inclusive(". ").map(str::trim_end);
-            let kept = sentences.filter(|sentence| said.insert((*sentence).to_owned()) || like.is_none());
-            *paragraph = kept.into_iter().collect::<Vec<_>>().join(" ");
+            let mut kept = Vec::new();
+            for sentence in paragraph.split_inclusive(". ").map(str::trim_end) {
+                let is_new = said.insert(sentence.to_owned());
+                if is_new || like.is_none() {
+                    kept.push(sentence);
+                }
+            }
+            *paragraph = kept.join(" ");
         }
         if let Some(like) = like {
             let advice = if self.remedy.is_empty() {
@@ -98,12 +110,13 @@ impl FaultWords {
     }
 }
 
-/// The words for several faults. Those with one cause share its explanation.
+/// Describes several faults. Faults with the same cause share one explanation.
 pub fn of_all<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> Vec<(&'f Fault, FaultWords)> {
     of_all_with(faults, &NegativeChildren::default())
 }
 
-/// Does what [`of_all`] does. With the children behind the negative counts, an explanation can name its entry just once.
+/// Describes several faults, as [`of_all`] does. `negatives` has the children behind the negative counts, which lets an
+/// explanation name its entry just once.
 #[doc(hidden)]
 pub fn of_all_with<'f>(
     faults: impl IntoIterator<Item = &'f Fault>,
@@ -113,8 +126,8 @@ pub fn of_all_with<'f>(
     let mut said = HashSet::new();
     let mut all = Vec::new();
     for fault in faults {
-        let like = explained.iter().find(|known| has_same_causes(known, fault) && known.remedy == fault.remedy);
-        let like = like.map(|known| job_name(&known.key()));
+        let like = explained.iter().find(|earlier| has_same_causes(earlier, fault) && earlier.remedy == fault.remedy);
+        let like = like.map(|earlier| job_name(&earlier.key()));
         let mut words = if can_share(fault) {
             FaultWords::with_negatives(fault, like.as_deref(), negatives)
         } else {
@@ -123,7 +136,7 @@ pub fn of_all_with<'f>(
         if like.is_none() {
             explained.push(fault);
         }
-        // The repair itself is always named, and what else is to be said of it only once.
+        // The first sentence of a remedy is always kept. Each further one appears only once in all faults.
         for sentence in std::mem::take(&mut words.remedy) {
             if said.insert(sentence.clone()) || words.remedy.is_empty() {
                 words.remedy.push(sentence);
@@ -134,24 +147,24 @@ pub fn of_all_with<'f>(
     all
 }
 
-fn has_same_causes(one: &Fault, other: &Fault) -> bool {
+fn has_same_causes(a: &Fault, b: &Fault) -> bool {
     let kind = |cause: &FaultCause| (cause.first.mechanism(), is_collection(&cause.first.at));
-    one.is_harmless() == other.is_harmless() && one.causes.iter().map(kind).eq(other.causes.iter().map(kind))
+    a.is_harmless() == b.is_harmless() && a.causes.iter().map(kind).eq(b.causes.iter().map(kind))
 }
 
-/// True if the fault's explanation can stand for those of other jobs. Two unknown causes need not be the same.
+/// Returns true if the fault's explanation can stand for those of other jobs. Two unknown causes need not be the same.
 fn can_share(fault: &Fault) -> bool {
     let is_unknown =
         |cause: &FaultCause| matches!(cause.first.mechanism(), Mechanism::Rule(Rule::Base | Rule::Unexplained));
     !fault.causes.is_empty() && !fault.causes.iter().any(is_unknown)
 }
 
-/// Whether a restore brought the fault back.
+/// Returns true if the restore of a backup brought the fault back.
 pub(crate) fn is_restored(fault: &Fault) -> bool {
     fault.causes.first().is_some_and(|cause| restore::is_at(&cause.first.at))
 }
 
-/// The job's name, with its namespace unless that is `default`.
+/// Returns the job's name, with its namespace unless that is `default`.
 pub fn job_name(job: &JobKey) -> String {
     crate::cluster::words::short_job_name(job)
 }
@@ -178,7 +191,7 @@ fn time_before(entry: &DatedEntry) -> Prose {
     Prose::from(entry.time.map(|at| format!("{}, ", times::of_entry(at))).unwrap_or_default())
 }
 
-/// `about 2021-01-18 03:35:18, entry 1609 (term 3, JobRegister)`
+/// Returns a phrase such as `about 2021-01-18 03:35:18, entry 1609 (term 3, JobRegister)`.
 fn dated(entry: &DatedEntry) -> Prose {
     let time = time_before(entry);
     let at = &entry.at;
@@ -206,7 +219,7 @@ fn dated_count(entry: &DatedEntry) -> Prose {
     Prose::from("entry ").entry(entry.at.index).then(" or earlier").then(bound)
 }
 
-/// When the count went wrong, when that showed as a negative number, and whether a restore ended it.
+/// Says when the count went wrong, when that showed as a negative number, and whether a restore ended it.
 pub(crate) fn since(fault: &Fault) -> Prose {
     let preposition = match &fault.until {
         Some(FaultEnd::Entry(_)) if fault.since.at.is_state() => "from ",
@@ -217,7 +230,7 @@ pub(crate) fn since(fault: &Fault) -> Prose {
     Prose::from(preposition).then(period(fault))
 }
 
-/// The words of [`FaultWords::since`] for a column whose heading stands for the preposition.
+/// Returns the words of [`FaultWords::since`] without their preposition, for a column whose heading replaces it.
 pub(crate) fn period(fault: &Fault) -> Prose {
     let mut words = period_words(fault);
     for finding in fault.later_negatives() {
@@ -237,7 +250,7 @@ pub(crate) fn unknown_result(fault: &Fault) -> Option<String> {
     Some(format!("the counts were replaced at entry {index}, and only a snapshot could show whether they were right"))
 }
 
-/// An entry and its time; for a healed fault both ends.
+/// Names the entry at which a fault began, and its time. For a healed fault, it names both ends.
 fn period_words(fault: &Fault) -> Prose {
     let undated = if fault.since.time.is_none() { "; the log does not say when" } else { "" };
     if let Some(clause) = unknown_result(fault) {
@@ -272,19 +285,22 @@ fn explanation(fault: &Fault, like: Option<&str>, negatives: &NegativeChildren) 
     match (like, fault.causes.as_slice()) {
         (Some(like), causes) => {
             let same = if fault.wrong_now && !fault.is_harmless() { "cause and the repair are" } else { "cause is" };
-            let account = match (&merged, causes) {
-                (Some(merged), [first, ..]) => format!("{merged}{}", again(first)),
-                _ => in_short(fault),
+            let description = match (&merged, causes) {
+                (Some(merged), [first, ..]) => format!("{merged}{}", recurrence(first)),
+                _ => short_explanation(fault),
             };
-            paragraphs.push(format!("{account} The {same} the same as for {like}."));
+            paragraphs.push(format!("{description} The {same} the same as for {like}."));
         }
         (None, [first, later @ ..]) => {
-            paragraphs.extend(of_cause(merged.as_ref().unwrap_or(&first.explanation), first, fault));
-            paragraphs.extend(later.iter().flat_map(|cause| of_cause(&cause.explanation, cause, fault)));
+            paragraphs.extend(cause_paragraphs(merged.as_ref().unwrap_or(&first.explanation), first, fault));
+            paragraphs.extend(later.iter().flat_map(|cause| cause_paragraphs(&cause.explanation, cause, fault)));
         }
         (None, []) => {
             let index = fault.since.at.index;
-            paragraphs.push(format!("{} `raftscope why {index}` shows what entry {index} changed.", in_short(fault)));
+            paragraphs.push(format!(
+                "{} `raftscope why {index}` shows what entry {index} changed.",
+                short_explanation(fault)
+            ));
         }
     }
     if merged.is_none() {
@@ -293,18 +309,18 @@ fn explanation(fault: &Fault, like: Option<&str>, negatives: &NegativeChildren) 
     paragraphs
 }
 
-/// What the guilty entry did, and who sent it.
-fn in_short(fault: &Fault) -> String {
+/// Says what the guilty entry did, and who sent it.
+fn short_explanation(fault: &Fault) -> String {
     let Some(cause) = fault.causes.first() else { return "No known bug explains it.".into() };
     // Only the whole explanation has the stop behind a collection, and the accessor that identifies a sender's token.
     let needs_explanation = cause.first.by.is_some() || is_collection(&cause.first.at);
     match entry_clause(&cause.first, fault) {
-        Some(clause) if !needs_explanation => format!("{}.{}", capitalized(&clause), again(cause)),
-        _ => format!("{}{}", cause.explanation, again(cause)),
+        Some(clause) if !needs_explanation => format!("{}.{}", capitalized(&clause), recurrence(cause)),
+        _ => format!("{}{}", cause.explanation, recurrence(cause)),
     }
 }
 
-/// What the guilty entry did, with the sender of each act. Returns `None` if the mechanism is unknown.
+/// Says what the guilty entry did, with the sender of each act. Returns `None` if the mechanism is unknown.
 pub(crate) fn entry_clause(cause: &Cause, fault: &Fault) -> Option<String> {
     let entry = entry_with_sender(cause.at.index, cause.by.as_deref());
     let child = negative::child_name(&fault.key(), cause.job.as_deref().unwrap_or_default());
@@ -312,7 +328,7 @@ pub(crate) fn entry_clause(cause: &Cause, fault: &Fault) -> Option<String> {
         let comma = if cause.by.is_some() { "" } else { "," };
         return Some(format!("after {entry}{comma} an allocation that had survived a purge went uncounted"));
     };
-    let deed = match rule {
+    let action = match rule {
         Rule::Base | Rule::Unexplained => return None,
         Rule::RegisterWithStatus => registered_with_status(child, cause.status.as_deref().unwrap_or_default()),
         Rule::DoublePending => format!("registered the child {child} together with its evaluation"),
@@ -333,10 +349,11 @@ pub(crate) fn entry_clause(cause: &Cause, fault: &Fault) -> Option<String> {
         Rule::LostParent => format!("registered the child {child} again without its ParentID"),
         Rule::CollectedWhileCounted => "collected allocations that the summary still counted".to_owned(),
     };
-    Some(format!("{entry} {deed}"))
+    Some(format!("{entry} {action}"))
 }
 
-fn again(cause: &FaultCause) -> String {
+/// Returns a sentence about the later entries with the same mechanism, with a space before it. It is empty without any.
+fn recurrence(cause: &FaultCause) -> String {
     match cause.times {
         2.. if cause.first.rule == Rule::Base => {
             format!(
@@ -350,23 +367,32 @@ fn again(cause: &FaultCause) -> String {
     }
 }
 
-/// Adds what is known about a cause to the `account` of what happened.
-fn of_cause(account: &str, cause: &FaultCause, fault: &Fault) -> Vec<String> {
-    let proof = cause.first.proof.as_ref().map_or_else(String::new, |proof| {
-        format!(" Confirmed: the count is correct in a replay with \"{}\".", proof.altered)
-    });
-    let mut words = vec![format!("{account}{}{proof}", again(cause))];
-    let bug = cause.first.rule.known_bug().map(|bug| format!("Known bug {bug}."));
+/// Returns `description` with the cause's recurrence and proof, and a second paragraph if the cause is a known bug.
+fn cause_paragraphs(description: &str, cause: &FaultCause, fault: &Fault) -> Vec<String> {
+    let proof = match &cause.first.proof {
+        Some(proof) => format!(" Confirmed: the count is correct in a replay with \"{}\".", proof.altered),
+        None => String::new(),
+    };
+    let mut paragraphs = vec![format!("{description}{}{proof}", recurrence(cause))];
+    let mut background = Vec::new();
+    if let Some(bug) = cause.first.rule.known_bug() {
+        background.push(format!("Known bug {bug}."));
+    }
     // Only this mechanism has to do with elections.
-    let election = fault.leader_change.as_ref().filter(|_| cause.first.rule == Rule::RegisterWithStatus);
-    let election = election
-        .map(|change| format!("It usually follows a leader election; the last one was at entry {}.", change.at.index));
-    words.extend(bug.into_iter().chain(election).reduce(|bug, election| format!("{bug} {election}")));
-    words
+    if cause.first.rule == Rule::RegisterWithStatus
+        && let Some(change) = &fault.leader_change
+    {
+        background
+            .push(format!("It usually follows a leader election; the last one was at entry {}.", change.at.index));
+    }
+    if !background.is_empty() {
+        paragraphs.push(background.join(" "));
+    }
+    paragraphs
 }
 
-/// Why the remedy may not be needed.
-fn doubt(fault: &Fault) -> Option<String> {
+/// Returns a warning if the fault's first entry may never have been committed, so that the remedy may not be needed.
+fn commit_warning(fault: &Fault) -> Option<String> {
     let index = fault.since.at.index;
     let is_unsure = fault.findings.first()?.committed == Some(Committed::Unknown);
     is_unsure.then(|| {
@@ -377,7 +403,7 @@ fn doubt(fault: &Fault) -> Option<String> {
     })
 }
 
-/// `a, b and c`, of many only the first.
+/// Returns a list such as `a, b and c`, with `and` as its conjunction. A long list ends with the number of the rest.
 pub(super) fn list(names: impl IntoIterator<Item = impl ToString>, and: &str) -> String {
     const SHOWN: usize = 6;
     let mut names: Vec<String> = names.into_iter().map(|name| name.to_string()).collect();
@@ -400,7 +426,7 @@ pub(crate) fn remedy(fault: &Fault) -> Vec<String> {
     let Some(Remedy { command, checked, upgrade_first: upgrade, breaks, namesakes }) = &fault.remedy else {
         return Vec::new();
     };
-    let later = if namesakes.is_empty() {
+    let when_to_run = if namesakes.is_empty() {
         String::new()
     } else {
         format!(
@@ -412,10 +438,10 @@ pub(crate) fn remedy(fault: &Fault) -> Vec<String> {
     let mut words = match checked {
         RemedyCheck::BreaksOthers => {
             let jobs = list(breaks.iter().map(job_name), "and");
-            vec![format!("Do not run `{command}` now: the counts of {jobs} would be wrong after it.{later}")]
+            vec![format!("Do not run `{command}` now: the counts of {jobs} would be wrong after it.{when_to_run}")]
         }
         RemedyCheck::DoesNotRepair => {
-            vec![format!("`{command}` does no harm now, but does not repair this count either.{later}")]
+            vec![format!("`{command}` does no harm now, but does not repair this count either.{when_to_run}")]
         }
         RemedyCheck::Repairs => {
             let first = match upgrade {
@@ -477,14 +503,14 @@ pub(crate) fn unverified_remedy_of(fault: &Fault) -> Option<String> {
     ))
 }
 
-/// What was wrong, when, and why, in one line.
+/// Says in one line what was wrong, when, and why.
 pub fn summary(fault: &Fault) -> String {
-    let mut sentences = vec![in_short(fault)];
+    let mut sentences = vec![short_explanation(fault)];
     sentences.extend(first_negatives(fault));
     format!("{}, {}. {}", headline(fault), since(fault), sentences.join(" "))
 }
 
-/// The heading under which findings about anything else than counts are listed.
+/// Returns the heading under which the findings of this kind are listed, if they are not part of a fault.
 pub fn heading(kind: FindingKind) -> &'static str {
     match kind {
         FindingKind::RejectedEntry => "Refused entries",
@@ -496,7 +522,7 @@ pub fn heading(kind: FindingKind) -> &'static str {
     }
 }
 
-/// One finding: where, what, and the cause.
+/// Describes one finding: where it is, what is wrong, and the cause.
 pub fn finding(finding: &Finding) -> String {
     finding_prose(finding).to_string()
 }
@@ -511,30 +537,30 @@ pub(crate) fn finding_prose(finding: &Finding) -> Prose {
         return detail.as_str().into();
     }
     let dated = if finding.counter.is_some() { dated_count } else { dated };
-    let place = match (finding.last_index, finding.end()) {
+    let entries = match (finding.last_index, finding.end()) {
         (Some(last), _) if last != finding.at.index => format!("entries {} to {last}", finding.at.index).into(),
         (_, Some(until)) => dated(&(&finding.at).into()).then(format!(" until {until}")),
         _ => dated(&(&finding.at).into()),
     };
     let job = finding.job.as_ref().or(finding.parent.as_ref()).zip(finding.namespace.as_ref());
     let job = job.map(|(id, namespace)| job_name(&JobKey::new(namespace.clone(), id.clone())) + ": ");
-    let group = finding.group.iter().map(|group| format!("group {group}, ")).collect::<String>();
+    let group = finding.group.as_ref().map(|group| format!("group {group}, ")).unwrap_or_default();
     let what = match (finding.counter, &finding.detail) {
         (Some(counter), _) => format!("{group}{counter} is {}", first_count(finding)),
         (None, Some(detail)) => detail.clone(),
         (None, None) => finding.kind.name().replace('_', " "),
     };
-    let cause = finding.cause.iter().map(|cause| format!(". {}", cause.detail)).collect::<String>();
-    let place = place.then(format!(": {}{what}", job.unwrap_or_default()));
-    place.then(Prose::mentioning(&cause, &finding.entries().collect()))
+    let cause = finding.cause.as_ref().map(|cause| format!(". {}", cause.detail)).unwrap_or_default();
+    let symptom = entries.then(format!(": {}{what}", job.unwrap_or_default()));
+    symptom.then(Prose::mentioning(&cause, &finding.entries().collect()))
 }
 
-/// `1 job is counted wrong now. 3,045 entries, replayed as Nomad 1.0.5.`
+/// Returns a line such as `1 job is counted wrong now. 3,045 entries, replayed as Nomad 1.0.5.`
 pub fn totals(report: &AuditReport) -> String {
     ScopedVerdict { report, scope: &AuditScope::default() }.totals()
 }
 
-/// `3,045`
+/// Returns a number with commas between its thousands, such as `3,045`.
 pub(super) fn number(n: usize) -> String {
     if n < 1000 { n.to_string() } else { format!("{},{:03}", number(n / 1000), n % 1000) }
 }

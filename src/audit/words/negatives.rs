@@ -20,12 +20,22 @@ pub(crate) fn first_negatives(fault: &Fault) -> Vec<String> {
 /// the evidence has entries whose counts are unknown.
 #[doc(hidden)]
 pub fn repeated_negatives(fault: &Fault, may_lack_some: bool) -> Option<String> {
-    let negatives = fault.findings.iter().filter(|f| f.kind == FindingKind::Negative && f.group.is_none());
-    // A snapshot after a gap can show a negative count that has never ended. A ledger lends it the first one's detail.
+    let negatives =
+        fault.findings.iter().filter(|finding| finding.kind == FindingKind::Negative && finding.group.is_none());
     let mut details = HashSet::new();
-    let negatives = negatives.filter(|f| f.detail.as_ref().map_or(!f.at.is_state(), |detail| details.insert(detail)));
     let mut seen = NegativeCounters::default();
-    let repeats: Vec<_> = negatives.filter(|finding| !seen.is_first(finding)).collect();
+    let mut repeats = Vec::new();
+    for finding in negatives {
+        // A snapshot after a gap can show a negative count that has never ended. Such a finding has no detail, or a
+        // ledger has copied the detail of the first one into it.
+        let is_new = match &finding.detail {
+            Some(detail) => details.insert(detail),
+            None => !finding.at.is_state(),
+        };
+        if is_new && !seen.is_first(finding) {
+            repeats.push(finding);
+        }
+    }
     let counters = list(repeats.iter().filter_map(|finding| finding.counter).collect::<BTreeSet<_>>(), "and");
     match repeats[..] {
         [] => None,
@@ -41,8 +51,9 @@ pub fn repeated_negatives(fault: &Fault, may_lack_some: bool) -> Option<String> 
     }
 }
 
-/// One registration can begin a fault, cause it and take its count below zero. The line before the explanation has then
-/// named that entry, so these sentences repeat neither the entry nor its child. Returns `None` for any other fault.
+/// Explains a fault that one registration began, caused and took below zero. The line before the explanation has
+/// already named that entry, so these sentences begin with "This entry", and name the child only once. Returns `None`
+/// for any other fault.
 pub(super) fn cause_with_negative(fault: &Fault, is_brief: bool, negatives: &NegativeChildren) -> Option<String> {
     let cause = &fault.causes.first()?.first;
     // Only the stored explanation has the accessor of a sender's token.
@@ -61,7 +72,7 @@ pub(super) fn cause_with_negative(fault: &Fault, is_brief: bool, negatives: &Neg
     if !is_brief {
         sentences.push(never_counted(status));
     }
-    sentences.push(negative::sequel(finding, negatives.of(finding))?);
+    sentences.push(negative::follow_up_sentence(finding, negatives.of(finding))?);
     Some(sentences.join(" "))
 }
 

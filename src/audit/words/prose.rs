@@ -1,4 +1,4 @@
-//! Text that knows which of its numbers are entries of the log, so that a page can link to them.
+//! Builds text that knows which of its numbers are entries of the log, so that a page can link to them.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -18,7 +18,8 @@ pub(crate) struct Prose(Vec<ProsePart>);
 impl Prose {
     /// Marks the given entries in a finished text, such as the explanation that a ledger stores for a cause.
     ///
-    /// A number counts only as a word of its own, so a time or a name that contains its digits stays text.
+    /// A number counts only if it is a whole word outside backticks, so a time or a name with the same digits stays
+    /// text.
     pub fn mentioning(text: &str, entries: &BTreeSet<Index>) -> Self {
         let mut prose = Prose::default();
         let mut is_code = false;
@@ -69,10 +70,13 @@ impl From<&str> for Prose {
 
 impl fmt::Display for Prose {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|part| match part {
-            ProsePart::Text(text) => f.write_str(text),
-            ProsePart::Entry(index) => write!(f, "{index}"),
-        })
+        for part in &self.0 {
+            match part {
+                ProsePart::Text(text) => f.write_str(text)?,
+                ProsePart::Entry(index) => write!(f, "{index}")?,
+            }
+        }
+        Ok(())
     }
 }
 

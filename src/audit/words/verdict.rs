@@ -1,6 +1,6 @@
 //! States the verdict of an audit together with what it has checked. Every format takes its sentences from here.
 
-use super::{FaultWords, doubt, job_name, list, number, upgrade_advice};
+use super::{FaultWords, commit_warning, job_name, list, number, upgrade_advice};
 use crate::audit::answer::scope::AuditScope;
 use crate::audit::fault::Fault;
 use crate::audit::report::{AuditReport, MissingEntries, NothingChecked};
@@ -11,9 +11,10 @@ use crate::evidence::coverage::PartialSource;
 /// A sentence names at most this many groups.
 const NAMED_GROUPS: usize = 3;
 
+/// A report together with its scope, which says what the audit could check.
 #[derive(Clone, Copy)]
 pub struct ScopedVerdict<'v> {
-    /// No limit may have shortened the lists of this report.
+    /// The whole report, before any limit has shortened its lists.
     pub report: &'v AuditReport,
     pub scope: &'v AuditScope,
 }
@@ -36,9 +37,13 @@ impl ScopedVerdict<'_> {
         if self.report.nothing_checked.is_some() || self.has_no_job() || self.report.depends_on_guessed_version() {
             caveats.push(self.totals());
         } else {
-            caveats.extend(self.queued());
-            if !self.report.complete {
-                caveats.extend(self.unreplayed_entries().map(|clause| format!("{clause}.")));
+            if let Some(queued) = self.queued() {
+                caveats.push(queued);
+            }
+            if !self.report.complete
+                && let Some(clause) = self.unreplayed_entries()
+            {
+                caveats.push(format!("{clause}."));
             }
         }
         caveats.extend(self.missing_evidence());
@@ -76,9 +81,9 @@ impl ScopedVerdict<'_> {
     /// Removes the advice to look at a newer copy, if no server has such a log.
     pub fn fit_advice(&self, fault: &Fault, mut words: FaultWords) -> FaultWords {
         if self.scope.json_log.is_edited
-            && let Some(doubt) = doubt(fault)
+            && let Some(warning) = commit_warning(fault)
         {
-            words.remedy.retain(|sentence| *sentence != doubt);
+            words.remedy.retain(|sentence| *sentence != warning);
         }
         words
     }
@@ -120,8 +125,10 @@ impl ScopedVerdict<'_> {
     /// Returns the first sentence of the totals.
     pub(crate) fn answer(&self) -> String {
         let report = self.report;
+        if report.nothing_checked.is_some() {
+            return "Nothing was checked.".to_owned();
+        }
         let jobs = match report.wrong_now {
-            _ if report.nothing_checked.is_some() => return "Nothing was checked.".to_owned(),
             0 => return self.answer_without_faults(),
             1 => "1 job is".to_owned(),
             jobs => format!("{} jobs are", number(jobs)),
@@ -182,7 +189,7 @@ impl ScopedVerdict<'_> {
                 self.refusals(),
                 self.earlier_faults(),
                 self.restores(),
-                // The open faults come first, and their remedy has this advice.
+                // The remedy of an open fault already has this advice, so it is added only for a healed one.
                 upgrade_advice(report).filter(|(fault, _)| !fault.wrong_now).map(|(_, advice)| advice),
                 Some(self.evidence()),
                 self.unreplayed_entries().map(|clause| format!("{clause}.")),
@@ -203,6 +210,7 @@ impl ScopedVerdict<'_> {
         }
     }
 
+    /// Says how many of the open faults the baseline or the ledger already has.
     fn known(&self) -> Option<String> {
         let report = self.report;
         let known = report.faults.iter().filter(|fault| fault.wrong_now && fault.known).count();
@@ -224,14 +232,17 @@ impl ScopedVerdict<'_> {
         }
     }
 
-    /// Refused entries are common, but they can be the reason why no job exists.
+    /// Says how many entries were refused. That is common, so it is mentioned only if it can explain why no job exists,
+    /// or if nothing else lists the refusals of an excerpt.
     fn refusals(&self) -> Option<String> {
         let refused = self.report.evidence.rejected;
         let json_log = &self.scope.json_log;
         // The ledger of an excerpt has the number of its refusals, and no sentence for each.
         let is_unlisted = json_log.excerpt.is_some() && json_log.without_effect.is_empty();
-        (refused > 0 && (self.has_no_job() || is_unlisted))
-            .then(|| format!("The replay refused {}; see --all.", entries(refused)))
+        if refused == 0 || !(self.has_no_job() || is_unlisted) {
+            return None;
+        }
+        Some(format!("The replay refused {}; see --all.", entries(refused)))
     }
 
     fn restores(&self) -> Option<String> {
@@ -282,7 +293,7 @@ impl ScopedVerdict<'_> {
             let named = counts
                 .iter()
                 .map(|count| format!("{} in group {} of {}", count.queued, count.group, job_name(&count.key())));
-            let named = first_of(&named.into_iter().collect::<Vec<_>>(), NAMED_GROUPS);
+            let named = first_of(&named.collect::<Vec<_>>(), NAMED_GROUPS);
             sentences.push(if counts.iter().any(|count| count.stale) {
                 format!("Queued is stale where a group was removed: it is still {named}.")
             } else {
@@ -296,7 +307,8 @@ impl ScopedVerdict<'_> {
         (!sentences.is_empty()).then(|| sentences.join(" "))
     }
 
-    /// Returns true if only an assumed parent makes the report incomplete. The assumptions of an excerpt say that.
+    /// Returns true if only an assumed parent makes the report incomplete. The excerpt's list of assumptions says so
+    /// already.
     fn lacks_only_parent(&self) -> bool {
         self.scope.doubts.iter().filter(|doubt| doubt.makes_incomplete()).eq([&AuditDoubt::AssumedParent])
     }

@@ -1,4 +1,6 @@
-//! The account of one parent, which decides when each of its counters is wrong, and why.
+//! Keeps the *account* of one parent job, which decides when each of its counters of children is wrong, and why.
+//!
+//! A counter can have two *symptoms*: it has drifted from the children that exist, or it is negative.
 //!
 //! A counter's error is the stored count minus the children that exist. An entry that moves the error away from zero,
 //! or across it, gives the counter at most one cause: its first event in that direction. A counter can only be negative
@@ -28,12 +30,14 @@ pub(in crate::audit) struct ParentAccount {
     dead: CounterHistory,
 }
 
+/// An entry, with the owner of the token that sent it if that is known.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in crate::audit) struct SentEntry {
     pub at: EntryRef,
     pub sender: Option<TokenOwner>,
 }
 
+/// What the evidence shows of the purge or garbage collection of a parent.
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::audit) enum ParentRemoval {
     Entry {
@@ -49,9 +53,20 @@ pub(in crate::audit) enum ParentRemoval {
 /// How an entry moved the error of a counter.
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::audit) enum CountCause {
-    Child { child: JobKey, miscount: Miscount },
-    Recreated { removal: ParentRemoval, had_live_children: bool },
-    ForeignChildren { namespace: Arc<str> },
+    /// Nomad miscounted a change of this child.
+    Child {
+        child: JobKey,
+        miscount: Miscount,
+    },
+    /// The parent was registered again after a removal, so its counters started at zero.
+    Recreated {
+        removal: ParentRemoval,
+        had_live_children: bool,
+    },
+    /// A reconcile also counted the children of a job with the same ID in this namespace.
+    ForeignChildren {
+        namespace: Arc<str>,
+    },
     Unknown,
 }
 
@@ -62,7 +77,7 @@ pub(in crate::audit) struct CounterChange {
     pub drift: SymptomChange,
     pub negative: SymptomChange,
     pub cause: CountCause,
-    /// True if the entry moved the error further from zero, or turned its sign.
+    /// True if the entry moved the error further from zero, or changed its sign.
     pub is_worse: bool,
     /// True if the counter is now too low, and was not known to be so before.
     pub became_too_low: bool,
@@ -78,7 +93,8 @@ pub(in crate::audit) enum SymptomChange {
     Ended,
     /// The symptom is gone now, and was last known to be there after this earlier entry.
     EndedAfter(Index),
-    /// The count that was wrong after this earlier entry has been replaced, and nothing shows whether the new one is right.
+    /// The count that was wrong after this earlier entry has been replaced, and nothing shows whether the new one is
+    /// right.
     ReplacedAfter(Index),
 }
 
@@ -112,29 +128,30 @@ impl ParentAccount {
         self.record(&first_missing, &[CountEvent::Observed(Balance::UNKNOWN)]);
     }
 
-    /// Notes that an entry replaces the counts, and that no state will show whether the earlier symptoms have ended. The
-    /// entry's own events come afterwards. If the error is limited, all children are known, and those events decide.
+    /// Notes that an entry replaces the counts, and that no state will show whether the earlier symptoms have ended.
+    /// The caller records the entry's events afterwards. A counter whose error has finite bounds is left alone: all its
+    /// children are known, so those events decide.
     pub fn replace_counts(&mut self, index: Index) -> Vec<CounterChange> {
         let mut changes = Vec::new();
         let histories = [&mut self.pending, &mut self.running, &mut self.dead];
         for (&counter, history) in Counter::ALL.iter().zip(histories) {
             if !self.balance.error[counter].is_limited() {
-                changes.push(history.start_again(counter, index));
+                changes.push(history.reset(counter, index));
             }
         }
         changes
     }
 
-    /// Returns true if an error has changed its sign unseen, so that its earlier causes cannot explain it. `observed` is
-    /// the balance at the entry `index`.
-    pub fn has_turned_unseen(&self, index: Index, observed: &Balance) -> bool {
-        let has_turned = |history: &CounterHistory, counter: Counter| {
-            let opposite = 0.cmp(&history.known_shift);
+    /// Returns true if an error has changed its sign unseen, so that its earlier causes cannot explain it. `observed`
+    /// is the balance at the entry `index`.
+    pub fn has_changed_sign_unseen(&self, index: Index, observed: &Balance) -> bool {
+        let has_changed_sign = |history: &CounterHistory, counter: Counter| {
+            let opposite = 0.cmp(&history.known_error);
             history.drift.is_presumed_before(index)
                 && opposite.is_ne()
                 && observed.error[counter].sign() == Some(opposite)
         };
-        has_turned(&self.pending, Counter::Pending) || has_turned(&self.running, Counter::Running)
+        has_changed_sign(&self.pending, Counter::Pending) || has_changed_sign(&self.running, Counter::Running)
     }
 
     /// Applies the events of one entry.
@@ -197,9 +214,13 @@ impl BalanceChange<'_> {
         moves.map(|moved| moved.error).sum::<ChildCounts>()[counter].sign()
     }
 
-    /// Returns the cause of the first event that moved the error in the same direction as the whole entry, if it is known.
+    /// Returns the cause of the first event that moved the error in the same direction as the whole entry, if it is
+    /// known.
     fn cause(&self, counter: Counter) -> Option<CountCause> {
-        let direction = self.direction(counter).filter(|direction| direction.is_ne())?;
+        let direction = self.direction(counter)?;
+        if direction.is_eq() {
+            return None;
+        }
         let fits = |shift: ChildCounts| shift[counter].sign() == Some(direction);
         for event in self.events {
             match event {
@@ -226,8 +247,9 @@ struct CounterHistory {
     drift: CountSymptom,
     negative: CountSymptom,
     is_too_low: bool,
-    /// The least error that was last certain, plus the known miscounts since then.
-    known_shift: i64,
+    /// The error when it was last certain that the counter was right or wrong, taken at its bound nearest to zero, plus
+    /// the known miscounts since then.
+    known_error: i64,
     /// True if the counter may have been negative unseen, at some time since it was last right.
     may_have_been_negative: bool,
     /// True if the counter has been seen below zero since it was last right.
@@ -235,6 +257,7 @@ struct CounterHistory {
 }
 
 impl CounterHistory {
+    /// Updates both symptoms after an entry. Returns `None` if the counter has neither of them, and had neither before.
     fn judge(&mut self, counter: Counter, index: Index, change: &BalanceChange<'_>) -> Option<CounterChange> {
         let before = change.before.error[counter];
         let error = change.after.error[counter];
@@ -244,7 +267,7 @@ impl CounterHistory {
         let is_wrong = is_wrong(counter, error);
         let is_negative = change.after.stored[counter].is_negative();
         if is_wrong.is_some() {
-            self.known_shift = error.nearest_to_zero();
+            self.known_error = error.nearest_to_zero();
         }
         let is_proven_by_cause = is_wrong.is_none() && self.is_proven_by(cause.as_ref(), counter, change);
         let drift = if is_proven_by_cause { self.drift.presume(index) } else { self.drift.update(index, is_wrong) };
@@ -268,7 +291,7 @@ impl CounterHistory {
     }
 
     /// Forgets all that was known of a counter that an entry has replaced.
-    fn start_again(&mut self, counter: Counter, index: Index) -> CounterChange {
+    fn reset(&mut self, counter: Counter, index: Index) -> CounterChange {
         let drift = self.drift.replace(index);
         let negative = self.negative.replace(index);
         *self = CounterHistory {
@@ -280,20 +303,22 @@ impl CounterHistory {
         CounterChange { counter, drift, negative, cause: CountCause::Unknown, is_worse: false, became_too_low: false }
     }
 
-    /// Judges a cause while the error is unknown. A count cannot be right on both sides of a miscount, but the miscount
+    /// Returns true if a miscounted child proves that the counter is wrong, although its error is unknown. This also
+    /// adds the miscount to `known_error`. A count cannot be right both before and after a miscount, but the miscount
     /// can have cancelled an earlier one, even from before a hole.
     fn is_proven_by(&mut self, cause: Option<&CountCause>, counter: Counter, change: &BalanceChange<'_>) -> bool {
         let (Some(CountCause::Child { miscount, .. }), Some(direction)) = (cause, change.direction(counter)) else {
             return false;
         };
-        self.known_shift += direction as i64;
+        self.known_error += direction as i64;
         // A bug in the launch repeats itself. A single act is only blamed if no snapshot will show its result.
         let is_in_launch = matches!(miscount, Miscount::ArrivedWithStatus { .. } | Miscount::PendingTwice { .. });
         let lacks_snapshot = !change.after.actual[counter].is_limited();
-        counter != Counter::Dead && self.known_shift.cmp(&0) == direction && (is_in_launch || lacks_snapshot)
+        counter != Counter::Dead && self.known_error.cmp(&0) == direction && (is_in_launch || lacks_snapshot)
     }
 
-    /// A negative count is the first of its fault only if the counter has been known since the fault began.
+    /// Updates the symptom of being negative. A negative count is certain to be the first of its fault only if the
+    /// counter has been known since the fault began.
     fn judge_negative(&mut self, index: Index, is_negative: Option<bool>, is_wrong: Option<bool>) -> SymptomChange {
         let mut change = self.negative.update(index, is_negative);
         if change == SymptomChange::Began && self.may_have_been_negative && !self.has_been_negative {
@@ -306,7 +331,7 @@ impl CounterHistory {
     }
 }
 
-/// Returns `None` if the bounds of the error do not decide whether the counter is wrong.
+/// Returns whether the counter is wrong, or `None` if the bounds of its error do not decide that.
 pub(in crate::audit) fn is_wrong(counter: Counter, error: Bounds) -> Option<bool> {
     match counter {
         // Without a snapshot, nothing shows when Nomad has collected the last child that Dead lacks.
@@ -330,11 +355,12 @@ fn adds_to_error(before: Bounds, after: Bounds, direction: Option<Ordering>) -> 
 #[derive(Clone, Copy, Debug, Default)]
 struct CountSymptom {
     is_present: bool,
-    /// The last entry after which `is_present` was certain. It is `None` while that is still so.
+    /// The last entry after which `is_present` was certain. It is `None` while `is_present` is still certain.
     certain_until: Option<Index>,
 }
 
 impl CountSymptom {
+    /// Records whether the symptom is present after an entry. `None` means that the evidence does not show it.
     fn update(&mut self, index: Index, is_present: Option<bool>) -> SymptomChange {
         let Some(is_present) = is_present else {
             self.certain_until.get_or_insert(index.prev());
@@ -351,18 +377,19 @@ impl CountSymptom {
         }
     }
 
-    /// Returns true if the symptom is only taken to have been there just before this entry.
+    /// Returns true if the symptom was presumed, but not certain, just before this entry.
     fn is_presumed_before(&self, index: Index) -> bool {
         self.is_present && self.certain_until.is_some_and(|last| last < index.prev())
     }
 
-    /// The symptom is no longer taken to be there, although its absence is not certain.
+    /// Stops presuming the symptom, because an entry has replaced the count. Its absence is not certain either.
     fn replace(&mut self, index: Index) -> SymptomChange {
         let last = self.certain_until.unwrap_or(index.prev());
         let earlier = std::mem::replace(self, CountSymptom { is_present: false, certain_until: Some(last) });
         if earlier.is_present { SymptomChange::ReplacedAfter(last) } else { SymptomChange::Absent }
     }
 
+    /// Records that the symptom is present after this entry, and is only presumed from then on.
     fn presume(&mut self, index: Index) -> SymptomChange {
         let change = self.update(index, Some(true));
         self.certain_until = Some(index);

@@ -39,6 +39,7 @@ pub(super) fn find<'s>(parent: &JobKey, error: ChildCounts, at: Index, state: &'
     clues
 }
 
+/// Returns true if the job is named like a child of `parent`, has been registered again, and has no ParentID.
 fn is_detached(job: &Job, parent: &JobKey) -> bool {
     job.parent_id.is_empty() && job.version > 0 && parent_by_name(&job.key).as_ref() == Some(parent)
 }

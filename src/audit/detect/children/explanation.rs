@@ -36,7 +36,7 @@ pub(super) enum CountSource<'s> {
     },
 }
 
-/// An entry that changed the error of a parent, with all that its explanation needs.
+/// An entry that changed the error in a parent's counts, with all that its explanation needs.
 pub(super) struct CauseContext<'c> {
     pub parent: &'c JobKey,
     pub entry: &'c SentEntry,
@@ -64,23 +64,23 @@ impl CauseContext<'_> {
 
     fn miscounted_child(&self, child: &JobKey, miscount: &Miscount) -> Cause {
         let name = child_name(self.parent, &child.id);
-        let unfixed = format!("No version up to {} fixes this.", Version::NEWEST);
-        let cause = |rule, carried: Option<&Word>, deed: String| Cause {
+        let no_fix = format!("No version up to {} fixes this.", Version::NEWEST);
+        let cause = |rule, carried: Option<&Word>, action: String| Cause {
             status: carried.map(|status| status.as_str().into()),
-            ..cause::of(rule, &self.entry.at, Some(child), format!("Entry {} {deed}", self.entry.at.index))
+            ..cause::of(rule, &self.entry.at, Some(child), format!("Entry {} {action}", self.entry.at.index))
         };
         match miscount {
             Miscount::ArrivedWithStatus { carried } => {
                 let status = carried.as_str();
-                let deed = format!("{}. {}", registered_with_status(name, status), never_counted(status));
-                cause(Rule::RegisterWithStatus, Some(carried), deed)
+                let action = format!("{}. {}", registered_with_status(name, status), never_counted(status));
+                cause(Rule::RegisterWithStatus, Some(carried), action)
             }
             Miscount::PendingTwice { carried } => {
-                let deed = format!(
+                let action = format!(
                     "registered the child {name} together with its evaluation. Nomad up to 1.0.3 then counts the \
                      child as pending twice."
                 );
-                cause(Rule::DoublePending, Some(carried), deed)
+                cause(Rule::DoublePending, Some(carried), action)
             }
             Miscount::LostParent { status, version } => {
                 let why = if *version < REPAIRED {
@@ -88,25 +88,25 @@ impl CauseContext<'_> {
                 } else {
                     "Since Nomad 1.0.6, the HTTP API drops the ParentID."
                 };
-                let deed = format!(
+                let action = format!(
                     "registered the child {name} again without its ParentID. The parent keeps counting it as \
                      {status}. {why}"
                 );
-                cause(Rule::LostParent, None, deed)
+                cause(Rule::LostParent, None, action)
             }
             Miscount::Reregistered { to } => {
-                let deed = format!(
+                let action = format!(
                     "registered the finished child {name} again, after its evaluations had been garbage-collected. \
-                     The child went from dead to {to}, and Nomad did not update the parent's counters. {unfixed}"
+                     The child went from dead to {to}, and Nomad did not update the parent's counters. {no_fix}"
                 );
-                cause(Rule::ChildReregistered, None, deed)
+                cause(Rule::ChildReregistered, None, action)
             }
             Miscount::UncountedChange { from, to } => {
-                let deed = format!(
+                let action = format!(
                     "changed the child {name} from {from} to {to}. Nomad did not update the parent's counters. \
-                     {unfixed}"
+                     {no_fix}"
                 );
-                cause(Rule::StatusWithoutCount, None, deed)
+                cause(Rule::StatusWithoutCount, None, action)
             }
         }
     }
@@ -123,20 +123,21 @@ impl CauseContext<'_> {
     fn recreated(&self, removal: &ParentRemoval, had_live_children: bool) -> Cause {
         let registered = self.entry.at.index;
         let consequence = new_counters(had_live_children);
-        let sequel = format!("and entry {registered} registered it again. {consequence} All Nomad versions do this.");
+        let registration =
+            format!("and entry {registered} registered it again. {consequence} All Nomad versions do this.");
         let mut purger = None;
         let mut cause = match removal {
             ParentRemoval::BeforeSnapshot(at) => {
                 let detail = format!(
                     "The job was purged or garbage-collected before the snapshot at entry {}, which still has its \
-                     children, {sequel}",
+                     children, {registration}",
                     at.index
                 );
                 cause::of(Rule::Base, at, None, detail)
             }
             ParentRemoval::BeforeEntries(at) => {
                 let detail = format!(
-                    "The job was purged or garbage-collected at entry {} or earlier, while it had children, {sequel}",
+                    "The job was purged or garbage-collected at entry {} or earlier, while it had children, {registration}",
                     at.index
                 );
                 cause::of(Rule::Base, at, None, detail)
@@ -144,14 +145,14 @@ impl CauseContext<'_> {
             ParentRemoval::Entry { entry: SentEntry { at, .. }, stopped_at } if is_collection(at) => {
                 let stop = stopped_at.map(|stop| self.stop_before_collection(stop)).unwrap_or_default();
                 let detail = format!(
-                    "At entry {}, garbage collection removed the job while it had children, {sequel}{stop}",
+                    "At entry {}, garbage collection removed the job while it had children, {registration}{stop}",
                     at.index
                 );
                 cause::of(Rule::ParentRecreated, at, Some(self.parent), detail)
             }
             ParentRemoval::Entry { entry: SentEntry { at, sender }, .. } => {
                 purger = sender.as_ref();
-                let detail = format!("Entry {} purged the job while it had children, {sequel}", at.index);
+                let detail = format!("Entry {} purged the job while it had children, {registration}", at.index);
                 cause::of(Rule::ParentRecreated, at, Some(self.parent), detail)
             }
         };
@@ -180,8 +181,8 @@ impl CauseContext<'_> {
             CountSource::Snapshot { reason: reason @ BaseReason::ReplayDisagrees, .. } => cause::base(at, reason),
             CountSource::Snapshot { state, reason } => self.with_clues(cause::base(at, reason), Some(state)),
             CountSource::ReconstructedStart { next_state, has_earlier_entries } => {
-                let place = if has_earlier_entries { "is no later than that" } else { "is not in this log" };
-                let detail = format!("{} The entry that caused it {place}; {OLDER_EVIDENCE}.", self.earlier_error());
+                let position = if has_earlier_entries { "is no later than that" } else { "is not in this log" };
+                let detail = format!("{} The entry that caused it {position}; {OLDER_EVIDENCE}.", self.earlier_error());
                 self.with_clues(cause::of(Rule::Base, at, None, detail), next_state)
             }
             CountSource::ReconstructedEntry { next_state, end } => {
@@ -196,7 +197,8 @@ impl CauseContext<'_> {
         }
     }
 
-    /// Says how much of the error the later entries cannot have caused.
+    /// Returns a sentence about the error that was already there after this entry, which later entries cannot have
+    /// caused.
     fn earlier_error(&self) -> String {
         let mut parts = Vec::new();
         for counter in [Counter::Pending, Counter::Running] {
@@ -251,7 +253,7 @@ fn new_counters(had_live_children: bool) -> &'static str {
     }
 }
 
-/// Says who brought a parent back. The clause follows one about the parent's removal.
+/// Returns a clause that says who registered a parent again. It follows a clause about the parent's removal.
 pub(super) fn registration_clause(entry: &SentEntry) -> String {
     let sender = entry.sender.as_ref().map(TokenOwner::shown);
     format!("{} registered the job again", cause::entry_with_sender(entry.at.index, sender))

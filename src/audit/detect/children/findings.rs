@@ -1,4 +1,4 @@
-//! Turns the changes in a parent's account into findings.
+//! Opens, updates and closes the findings about one parent job, as its account reports changes (see `account.rs`).
 
 use std::collections::BTreeMap;
 
@@ -24,57 +24,78 @@ pub(super) struct ParentEvents<'e> {
 #[derive(Default)]
 pub(super) struct AuditedParent {
     pub account: ParentAccount,
+    /// The open finding for each symptom of each counter.
     open: BTreeMap<(Counter, FindingKind), FindingId>,
     /// The cause that made each counter too low. It is also the cause if that counter goes below zero later.
     too_low_by: BTreeMap<Counter, Cause>,
 }
 
 impl AuditedParent {
-    pub fn record(&mut self, happened: &ParentEvents<'_>, findings: &mut FindingList<'_>) {
-        if let [.., CountEvent::Observed(balance)] = happened.events
-            && !can_be_cause(happened.events)
+    /// Applies the events to the account, and changes the findings accordingly.
+    pub fn record(&mut self, input: &ParentEvents<'_>, findings: &mut FindingList<'_>) {
+        if let [.., CountEvent::Observed(balance)] = input.events
+            && !can_be_cause(input.events)
         {
-            self.end_if_turned(happened.parent, happened.entry.at.index, balance, findings);
+            self.end_if_sign_changed(input.parent, input.entry.at.index, balance, findings);
         }
-        let is_recreated = self.account.is_parent_removed() && happened.events.contains(&CountEvent::ParentCreated);
+        let is_recreated = self.account.is_parent_removed() && input.events.contains(&CountEvent::ParentCreated);
         let before = self.account.balance();
-        for change in self.account.record(happened.entry, happened.events) {
+        for change in self.account.record(input.entry, input.events) {
             let counter = change.counter;
             if change.became_too_low {
-                self.too_low_by.insert(counter, self.explain(&change, happened, findings));
+                self.too_low_by.insert(counter, self.explain(&change, input, findings));
             }
-            if let Some(mut drift) = self.begin(FindingKind::Drift, counter, change.drift, happened) {
-                drift.cause = Some(self.explain(&change, happened, findings));
-                drift.detail = is_recreated.then(|| registration_clause(happened.entry));
+            if let Some(mut drift) = self.begin(FindingKind::Drift, counter, change.drift, input) {
+                drift.cause = Some(self.explain(&change, input, findings));
+                drift.detail = is_recreated.then(|| registration_clause(input.entry));
                 self.open.insert((counter, FindingKind::Drift), findings.open(drift));
             }
-            if let Some(mut negative) = self.begin(FindingKind::Negative, counter, change.negative, happened) {
-                negative.cause = self.too_low_by.get(&counter).cloned();
-                let mut children = Some(Vec::new());
-                if before.stored[counter].min >= 0 && negative.value.is_some() {
-                    children = negative::subtracted_children(counter, happened.events);
-                }
-                negative.detail = match &children {
-                    Some(children) => negative::clause(&negative, children),
-                    None => negative::clause_without_child(&negative),
-                };
-                let children = children.unwrap_or_default();
-                self.open.insert((counter, FindingKind::Negative), findings.open_with_children(negative, children));
+            if let Some(negative) = self.begin(FindingKind::Negative, counter, change.negative, input) {
+                self.open_negative(negative, counter, before, input.events, findings);
             }
             if change.drift == SymptomChange::Continues && change.is_worse {
-                let cause = self.explain(&change, happened, findings);
+                let cause = self.explain(&change, input, findings);
                 if let Some(drift) = self.open.get(&(counter, FindingKind::Drift)).and_then(|id| findings.change(id)) {
-                    drift.worsen(&cause, happened.entry.at.index);
+                    drift.worsen(&cause, input.entry.at.index);
                 }
             }
-            self.update(FindingKind::Drift, counter, change.drift, happened.entry, findings);
-            self.update(FindingKind::Negative, counter, change.negative, happened.entry, findings);
+            self.update(FindingKind::Drift, counter, change.drift, input.entry, findings);
+            self.update(FindingKind::Negative, counter, change.negative, input.entry, findings);
         }
     }
 
-    /// Ends the fault before the entry `index`, if the balance there belongs to a new one.
-    pub fn end_if_turned(&mut self, parent: &JobKey, index: Index, balance: &Balance, findings: &mut FindingList<'_>) {
-        if self.account.has_turned_unseen(index, balance) {
+    /// Opens the finding of a negative count, with its cause and the children that the entry subtracted. `before` is
+    /// the balance before the entry.
+    fn open_negative(
+        &mut self,
+        mut finding: Finding,
+        counter: Counter,
+        before: Balance,
+        events: &[CountEvent],
+        findings: &mut FindingList<'_>,
+    ) {
+        finding.cause = self.too_low_by.get(&counter).cloned();
+        // Children are named only if this entry took the counter below zero. `None` means that they are unknown.
+        let went_below_zero = before.stored[counter].min >= 0 && finding.value.is_some();
+        let children = if went_below_zero { negative::subtracted_children(counter, events) } else { Some(Vec::new()) };
+        finding.detail = match &children {
+            Some(children) => negative::clause(&finding, children),
+            None => negative::clause_without_child(&finding),
+        };
+        let id = findings.open_with_children(finding, children.unwrap_or_default());
+        self.open.insert((counter, FindingKind::Negative), id);
+    }
+
+    /// Ends the fault before the entry `index` if the error in `balance` has the other sign, and so belongs to a new
+    /// fault.
+    pub fn end_if_sign_changed(
+        &mut self,
+        parent: &JobKey,
+        index: Index,
+        balance: &Balance,
+        findings: &mut FindingList<'_>,
+    ) {
+        if self.account.has_changed_sign_unseen(index, balance) {
             self.end_unseen(parent, index.prev(), findings);
         }
     }
@@ -91,11 +112,11 @@ impl AuditedParent {
         !self.open.is_empty()
     }
 
-    /// Takes their latest numbers from the open findings, after the account has lost track of the counts.
+    /// Removes the latest numbers from the open findings, after the account has lost track of the counts.
     pub fn forget_numbers(&self, findings: &mut FindingList<'_>) {
         for ((counter, _), id) in &self.open {
             if let Some(finding) = findings.change(id) {
-                take_numbers(finding, *counter, self.account.balance());
+                update_numbers(finding, *counter, self.account.balance());
             }
         }
     }
@@ -109,8 +130,8 @@ impl AuditedParent {
         }
     }
 
-    fn explain(&self, change: &CounterChange, happened: &ParentEvents<'_>, findings: &FindingList<'_>) -> Cause {
-        let ParentEvents { parent, entry, source, .. } = *happened;
+    fn explain(&self, change: &CounterChange, input: &ParentEvents<'_>, findings: &FindingList<'_>) -> Cause {
+        let ParentEvents { parent, entry, source, .. } = *input;
         let error = self.account.balance().error;
         CauseContext { parent, entry, error, source, senders: &findings.senders }.explain(&change.cause)
     }
@@ -121,15 +142,15 @@ impl AuditedParent {
         kind: FindingKind,
         counter: Counter,
         change: SymptomChange,
-        happened: &ParentEvents<'_>,
+        input: &ParentEvents<'_>,
     ) -> Option<Finding> {
         let at = match change {
-            SymptomChange::Began => happened.entry.at.clone(),
-            SymptomChange::BeganOrEarlier => happened.entry.at.or_earlier(),
+            SymptomChange::Began => input.entry.at.clone(),
+            SymptomChange::BeganOrEarlier => input.entry.at.or_earlier(),
             _ => return None,
         };
         let balance = self.account.balance();
-        let mut finding = Finding::new(kind, at).about_parent(happened.parent);
+        let mut finding = Finding::new(kind, at).about_parent(input.parent);
         finding.counter = Some(counter.name());
         if kind == FindingKind::Negative {
             finding.value = balance.stored[counter].exact();
@@ -160,7 +181,7 @@ impl AuditedParent {
             }
             _ => {
                 finding.severity = self.account.severity();
-                take_numbers(finding, counter, self.account.balance());
+                update_numbers(finding, counter, self.account.balance());
                 return;
             }
         }
@@ -171,8 +192,9 @@ impl AuditedParent {
     }
 }
 
-/// While a count is unknown, its finding has none, so that an earlier number cannot pass for the latest.
-fn take_numbers(finding: &mut Finding, counter: Counter, balance: Balance) {
+/// Gives a finding the latest numbers of its counter. While the count is unknown, the finding has no count, so that an
+/// earlier number cannot be mistaken for the latest.
+fn update_numbers(finding: &mut Finding, counter: Counter, balance: Balance) {
     let stored = balance.stored[counter].exact();
     let should_be = if finding.kind == FindingKind::Negative {
         finding.min_value = finding.min_value.into_iter().chain(stored).min();
@@ -181,7 +203,7 @@ fn take_numbers(finding: &mut Finding, counter: Counter, balance: Balance) {
         finding.final_value = balance.error[counter].exact();
         balance.actual[counter].exact()
     };
-    let Some((stored, should_be)) = stored.zip(should_be) else {
+    let (Some(stored), Some(should_be)) = (stored, should_be) else {
         finding.count = None;
         return;
     };

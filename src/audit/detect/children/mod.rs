@@ -36,6 +36,7 @@ pub(crate) struct ChildrenDetector {
 }
 
 impl ChildrenDetector {
+    /// Compares the counters in a state with its children, for each job that has children, counts any, or is followed.
     pub fn snapshot(&mut self, state: &State, at: &EntryRef, findings: &mut FindingList<'_>) {
         self.parents.extend(self.unseen.drain());
         let mut parents: BTreeSet<JobKey> = self.parents.keys().cloned().collect();
@@ -67,16 +68,17 @@ impl ChildrenDetector {
         }
     }
 
-    /// `next_state` is that of the next snapshot, if there is one.
+    /// Audits a range of entries whose counts were reconstructed. `next_state` is the next snapshot's, if there is one.
     pub fn reconstructed(&mut self, range: &CountedRange, next_state: Option<&State>, findings: &mut FindingList<'_>) {
         self.start_range(range, next_state, findings);
         let source = CountSource::ReconstructedEntry { next_state, end: &range.end };
         let mut elections = range.elections.iter().peekable();
         let mut token_requests = range.token_requests.iter().peekable();
-        // A later state shows whether the counts are right after a reconcile.
+        // If a later state follows, it shows whether the counts are right after a reconcile, so reconciles are skipped.
         let reconciles = if next_state.is_some() { &[] } else { range.reconciles.as_slice() };
         let mut reconciles = reconciles.iter().peekable();
         for (&index, counted) in &range.entries {
+            // The other lists are in order of index too. Apply their items up to this entry first.
             while let Some(election) = elections.next_if(|election| election.index <= index) {
                 findings.leader_change = Some(election.clone());
             }
@@ -92,6 +94,7 @@ impl ChildrenDetector {
                 self.record(&ParentEvents { parent, entry, events, source }, findings);
             }
         }
+        // These items come after the last entry with counts.
         for reconcile in reconciles {
             self.replace_counts(reconcile, findings);
         }
@@ -103,6 +106,7 @@ impl ChildrenDetector {
         }
     }
 
+    /// Starts each parent's account from its balance before the first entry of the range.
     fn start_range(&mut self, range: &CountedRange, next_state: Option<&State>, findings: &mut FindingList<'_>) {
         let entry = &SentEntry { at: range.start.clone(), sender: None };
         let has_earlier_entries = findings.has_unreplayed_entry_up_to(range.start.index);
@@ -144,13 +148,14 @@ impl ChildrenDetector {
     }
 
     /// Ends the faults whose errors have another sign in the snapshot at `index` than before the last gap.
-    pub fn end_turned_faults(&mut self, index: Index, state: &State, findings: &mut FindingList<'_>) {
+    pub fn end_faults_with_changed_sign(&mut self, index: Index, state: &State, findings: &mut FindingList<'_>) {
         for (parent, audited) in &mut self.unseen {
-            audited.end_if_turned(parent, index, &Balance::in_state(parent, state), findings);
+            audited.end_if_sign_changed(parent, index, &Balance::in_state(parent, state), findings);
         }
     }
 
-    /// Notes that a reconcile or a restore replaces the counts of every parent, and that no later state shows the result.
+    /// Notes that a reconcile or a restore replaces the counts of every parent, and that no later state shows the
+    /// result.
     pub fn replace_counts(&mut self, at: &EntryRef, findings: &mut FindingList<'_>) {
         for audited in self.parents.values_mut().chain(self.unseen.values_mut()) {
             audited.replace_counts(at, findings);
@@ -158,16 +163,17 @@ impl ChildrenDetector {
         self.unseen.retain(|_, audited| audited.has_open_finding());
     }
 
-    fn record(&mut self, happened: &ParentEvents<'_>, findings: &mut FindingList<'_>) {
-        let parent = self.parents.entry(happened.parent.clone()).or_default();
-        parent.record(happened, findings);
+    fn record(&mut self, input: &ParentEvents<'_>, findings: &mut FindingList<'_>) {
+        let parent = self.parents.entry(input.parent.clone()).or_default();
+        parent.record(input, findings);
         if parent.account.is_empty() {
-            self.parents.remove(happened.parent);
+            self.parents.remove(input.parent);
         }
     }
 }
 
-/// Finding the sender of an entry takes time, and nearly all entries only move children that Nomad counts correctly.
+/// Returns true if one of the events could be the cause of a wrong count. Only then is the sender looked up, because
+/// that takes time, and nearly all entries only move children that Nomad counts correctly.
 fn can_be_cause(events: &[CountEvent]) -> bool {
     events.iter().any(|event| match event {
         CountEvent::ChildMoved(moved) => !moved.error.can_be_zero(),
