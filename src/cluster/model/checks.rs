@@ -1,4 +1,5 @@
-//! The health checks of a group. Their results are not in the log, which has only what a client did because of them.
+//! Describes the health checks of a group. Their results are not in the log, which has only what a client did because
+//! of them.
 
 #[cfg(feature = "live")]
 pub mod declared;
@@ -31,21 +32,23 @@ impl ServiceRegistry {
 pub struct GroupChecks {
     pub are_in_nomad: bool,
     pub are_in_consul: bool,
-    /// A task that fails its checks from its start is stopped within this time; `None` without `check_restart`.
+    /// A task that fails its checks from its start is stopped within this time. It is `None` without `check_restart`.
     pub restart_window: Option<SignedDuration>,
 }
 
 impl GroupChecks {
     pub(super) fn of<'s, 'a: 's>(services: impl Iterator<Item = &'s DeclaredService<'a>>) -> Self {
-        let mut all = GroupChecks::default();
+        let mut checks = GroupChecks::default();
         for service in services.filter(|service| !service.checks.is_empty()) {
             match ServiceRegistry::of(&service.provider) {
-                ServiceRegistry::Nomad => all.are_in_nomad = true,
-                ServiceRegistry::Consul => all.are_in_consul = true,
+                ServiceRegistry::Nomad => checks.are_in_nomad = true,
+                ServiceRegistry::Consul => checks.are_in_consul = true,
             }
-            all.restart_window = service.checks.iter().map(restart_window).fold(all.restart_window, Option::max);
+            for window in service.checks.iter().filter_map(restart_window) {
+                checks.restart_window = Some(checks.restart_window.map_or(window, |longest| longest.max(window)));
+            }
         }
-        all
+        checks
     }
 
     pub fn exist(self) -> bool {
@@ -53,9 +56,13 @@ impl GroupChecks {
     }
 }
 
+/// Returns the time within which this check stops a task that never passes it, or `None` if it restarts no task.
 fn restart_window(check: &DeclaredCheck<'_>) -> Option<SignedDuration> {
+    if check.restart.limit <= 0 {
+        return None;
+    }
     let parts = [check.restart.grace, check.interval.saturating_mul(check.restart.limit), check.timeout];
     let window =
         parts.map(SignedDuration::from_nanos).into_iter().fold(TIME_TO_ACT_ON_CHECK, SignedDuration::saturating_add);
-    (check.restart.limit > 0).then(|| window.clamp(SignedDuration::ZERO, LONGEST_CHECK_WINDOW))
+    Some(window.clamp(SignedDuration::ZERO, LONGEST_CHECK_WINDOW))
 }

@@ -19,9 +19,13 @@ pub struct Constraint {
     pattern: Option<Regex>,
 }
 
+/// Returns true if the text matches a pattern in which `*` stands for any number of characters.
 pub fn is_glob_match(pattern: &str, text: &str) -> bool {
-    if pattern == "*" || !pattern.contains('*') {
-        return pattern == "*" || pattern == text;
+    if pattern == "*" {
+        return true;
+    }
+    if !pattern.contains('*') {
+        return pattern == text;
     }
     let parts: Vec<String> = pattern.split('*').map(regex_lite::escape).collect();
     Regex::new(&format!("^{}$", parts.join(".*"))).is_ok_and(|pattern| pattern.is_match(text))
@@ -52,8 +56,8 @@ impl<'j> JobModel<'j> {
     }
 }
 
-/// Reads the operators and the values of the constraints of a job or a group. Only the first `distinct_hosts` counts,
-/// and a value that is no boolean in Go, such as `no`, turns it on.
+/// Returns true if the constraints of a job or a group ask for distinct hosts. Each item is an operator and its value.
+/// Only the first `distinct_hosts` counts, and a value that is not a boolean in Go, such as `no`, turns it on.
 fn wants_distinct_hosts<'c>(mut constraints: impl Iterator<Item = (&'c str, &'c str)>) -> bool {
     let first = constraints.find(|(operator, _)| *operator == "distinct_hosts");
     first.is_some_and(|(_, value)| !matches!(value, "false" | "False" | "FALSE" | "f" | "F" | "0"))
@@ -72,20 +76,23 @@ impl DistinctHosts {
             wants_distinct_hosts(rules.iter().map(|rule| (&*rule.operator, &*rule.right)))
         };
         if is_on(of_job) {
-            return Some(DistinctHosts::OfJob);
+            Some(DistinctHosts::OfJob)
+        } else if is_on(of_group) {
+            Some(DistinctHosts::OfGroup)
+        } else {
+            None
         }
-        is_on(of_group).then_some(DistinctHosts::OfGroup)
     }
 }
 
 /// A `distinct_property` constraint.
 #[derive(Debug)]
 pub struct DistinctProperty {
-    /// Such as `${meta.rack}`.
+    /// The property of a node, such as `${meta.rack}`.
     pub property: String,
     /// How many allocations may share one value.
     pub allowed: usize,
-    /// Whether the allocations of all groups count together.
+    /// True if the allocations of all groups count together.
     pub is_for_job: bool,
 }
 
@@ -110,10 +117,10 @@ pub fn property_in(text: &str) -> Option<&str> {
     Some(name.strip_suffix('}').unwrap_or(name))
 }
 
-/// `None` for a pattern that comes from the node, or that Go's syntax may read in another way than Rust's.
+/// Compiles a pattern. Returns `None` if it comes from the node, or if Go may read it differently from Rust.
 fn portable_pattern(text: &str) -> Option<Regex> {
     let is_portable = text.is_ascii() && !["${", r"\<", r"\>", r"\b{", "{,"].iter().any(|part| text.contains(part));
-    is_portable.then(|| Regex::new(text).ok()).flatten()
+    if is_portable { Regex::new(text).ok() } else { None }
 }
 
 impl Constraint {
@@ -127,7 +134,8 @@ impl Constraint {
         property_in(&self.left).or(property_in(&self.right))
     }
 
-    /// Judges two sides that are in this order. Returns `None` if the operator is about neither equality nor order.
+    /// Returns whether the constraint holds if its left side compares to its right side as `order` says. Returns `None`
+    /// if the operator is about neither equality nor order.
     pub fn admits_order(&self, order: Ordering) -> Option<bool> {
         match &*self.operator {
             "=" | "==" | "is" => Some(order.is_eq()),
@@ -138,11 +146,12 @@ impl Constraint {
 
     pub fn of(details: &ConstraintDetails<'_>) -> Self {
         let [left, operator, right] = [&details.left, &details.operator, &details.right].map(ToString::to_string);
-        let pattern = (operator == "regexp").then(|| portable_pattern(&right)).flatten();
+        let pattern = if operator == "regexp" { portable_pattern(&right) } else { None };
         Constraint { left, operator, right, pattern }
     }
 
-    /// `property` looks up a name such as `meta.rack`. `None` if only Nomad can judge the constraint.
+    /// Returns whether a node meets the constraint, or `None` if only Nomad can judge that. `property` looks up a name
+    /// such as `meta.rack` on the node.
     pub fn admits<'v>(&'v self, property: impl Fn(&str) -> Option<&'v str>) -> Option<bool> {
         let [left, right] = [&self.left, &self.right].map(|side| resolve(side, &property));
         let has = |set: &str, item: &str| set.split(',').any(|member| member.trim() == item.trim());
@@ -158,7 +167,9 @@ impl Constraint {
             ("!=" | "not", _) => left != right,
             (_, None) => false,
             ("=" | "==" | "is", Some((left, right))) => left == right,
-            ("regexp", Some((left, _))) => self.pattern.as_ref().filter(|_| left.is_ascii())?.is_match(left),
+            // Go and Rust may match other text differently.
+            ("regexp", Some((left, _))) if !left.is_ascii() => return None,
+            ("regexp", Some((left, _))) => self.pattern.as_ref()?.is_match(left),
             ("set_contains" | "set_contains_all", Some((set, items))) => items.split(',').all(|item| has(set, item)),
             ("set_contains_any", Some((set, items))) => items.split(',').any(|item| has(set, item)),
             // Servers add such a constraint to each job that uses Consul or Vault.
@@ -168,26 +179,30 @@ impl Constraint {
                 let as_values = satisfies(compare(left, right)?, operator)?;
                 // Early servers compared numbers as text. Every server that knows node pools compares their values.
                 let has_pools = property("node.pool").is_some_and(|pool| !pool.is_empty());
-                (has_pools || satisfies(left.cmp(right), operator)? == as_values).then_some(as_values)?
+                if !has_pools && satisfies(left.cmp(right), operator)? != as_values {
+                    return None;
+                }
+                as_values
             }
         })
     }
 }
 
-/// Compares two numbers by value, and anything else as text. `None` for numbers that Go may read in another way.
+/// Compares two numbers by value, and anything else as text. Returns `None` for numbers that Go may read differently.
 fn compare(left: &str, right: &str) -> Option<Ordering> {
     if let (Ok(left), Ok(right)) = (left.parse::<i64>(), right.parse::<i64>()) {
         return Some(left.cmp(&right));
     }
     let is_hexadecimal = |text: &str| text.trim_start_matches(['+', '-']).to_ascii_lowercase().starts_with("0x");
     match (left.parse::<f64>(), right.parse::<f64>()) {
-        (Ok(left), Ok(right)) => left.partial_cmp(&right).filter(|_| left.is_finite() && right.is_finite()),
+        (Ok(left), Ok(right)) if left.is_finite() && right.is_finite() => left.partial_cmp(&right),
+        (Ok(_), Ok(_)) => None,
         _ if is_hexadecimal(left) || is_hexadecimal(right) => None,
         _ => Some(left.cmp(right)),
     }
 }
 
-/// `None` if the operator is not about order.
+/// Returns whether an order satisfies the operator, or `None` if the operator is not about order.
 fn satisfies(order: Ordering, operator: &str) -> Option<bool> {
     match operator {
         "<" => Some(order.is_lt()),

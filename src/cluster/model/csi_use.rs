@@ -12,15 +12,16 @@ pub struct CsiUse {
 impl CsiUse {
     /// Returns `None` if the job neither asks for a CSI volume nor runs a plugin.
     pub fn of(job: &Value) -> Option<Self> {
-        let mut found = CsiUse::default();
+        let mut usage = CsiUse::default();
         for group in job["TaskGroups"].as_array()? {
             let volumes = group["Volumes"].as_object().into_iter().flat_map(|volumes| volumes.values());
-            let sources = volumes.filter(|volume| volume["Type"] == "csi").filter_map(|one| one["Source"].as_str());
-            found.sources.extend(sources.map(str::to_owned));
+            let sources =
+                volumes.filter(|volume| volume["Type"] == "csi").filter_map(|volume| volume["Source"].as_str());
+            usage.sources.extend(sources.map(str::to_owned));
             let mut tasks = group["Tasks"].as_array().into_iter().flatten();
-            found.runs_plugin |= tasks.any(|task| task["CSIPluginConfig"].is_object());
+            usage.runs_plugin |= tasks.any(|task| task["CSIPluginConfig"].is_object());
         }
-        (found.runs_plugin || !found.sources.is_empty()).then_some(found)
+        (usage.runs_plugin || !usage.sources.is_empty()).then_some(usage)
     }
 
     /// Returns true if the job asks for this volume, or would with another value of `per_alloc`.
@@ -39,8 +40,8 @@ mod tests {
     #[test]
     fn a_source_stands_for_its_volume_and_for_those_of_each_allocation() {
         let job = |kind| json!({"TaskGroups": [{"Volumes": {"a": {"Type": kind, "Source": "data"}}}]});
-        let found = CsiUse::of(&job("csi")).unwrap();
-        assert!(found.may_ask_for("data") && found.may_ask_for("data[2]") && !found.may_ask_for("database"));
+        let usage = CsiUse::of(&job("csi")).unwrap();
+        assert!(usage.may_ask_for("data") && usage.may_ask_for("data[2]") && !usage.may_ask_for("database"));
         assert!(CsiUse::of(&job("host")).is_none());
     }
 }

@@ -1,11 +1,11 @@
-//! The devices that a task asks for.
+//! Describes the devices that a task asks for.
 
 use super::constraints::Constraint;
 use crate::entry::body::details::RequestedDevice;
 
 #[derive(Debug)]
 pub struct DeviceNeed {
-    /// Such as `gpu`, `nvidia/gpu` or `nvidia/gpu/T4`.
+    /// The name is a type, as in `gpu`, and can add a vendor and a model, as in `nvidia/gpu` or `nvidia/gpu/T4`.
     pub name: String,
     pub count: usize,
     pub constraints: Vec<Constraint>,
@@ -25,6 +25,6 @@ impl DeviceNeed {
         if !self.name.contains('/') {
             return self.name == kind;
         }
-        self.name.splitn(3, '/').zip([vendor, kind, model]).all(|(asked, own)| asked.is_empty() || asked == own)
+        self.name.splitn(3, '/').zip([vendor, kind, model]).all(|(asked, actual)| asked.is_empty() || asked == actual)
     }
 }

@@ -29,7 +29,7 @@ impl<'j> GroupModel<'j> {
         self.row.text("Name")
     }
 
-    /// The count of a system job is for one node.
+    /// Returns the number of allocations that the group asks for. In a system job, that number is for one node.
     pub fn count(self) -> i64 {
         self.row.int("Count")
     }

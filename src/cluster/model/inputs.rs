@@ -1,10 +1,10 @@
-//! The image and the artifacts that a client fetches before it starts a task.
+//! Reads the image and the artifacts that a client fetches before it starts a task.
 
 use super::TaskModel;
 use super::texts::texts_in;
 use crate::rows::Row;
 
-/// These options of an artifact say what to fetch, and not as whom.
+/// These options of an artifact say what to fetch, and hold no credentials.
 const NOT_LOGINS: [&str; 5] = ["archive", "checksum", "depth", "filename", "ref"];
 
 #[derive(Clone, Copy)]
@@ -40,13 +40,16 @@ impl<'j> ArtifactModel<'j> {
 
     /// Returns all that the artifact can log in with: the user of its address, its query, its headers and its options.
     pub fn logins(self) -> Vec<&'j str> {
-        let mut logins: Vec<_> = self.source().rsplit_once('@').map(|(user, _)| user).into_iter().collect();
+        let mut logins = Vec::new();
+        if let Some((user, _)) = self.source().rsplit_once('@') {
+            logins.push(user);
+        }
         let query = self.source().split_once('?').into_iter().flat_map(|(_, query)| query.split('&'));
         logins.extend(query.filter(|pair| !NOT_LOGINS.contains(&pair.split('=').next().unwrap_or_default())));
         logins.extend(texts_in(vec![&self.row["GetterHeaders"]]));
         let options = &self.row["GetterOptions"];
-        let others = NOT_LOGINS.map(|key| options.text(key));
-        logins.extend(texts_in(vec![options]).into_iter().filter(|text| !others.contains(text)));
+        let non_logins = NOT_LOGINS.map(|key| options.text(key));
+        logins.extend(texts_in(vec![options]).into_iter().filter(|text| !non_logins.contains(text)));
         logins
     }
 }

@@ -75,7 +75,8 @@ impl<'j> JobModel<'j> {
         PeriodicModel::of(&self.row["Periodic"])
     }
 
-    /// Returns the row with all counts 0, which a scaling leaves the same.
+    /// Returns the row with every count set to 0 and without scaling policies. Scaling the job does not change that
+    /// row.
     pub fn unscaled(self) -> Row {
         let mut unscaled = self.row.clone();
         for group in unscaled.list_mut("TaskGroups") {

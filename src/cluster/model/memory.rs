@@ -1,4 +1,4 @@
-//! The memory that a task may use.
+//! Describes the memory that a task may use.
 
 use std::fmt;
 
@@ -24,7 +24,8 @@ impl TaskMemory {
     }
 }
 
-/// A cluster ignores `memory_max` unless it allows oversubscription, so neither number is called the limit if both are set.
+/// A cluster ignores `memory_max` unless it allows oversubscription, so neither number is called the limit if both are
+/// set.
 impl fmt::Display for TaskMemory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.limit() == self.reserved {

@@ -4,8 +4,8 @@
 //!
 //! - [`JobModel`], [`GroupModel`] and [`TaskModel`] are typed views that borrow the row of a job.
 //! - `settings.rs` has the settings that decide how Nomad reacts, and `schedule.rs` says when a periodic job is due.
-//! - `needs.rs` says what a group needs and provides. Every version of a job is asked for that, so it reads the encoded
-//!   job and builds no row. `resources.rs` adds up the room that a group takes, by the rules in `scheduler.rs`.
+//! - `needs.rs` says what a group needs and provides. That is asked of every version of a job, so it reads the encoded
+//!   job and builds no row. `resources.rs` adds up the resources that a group takes, by the rules in `scheduler.rs`.
 //! - `inputs.rs` says what a task fetches before it starts, and `checks.rs` which health checks a group has.
 //! - `statuses.rs` has the types of jobs, and the statuses of jobs, allocations, evaluations, deployments and nodes.
 //! - `replacements.rs` says whether an allocation was replaced, or has outlived its replacement.

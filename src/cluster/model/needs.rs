@@ -1,4 +1,4 @@
-//! What a job needs of a node, whatever room it takes, and when its allocations count as started.
+//! Says what a job needs of a node, apart from CPU, memory and disk, and when its allocations count as healthy.
 
 use jiff::SignedDuration;
 
@@ -35,16 +35,16 @@ pub struct GroupNeeds {
     pub borrowed_networks: NetworkNeeds,
     pub host_volumes: Vec<VolumeNeed>,
     pub csi_volumes: Vec<VolumeNeed>,
-    /// The names of the services that it registers.
+    /// The names of the services that the group registers.
     pub services: Vec<String>,
-    /// Nanoseconds.
+    /// The time is in nanoseconds.
     pub min_healthy_time: i64,
     pub healthy_deadline: SignedDuration,
-    /// Each new version of a service gets a deployment for this group.
+    /// True if each new version of a service job gets a deployment for this group.
     pub has_deployments: bool,
     pub has_manual_health: bool,
     pub checks: GroupChecks,
-    /// A deployment waits for its checks, and not only for its tasks.
+    /// True if a deployment waits for the group's checks, and not only for its tasks.
     pub is_judged_by_checks: bool,
 }
 
@@ -77,17 +77,18 @@ impl JobNeeds {
             .is_some_and(|lifecycle_phase| !lifecycle_phase.is_essential())
     }
 
-    /// The time within which a check stops a task that fails it from its start. `alloc` is a name such as `web.api[0]`.
+    /// Returns the time within which a check stops a task that fails it from its start. `alloc` is a name such as
+    /// `web.api[0]`.
     pub fn restart_window(&self, alloc: &str) -> Option<SignedDuration> {
         self.group_of_alloc(alloc)?.checks.restart_window
     }
 
-    /// Returns the group of the allocation with this name.
+    /// Returns the group of the allocation with this name. Names can contain dots, so the longest name that fits wins.
     pub fn group_of_alloc(&self, alloc: &str) -> Option<&GroupNeeds> {
         let (job_and_group, _) = alloc.rsplit_once('[')?;
-        let is_own =
+        let is_named =
             |group: &&GroupNeeds| job_and_group.strip_suffix(&*group.name).is_some_and(|job| job.ends_with('.'));
-        self.groups()?.iter().filter(is_own).max_by_key(|group| group.name.len())
+        self.groups()?.iter().filter(is_named).max_by_key(|group| group.name.len())
     }
 
     pub fn decode(mut job: Reader<'_>) -> Self {
@@ -113,6 +114,17 @@ impl JobNeeds {
 }
 
 impl VolumeNeed {
+    fn of(volume: &RequestedVolume<'_>) -> Self {
+        VolumeNeed {
+            source: volume.source.to_string(),
+            is_per_alloc: volume.is_per_alloc,
+            is_read_only: volume.is_read_only,
+            is_sticky: volume.is_sticky,
+            access_mode: volume.access_mode.to_string(),
+            attachment_mode: volume.attachment_mode.to_string(),
+        }
+    }
+
     /// Returns the name of the volume that the allocation with this number needs.
     pub fn name_for(&self, number: i64) -> String {
         if self.is_per_alloc { format!("{}[{number}]", self.source) } else { self.source.clone() }
@@ -152,22 +164,15 @@ impl GroupNeeds {
             driver: task.driver.to_string(),
             lifecycle_phase: LifecyclePhase::of(&task.lifecycle.hook, task.lifecycle.is_sidecar),
         });
-        let [host_volumes, csi_volumes] = [false, true].map(|is_csi| {
-            let volumes =
-                group.volumes.0.iter().map(|(_, volume)| volume).filter(|volume| (volume.kind == "csi") == is_csi);
-            let need = |volume: &RequestedVolume<'_>| VolumeNeed {
-                source: volume.source.to_string(),
-                is_per_alloc: volume.is_per_alloc,
-                is_read_only: volume.is_read_only,
-                is_sticky: volume.is_sticky,
-                access_mode: volume.access_mode.to_string(),
-                attachment_mode: volume.attachment_mode.to_string(),
-            };
-            let mut needs: Vec<_> = volumes.map(need).collect();
-            needs.sort_by(|a, b| a.source.cmp(&b.source));
-            needs
-        });
-        let lenders = if group.networks.is_empty() { &job.groups[..] } else { &[] };
+        let mut host_volumes = Vec::new();
+        let mut csi_volumes = Vec::new();
+        for (_, volume) in &group.volumes.0 {
+            let volumes = if volume.kind == "csi" { &mut csi_volumes } else { &mut host_volumes };
+            volumes.push(VolumeNeed::of(volume));
+        }
+        host_volumes.sort_by(|a, b| a.source.cmp(&b.source));
+        csi_volumes.sort_by(|a, b| a.source.cmp(&b.source));
+        let groups_to_borrow_from = if group.networks.is_empty() { &job.groups[..] } else { &[] };
         let for_job = job.constraints.iter().filter_map(|details| DistinctProperty::of(details, true));
         let for_group = group.constraints.iter().filter_map(|details| DistinctProperty::of(details, false));
         let checks = GroupChecks::of(services.clone());
@@ -192,17 +197,18 @@ impl GroupNeeds {
             devices: group.tasks.iter().flat_map(|task| &task.resources.devices).map(DeviceNeed::of).collect(),
             ports: PortNeeds::of(group),
             networks: NetworkNeeds::of(group.networks.iter()),
-            borrowed_networks: NetworkNeeds::of(lenders.iter().flat_map(|other| &other.networks)),
+            borrowed_networks: NetworkNeeds::of(groups_to_borrow_from.iter().flat_map(|other| &other.networks)),
             host_volumes,
             csi_volumes,
         }
     }
 
-    /// `None` for a task of another version.
+    /// Returns `None` if this version of the group has no such task.
     pub fn lifecycle_phase(&self, task: &str) -> Option<LifecyclePhase> {
-        self.tasks.iter().find(|own| own.name == task).map(|task| task.lifecycle_phase)
+        self.tasks.iter().find(|candidate| candidate.name == task).map(|task| task.lifecycle_phase)
     }
 
+    /// Returns true if the group may run in this node pool. An empty name, on either side, matches any pool.
     pub fn has_pool(&self, pool: &str) -> bool {
         pool.is_empty() || ["", "all", pool].contains(&&*self.pool)
     }

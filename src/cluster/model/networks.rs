@@ -1,12 +1,13 @@
-//! The networks and the ports that a group needs.
+//! Describes the networks and the ports that a group needs.
 
 use super::scheduler::SchedulerRules;
 use crate::entry::body::details::{GroupDetails, RequestedNetwork};
 
 #[derive(Debug, Default)]
 pub struct NetworkNeeds {
+    /// The network modes other than `host` and `none`.
     pub modes: Vec<String>,
-    /// A name can refer to a property, as in `${meta.network}`.
+    /// The host networks other than `default`. A name can refer to a property, as in `${meta.network}`.
     pub host_networks: Vec<String>,
 }
 

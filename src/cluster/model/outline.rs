@@ -1,5 +1,5 @@
-//! Makes the outline of a group from what one of its allocations was given. It shows how much room the group takes, and
-//! nothing else, so a job with such groups must not be judged.
+//! Makes the *outline* of a group from the resources that one of its allocations was given. An outline shows how much
+//! of a node the group takes, and nothing else, so a job with such groups must not be judged.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::resources::ResourceAmounts;
 use super::scheduler::SchedulerRules;
 use crate::rows::Row;
 
-/// It is read from an allocation in a list of Nomad's API.
+/// An outline is deserialized from an allocation in a list of Nomad's API.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct GroupOutline {
@@ -57,7 +57,7 @@ struct GivenCpu {
 }
 
 impl GroupOutline {
-    /// Returns the fields of a job that has these groups. The first outline of each name counts.
+    /// Returns the fields of a job that has these groups. Only the first outline with each name is used.
     pub fn job_fields<'o>(outlines: impl IntoIterator<Item = &'o GroupOutline>) -> Map<String, Value> {
         let mut groups = BTreeMap::new();
         for outline in outlines {
@@ -69,13 +69,14 @@ impl GroupOutline {
     fn group(&self) -> Value {
         let given = &self.allocated_resources;
         let tasks = given.tasks.iter().map(|(name, task)| {
-            // A task asks either for cores or for CPU, but is given both for the first.
+            // A task asks either for cores or for CPU. If it asks for cores, it is given both.
             let cores = task.cpu.reserved_cores.as_ref().map_or(0, Vec::len);
             let cpu = if cores == 0 { task.cpu.cpu_shares } else { 0 };
             let resources = json!({"CPU": cpu, "Cores": cores, "MemoryMB": task.memory["MemoryMB"]});
             json!({"Name": name, "Lifecycle": given.task_lifecycles[name], "Resources": resources})
         });
-        json!({"Name": self.task_group, "EphemeralDisk": {"SizeMB": given.shared.disk}, "Tasks": tasks.into_iter().collect::<Vec<_>>()})
+        let tasks: Vec<_> = tasks.collect();
+        json!({"Name": self.task_group, "EphemeralDisk": {"SizeMB": given.shared.disk}, "Tasks": tasks})
     }
 
     pub fn demand(&self) -> ResourceAmounts {

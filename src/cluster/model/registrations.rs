@@ -1,22 +1,23 @@
 //! Reads the ID of a service registration, which is all that the request for its deletion has.
 //!
-//! A client writes `_nomad-task-ALLOCATION-OWNER-SERVICE-PORT`. The owner is the name of a task, or `group-` and the name
-//! of a group. The label of the port can be empty.
+//! A client writes `_nomad-task-ALLOCATION-OWNER-SERVICE-PORT`. The owner is the name of a task, or `group-` and the
+//! name of a group. The label of the port can be empty.
 
 const UUID_LENGTH: usize = 36;
 /// An ID with more dashes than this has too many readings to say anything.
 const MOST_DASHES: usize = 12;
 
+/// Returns the ID of the allocation, and the rest of the registration's ID after it.
 fn split_at_alloc(registration: &str) -> Option<(&str, &str)> {
     registration.strip_prefix("_nomad-task-")?.split_at_checked(UUID_LENGTH)
 }
 
 /// Returns the ID of the allocation that made the registration.
 pub fn registered_alloc(registration: &str) -> Option<&str> {
-    Some(split_at_alloc(registration)?.0)
+    split_at_alloc(registration).map(|(alloc, _)| alloc)
 }
 
-/// Returns each name that the service can have. There are several if any name in the ID has a dash of its own.
+/// Returns each name that the service can have. There are several if one of the names in the ID contains a dash.
 pub fn possible_service_names(registration: &str) -> Vec<&str> {
     let Some((_, rest)) = split_at_alloc(registration) else { return Vec::new() };
     let Some(names) = rest.strip_prefix("-group-").or(rest.strip_prefix('-')) else { return Vec::new() };

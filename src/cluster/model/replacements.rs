@@ -15,8 +15,10 @@ pub(crate) fn has_replacement<'s>(alloc: &Alloc, find: impl Fn(&Id) -> Option<&'
     if alloc.next.is_empty() {
         return false;
     }
+    // An original that is in service, or that may yet return, can be kept in favour of its replacement.
     let may_be_kept = is_in_service(alloc) || (has_lost_contact_before(alloc) && !alloc.is_server_terminal());
     let Some(mut next) = find(&alloc.next) else { return !may_be_kept };
+    // Follow the links past any replacements that failed and were replaced in turn.
     while may_be_kept
         && is_failed_attempt(next)
         && let Some(later) = find(&next.next).filter(|later| later.indexes.create > next.indexes.create)
@@ -49,17 +51,19 @@ pub(crate) fn kept_original<'s>(alloc: &Alloc, find: impl Fn(&Id) -> Option<&'s 
     Some(original)
 }
 
-/// Returns true if Nomad wants the allocation, and its client runs or starts it. It then counts, whatever its link says.
+/// Returns true if Nomad wants the allocation, and its client runs or starts it. It then counts, whatever its link
+/// says.
 pub(crate) fn is_in_service(alloc: &Alloc) -> bool {
     !alloc.is_server_terminal() && matches!(alloc.client_status(), ClientStatus::Pending | ClientStatus::Running)
 }
 
-/// A disconnect adds to `AllocStates`. Since Nomad 1.11.1, a stop erases them.
+/// Returns true if the allocation's client has been disconnected. A disconnect adds to `AllocStates`, but since Nomad
+/// 1.11.1, a stop erases them.
 fn has_lost_contact_before(alloc: &Alloc) -> bool {
     alloc.states.is_some()
 }
 
-/// A replacement can fail and be replaced in turn before the original returns.
+/// Returns true for a replacement that has failed. It can be replaced in turn before the original returns.
 fn is_failed_attempt(alloc: &Alloc) -> bool {
     alloc.client_status() == ClientStatus::Failed && !has_lost_contact_before(alloc)
 }

@@ -1,4 +1,4 @@
-//! The kinds of resources, and how much of each an allocation asks for.
+//! Names the kinds of resources, and computes how much of each an allocation asks for.
 
 use serde::{Deserialize, Serialize};
 
@@ -65,6 +65,7 @@ pub struct ResourceAmounts {
 impl SchedulerRules {
     /// Adds up these fields for the largest phase of a group: before the main tasks, beside them, or after them.
     fn total(self, group: GroupModel<'_>, fields: &[&str]) -> i64 {
+        // `is_counted` gets the lifecycle hook of a task, and whether the task is a sidecar.
         let sum = |is_counted: &dyn Fn(&str, bool) -> bool| {
             let tasks = group.tasks().map(TaskModel::row).filter(|task| {
                 is_counted(task["Lifecycle"].text("Hook"), task["Lifecycle"]["Sidecar"] == Row::Bool(true))
@@ -73,14 +74,14 @@ impl SchedulerRules {
                 .flat_map(|task| fields.iter().map(move |field| task["Resources"].int(field)))
                 .fold(0, i64::saturating_add)
         };
-        let is_old = !self.counts_poststart;
         let before = sum(&|hook, _| hook == "prestart");
         let beside = sum(&|hook, is_sidecar| match hook {
             "prestart" => is_sidecar,
-            "poststart" => !is_old,
+            "poststart" => self.counts_poststart,
             _ => hook.is_empty(),
         });
-        let after = sum(&|hook, is_sidecar| hook == "poststop" || (is_old && hook == "prestart" && is_sidecar));
+        let after =
+            sum(&|hook, is_sidecar| hook == "poststop" || (!self.counts_poststart && hook == "prestart" && is_sidecar));
         before.max(beside).max(after)
     }
 }

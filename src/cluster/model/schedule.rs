@@ -1,4 +1,4 @@
-//! When a periodic job is due. A real server judges this module in `tests/live/schedules.rs`.
+//! Computes when a periodic job is due. `tests/live/schedules.rs` compares the results with a real server.
 
 mod cron;
 
@@ -18,7 +18,7 @@ const TWO_DAYS: SignedDuration = SignedDuration::from_hours(48);
 const ZONES_JUDGED_FROM: Timestamp = Timestamp::constant(1_672_531_200, 0);
 const CHANGES_JUDGED: usize = 20;
 
-/// The launches that Nomad makes after `start`, in order. An unreadable schedule has none.
+/// Returns the launches that Nomad makes after `start`, in order. An unreadable schedule has none.
 pub fn launches_after(periodic: &Row, start: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
     PeriodicModel::of(periodic).launches_after(start)
 }
@@ -62,7 +62,7 @@ impl<'j> PeriodicModel<'j> {
         std::iter::successors(Some(start), move |last| schedule.as_ref()?.next(*last)).skip(1)
     }
 
-    /// How long before `launched` the schedule was last due, if it was due after `previous`, the launch before it.
+    /// Returns how long before `launched` the schedule was last due, if it was due after the `previous` launch. Returns
     /// `None` if the launch is on schedule. A forced launch can be off schedule too, so the caller must rule that out.
     pub fn late_by(self, previous: Timestamp, launched: Timestamp) -> Option<SignedDuration> {
         let schedule = PeriodicSchedule::of(self)?;
@@ -77,7 +77,8 @@ impl<'j> PeriodicModel<'j> {
                 None => end = middle,
             }
         }
-        Some(SignedDuration::from_secs(launched.as_second() - due)).filter(SignedDuration::is_positive)
+        let delay = SignedDuration::from_secs(launched.as_second() - due);
+        delay.is_positive().then_some(delay)
     }
 }
 
@@ -103,8 +104,9 @@ impl PeriodicSchedule {
         self.specs.iter().rev().map_while(|spec| self.next_of(spec, after)).min()
     }
 
-    /// A job is due whenever the wall clock matches: never in a skipped hour, and twice in a repeated one. So this
-    /// searches each period between two changes of the clocks on its own.
+    /// Returns the first time after `after` at which one specification is due. A job is due whenever the wall clock
+    /// matches: never in a skipped hour, and twice in a repeated one. So this searches each period between two changes
+    /// of the clocks separately.
     fn next_of(&self, spec: &Cron, after: Timestamp) -> Option<Timestamp> {
         let mut start = Timestamp::from_second(after.as_second()).ok()?.checked_add(SECOND).ok()?;
         loop {
@@ -121,8 +123,8 @@ impl PeriodicSchedule {
     }
 }
 
-/// Nomad can miss or add a launch if clocks change by part of an hour or in the middle of one, or if they skip or
-/// repeat midnight in a zone that is not behind UTC.
+/// Returns true if Nomad's launches in this zone can be predicted. Nomad can miss or add a launch if clocks change by
+/// part of an hour or in the middle of one, or if they skip or repeat midnight in a zone that is not behind UTC.
 fn is_regular(zone: &TimeZone) -> bool {
     zone.following(ZONES_JUDGED_FROM).take(CHANGES_JUDGED).all(|change| {
         let at = change.timestamp();

@@ -1,4 +1,5 @@
-//! The rules of placement that differ between the versions of Nomad, and the scheduler's note on a placement.
+//! Lists the rules of placement that differ between versions of Nomad, and reads the scheduler's metrics of a
+//! placement.
 
 use crate::rows::Row;
 use crate::types::Version;

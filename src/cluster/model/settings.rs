@@ -132,6 +132,7 @@ impl SettingField {
 #[derive(Debug)]
 pub struct TaskSettings {
     pub task: String,
+    /// The values are in the order of `FIELDS`, which is that of [`JobSetting`].
     values: Vec<Option<SettingValue>>,
 }
 
@@ -145,22 +146,20 @@ impl GroupSettings {
     /// Returns `None` unless the group has a task.
     pub fn of(group: GroupModel<'_>) -> Option<Self> {
         let check_restart = check_restart(group);
-        let tasks: Vec<_> = group
-            .tasks()
-            .map(|task| {
-                let values = FIELDS.iter().map(|field| match field.owner {
-                    SettingOwner::Job => field.read(group.job().row()),
-                    SettingOwner::Group => field.read(group.row()),
-                    SettingOwner::CheckRestart => field.read(check_restart.as_ref()?),
-                    // A task without a restart policy of its own has that of its group.
-                    SettingOwner::Task if field.path.len() > 1 => {
-                        field.read(task.row()).or_else(|| field.read(group.row()))
-                    }
-                    SettingOwner::Task => field.read(task.row()),
-                });
-                TaskSettings { task: task.name().to_owned(), values: values.collect() }
-            })
-            .collect();
+        let mut tasks = Vec::new();
+        for task in group.tasks() {
+            let values = FIELDS.iter().map(|field| match field.owner {
+                SettingOwner::Job => field.read(group.job().row()),
+                SettingOwner::Group => field.read(group.row()),
+                SettingOwner::CheckRestart => field.read(check_restart.as_ref()?),
+                // Only the fields of the restart policy have such a path. A task that lacks one has its group's.
+                SettingOwner::Task if field.path.len() > 1 => {
+                    field.read(task.row()).or_else(|| field.read(group.row()))
+                }
+                SettingOwner::Task => field.read(task.row()),
+            });
+            tasks.push(TaskSettings { task: task.name().to_owned(), values: values.collect() });
+        }
         (!tasks.is_empty()).then_some(GroupSettings { tasks })
     }
 
@@ -169,7 +168,7 @@ impl GroupSettings {
     }
 
     pub fn of_task(&self, name: &str) -> Option<&TaskSettings> {
-        self.tasks.iter().find(|own| own.task == name)
+        self.tasks.iter().find(|settings| settings.task == name)
     }
 
     /// Returns a setting of the group or of its job.
@@ -201,7 +200,8 @@ impl GroupSettings {
     }
 }
 
-/// Returns `None` if the checks of a group have different `check_restart` blocks. Without any, the limit is 0.
+/// Returns the `check_restart` block that the checks of a group share, or one with the limit 0 if none of them restarts
+/// a task. Returns `None` if the group has no checks, or if their blocks differ.
 fn check_restart(group: GroupModel<'_>) -> Option<Row> {
     let owners = group.tasks().map(|task| task.row()).chain([group.row()]);
     let checks = owners.flat_map(|owner| owner.list("Services")).flat_map(|service| service.list("Checks"));
@@ -258,7 +258,7 @@ impl TaskSettings {
     }
 
     pub fn is(&self, setting: JobSetting, word: &str) -> bool {
-        matches!(self.value(setting), Some(SettingValue::Word(own)) if own == word)
+        matches!(self.value(setting), Some(SettingValue::Word(value)) if value == word)
     }
 
     /// Returns the value as a job file has it, such as `30s` or `"fail"`.
@@ -275,10 +275,10 @@ impl TaskSettings {
         use JobSetting::{RestartAttempts, RestartDelay, RestartInterval, RestartMode};
         [RestartAttempts, RestartInterval, RestartDelay, RestartMode]
             .iter()
-            .all(|one| self.value(*one) == other.value(*one))
+            .all(|setting| self.value(*setting) == other.value(*setting))
     }
 
-    /// Returns true if the client restarts the task after so many failures within one interval.
+    /// Returns true if the client restarts the task after this number of failures within one interval.
     pub fn restarts_after(&self, failures: i64) -> bool {
         self.is(JobSetting::RestartMode, "delay") || failures <= self.number(JobSetting::RestartAttempts)
     }

@@ -1,4 +1,5 @@
-//! The statuses of rows and the types of jobs. A row keeps them as text, because Nomad may add others.
+//! Defines enums for the statuses of rows and the types of jobs. A row keeps them as text, because Nomad may add
+//! others.
 //!
 //! The traits give each kind of row the type of its own status, so that it cannot be compared with that of another.
 

@@ -72,6 +72,8 @@ impl<'j> TaskModel<'j> {
     }
 }
 
+/// Returns true if a text in the value ends a variable or a quoted name with the property. Constraints and affinities
+/// are skipped, because only the scheduler reads them.
 fn mentions(value: &Row, property: &str) -> bool {
     match value {
         Row::Text(text) => text.split(property).skip(1).any(|rest| rest.starts_with(['}', '"', '`'])),

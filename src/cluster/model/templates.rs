@@ -35,7 +35,7 @@ pub(crate) enum InputKind {
     VaultSecret,
 }
 
-/// Something that a template names outright.
+/// An input that a template names with a literal string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TemplateInput<'r> {
     pub kind: InputKind,
@@ -63,7 +63,8 @@ impl<'r> TemplateCall<'r> {
         })
     }
 
-    /// Only the argument that names the input leaves this module. The others can be defaults or data to write.
+    /// Returns what the call reads, if a literal string names it. No other argument leaves this module, because the
+    /// others can be defaults or data to write.
     pub fn input(&self) -> Option<TemplateInput<'r>> {
         let kind = self.reads()?;
         let query = match (kind, &self.arguments[..]) {
@@ -83,9 +84,9 @@ impl TemplateInput<'_> {
 /// Reads `path`, `path@namespace` or `path@namespace.region`. Slashes at either end of the path have no effect, and
 /// neither have repeated ones.
 pub(crate) fn variable_key(text: &str, job: &JobKey) -> RowKey {
-    let (path, place) = text.split_once('@').unwrap_or((text, ""));
+    let (path, location) = text.split_once('@').unwrap_or((text, ""));
     let path = path.split('/').filter(|part| !part.is_empty()).collect::<Vec<_>>().join("/");
-    match place.split('.').next() {
+    match location.split('.').next() {
         None | Some("") => RowKey::new(job.namespace.clone(), path),
         Some(namespace) => RowKey::new(namespace, path),
     }
@@ -96,7 +97,7 @@ impl<'r> TaskModel<'r> {
         self.row().list("Templates").iter().map(TemplateModel)
     }
 
-    /// Returns the variables that the task's templates name outright.
+    /// Returns the variables that the task's templates name with literal strings.
     pub fn variables_read(self, job: &JobKey) -> Vec<RowKey> {
         self.variables_of(job, |_| true)
     }
@@ -121,12 +122,13 @@ impl<'r> TemplateModel<'r> {
     /// The field that holds the text of a template.
     pub const TEXT: &'static str = "EmbeddedTmpl";
 
-    /// Any other kind of block has no text, and therefore no calls.
+    /// Views a block as a template. Any other kind of block has no text, and therefore no calls.
     pub fn of(block: &'r Row) -> Self {
         TemplateModel(block)
     }
 
-    /// A template with `once` is rendered before the task's first start in an allocation, and not again at a restart.
+    /// Returns false for a template with `once`, which is rendered before the task's first start in an allocation, and
+    /// not again at a restart.
     pub fn watches_inputs(self) -> bool {
         self.0["Once"] != Row::Bool(true)
     }
@@ -141,7 +143,10 @@ impl<'r> TemplateModel<'r> {
 
     /// Returns every call, in the order of the text.
     pub fn calls(self) -> Vec<TemplateCall<'r>> {
-        let delimiter = |field, default| Some(self.0.text(field)).filter(|own| !own.is_empty()).unwrap_or(default);
+        let delimiter = |field, default| match self.0.text(field) {
+            "" => default,
+            custom => custom,
+        };
         let left = delimiter("LeftDelim", "{{");
         let right = delimiter("RightDelim", "}}");
         let mut reader = CallReader::default();
@@ -210,7 +215,7 @@ fn is_in_word(letter: char) -> bool {
     letter.is_alphanumeric() || matches!(letter, '_' | '.')
 }
 
-/// `text` follows the opening quote.
+/// Reads a quoted string, and returns its token and the text after it. `text` follows the opening quote.
 fn quoted(quote: char, text: &str) -> (Token<'_>, &str) {
     let mut is_escaped = false;
     let closes = |letter| {
@@ -219,7 +224,8 @@ fn quoted(quote: char, text: &str) -> (Token<'_>, &str) {
         closes
     };
     match text.split_once(closes) {
-        // No name has a space. Where a quote was forgotten, such a string runs on into the secret text around the action.
+        // No name has a space. Where a quote was forgotten, such a string runs on into the secret text around the
+        // action.
         Some((content, rest)) if quote == '\'' || content.contains(|c: char| c.is_whitespace() || c == '}') => {
             (Token::OtherValue, rest)
         }
@@ -249,6 +255,7 @@ impl<'r> CommandHead<'r> {
     }
 }
 
+/// Collects the calls and their arguments from the tokens of a template.
 #[derive(Default)]
 struct CallReader<'r> {
     calls: Vec<TemplateCall<'r>>,
@@ -281,6 +288,7 @@ impl<'r> CallReader<'r> {
         }
     }
 
+    /// Makes a value the head of the current command, or the next argument if that head is a call.
     fn add_value(&mut self, literal: Option<&'r str>) {
         if let CommandHead::Call(position) = *self.current.head.get_or_insert(CommandHead::Value(literal))
             && let Some(call) = self.calls.get_mut(position)
@@ -289,6 +297,7 @@ impl<'r> CallReader<'r> {
         }
     }
 
+    /// Passes any piped value to the current command as its last argument, and returns the command's head.
     fn end_command(&mut self) -> Option<CommandHead<'r>> {
         if let Some(piped) = self.current.piped {
             self.add_value(piped.literal());

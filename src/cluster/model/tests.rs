@@ -1,3 +1,5 @@
+//! Tests how the model reads jobs that are incomplete or unusual.
+
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 

@@ -34,6 +34,7 @@ struct TaskLifecycle {
 }
 
 impl ServiceOwner {
+    /// Returns true for a group, a main task or a sidecar, which keep running as long as their allocation does.
     fn is_lasting(&self) -> bool {
         self.lifecycle.as_ref().is_none_or(|lifecycle| lifecycle.sidecar && lifecycle.hook != "poststop")
     }

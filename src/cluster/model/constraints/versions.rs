@@ -1,4 +1,4 @@
-//! The operators `version` and `semver`.
+//! Judges the constraints with the operators `version` and `semver`.
 
 use std::cmp::Ordering;
 
@@ -9,7 +9,7 @@ struct ReleaseNumber<'t> {
     prerelease: Option<&'t str>,
 }
 
-/// Whether a version meets all of `bounds`, such as `>= 1.2, < 2`. `None` if only Nomad can judge them.
+/// Returns whether a version meets all of `bounds`, such as `>= 1.2, < 2`, or `None` if only Nomad can judge that.
 pub(super) fn meets(version: &str, bounds: &str, is_semver: bool) -> Option<bool> {
     if !version.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit()) {
         return Some(false);
@@ -19,11 +19,11 @@ pub(super) fn meets(version: &str, bounds: &str, is_semver: bool) -> Option<bool
     for bound in bounds.split(',').map(str::trim) {
         let (operator, bound) = bound.split_at(bound.find(|c| !"<>=!~".contains(c))?);
         let bound = ReleaseNumber::parse(bound.trim_start())?;
-        let of_numbers = version.compare_numbers(&bound, version.numbers.len().max(bound.numbers.len()));
-        let order = if of_numbers.is_eq() { version.compare_prerelease(&bound)? } else { of_numbers };
+        let number_order = version.compare_numbers(&bound, version.numbers.len().max(bound.numbers.len()));
+        let order = if number_order.is_eq() { version.compare_prerelease(&bound)? } else { number_order };
         // The operator `version` orders a prerelease only against other prereleases of the same release.
         let is_ordered =
-            is_semver || version.prerelease.is_none() || (bound.prerelease.is_some() && of_numbers.is_eq());
+            is_semver || version.prerelease.is_none() || (bound.prerelease.is_some() && number_order.is_eq());
         meets_all &= match operator {
             "" | "=" => order.is_eq(),
             "!=" => order.is_ne(),
@@ -40,7 +40,10 @@ pub(super) fn meets(version: &str, bounds: &str, is_semver: bool) -> Option<bool
 impl<'t> ReleaseNumber<'t> {
     fn parse(text: &'t str) -> Option<Self> {
         let (release, build) = text.split_once('+').unwrap_or((text, "0"));
-        let (release, prerelease) = release.split_once('-').map_or((release, None), |(own, rest)| (own, Some(rest)));
+        let (release, prerelease) = match release.split_once('-') {
+            Some((release, prerelease)) => (release, Some(prerelease)),
+            None => (release, None),
+        };
         let is_word = |part: &str| !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
         if !prerelease.into_iter().chain([build]).flat_map(|parts| parts.split('.')).all(is_word) {
             return None;
@@ -51,13 +54,14 @@ impl<'t> ReleaseNumber<'t> {
 
     /// Compares the first `count` numbers. A missing number is 0.
     fn compare_numbers(&self, other: &Self, count: usize) -> Ordering {
-        let [a, b] = [self, other].map(|own| own.numbers.iter().chain(std::iter::repeat(&0)).take(count));
+        let [a, b] = [self, other].map(|version| version.numbers.iter().chain(std::iter::repeat(&0)).take(count));
         a.cmp(b)
     }
 
     /// Returns `None` if one prerelease only adds parts to the other, as `rc.1` does to `rc`.
     fn compare_prerelease(&self, other: &Self) -> Option<Ordering> {
         let (Some(a), Some(b)) = (self.prerelease, other.prerelease) else {
+            // A release sorts after its prereleases.
             return Some(self.prerelease.is_none().cmp(&other.prerelease.is_none()));
         };
         if a == b {

@@ -1,4 +1,7 @@
-//! What a job offers to other jobs, and which services it names. `names.rs` reads the ways to write such a name.
+//! Finds what a job offers to other jobs, and which services it needs. A need is met by an offer of the same
+//! dependency.
+//!
+//! `names.rs` reads the ways to write the name of a service, and `variables.rs` fills in the variables in such a name.
 
 mod names;
 #[cfg(test)]
@@ -34,11 +37,11 @@ pub enum JobDependency {
     NodePlugin(String),
 }
 
-/// Stands for a tag. A proxy's tags can hold secrets, and checkpoints store the offers.
+/// A short hash that stands for a tag, because a proxy's tags can hold secrets, and checkpoints store the offers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TagDigest([u8; 3]);
 
-/// A `service` or `csi_plugin` block.
+/// What one `service` or `csi_plugin` block offers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct JobOffer {
     #[serde(rename = "facility")]
@@ -46,25 +49,26 @@ pub struct JobOffer {
     /// The name as the job spells it. It keeps the variables that only a client can fill in.
     pub name: String,
     pub group: String,
-    /// `None` for a service of the group.
+    /// This is `None` for a service of the group.
     pub task: Option<String>,
     tags: Vec<TagDigest>,
-    /// A tag has a variable, or something outside Nomad may set tags.
+    /// True if a tag has a variable, or if something outside Nomad may set tags.
     has_unknown_tags: bool,
     /// The job's datacenters, which can have wildcards.
     pub datacenters: Vec<String>,
 }
 
-/// The name of a service can come from a secret text, so only the name of a matching [`JobOffer`] may be shown.
+/// A dependency that a task needs. The name of a service can come from a secret text, so only the name of a matching
+/// [`JobOffer`] may be shown.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DependencyNeed {
     pub dependency: JobDependency,
     tag: Option<TagDigest>,
     /// A datacenter of Consul.
     pub datacenter: Option<String>,
-    /// A template asks for the instances before the task starts.
+    /// True if a template asks for the instances before the task starts.
     pub is_in_template: bool,
-    /// The template has no `once`, so the client notices when the instances change.
+    /// True if the template has no `once`, so that the client notices when the instances change.
     pub is_watched: bool,
 }
 
@@ -94,7 +98,7 @@ impl JobOffer {
         }
     }
 
-    /// Ignores the datacenter, which depends on the nodes.
+    /// Returns true if this offer may meet the need. It ignores the datacenter, which depends on the nodes.
     pub fn may_meet(&self, need: &DependencyNeed) -> bool {
         self.dependency == need.dependency
             && need.tag.is_none_or(|tag| self.has_unknown_tags || self.tags.contains(&tag))
@@ -161,15 +165,17 @@ impl<'j> BlockOwner<'j> {
         first_or_default([self.job().text("Namespace")])
     }
 
-    /// A name without a Consul namespace or partition has those of its own block.
+    /// Returns the service that a query means. If the query has no Consul namespace or partition, it gets those of this
+    /// block, or else of its group or job.
     fn dependency(self, registry: ServiceRegistry, query: ServiceQuery<'_>) -> JobDependency {
         if registry == ServiceRegistry::Nomad {
             return JobDependency::NomadService { namespace: self.namespace().to_owned(), name: query.name.to_owned() };
         }
-        let [own, of_group] = [self.row(), self.group.row()].map(|row| &row["Consul"]);
+        let [of_block, of_group] = [self.row(), self.group.row()].map(|row| &row["Consul"]);
         let of_job = self.job().text("ConsulNamespace");
-        let namespace = first_or_default([query.namespace, own.text("Namespace"), of_group.text("Namespace"), of_job]);
-        let partition = first_or_default([query.partition, own.text("Partition"), of_group.text("Partition")]);
+        let namespace =
+            first_or_default([query.namespace, of_block.text("Namespace"), of_group.text("Namespace"), of_job]);
+        let partition = first_or_default([query.partition, of_block.text("Partition"), of_group.text("Partition")]);
         JobDependency::ConsulService {
             partition: partition.to_ascii_lowercase(),
             namespace: namespace.to_ascii_lowercase(),
@@ -243,6 +249,7 @@ impl<'j> BlockOwner<'j> {
         })
     }
 
+    /// Returns the services whose Consul DNS names appear in the task's environment, command line or templates.
     fn dns_names(self, task: TaskModel<'j>) -> Vec<DependencyNeed> {
         let row = task.row();
         let mut values = vec![&row["Env"]];
@@ -276,6 +283,7 @@ impl<'j> BlockOwner<'j> {
     }
 }
 
+/// Returns the first name that is not empty, or `default`.
 fn first_or_default<const N: usize>(names: [&str; N]) -> &str {
     names.into_iter().find(|name| !name.is_empty()).unwrap_or("default")
 }

@@ -6,7 +6,7 @@
 const SERVICE_KINDS: [&str; 4] = ["service", "virtual", "connect", "ingress"];
 const OTHER_KINDS: [&str; 3] = ["node", "query", "addr"];
 
-/// A part that the name leaves out is empty.
+/// A query for a service. A part that the name leaves out is empty.
 #[derive(Clone, Copy, Default)]
 pub(super) struct ServiceQuery<'t> {
     pub name: &'t str,
@@ -50,6 +50,7 @@ impl<'t> ServiceQuery<'t> {
         words.filter_map(|word| {
             let host = word.trim_start_matches('-').trim_end_matches(['.', '}']).strip_suffix(".consul")?;
             let mut query = ServiceQuery::of_host(host)?;
+            // A tag or a datacenter that comes from a variable is unknown.
             for part in [&mut query.tag, &mut query.datacenter].into_iter().filter(|part| part.contains('}')) {
                 *part = "";
             }
@@ -57,15 +58,17 @@ impl<'t> ServiceQuery<'t> {
         })
     }
 
-    /// `host` lacks its last label, `consul`.
+    /// Reads a DNS name without its last label, `consul`.
     fn of_host(host: &'t str) -> Option<Self> {
         let labels: Vec<_> = host.split('.').collect();
+        // The form of RFC 2782 is `_name._tag.service`, where the tag `tcp` means any tag.
         if let [name, tag, rest @ ..] = &labels[..]
             && let (Some(name), Some(tag)) = (name.strip_prefix('_'), tag.strip_prefix('_'))
         {
             let query = ServiceQuery { tag: if tag == "tcp" { "" } else { tag }, ..ServiceQuery::named(name) };
             return query.located(rest.strip_prefix(&["service"]).unwrap_or(rest));
         }
+        // The usual form is `tag.name.kind.location`.
         let position = labels.iter().rposition(|label| SERVICE_KINDS.contains(label) || OTHER_KINDS.contains(label))?;
         let (before, [kind, location @ ..]) = labels.split_at_checked(position)? else { return None };
         // A single label after `virtual` is a peer.
@@ -91,17 +94,20 @@ impl<'t> ServiceQuery<'t> {
 
 /// Shortens each variable or action in the middle of a host name to its closing brace, so that the name is one word.
 pub(super) fn with_whole_hosts(text: &str) -> String {
-    let shortened = |text: &str, opening: &str, closing: &str| {
-        let mut parts = text.split(opening);
-        let mut result = parts.next().unwrap_or_default().to_owned();
-        for part in parts {
-            let is_in_host = result.ends_with(['.', '-']) && !result.ends_with(".consul.");
-            match part.split_once(closing) {
-                Some((inside, after)) if is_in_host && !inside.contains(".consul") => result.extend(["}", after]),
-                _ => result.extend([opening, part]),
-            }
+    let text = shorten_in_hosts(text, "${", "}");
+    shorten_in_hosts(&text, "{{", "}}")
+}
+
+/// Replaces each span from `opening` to `closing` with `}` if it is in the middle of a host name.
+fn shorten_in_hosts(text: &str, opening: &str, closing: &str) -> String {
+    let mut parts = text.split(opening);
+    let mut result = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let is_in_host = result.ends_with(['.', '-']) && !result.ends_with(".consul.");
+        match part.split_once(closing) {
+            Some((inside, after)) if is_in_host && !inside.contains(".consul") => result.extend(["}", after]),
+            _ => result.extend([opening, part]),
         }
-        result
-    };
-    shortened(&shortened(text, "${", "}"), "{{", "}}")
+    }
+    result
 }

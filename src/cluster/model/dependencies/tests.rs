@@ -1,3 +1,5 @@
+//! Tests which ways of naming a service are read as a need, and which offers meet those needs.
+
 use serde_json::{Value, json};
 
 use super::*;

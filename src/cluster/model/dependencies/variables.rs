@@ -8,7 +8,7 @@ use super::BlockOwner;
 const LONGEST_VALUE: usize = 253;
 
 impl<'j> BlockOwner<'j> {
-    /// Leaves any other variable as it is written.
+    /// Fills in the variables that the job itself decides, and leaves any other variable as it is written.
     pub(super) fn interpolate(self, mut text: &str) -> String {
         let mut filled = String::new();
         while let Some((before, rest)) = text.split_once("${")
@@ -32,11 +32,12 @@ impl<'j> BlockOwner<'j> {
             "NOMAD_GROUP_NAME" => Some(self.group.name()),
             "NOMAD_TASK_NAME" => Some(self.task?.name()),
             _ => {
-                // The name of a service is printed and stored.
+                // The name of a service is printed and stored, so it must not take in a value that may be a credential.
                 let key = variable.strip_prefix("NOMAD_META_").filter(|key| !suggests_credential(key.as_bytes()))?;
                 let mut pairs =
                     [self.row(), self.group.row(), self.job()].into_iter().flat_map(|row| row["Meta"].fields());
-                pairs.find(|(own, _)| own.eq_ignore_ascii_case(key))?.1.as_text()
+                let (_, value) = pairs.find(|(name, _)| name.eq_ignore_ascii_case(key))?;
+                value.as_text()
             }
         }
     }

@@ -37,7 +37,8 @@ pub(super) fn is_derived(constraint: &Row, group: &Row) -> bool {
     feature_behind(parts(constraint), group).is_some()
 }
 
-/// Servers add this constraint to a group with workload identities each time, even if it is there already.
+/// Returns true for the constraint that servers add to a group with workload identities. They add it at each
+/// submission, even if it is there already.
 pub(super) fn is_for_identities(constraint: &Row, group: &Row) -> bool {
     feature_behind(parts(constraint), group) == Some(JobFeature::Identity)
 }
@@ -46,7 +47,8 @@ fn parts(constraint: &Row) -> [&str; 3] {
     ["LTarget", "Operand", "RTarget"].map(|key| constraint.text(key))
 }
 
-/// A constraint is derived if it has the form that Nomad gives it, and the group has a block that asks for it.
+/// Returns the feature for which Nomad has added a constraint. The constraint must have the form that Nomad gives it,
+/// and the group must have a block that uses the feature.
 fn feature_behind([left, operator, right]: [&str; 3], group: &Row) -> Option<JobFeature> {
     let attribute: Vec<_> = left.strip_prefix("${attr.")?.trim_end_matches('}').split('.').collect();
     let blocks = GroupBlocks::of(group);

@@ -67,7 +67,8 @@ pub(crate) fn is_default_check_name(name: &str) -> bool {
 
 /// Removes from a stored group what a server would add a second time or refuse, if the group were submitted again.
 pub(crate) fn prepare_for_submission(group: &mut Row) {
-    let added = group.list("Constraints").iter().rposition(|own| constraints::is_for_identities(own, group));
+    let added =
+        group.list("Constraints").iter().rposition(|constraint| constraints::is_for_identities(constraint, group));
     if let (Some(position), Some(Row::List(constraints))) = (added, group.get_mut("Constraints")) {
         constraints.remove(position);
     }
@@ -76,7 +77,7 @@ pub(crate) fn prepare_for_submission(group: &mut Row) {
     }
 }
 
-/// Returns true if the versions differed in more than the servers' records.
+/// Clears the differing fields that Nomad sets. Returns true if one of them is derived, and not mere bookkeeping.
 fn clear_fields_of_nomad(old: &mut Row, new: &mut Row, level: JobLevel) -> bool {
     let changed = differences(old, new).map(|(key, _)| key);
     let fields: Vec<_> = changed.filter(|key| level.is_set_by_nomad(key)).map(str::to_owned).collect();
@@ -87,7 +88,8 @@ fn clear_fields_of_nomad(old: &mut Row, new: &mut Row, level: JobLevel) -> bool 
     fields.iter().any(|field| level.has_class(field, FieldClass::Derived))
 }
 
-/// A job's `update` block is stored in each group, and only in part in the job. If all groups agree, it was the job's.
+/// Moves the `update` block from the groups to the job, if all groups have the same one. Nomad stores a job's block in
+/// each group, and only in part in the job, so a shared block was the job's.
 fn lift_shared_update_block(old: &mut Row, new: &mut Row) {
     let shared = |job: &Row| {
         let (first, others) = job.list("TaskGroups").split_first()?;
@@ -116,16 +118,19 @@ fn clear_derived_constraints(old: &mut Row, new: &mut Row) -> bool {
         }
     }
     // Servers add them in a random order.
-    of_old.iter().any(|own| !of_new.contains(own)) || of_new.iter().any(|own| !of_old.contains(own))
+    of_old.iter().any(|constraint| !of_new.contains(constraint))
+        || of_new.iter().any(|constraint| !of_old.contains(constraint))
 }
 
-/// A proxy's task comes and goes with its `connect` block. While it stays, it shows the changes of `sidecar_task`.
+/// Clears the changes of Connect proxies that would otherwise appear twice. A proxy's task comes and goes with its
+/// `connect` block, so it is removed if only one version has it. A task that stays shows the changes of `sidecar_task`,
+/// so that block is cleared.
 fn clear_proxies(old: &mut Row, new: &mut Row) {
-    let is_own_proxy = |task: &Row, other: &Row| {
+    let is_unpaired_proxy = |task: &Row, other: &Row| {
         is_of_proxy(task.text("Kind")) && part_named(other.list("Tasks"), name_of(task)).is_null()
     };
-    remove_items(old, &["Tasks"], |task| is_own_proxy(task, new));
-    remove_items(new, &["Tasks"], |task| is_own_proxy(task, old));
+    remove_items(old, &["Tasks"], |task| is_unpaired_proxy(task, new));
+    remove_items(new, &["Tasks"], |task| is_unpaired_proxy(task, old));
     let has_changed = |task: &Row| !is_same(task, part_named(old.list("Tasks"), name_of(task)));
     if new.list("Tasks").iter().any(|task| is_of_proxy(task.text("Kind")) && has_changed(task)) {
         for group in [old, new] {
@@ -163,7 +168,8 @@ fn clear_copies_in_tasks(old: &mut Row, new: &mut Row) {
     });
 }
 
-/// Only a service in Consul gets a default identity, and checks inherit some settings of their service.
+/// Clears what follows from other settings of a service: the default identity, which only a service in Consul gets, and
+/// the fields that its checks inherit.
 fn clear_copies_in_service(old: &mut Row, new: &mut Row) {
     if old["Provider"] != new["Provider"] {
         clear(old, &["Identity"]);
@@ -187,9 +193,13 @@ fn clear_generated_names(group: &mut Row) {
         clear(group, &["Scaling", field]);
         clear(group, &["Tasks", "ScalingPolicies", field]);
     }
-    group.list_mut("Services").iter_mut().for_each(clear_names_in_service);
+    for service in group.list_mut("Services") {
+        clear_names_in_service(service);
+    }
     for task in group.list_mut("Tasks") {
-        task.list_mut("Services").iter_mut().for_each(clear_names_in_service);
+        for service in task.list_mut("Services") {
+            clear_names_in_service(service);
+        }
     }
 }
 

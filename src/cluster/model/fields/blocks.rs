@@ -15,7 +15,7 @@ const LABELS: [&str; 9] =
 /// A number whose name ends with one of these words is a duration in nanoseconds.
 const DURATIONS: &str = "After Deadline Delay Disconnect Duration Grace Interval Splay Stagger TTL Time Timeout Wait";
 
-/// What a field is to the description of an update.
+/// How the description of an update treats a field.
 pub(crate) enum FieldRole {
     /// The field lists groups or tasks.
     Parts(JobLevel),
@@ -29,7 +29,7 @@ pub(crate) enum FieldRole {
 }
 
 impl FieldRole {
-    /// `path` leads to the field from a part of the job at this level.
+    /// Returns the role of a field with these two values. `path` leads to the field from a part of the job at `level`.
     pub fn of(level: JobLevel, path: &[&str], old: &Row, new: &Row) -> Self {
         let are_structs = old.is_object() && new.is_object();
         match (level, path) {
@@ -83,7 +83,7 @@ impl JobField {
     ];
 
     fn at(path: &[&str]) -> Option<Self> {
-        Self::PATHS.into_iter().find(|(_, own)| *own == path).map(|(field, _)| field)
+        Self::PATHS.into_iter().find(|(_, field_path)| *field_path == path).map(|(field, _)| field)
     }
 
     pub fn path(self) -> &'static [&'static str] {

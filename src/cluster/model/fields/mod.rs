@@ -11,7 +11,7 @@ mod tests;
 
 use crate::rows::Row;
 
-/// What a change of a field can break. A field also has every class that its own classes are a part of.
+/// What a change of a field can break. Some classes are part of wider ones, and a field has those wider classes too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FieldClass {
     /// The field decides where a group can run, or how many nodes it needs.
@@ -108,10 +108,11 @@ impl JobLevel {
     }
 
     pub fn has_class(self, field: &str, class: FieldClass) -> bool {
-        self.classes_of(field).iter().any(|own| own.is_part_of(class))
+        self.classes_of(field).iter().any(|narrower| narrower.is_part_of(class))
     }
 
-    /// A block has every class of an unknown field if such a field has changed inside it.
+    /// Returns true if this change of a field has the class. If a field that raftscope does not know has changed inside
+    /// a block, the block also has every class of [`FieldClass::Unknown`].
     fn change_has_class(self, field: &str, change: &ChangedField<'_>, class: FieldClass) -> bool {
         if self.has_class(field, class) {
             return true;
@@ -135,7 +136,8 @@ impl JobLevel {
     /// Returns the known fields that have a class.
     pub fn fields_of(self, class: FieldClass) -> impl Iterator<Item = &'static str> {
         let rows = self.tables().iter().copied().flatten();
-        rows.filter(move |(_, classes)| classes.iter().any(|own| own.is_part_of(class))).map(|(name, _)| *name)
+        rows.filter(move |(_, classes)| classes.iter().any(|narrower| narrower.is_part_of(class)))
+            .map(|(name, _)| *name)
     }
 
     /// Returns true if no job file sets the field.
@@ -148,6 +150,7 @@ impl JobLevel {
 pub(crate) struct ChangedField<'v> {
     pub old: &'v Row,
     pub new: &'v Row,
+    /// True if only one of the two structs has the field.
     is_one_sided: bool,
 }
 
@@ -160,7 +163,8 @@ pub(crate) enum DriverSetting {
 }
 
 impl ChangedField<'_> {
-    /// The field must have the class [`FieldClass::DriverConfig`].
+    /// Returns true if a driver's configuration differs in this setting. The field must have the class
+    /// [`FieldClass::DriverConfig`].
     pub fn differs_in(&self, setting: DriverSetting) -> bool {
         let keys: &[&str] = match setting {
             DriverSetting::Program => &["image", "command", "args", "entrypoint"],
@@ -176,21 +180,29 @@ impl ChangedField<'_> {
     }
 }
 
-/// Compares one group in two rows of a job. A task that was added or removed counts as a change of each of its fields.
+/// Returns the changed fields of a class that affect one group, between two rows of a job. A task that was added or
+/// removed counts as a change of each of its fields.
 pub(crate) fn changed_fields<'v>(old: &'v Row, new: &'v Row, group: &str, class: FieldClass) -> Vec<ChangedField<'v>> {
     let [old_group, new_group] = [old, new].map(|job| part_named(job.list("TaskGroups"), group));
+    // Pair each part with its other version, which is null for a task that was added or removed.
     let mut parts = vec![(old, new, JobLevel::Job), (old_group, new_group, JobLevel::Group)];
     let counterpart = |group: &'v Row, task: &Row| part_named(group.list("Tasks"), blocks::name_of(task));
-    parts.extend(new_group.list("Tasks").iter().map(|task| (counterpart(old_group, task), task, JobLevel::Task)));
-    let removed = old_group.list("Tasks").iter().filter(|task| counterpart(new_group, task).is_null());
-    parts.extend(removed.map(|task| (task, &Row::Null, JobLevel::Task)));
+    for task in new_group.list("Tasks") {
+        parts.push((counterpart(old_group, task), task, JobLevel::Task));
+    }
+    for task in old_group.list("Tasks") {
+        if counterpart(new_group, task).is_null() {
+            parts.push((task, &Row::Null, JobLevel::Task));
+        }
+    }
     let mut changed = Vec::new();
     for (old, new, level) in parts {
         let fields =
             differences(old, new).filter(|(key, field)| !field.is_unset() && level.change_has_class(key, field, class));
         changed.extend(fields.map(|(_, field)| field));
     }
-    for (path, _) in table::INSIDE_GROUP.iter().filter(|(_, own)| own.is_part_of(class)) {
+    // Some settings deep inside a block have a class that the block lacks.
+    for (path, _) in table::INSIDE_GROUP.iter().filter(|(_, narrower)| narrower.is_part_of(class)) {
         let [old, new] = [old_group, new_group].map(|group| values_at(&[group], path));
         for position in 0..old.len().max(new.len()) {
             let [old, new] = [&old, &new].map(|values| values.get(position).copied().unwrap_or(&Row::Null));
@@ -217,12 +229,14 @@ pub(crate) fn differences<'v>(old: &'v Row, new: &'v Row) -> impl Iterator<Item 
     })
 }
 
-/// Servers turn empty lists and maps into null, so a stored job and a submitted one differ in that.
+/// Returns true if two values are equal, where all empty values count as equal. Servers turn empty lists and maps into
+/// null, so a stored job and a submitted one differ in that.
 pub(crate) fn is_same(old: &Row, new: &Row) -> bool {
     match (old, new) {
         (Row::List(old), Row::List(new)) => old.len() == new.len() && old.iter().zip(new).all(|(a, b)| is_same(a, b)),
         (Row::Object(old), Row::Object(new)) => {
-            old.len() == new.len() && old.iter().zip(new).all(|(a, b)| a.0 == b.0 && is_same(&a.1, &b.1))
+            old.len() == new.len()
+                && old.iter().zip(new).all(|((old_key, old), (new_key, new))| old_key == new_key && is_same(old, new))
         }
         _ => old == new || (old.is_empty() && new.is_empty()),
     }

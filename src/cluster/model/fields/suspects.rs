@@ -1,4 +1,4 @@
-//! The fields at which each kind of symptom points, at any depth. The most likely field comes first.
+//! Lists the fields, at any depth, that most likely cause each kind of symptom. The most likely field comes first.
 //!
 //! These lists only order the changes of an update for the reader. The classes decide which update is blamed.
 

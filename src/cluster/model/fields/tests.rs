@@ -1,3 +1,5 @@
+//! Checks that the tables of fields cover every field in `shapes.txt`, and that a change gets the right classes.
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
@@ -25,13 +27,13 @@ fn shapes() -> BTreeMap<&'static str, Vec<ShapeField>> {
 /// Calls `visit` for each field of a job at any depth, with the path to it and the secrecy of its struct.
 fn for_each_field(mut visit: impl FnMut(&[&str], &ShapeField, Secrecy)) {
     let shapes = shapes();
-    let mut open = vec![("Job", Vec::new(), Secrecy::ROW)];
-    while let Some((name, path, secrecy)) = open.pop() {
+    let mut to_visit = vec![("Job", Vec::new(), Secrecy::ROW)];
+    while let Some((name, path, secrecy)) = to_visit.pop() {
         for field in shapes.get(name).into_iter().flatten() {
             let path = [&path[..], &[field.name]].concat();
             visit(&path, field, secrecy);
             let inner = secrecy.value(field.name.as_bytes()).0.item();
-            open.push((field.kind.trim_matches(['[', ']', '{', '}', '?']), path, inner));
+            to_visit.push((field.kind.trim_matches(['[', ']', '{', '}', '?']), path, inner));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! One cron specification in Nomad's dialect, which docs/nomad/schedules.md describes.
+//! Parses one cron specification in Nomad's dialect, which docs/nomad/schedules.md describes, and finds when it is due.
 
 use std::collections::BTreeSet;
 
@@ -55,7 +55,7 @@ impl Field {
         }
     }
 
-    /// The values of an item such as `5`, `1-5`, `*/10` or `5/10`. A reversed range has none.
+    /// Returns the values of an item such as `5`, `1-5`, `*/10` or `5/10`. A reversed range has none.
     fn values(&self, item: &str) -> Option<impl Iterator<Item = i16> + use<>> {
         let (range, step) = match item.split_once('/') {
             Some((range, step)) => (range, Some(step.parse().ok().filter(|step| *step > 0)?)),
@@ -79,7 +79,8 @@ impl Field {
         for item in items(list) {
             values.extend(self.values(item)?);
         }
-        // The doctor parses a schedule at every launch, and building a set at once is much faster than inserting into it.
+        // The doctor parses a schedule at every launch, and building a set at once is much faster than inserting into
+        // it.
         Some(values.into_iter().collect())
     }
 }
@@ -87,11 +88,11 @@ impl Field {
 /// An item of the day-of-month or the day-of-week field.
 enum DayRule {
     Day(i16),
-    /// `L`.
+    /// `L` is the last day of the month.
     LastDay,
     /// `15W` is the day from Monday to Friday that is nearest to the 15th, within the month.
     WorkdayNear(i16),
-    /// `LW`.
+    /// `LW` is the last day from Monday to Friday in the month.
     LastWorkday,
     Weekday(i16),
     /// `5L` is the last Friday.
@@ -126,8 +127,8 @@ impl DayRule {
     fn matches(&self, date: Date) -> bool {
         let day = i16::from(date.day());
         let last = i16::from(date.days_in_month());
-        let own_weekday = i16::from(date.weekday().to_sunday_zero_offset());
-        let workday_near = |target: i16| match (own_weekday + target - day).rem_euclid(7) {
+        let date_weekday = i16::from(date.weekday().to_sunday_zero_offset());
+        let workday_near = |target: i16| match (date_weekday + target - day).rem_euclid(7) {
             SATURDAY if target == 1 => target + 2,
             SATURDAY => target - 1,
             SUNDAY if target == last => target - 2,
@@ -139,9 +140,9 @@ impl DayRule {
             DayRule::LastDay => day == last,
             DayRule::WorkdayNear(target) => target <= last && day == workday_near(target),
             DayRule::LastWorkday => day == workday_near(last),
-            DayRule::Weekday(weekday) => own_weekday == weekday,
-            DayRule::LastWeekday(weekday) => own_weekday == weekday && day + 7 > last,
-            DayRule::NthWeekday { weekday, nth } => own_weekday == weekday && (day + 6) / 7 == nth,
+            DayRule::Weekday(weekday) => date_weekday == weekday,
+            DayRule::LastWeekday(weekday) => date_weekday == weekday && day + 7 > last,
+            DayRule::NthWeekday { weekday, nth } => date_weekday == weekday && (day + 6) / 7 == nth,
         }
     }
 }
@@ -150,7 +151,7 @@ pub(super) struct Cron {
     seconds: BTreeSet<i16>,
     minutes: BTreeSet<i16>,
     hours: BTreeSet<i16>,
-    /// A day must match one rule of either day field. `None` if both fields have a wildcard.
+    /// A day must match one rule of either day field. This is `None` if both fields have a wildcard.
     days: Option<Vec<DayRule>>,
     months: BTreeSet<i16>,
     years: BTreeSet<i16>,
@@ -164,7 +165,7 @@ impl Cron {
             "@weekly" => "0 0 * * 0",
             "@daily" => "0 0 * * *",
             "@hourly" => "0 * * * *",
-            other => other,
+            spec => spec,
         };
         let text = text.to_ascii_lowercase();
         let [second, minute, hour, day, month, weekday, year] = match *text.split_whitespace().collect::<Vec<_>>() {
@@ -174,11 +175,14 @@ impl Cron {
             _ => return None,
         };
         let mut days: Option<Vec<DayRule>> = None;
-        for (list, rules_of) in [(day, DayRule::of_day as fn(&str) -> _), (weekday, DayRule::of_weekday)] {
-            if !items(list).any(is_wildcard) {
-                for item in items(list) {
-                    days.get_or_insert_default().extend(rules_of(item)?);
-                }
+        if !items(day).any(is_wildcard) {
+            for item in items(day) {
+                days.get_or_insert_default().extend(DayRule::of_day(item)?);
+            }
+        }
+        if !items(weekday).any(is_wildcard) {
+            for item in items(weekday) {
+                days.get_or_insert_default().extend(DayRule::of_weekday(item)?);
             }
         }
         Some(Cron {
@@ -192,7 +196,7 @@ impl Cron {
         })
     }
 
-    /// The first matching time on the wall clock, at `start` or later.
+    /// Returns the first matching time on the wall clock, at `start` or later.
     pub fn first_from(&self, start: DateTime) -> Option<DateTime> {
         let earliest = self.first_time_from(Time::midnight())?;
         let months = self.years.range(start.year()..).flat_map(|year| {
