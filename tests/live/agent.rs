@@ -59,7 +59,8 @@ impl Agent {
 
     /// `more` overrides `agent.hcl`.
     pub fn start_with(version: &str, more: &str) -> Self {
-        let (dir, ports) = (tempfile::tempdir().unwrap(), Ports::free());
+        let dir = tempfile::tempdir().unwrap();
+        let ports = Ports::free();
         let settings = Settings { version, name: "live", role: Role::Both, ports, more };
         let process = AgentProcess::spawn(&settings, &dir.path().join("data"));
         let mut agent = Agent { version: version.into(), root: Value::Null, ports, process, dir };

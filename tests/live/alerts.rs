@@ -49,7 +49,8 @@ fn the_documented_route_keeps_only_dev_from_the_pager() {
 #[test]
 #[ignore = "runs in CI; needs promtool"]
 fn the_three_harmful_incidents_of_a_hundred_nodes_are_three_pages_also_under_the_released_rules() {
-    let (root, dir) = (Path::new(env!("CARGO_MANIFEST_DIR")), tempfile::tempdir().unwrap());
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let dir = tempfile::tempdir().unwrap();
     let mut doctor = Command::new(env!("CARGO_BIN_EXE_raftscope"));
     let metrics = stdout_of(
         doctor.args(["doctor", "--format", "prometheus"]).arg(root.join("fixtures/incidents/fleet-100/raft.tar.zst")),

@@ -182,7 +182,11 @@ impl Moment {
     /// Also runs `also` while the log stands still. Raft writes an empty entry every minute, which spoils an attempt, so
     /// `also` must be safe to repeat.
     fn record_with(agent: &Agent, turn: usize, further_lines: &str, also: impl Fn()) -> Self {
-        let lines = Vec::from_iter(agent.share_of(EVERY_MOMENT.lines().chain(further_lines.lines()), turn)).join("\n");
+        let lines = agent
+            .share_of(EVERY_MOMENT.lines().chain(further_lines.lines()), turn)
+            .into_iter()
+            .collect::<Vec<_>>()
+            .join("\n");
         let attempt = |_| {
             let index = eventually(|| {
                 let index = agent.last_index();
@@ -222,7 +226,9 @@ impl Moment {
 
 fn populate(agent: &Agent) {
     act(agent, "namespace apply -description Shop shop");
-    ["crash", "web", "huge", "nightly", "export", "cart"].iter().for_each(|name| submit(agent, name, ""));
+    for name in ["crash", "web", "huge", "nightly", "export", "cart"].iter() {
+        submit(agent, name, "");
+    }
     agent.write("payload", "hush");
     agent.write("policy.hcl", "namespace \"default\" {\n  policy = \"read\"\n}\n");
     act(agent, "job periodic force -detach nightly");
@@ -261,7 +267,8 @@ fn hides_secrets_and_explains_refusals(agent: &Agent, evidence: &str) {
 fn never_dials_the_node(agent: Agent, backup: &str) {
     let lines = "alloc logs -stdout RUNNING\nalloc fs RUNNING\nalloc status -stats RUNNING\nnode status -stats NODE\n\
                  node meta read -node-id NODE\nmonitor -node-id NODE";
-    let (lines, version) = (with_ids(&agent, lines), agent.version.clone());
+    let lines = with_ids(&agent, lines);
+    let version = agent.version.clone();
     let node = agent.get(&format!("node/{}", text(&agent.get("nodes")[0], "ID")));
     let kept = tempfile::NamedTempFile::new().unwrap();
     fs::copy(backup, &kept).unwrap();

@@ -30,7 +30,9 @@ fn brings_the_jobs_up(version: &str) {
         include_str!("jobs/huge.hcl").replace("\"web-huge\" {", "\"it's/odd\" {\nnode_pool = \"edge\""),
     );
     act(&lost, "job run -detach odd.hcl");
-    ["crash", "nightly", "export", "cart"].iter().for_each(|name| submit(&lost, name, ""));
+    for name in ["crash", "nightly", "export", "cart"].iter() {
+        submit(&lost, name, "");
+    }
     submit(&lost, "web", "-var release=7");
     act(&lost, "job dispatch -detach export");
     act(&lost, "job stop -detach crash");

@@ -50,7 +50,8 @@ fn is_by(event: &Value, act: &Act) -> bool {
 fn assert_once(act: &Act, events: &[Value], base: u64) {
     // The server and the client also act by themselves, at any time. The client registers its node, or reports its status.
     let is_unasked = |event: &Value| event["by"] == "server" || (event["by"] == "client" && event["kind"] == "node");
-    let found = Vec::from_iter(events.iter().filter(|event| act.entries.contains(&index(event)) && !is_unasked(event)));
+    let found: Vec<_> =
+        events.iter().filter(|event| act.entries.contains(&index(event)) && !is_unasked(event)).collect();
     let [event] = found[..] else { panic!("`nomad {}` in {:?} is listed as {found:#?}", act.line, act.entries) };
     let is_vaguer = match (act.kind, text(event, "kind")) {
         ("created" | "changed", "written") | ("started", "updated") => true,
@@ -111,7 +112,8 @@ impl<'a> Checks<'a> {
                 rows.find(|row| row["Namespace"] == live["Namespace"] && row[id] == live["ID"]).unwrap()
             };
             let is_current = |row: &Value, live: &Value| row["ModifyIndex"].as_u64() <= live["ModifyIndex"].as_u64();
-            let (job, summary) = (row("Jobs", "ID"), row("JobSummaries", "JobID"));
+            let job = row("Jobs", "ID");
+            let summary = row("JobSummaries", "JobID");
             for key in
                 ["CreateIndex", "JobModifyIndex", "Stop"].into_iter().chain(is_current(job, live).then_some("Status"))
             {
@@ -159,9 +161,12 @@ impl<'a> Checks<'a> {
     /// The ledger has every act, and the run met the cases that this suite exists for.
     pub fn coverage(&self, acts: &[Act]) {
         let events = history(&[&self.ledger()]);
-        acts.iter().for_each(|act| assert_once(act, &events, u64::MAX));
+        for act in acts.iter() {
+            assert_once(act, &events, u64::MAX);
+        }
         let Checks { acts_before_base, named_in_snapshots, summaries, .. } = *self;
-        let (acts, compactions) = (acts.len(), self.beginnings.len() - 1);
+        let acts = acts.len();
+        let compactions = self.beginnings.len() - 1;
         println!(
             "Nomad {}: {acts} acts, {compactions} compactions; checked {acts_before_base} acts before a base, \
              {named_in_snapshots} senders from snapshots and {summaries} summaries",
@@ -188,7 +193,11 @@ impl<'a> Checks<'a> {
             // Now and then, raft takes a snapshot right after a restore, and so deletes the last one from before it.
             let has_earlier_state = snapshots.iter().any(|snapshot| index(snapshot) < index(restore));
             let expected: &[&str] = if has_earlier_state { &[] } else { &["gap"] };
-            assert_eq!(Vec::from_iter(rest.iter().map(|event| text(event, "kind"))), expected, "{source}: {events:#?}");
+            assert_eq!(
+                rest.iter().map(|event| text(event, "kind")).collect::<Vec<_>>(),
+                expected,
+                "{source}: {events:#?}"
+            );
             assert!(raftscope(&["spec", "late", source]).contains("late"));
         }
         self.specs(&[&copy, &self.ledger()]);

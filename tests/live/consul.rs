@@ -28,7 +28,8 @@ impl Consul {
             "ports": {"http": port, "server": rpc, "serf_lan": serf, "serf_wan": -1, "dns": -1, "grpc": -1},
         });
         change_settings(&mut settings);
-        let (file, log) = (format!("{stem}.consul.json"), File::create(format!("{stem}.consul.log")).unwrap());
+        let file = format!("{stem}.consul.json");
+        let log = File::create(format!("{stem}.consul.log")).unwrap();
         fs::write(&file, settings.to_string()).unwrap();
         let mut command = Command::new(program);
         command.args(["agent", "-dev", "-config-file", &file]).env_clear();

@@ -41,7 +41,8 @@ const SIDE_BY_SIDE: usize = 4;
 /// Prints every verdict, and returns the recordings that failed.
 fn judge_all(root: &Path, seeds: &[u64]) -> Vec<PathBuf> {
     let verdicts: Vec<Verdict> = seeds.par_iter().map(|seed| judge::judge(&recording(root, *seed))).collect();
-    let (mut total, mut failed) = (Score::default(), Vec::new());
+    let mut total = Score::default();
+    let mut failed = Vec::new();
     for (seed, verdict) in seeds.iter().zip(verdicts) {
         println!("seed {seed}:\n{verdict}");
         total.add(&verdict.score);

@@ -53,7 +53,8 @@ impl Gate {
     #[track_caller]
     fn ends_with(mut self, code: i32, words: &str) {
         let stdout = std::io::read_to_string(self.process.stdout.take().unwrap()).unwrap();
-        let (status, stderr) = (self.process.wait().unwrap(), self.stderr());
+        let status = self.process.wait().unwrap();
+        let stderr = self.stderr();
         assert!(
             status.code() == Some(code) && format!("{stderr}{stdout}").contains(words),
             "{status}: {stderr}{stdout}"
@@ -351,7 +352,8 @@ fn the_superseded_script_still_works(pipeline: &Pipeline) {
         pipeline.submit(&service(id, task, json!({})));
         Gate::of_command(&pipeline.agent.nomad(&token, ""), Command::new("sh").arg(&script).args([id, "240"]))
     };
-    let (good, bad) = (deploy("old-good", GOOD_SCRIPT), deploy("old-bad", BAD_SCRIPT));
+    let good = deploy("old-good", GOOD_SCRIPT);
+    let bad = deploy("old-bad", BAD_SCRIPT);
     bad.ends_with(1, "exit code 42");
     good.ends_with(0, "2 of 2 running");
 }
@@ -393,7 +395,8 @@ fn it_survives_the_loss_of_the_leader() {
         cluster.nomad("job run -detach").arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/live/jobs/pay.hcl")),
     );
     // The gate asks the leader itself, so its requests fail until that server is back.
-    let (leader, gate) = (cluster.leader(), Gate::start(&cluster.nomad("status"), "pay", "4m"));
+    let leader = cluster.leader();
+    let gate = Gate::start(&cluster.nomad("status"), "pay", "4m");
     eventually(|| gate.stderr().contains("pay").then_some(())).expect("the gate does not ask");
     cluster.kill(leader);
     assert_ne!(cluster.leader(), leader);

@@ -59,7 +59,9 @@ fn agrees_with(version: &str, seed: u64) {
     let mut script = Script::new(&agent, dice::Dice(dice::seed(seed)));
     let mut checks = Checks::new(&agent);
     for round in 1..=ROUNDS {
-        (0..ACTS_PER_ROUND).for_each(|_| script.step());
+        for _ in 0..ACTS_PER_ROUND {
+            script.step();
+        }
         let copy = checks.log(&script.acts);
         if round % 4 == 0 {
             let backup = checks.backup(&script.acts);

@@ -27,7 +27,9 @@ fn start_jobs(cluster: &Cluster) {
     let cart = cluster.with_check(JobFile::service("cart", "echo the pool is empty; exec sleep 9999"), "/cart");
     let web = cluster.with_check(JobFile::service("web", "exec sleep 9999"), "/ok");
     let deployed = [api(1), pay("/ok"), typo("/bin/sh"), huge(32), cart, web];
-    deployed.iter().for_each(|job| cluster.submit(job));
+    for job in deployed.iter() {
+        cluster.submit(job);
+    }
 
     let sweep = JobFile::batch("sweep", "sleep 6").at_top("parameterized {}");
     let template = "template {\ndata = \"{{ with nomadVar \\\"nomad/jobs/mailer\\\" }}{{ .a }}{{ end }}\"\ndestination = \"local/a\"\n}";
@@ -48,10 +50,16 @@ fn start_jobs(cluster: &Cluster) {
     cluster.agent.send("DELETE", "job/sweep?namespace=shop&purge=true", &Value::Null).unwrap();
     cluster.submit(&sweep);
 
-    deployed.iter().for_each(|job| cluster.await_deployment(job.name, "successful"));
-    [api(2), pay("/moved"), typo("/bin/shh"), huge(900_000)].iter().for_each(|job| cluster.submit(job));
+    for job in deployed.iter() {
+        cluster.await_deployment(job.name, "successful");
+    }
+    for job in [api(2), pay("/moved"), typo("/bin/shh"), huge(900_000)].iter() {
+        cluster.submit(job);
+    }
     cluster.break_cart();
-    ["api", "pay", "typo", "mailer"].iter().for_each(|job| cluster.await_deployment(job, "failed"));
+    for job in ["api", "pay", "typo", "mailer"].iter() {
+        cluster.await_deployment(job, "failed");
+    }
 }
 
 /// What is compared of a problem. The result of a check replaces what a backup can only suspect.
@@ -72,7 +80,7 @@ fn compare_with_backup(cluster: &Cluster) {
     })
     .expect("the cluster does not settle with all its problems");
     let own =
-        |reply: &Reply| Vec::from_iter(reply.problems().iter().filter(|one| one["object"] != "cart").map(essence));
+        |reply: &Reply| reply.problems().iter().filter(|one| one["object"] != "cart").map(essence).collect::<Vec<_>>();
     let found = own(&live);
     assert!(found.len() == backup.len() && backup.iter().all(|whole| found.contains(whole)), "{found:#?} {backup:#?}");
     assert!(backup.iter().filter(|[.., repair]| !repair.is_null()).count() >= 3, "{backup:#?}");
@@ -80,7 +88,7 @@ fn compare_with_backup(cluster: &Cluster) {
     assert!(!live.stdout.contains("missing_right"), "the recommended policy lacks a right: {}", live.stdout);
     for job in BROKEN {
         let named = own(&cluster.read_live(&cluster.recommended, &format!("doctor --json {job}")));
-        let expected = Vec::from_iter(backup.iter().filter(|[problem, ..]| problem[0] == job));
+        let expected: Vec<_> = backup.iter().filter(|[problem, ..]| problem[0] == job).collect();
         assert!(
             named.len() == expected.len() && expected.iter().all(|whole| named.contains(whole)),
             "{named:#?} {expected:#?}"
@@ -189,7 +197,8 @@ fn nomad_1_11_3() {
 #[ignore = "needs Nomad 1.11.3"]
 fn a_busy_cluster_gives_no_false_finding() {
     let runs = std::env::var("RAFTSCOPE_RUNS").map_or(sampling::size(10, 25), |runs| runs.parse().unwrap());
-    let (cluster, is_done) = (Cluster::start("1.11.3"), AtomicBool::new(false));
+    let cluster = Cluster::start("1.11.3");
+    let is_done = AtomicBool::new(false);
     let web = |version: usize| {
         cluster.with_check(JobFile::service("web", &format!("exec sleep {}", 9000 + version)), "/ok").patient()
     };
@@ -209,7 +218,7 @@ fn a_busy_cluster_gives_no_false_finding() {
             std::thread::sleep(Duration::from_millis(150));
             cluster.read_live(&cluster.recommended, line)
         };
-        let replies = Vec::from_iter((0..runs).flat_map(|_| ["audit", "doctor"]).map(run));
+        let replies: Vec<_> = (0..runs).flat_map(|_| ["audit", "doctor"]).map(run).collect();
         is_done.store(true, Ordering::SeqCst);
         replies
     });

@@ -58,13 +58,16 @@ impl Drop for Recorder {
 #[ignore = "needs Nomad 1.11.3"]
 fn every_act_is_recorded_once() {
     let (rounds, least_compactions) = if std::env::var_os("RAFTSCOPE_LONG").is_some() { (100, 20) } else { (20, 4) };
-    let (mut cluster, mut dice) = (Cluster::start(), Dice(seed(0x5eed_0035)));
+    let mut cluster = Cluster::start();
+    let mut dice = Dice(seed(0x5eed_0035));
     let server = cluster.leader();
     let mut recorder = Recorder::start(&cluster, server);
     let mut users = Users::new(&cluster);
     for round in 1..=rounds {
         let killed = (round == rounds / 2 - 1).then(|| cluster.leader());
-        killed.into_iter().for_each(|leader| cluster.kill(leader));
+        for leader in killed {
+            cluster.kill(leader);
+        }
         if round == rounds * 3 / 4 {
             stdout_of(&mut cluster.nomad("operator snapshot save backup.snap"));
             stdout_of(&mut cluster.nomad("operator snapshot restore backup.snap"));
@@ -79,7 +82,9 @@ fn every_act_is_recorded_once() {
         } else {
             users.perform(ACTS_PER_ROUND - early, &cluster, &mut dice);
         }
-        killed.into_iter().for_each(|leader| cluster.spawn(leader));
+        for leader in killed {
+            cluster.spawn(leader);
+        }
         recorder.wait_for(&cluster, users.acts.last().unwrap().index);
     }
     stdout_of(Command::new("sh").args(["-c", &format!("kill -TERM {}", recorder.0.id())]));

@@ -40,7 +40,9 @@ fn every_kind_of_repair_works_as_printed() {
         }
     });
     for kind in global {
-        faults::repaired_by(kind).iter().for_each(|fault| suffer_and_repair(agent, kind, fault));
+        for fault in faults::repaired_by(kind).iter() {
+            suffer_and_repair(agent, kind, fault);
+        }
     }
     let mut last = Value::Null;
     let is_clear = eventually(|| {

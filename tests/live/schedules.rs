@@ -148,7 +148,8 @@ impl Generator {
         let at = old_offset.to_datetime(change + SignedDuration::from_mins(15 * self.dice.below(16) as i64 - 120));
         let hours = [at.hour().to_string(), format!("{}-23", at.hour())];
         let days = [at.day().to_string(), format!("{}-31", at.day())];
-        let (hour, day) = (&hours[self.dice.below(2)], &days[self.dice.below(2)]);
+        let hour = &hours[self.dice.below(2)];
+        let day = &days[self.dice.below(2)];
         format!("{} {hour} {day} {} * {}", at.minute(), at.month(), at.year())
     }
 
@@ -197,7 +198,9 @@ fn the_next_launch_is_the_one_that_nomad_plans() {
     let agent = Agent::start("1.11.3");
     let year = TimeZone::UTC.to_datetime(Timestamp::now()).year() as usize;
     let mut generator = Generator { dice: Dice(dice::seed(0x5eed_c407)), year };
-    let (mut accepted, mut launching, mut mismatches) = (0, 0, Vec::new());
+    let mut accepted = 0;
+    let mut launching = 0;
+    let mut mismatches = Vec::new();
     let schedules = sampling::size(400, 1000);
     for _ in 0..schedules {
         let periodic = generator.periodic();

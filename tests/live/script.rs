@@ -87,7 +87,8 @@ impl<'a> Script<'a> {
     /// Performs one act.
     pub fn step(&mut self) {
         let user = self.users[self.dice.below(self.users.len())].clone();
-        let (n, unique) = (self.dice.below(3), self.acts.len());
+        let n = self.dice.below(3);
+        let unique = self.acts.len();
         match self.dice.below(24) {
             0..=2 => {
                 let [put, purge] = [format!("var put -force app/{n} k={unique}"), format!("var purge app/{n}")];

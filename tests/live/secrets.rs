@@ -53,16 +53,22 @@ fn words(line: &str) -> Vec<String> {
 fn texts_below(value: &Value, field: &str, is_below: bool, found: &mut Vec<String>) {
     match value {
         Value::String(text) if is_below && !text.is_empty() => found.push(text.clone()),
-        Value::Array(items) => items.iter().for_each(|item| texts_below(item, field, is_below, found)),
+        Value::Array(items) => {
+            for item in items.iter() {
+                texts_below(item, field, is_below, found);
+            }
+        }
         Value::Object(fields) => {
-            fields.iter().for_each(|(key, value)| texts_below(value, field, is_below || key == field, found));
+            for (key, value) in fields.iter() {
+                texts_below(value, field, is_below || key == field, found);
+            }
         }
         _ => {}
     }
 }
 
 fn tables_with_rows(log: &str) -> Vec<String> {
-    let all = Vec::from_iter(TableName::ALL.iter().map(|table| table.name())).join(",");
+    let all = TableName::ALL.iter().map(|table| table.name()).collect::<Vec<_>>().join(",");
     let state =
         stdout_of(Command::new(env!("CARGO_BIN_EXE_raftscope")).args(["state", "--json", "--tables", &all, log]));
     let state: BTreeMap<String, Vec<Value>> = serde_json::from_slice(&state).unwrap();
@@ -72,7 +78,7 @@ fn tables_with_rows(log: &str) -> Vec<String> {
 /// Writes a copy of the log in which the letter after each [`PLANTED`] is another one.
 fn with_other_secrets(agent: &Agent, log: &str) -> String {
     let mut bolt = std::fs::read(format!("{log}/raft.db")).unwrap();
-    for at in Vec::from_iter(memchr::memmem::find_iter(&bolt, PLANTED)) {
+    for at in memchr::memmem::find_iter(&bolt, PLANTED).into_iter().collect::<Vec<_>>() {
         bolt[at + PLANTED.len()] = b'x';
     }
     agent.write("altered.db", bolt);
@@ -144,7 +150,7 @@ fn api_line(agent: &Agent, evidence: &Evidence) -> Vec<String> {
     for (word, list) in [("JOB", "jobs"), ("ALLOC", "allocations"), ("NODE", "nodes")] {
         let ids: Vec<_> = agent.get(list).as_array().unwrap().iter().map(|row| text(row, "ID").to_owned()).collect();
         let each = paths.iter().flat_map(|path| ids.iter().map(|id| path.replace(word, id)));
-        paths = Vec::from_iter(each.collect::<BTreeSet<_>>());
+        paths = each.collect::<BTreeSet<_>>().into_iter().collect();
     }
     let urls: String = paths.iter().map(|path| format!(" 'http://at/v1/{path}'")).collect();
     let script = format!(
@@ -162,12 +168,15 @@ fn no_output_shows_a_planted_secret(version: &str) {
 
     let mut show = Command::new(env!("CARGO_BIN_EXE_raftscope"));
     let shown = stdout_of(show.args(["logs", "--unsafe-show-secrets", "--json", &log]));
-    let (entries, shown): (Vec<Value>, _) = (serde_json::from_slice(&shown).unwrap(), readable(&shown));
+    let entries: Vec<Value> = serde_json::from_slice(&shown).unwrap();
+    let shown = readable(&shown);
     let missing: Vec<_> = secrets.iter().filter(|secret| !shown.contains(*secret)).collect();
     assert_eq!(missing, [ENCRYPTED], "these did not reach the log");
     for (field, _) in MADE_BY_CLUSTER.iter().filter(|(_, is_old)| *is_old || version != "1.7.7") {
         let mut found = Vec::new();
-        entries.iter().for_each(|entry| texts_below(entry, field, false, &mut found));
+        for entry in entries.iter() {
+            texts_below(entry, field, false, &mut found);
+        }
         assert!(!found.is_empty(), "the log has no {field}");
         secrets.extend(found);
     }
@@ -184,7 +193,7 @@ fn no_output_shows_a_planted_secret(version: &str) {
         altered: with_other_secrets(&agent, &log),
         backup: agent.path("backup.snap"),
         ledger: agent.path("ledger.db"),
-        entries: Vec::from_iter(by_secrets.into_values().collect::<BTreeSet<_>>()),
+        entries: by_secrets.into_values().collect::<BTreeSet<_>>().into_iter().collect(),
         tables: tables_with_rows(&log),
         last: index(entries.last().unwrap()),
         log,
@@ -207,7 +216,9 @@ fn no_output_shows_a_planted_secret(version: &str) {
     assert!(leaks.is_empty(), "{} command lines show secrets:\n{}", leaks.len(), leaks.join("\n"));
 
     let diagnosis = output_of(&words(&format!("doctor --all {}", evidence.log)));
-    DIAGNOSES.iter().for_each(|words| assert!(diagnosis.contains(words), "{words} is not in\n{diagnosis}"));
+    for words in DIAGNOSES.iter() {
+        assert!(diagnosis.contains(words), "{words} is not in\n{diagnosis}");
+    }
 }
 
 #[test]

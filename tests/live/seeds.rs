@@ -52,7 +52,9 @@ impl SeededTest {
         let only_records = env::var_os("RAFTSCOPE_ONLY_RECORD").is_some();
         assert!(!only_records || root != scratch.path(), "RAFTSCOPE_ONLY_RECORD needs RAFTSCOPE_KEEP");
         let seeds = chosen.unwrap_or_else(|| self.usual_seeds.to_vec());
-        seeds.chunks(self.side_by_side).for_each(|seeds| self.record_side_by_side(&root, seeds));
+        for seeds in seeds.chunks(self.side_by_side) {
+            self.record_side_by_side(&root, seeds);
+        }
         let failed = if only_records { Vec::new() } else { (self.judge)(&root, &seeds) };
         scratch.disable_cleanup(failed.iter().any(|dir| dir.starts_with(scratch.path())));
         failed

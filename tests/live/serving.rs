@@ -22,7 +22,8 @@ use verdict::{Score, Verdict};
 
 /// Prints every verdict, and returns the recordings that failed.
 fn judge_all(root: &Path, seeds: &[u64]) -> Vec<PathBuf> {
-    let (mut total, mut failed) = (Score::default(), Vec::new());
+    let mut total = Score::default();
+    let mut failed = Vec::new();
     for &seed in seeds {
         let dir = recording(root, seed);
         let verdict = Verdict::of(&dir);

@@ -36,7 +36,8 @@ pub fn check_metrics(dir: &Path, metrics: &[u8]) {
 
 /// The body of the answer.
 fn get(port: u16, path: &str) -> Option<String> {
-    let (mut stream, mut response) = (TcpStream::connect(("127.0.0.1", port)).ok()?, String::new());
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
+    let mut response = String::new();
     write!(stream, "GET {path} HTTP/1.0\r\n\r\n").ok()?;
     stream.read_to_string(&mut response).ok()?;
     Some(response.split_once("\r\n\r\n")?.1.to_owned())
@@ -53,8 +54,8 @@ pub struct Monitoring {
 impl Monitoring {
     /// The files are the deployed ones, with this test's addresses and shorter intervals.
     pub fn start(dir: &Path, followers: &[u16; 3], timer: u16, cluster_id: &str) -> Self {
-        let (Ports { http: prometheus_port, rpc: manager_port, .. }, (webhook_port, notifications)) =
-            (Ports::free(), webhook());
+        let Ports { http: prometheus_port, rpc: manager_port, .. } = Ports::free();
+        let (webhook_port, notifications) = webhook();
         let deployed = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/prometheus");
         let copy = |name: &str, changes: &[(&str, String)]| {
             let text = changes.iter().fold(fs::read_to_string(deployed.join(name)).unwrap(), |text, (old, new)| {
@@ -109,8 +110,10 @@ impl Monitoring {
     /// Waits until a query with one result has this value.
     #[track_caller]
     pub fn wait_for(&self, query: &str, expected: f64) {
-        let path =
-            format!("/api/v1/query?query={}", String::from_iter(form_urlencoded::byte_serialize(query.as_bytes())));
+        let path = format!(
+            "/api/v1/query?query={}",
+            form_urlencoded::byte_serialize(query.as_bytes()).into_iter().collect::<String>()
+        );
         let value = || {
             let answer: Value = serde_json::from_str(&get(self.prometheus_port, &path)?).ok()?;
             answer["data"]["result"][0]["value"][1].as_str()?.parse::<f64>().ok()
@@ -142,11 +145,15 @@ impl Monitoring {
     /// Returns the receiver and the namespace of each notification about an incident of this cluster, sorted.
     pub fn pages_of(&self, cluster_id: &str) -> Vec<String> {
         let notifications = self.notifications.lock().unwrap();
-        let mut pages = Vec::from_iter(notifications.iter().filter_map(|notification| {
-            let labels = &notification["groupLabels"];
-            (labels["alertname"] == "NomadIncident" && labels["cluster_id"] == cluster_id)
-                .then(|| format!("{} {}", text(notification, "receiver"), labels["namespace"].as_str().unwrap_or("-")))
-        }));
+        let mut pages: Vec<_> = notifications
+            .iter()
+            .filter_map(|notification| {
+                let labels = &notification["groupLabels"];
+                (labels["alertname"] == "NomadIncident" && labels["cluster_id"] == cluster_id).then(|| {
+                    format!("{} {}", text(notification, "receiver"), labels["namespace"].as_str().unwrap_or("-"))
+                })
+            })
+            .collect();
         pages.sort();
         pages
     }
@@ -154,7 +161,8 @@ impl Monitoring {
     /// One line for each notification about an incident.
     pub fn transcript(&self) -> String {
         let line = |alert: &Value| {
-            let (status, id) = (text(alert, "status"), text(&alert["labels"], "incident"));
+            let status = text(alert, "status");
+            let id = text(&alert["labels"], "incident");
             let time = text(alert, if status == "firing" { "startsAt" } else { "endsAt" });
             let namespace = alert["labels"]["namespace"].as_str().unwrap_or("-");
             format!("{time} {status} {id} {namespace} {}\n", text(&alert["annotations"], "summary"))
@@ -166,18 +174,22 @@ impl Monitoring {
     pub fn check_metrics(&self, port: u16, secrets: &[&str]) {
         let metrics = get(port, "/metrics").expect("no metrics");
         check_metrics(&self.dir, metrics.as_bytes());
-        secrets.iter().for_each(|secret| assert!(!metrics.contains(secret), "{secret} is in\n{metrics}"));
+        for secret in secrets.iter() {
+            assert!(!metrics.contains(secret), "{secret} is in\n{metrics}");
+        }
     }
 }
 
 fn webhook() -> (u16, Arc<Mutex<Vec<Value>>>) {
-    let (listener, received) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::<Mutex<Vec<Value>>>::default());
-    let (port, kept) = (listener.local_addr().unwrap().port(), received.clone());
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let received = Arc::<Mutex<Vec<Value>>>::default();
+    let port = listener.local_addr().unwrap().port();
+    let kept = received.clone();
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             let mut reader = BufReader::new(&stream);
-            let head =
-                Vec::from_iter(reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()));
+            let head: Vec<_> =
+                reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
             let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok()).unwrap();
             kept.lock().unwrap().push(serde_json::from_reader(reader.take(length)).unwrap());
             (&stream).write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n").unwrap();

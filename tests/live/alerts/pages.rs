@@ -36,11 +36,14 @@ struct Site {
 
 impl Site {
     fn start() -> Self {
-        let (cluster, ports) = (Cluster::start(), [(); 3].map(|()| Ports::free().http));
+        let cluster = Cluster::start();
+        let ports = [(); 3].map(|()| Ports::free().http);
         let monitoring = Monitoring::start(cluster.dir(), &ports, Ports::free().http, "none");
         let mut site = Site { recorders: [None, None, None], ports, monitoring, token: cluster.root.clone(), cluster };
         site.token = site.api("POST", "acl/token", json!({ "Name": "release-bot", "Type": "management" }));
-        (0..3).for_each(|server| site.start_recorder(server));
+        for server in 0..3 {
+            site.start_recorder(server);
+        }
         site
     }
 
@@ -53,7 +56,8 @@ impl Site {
     /// Returns once Prometheus has a diagnosis of the new recorder.
     fn start_recorder(&mut self, server: usize) {
         let log = self.cluster.dir().join(format!("recorder{server}.log"));
-        let (log, port) = (File::options().create(true).append(true).open(log).unwrap(), self.ports[server]);
+        let log = File::options().create(true).append(true).open(log).unwrap();
+        let port = self.ports[server];
         let mut command =
             self.raftscope(&format!("record --metrics-listen 127.0.0.1:{port} ledger{server}.db s{server}"));
         let started = Timestamp::now().as_second() + 1;
@@ -107,7 +111,9 @@ impl Site {
     fn compact(&self) {
         let variable = json!({ "Path": "filler", "Items": { "key": "value" } });
         for _ in 0..6 {
-            (0..70).for_each(|_| _ = self.api("PUT", "var/filler", variable.clone()));
+            for _ in 0..70 {
+                self.api("PUT", "var/filler", variable.clone());
+            }
             std::thread::sleep(Duration::from_secs(1));
         }
     }
@@ -169,10 +175,16 @@ fn break_four_jobs(site: &Site) {
     site.submit(jobs::on_node("ash", jobs::periodic("nightly", "exit 9")));
     site.submit(jobs::on_node("ash", jobs::job("migrate", "batch", "exit 5")));
     let words = site.page("default", "pay")["annotations"].to_string();
-    ["exit code 42", "release-bot"].iter().for_each(|word| assert!(words.contains(word), "{word}: {words}"));
-    ["ledger", "nightly", "migrate"].iter().for_each(|job| _ = site.page("default", job));
+    for word in ["exit code 42", "release-bot"].iter() {
+        assert!(words.contains(word), "{word}: {words}");
+    }
+    for job in ["ledger", "nightly", "migrate"].iter() {
+        site.page("default", job);
+    }
     site.wait_for_deployment("pay", 2, "failed");
-    site.ports.iter().for_each(|port| site.monitoring.check_metrics(*port, &["hush-", text(&site.token, "SecretID")]));
+    for port in site.ports.iter() {
+        site.monitoring.check_metrics(*port, &["hush-", text(&site.token, "SecretID")]);
+    }
 }
 
 fn restart_each_recorder(site: &mut Site) {
@@ -190,7 +202,9 @@ fn break_more_during_a_gap(site: &mut Site, birch: &str) {
     site.cluster.kill(0);
     site.submit(jobs::on_node("ash", jobs::job("backfill", "batch", "exit 6")));
     site.drain(birch);
-    ["backfill", "birch"].iter().for_each(|word| _ = site.page("default", word));
+    for word in ["backfill", "birch"].iter() {
+        site.page("default", word);
+    }
     site.page("dev", "birch");
     site.collect("backfill");
     site.compact();
@@ -202,7 +216,8 @@ fn break_more_during_a_gap(site: &mut Site, birch: &str) {
 /// Leaves the recorder with the gap alone, and then none, each for longer than an alert needs to resolve.
 /// Returns the time at which it stopped the only job of `dev`.
 fn lose_the_recorders(site: &mut Site) -> Timestamp {
-    (site.recorders[1], site.recorders[2]) = (None, None);
+    site.recorders[1] = None;
+    site.recorders[2] = None;
     site.monitoring.wait_for(&format!("count({})", site.series("cluster:raftscope_reference", 0)), 1.0);
     let stopped = Timestamp::now();
     site.api("DELETE", "job/cart?namespace=dev", Value::Null);
@@ -211,7 +226,9 @@ fn lose_the_recorders(site: &mut Site) -> Timestamp {
         eventually(|| site.monitoring.alerts("RaftscopeSilent").into_iter().find(is_missed)).expect("nobody notices");
         site.recorders[0] = None;
     }
-    (0..3).for_each(|server| site.start_recorder(server));
+    for server in 0..3 {
+        site.start_recorder(server);
+    }
     stopped
 }
 
@@ -219,7 +236,9 @@ fn repair(site: &Site, birch: &str) {
     site.submit(jobs::deployed("pay", "sleep 3602"));
     site.submit(jobs::job("ledger", "service", SERVES));
     site.submit(jobs::periodic("nightly", "true"));
-    ["migrate", "backfill"].iter().for_each(|job| site.submit(jobs::job(job, "batch", "true")));
+    for job in ["migrate", "backfill"].iter() {
+        site.submit(jobs::job(job, "batch", "true"));
+    }
     site.make_eligible(birch);
 }
 
@@ -244,7 +263,8 @@ fn each_incident_pages_once_and_resolves_after_its_end() {
     if let Some(dir) = std::env::var_os("RAFTSCOPE_KEEP") {
         stdout_of(Command::new("cp").arg("-r").arg(site.cluster.dir()).arg(std::path::Path::new(&dir).join("pages")));
     }
-    let (firing, resolved) = (site.pages("firing"), site.pages("resolved"));
+    let firing = site.pages("firing");
+    let resolved = site.pages("resolved");
     assert_eq!((firing.len(), resolved.len()), (INCIDENTS.len() + 1, INCIDENTS.len() + 1), "{transcript}");
     assert_eq!(site.monitoring.receivers("default"), ["pager"; 2 * INCIDENTS.len()], "{transcript}");
     assert_eq!(site.monitoring.receivers("dev"), ["chat"; 2], "{transcript}");

@@ -118,7 +118,8 @@ pub fn shortfall(sample: &Sample, job: &Job) -> Option<Ailment> {
             let node = sample.nodes_for(job).find(|node| allocations.iter().all(|row| row.node != node.id))?;
             return Some(Ailment::AbsentFrom { node: node.name.clone() });
         }
-        let (working, wanted) = (allocations.len(), group.count);
+        let working = allocations.len();
+        let wanted = group.count;
         (working < wanted).then(|| Ailment::Short { group: group.name.clone(), working, wanted })
     })
 }
@@ -138,7 +139,9 @@ fn stuck_deployment(history: History<'_>, job: &Job) -> Option<Ailment> {
         })
     };
     let since = history.newest_first().take_while(is_alike).last()?.time;
-    let (status, healthy, wanted) = (deployment.status.clone(), group.healthy_allocs, group.wanted());
+    let status = deployment.status.clone();
+    let healthy = group.healthy_allocs;
+    let wanted = group.wanted();
     let is_stuck = status == "failed" || history.now().time - since >= NO_PROGRESS;
     is_stuck.then(|| Ailment::StuckDeployment { status, group: name.clone(), healthy, wanted, since })
 }

@@ -95,7 +95,9 @@ pub fn start_server() -> Agent {
 pub fn start_clients(server: &Agent) -> Vec<Client> {
     let new = |spec| Client { spec, node: String::new(), ports: Ports::free(), process: None, is_frozen: false };
     let mut clients: Vec<Client> = CLIENTS.iter().map(new).collect();
-    clients.iter_mut().for_each(|client| client.start(server));
+    for client in clients.iter_mut() {
+        client.start(server);
+    }
     for client in &mut clients {
         let is_ready = |node: &&Value| node["Name"] == client.spec.name && node["Status"] == "ready";
         let id = eventually(|| Some(text(server.get("nodes").as_array()?.iter().find(is_ready)?, "ID").to_owned()));
@@ -108,6 +110,10 @@ pub fn start_clients(server: &Agent) -> Vec<Client> {
 pub fn open_check_port() -> u16 {
     let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let port = listener.local_addr().unwrap().port();
-    std::thread::spawn(move || listener.incoming().for_each(drop));
+    std::thread::spawn(move || {
+        for connection in listener.incoming() {
+            drop(connection);
+        }
+    });
     port
 }

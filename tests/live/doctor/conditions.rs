@@ -87,7 +87,7 @@ fn contradiction(history: History<'_>, key: &JobKey, answer: &Answer, condition:
             };
             is_all_clear()?;
             require(has_run(&|run| run.job.parent.is_empty() && may_have_succeeded(run)), || {
-                format!("its runs are {:?}", Vec::from_iter(runs(history, key).iter().map(|run| run.state)))
+                format!("its runs are {:?}", runs(history, key).iter().map(|run| run.state).collect::<Vec<_>>())
             })
         }
     }
@@ -118,7 +118,9 @@ fn is_healthy(history: History<'_>, key: &JobKey, job: &Job) -> Outcome {
 /// For a service or a system job that is called healthy.
 pub fn healthy_since(history: History<'_>, key: &JobKey, answer: &Answer) -> Outcome {
     let mark = answer.healthy_since.as_ref().ok_or("it has no healthy_since")?;
-    let (since, outages, restarts) = (mark.nanos(), Outages::new(history, key), history.restarts_of(key));
+    let since = mark.nanos();
+    let outages = Outages::new(history, key);
+    let restarts = history.restarts_of(key);
     let complain = |reason: String| Err(format!("it is called healthy since {}, but {reason}", clock(since)));
     if let Some(outage) = outages.certain.last().filter(|outage| outage.to > since + LOG_LAG) {
         return complain(format!("it was short until {}", clock(outage.to)));

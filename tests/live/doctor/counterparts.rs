@@ -151,6 +151,7 @@ fn is_miscounted(sample: &Sample, job: &Job) -> bool {
 }
 
 fn has_twins(sample: &Sample, job: &Job) -> bool {
-    let (mut names, mut live) = (BTreeSet::new(), sample.allocations_of(job).filter(|row| row.is_live()));
+    let mut names = BTreeSet::new();
+    let mut live = sample.allocations_of(job).filter(|row| row.is_live());
     job.kind != "system" && live.any(|allocation| !names.insert((&allocation.name, allocation.job_version)))
 }

@@ -39,7 +39,8 @@ impl Reading {
     }
 
     fn describe(&self) -> String {
-        let (least, most) = (self.part.start(), self.part.end());
+        let least = self.part.start();
+        let most = self.part.end();
         let part = if least == most { least.to_string() } else { format!("{least} to {most}") };
         self.whole.map_or_else(|| part.clone(), |whole| format!("{part} of {whole}"))
     }
@@ -180,7 +181,7 @@ impl Count<'_> {
             |node: &str| allocations.iter().any(|allocation| allocation.is_working() && allocation.node == node);
         // An ineligible node counts for as long as the job works there.
         let ineligible = sample.nodes.iter().filter(|node| node.is_ready() && !node.is_eligible() && job.allows(node));
-        let nodes = Vec::from_iter(sample.nodes_for(job).chain(ineligible.filter(|node| works_on(&node.id))));
+        let nodes: Vec<_> = sample.nodes_for(job).chain(ineligible.filter(|node| works_on(&node.id))).collect();
         Reading::exact(nodes.iter().filter(|node| runs_on(&node.id)).count(), nodes.len())
     }
 

@@ -28,7 +28,8 @@ pub struct Failure<'r> {
 impl Failure<'_> {
     /// Whether `other` is of this task, in this allocation or in its replacement.
     pub fn is_of_same_task(&self, other: &Failure<'_>) -> bool {
-        let (one, another) = (self.allocation, other.allocation);
+        let one = self.allocation;
+        let another = other.allocation;
         // The replacement by an update is another task, since the new version may be the repair.
         let is_replacement = one.next_allocation == another.id && one.job_version == another.job_version;
         self.task == other.task && (one.id == another.id || is_replacement)

@@ -269,13 +269,14 @@ impl JobSpec {
         let mut check = json!({"Name": "alive", "Type": "tcp", "Interval": 3 * SECOND, "Timeout": 2 * SECOND});
         let checks = match spec.defect {
             Some(Defect::FailingCheck { restarts }) => {
-                (check["Type"], check["Path"]) = (json!("http"), json!("/health"));
+                check["Type"] = json!("http");
+                check["Path"] = json!("/health");
                 if restarts {
                     check["CheckRestart"] = json!({"Limit": 3, "Grace": 2 * SECOND});
                 }
                 vec![check]
             }
-            _ => Vec::from_iter(spec.has_check.then_some(check)),
+            _ => spec.has_check.then_some(check).into_iter().collect::<Vec<_>>(),
         };
         json!({
             "Name": self.service(spec), "Provider": "nomad", "Address": "127.0.0.1",

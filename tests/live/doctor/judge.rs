@@ -22,8 +22,10 @@ const TURNS: usize = 4;
 
 /// Judges the recording in `dir`.
 pub fn judge(dir: &Path) -> Verdict {
-    let (record, mut verdict) = (Record::read(dir), Verdict::default());
-    let (raft, mut turns) = (dir.join("raft"), (0..TURNS).cycle());
+    let record = Record::read(dir);
+    let mut verdict = Verdict::default();
+    let raft = dir.join("raft");
+    let mut turns = (0..TURNS).cycle();
     let mut last_time = 0;
     let mut last_answer: Option<(Answer, Vec<usize>)> = None;
     for length in 1..=record.samples.len() {
@@ -184,7 +186,9 @@ impl Moment<'_> {
 
     /// Returns the positions of the problems that are outages.
     fn spans_are_true(&mut self) -> Vec<usize> {
-        let (history, answer, mut outages) = (self.history, self.answer, Vec::<usize>::new());
+        let history = self.history;
+        let answer = self.answer;
+        let mut outages = Vec::<usize>::new();
         for (position, problem) in answer.problems.iter().enumerate() {
             let subject = problem.label();
             let key = problem.job().filter(|key| keeps_a_count(history, key));
@@ -224,7 +228,8 @@ impl Moment<'_> {
     }
 
     fn verdict_is_true(&mut self, raft: &Path, job: &JobKey) {
-        let (history, subject) = (self.history, format!("job {job}"));
+        let history = self.history;
+        let subject = format!("job {job}");
         let answer = diagnose(raft, history.now().index, Some(job));
         self.note(Rule::Answers, &subject, answer.as_ref().map(drop).map_err(String::clone));
         let Ok(answer) = answer else { return };

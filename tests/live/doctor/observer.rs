@@ -30,9 +30,15 @@ fn drop_nulls(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|_, field| !field.is_null());
-            fields.values_mut().for_each(drop_nulls);
+            for value in fields.values_mut() {
+                drop_nulls(value);
+            }
         }
-        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        Value::Array(items) => {
+            for value in items.iter_mut() {
+                drop_nulls(value);
+            }
+        }
         _ => {}
     }
 }
@@ -65,7 +71,8 @@ impl<'a> Observer<'a> {
 
     fn try_sample(&mut self) -> Result<Sample, String> {
         let tick = self.agent.send("PUT", "var/clock", &json!({"Items": {"tick": self.newest.to_string()}}))?;
-        let (index, time) = (tick["ModifyIndex"].as_u64().unwrap(), tick["ModifyTime"].as_i64().unwrap());
+        let index = tick["ModifyIndex"].as_u64().unwrap();
+        let time = tick["ModifyTime"].as_i64().unwrap();
         let allocations = self.get("allocations?namespace=*")?.body;
         let deployments = self.get("deployments?namespace=*")?.body;
         let evaluations = self.get("evaluations?namespace=*&filter=Status+!%3D+%22complete%22")?.body;
@@ -125,7 +132,8 @@ impl<'a> Observer<'a> {
                 services.extend(rows::<Registration>(self.get(&path)?.body));
             }
         }
-        (self.services, self.services_index) = (services, listing.index.unwrap_or_default());
+        self.services = services;
+        self.services_index = listing.index.unwrap_or_default();
         Ok(())
     }
 }

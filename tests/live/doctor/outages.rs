@@ -69,9 +69,11 @@ impl<'r> Outages<'r> {
         };
         let mut seen = BTreeSet::new();
         let in_group = self.failures.iter().filter(|failure| failure.allocation.task_group == group.name);
-        let losses = Vec::from_iter(in_group.filter(may_begin_outage).filter(|loss| seen.insert(&loss.allocation.id)));
+        let losses: Vec<_> =
+            in_group.filter(may_begin_outage).filter(|loss| seen.insert(&loss.allocation.id)).into_iter().collect();
         losses.iter().any(|loss| {
-            let times = Vec::from_iter(losses.iter().filter(|other| loss.is_alike_in_group(other)).map(|one| one.time));
+            let times: Vec<_> =
+                losses.iter().filter(|other| loss.is_alike_in_group(other)).map(|one| one.time).collect();
             let Some(longest_gap) = times.windows(2).map(|pair| pair[1] - pair[0]).max() else { return false };
             let wait = (3 * longest_gap).max(SHORTEST_GROUP_RECOVERY) + GRACE;
             times.len() > group.count / 2 && self.timeline.may_be_short(Window { from: now - wait, to: now })
@@ -199,7 +201,7 @@ mod tests {
         let first_starts = |events: &[Event]| {
             let samples = service(1, &[events]);
             let outages = outages(&samples);
-            Vec::from_iter(outages.certain.iter().map(|outage| outages.is_first_start(*outage)))
+            outages.certain.iter().map(|outage| outages.is_first_start(*outage)).collect::<Vec<_>>()
         };
         let restart = [("Started", 11.0), ("Restart Signaled", 31.0), ("Terminated", 31.0), ("Started", 41.0)];
         assert_eq!(first_starts(&restart), [true, false]);
@@ -217,7 +219,9 @@ mod tests {
         let mut samples = service(1, &[&[START, ("Terminated", 21.0)]]);
         for sample in samples.iter_mut().filter(|sample| sample.time >= 40 * SECOND) {
             let job = &mut sample.jobs[0];
-            (job.stop, job.version, job.submit_time) = (true, 1, 39 * SECOND);
+            job.stop = true;
+            job.version = 1;
+            job.submit_time = 39 * SECOND;
         }
         assert_eq!(certain(&samples)[1..], [(21.5, 39.0)]);
     }

@@ -185,7 +185,8 @@ impl Planner {
     }
 
     fn add_job(&mut self, namespace: &str, id: &str, kind: Kind, is_control: bool) -> JobNumber {
-        let (number, flag) = (self.plan.jobs.len(), self.one_in(2));
+        let number = self.plan.jobs.len();
+        let flag = self.one_in(2);
         let rolling = Rollout::Rolling { auto_revert: self.one_in(3) };
         let rollout = match kind {
             Kind::Service => self.pick(&[
@@ -229,7 +230,8 @@ impl Planner {
             if kind == Kind::Worker {
                 group.restart = Restart::Forever;
             } else if job.is_batch() && !self.one_in(4) {
-                (group.restart, group.reschedule) = (Restart::Once, Reschedule::Never);
+                group.restart = Restart::Once;
+                group.reschedule = Reschedule::Never;
             }
             job.groups.push(group);
         }
@@ -242,7 +244,8 @@ impl Planner {
         let [new, old] = ["billing", "gateway"].map(|id| self.add_job("default", id, Kind::Service, false));
         self.plan.late_jobs.push(new);
         for job in [new, old] {
-            let (defect, second) = (self.pick(&DEFECTS), self.dice.below(10));
+            let defect = self.pick(&DEFECTS);
+            let second = self.dice.below(10);
             let spec = &mut self.plan.jobs[job];
             // A rollback would repair the job, and only a deployment makes the API show a failing check.
             let hides_check = spec.rollout == Rollout::NoDeployment && matches!(defect, Defect::FailingCheck { .. });
@@ -305,7 +308,8 @@ impl Planner {
     fn add_template_restarts(&mut self) {
         let job = self.add_small_job("prices", Kind::Service);
         self.plan.jobs[job].groups[0].input = Some(Input::Variable("nomad/jobs/prices".into()));
-        let (start, pause) = (self.dice.below(30), self.pick(&[9, 14, 22]));
+        let start = self.dice.below(30);
+        let pause = self.pick(&[9, 14, 22]);
         for write in 0..1 + self.dice.below(5) {
             self.at(start + write * pause, Act::WriteVariables(job));
         }
@@ -318,7 +322,8 @@ impl Planner {
         // None of these includes the server's node, where the controls run.
         self.plan.jobs[job].placement =
             self.pick(&[Placement::Class("general"), Placement::Datacenter("dc2"), Placement::Pool("edge")]);
-        let (start, is_drain) = (5 + self.dice.below(40), !self.one_in(3));
+        let start = 5 + self.dice.below(40);
+        let is_drain = !self.one_in(3);
         let kills = if kind == periodic { 1 + self.dice.below(3) } else { 1 };
         for second in (start..).step_by(20).take(kills) {
             if is_drain {
@@ -350,8 +355,10 @@ impl Planner {
     fn add_rollbacks(&mut self) {
         let job = self.add_small_job("checkout", Kind::Service);
         let spec = &mut self.plan.jobs[job];
-        (spec.rollout, spec.groups[0].restart) = (Rollout::QuickRevert, Restart::Once);
-        let (start, attempts) = (self.dice.below(15), self.pick(&[1, 2, 3, 3]));
+        spec.rollout = Rollout::QuickRevert;
+        spec.groups[0].restart = Restart::Once;
+        let start = self.dice.below(15);
+        let attempts = self.pick(&[1, 2, 3, 3]);
         for second in (start..).step_by(36).take(attempts) {
             let defect = self.pick(&[Defect::Crash, Defect::MissingCommand, Defect::FailingPrestart]);
             self.at(second, Act::SetDefect(job, Some(defect)));
@@ -361,7 +368,8 @@ impl Planner {
 
     fn job_fault(&mut self, job: JobNumber, targets: &[JobNumber]) -> Fault {
         let fault = |acts, repair| Fault { acts, repair: Some(repair) };
-        let (provider, service) = (targets[0], self.pick(&targets[..3]));
+        let provider = targets[0];
+        let service = self.pick(&targets[..3]);
         match self.dice.below(12) {
             0..=3 => {
                 let scope = self.pick(&[Scope::All, Scope::FirstAllocation, Scope::OneNode]);
@@ -372,7 +380,9 @@ impl Planner {
             7 => {
                 let spec = &mut self.plan.jobs[job];
                 let input = Some(Input::Variable(format!("nomad/jobs/{}", spec.key.id)));
-                spec.groups.iter_mut().for_each(|group| group.input.clone_from(&input));
+                for group in spec.groups.iter_mut() {
+                    group.input.clone_from(&input);
+                }
                 fault(vec![Act::DeleteVariables(job), Act::ReplaceAllocation(job)], Act::WriteVariables(job))
             }
             8 => fault(vec![Act::Stop { job: provider, purge: self.one_in(2) }], Act::Deploy(provider)),
@@ -405,7 +415,8 @@ impl Planner {
     fn add_activity(&mut self, spared: &[JobNumber]) {
         let jobs: Vec<JobNumber> = (1..self.plan.jobs.len()).filter(|job| !spared.contains(job)).collect();
         for _ in 0..10 {
-            let (job, second) = (self.pick(&jobs), self.dice.below(DURATION - 10));
+            let job = self.pick(&jobs);
+            let second = self.dice.below(DURATION - 10);
             let act = match self.dice.below(10) {
                 0..=2 if self.plan.jobs[job].is_service() => Act::Scale { job, count: self.dice.below(4) },
                 3 | 4 => Act::RestartAllocation(job),
@@ -417,7 +428,8 @@ impl Planner {
             self.at(second, act);
         }
         if self.one_in(2) {
-            let (client, second) = (self.spare_client(), self.dice.below(DURATION - 40));
+            let client = self.spare_client();
+            let second = self.dice.below(DURATION - 40);
             self.at(second, Act::Drain(client));
             self.at(second + 20, Act::EndDrain(client));
         }

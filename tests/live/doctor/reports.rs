@@ -156,7 +156,8 @@ fn ignores_stop(sample: &Sample, id: &str) -> bool {
 }
 
 fn may_linger(history: History<'_>, key: &JobKey) -> bool {
-    let (now, deployments) = (history.now(), history.deployments_of(key));
+    let now = history.now();
+    let deployments = history.deployments_of(key);
     let is_unwanted = |sample: &Sample, id: &str| {
         sample.job(key).is_none_or(|job| job.stop)
             || !sample.allocations.iter().any(|row| row.id == id && row.desired_status == "run")

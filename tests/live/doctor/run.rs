@@ -39,13 +39,15 @@ pub fn record(seed: u64, dir: &Path) {
     let server = cluster::start_server();
     let site = Site { switches: server.path("switches"), check_port: cluster::open_check_port() };
     fs::create_dir(&site.switches).unwrap();
-    let (clients, observer) = (cluster::start_clients(&server), Observer::new(&server));
+    let clients = cluster::start_clients(&server);
+    let observer = Observer::new(&server);
     let mut acts: Vec<String> = jobs.iter().enumerate().map(|(number, job)| format!("job {number}: {job:?}")).collect();
     let mut run =
         Run { server: &server, clients, site, jobs, observer, samples: Vec::new(), variable_writes: 0, drained: None };
     run.warm_up(&late_jobs);
 
-    let (start, mut steps) = (Instant::now(), steps.into_iter().peekable());
+    let start = Instant::now();
+    let mut steps = steps.into_iter().peekable();
     let second = || start.elapsed().as_secs() as usize;
     while second() < DURATION {
         while let Some(step) = steps.next_if(|step| step.second <= second()) {
@@ -80,7 +82,8 @@ impl Run<'_> {
                 self.deploy(job).unwrap();
             }
         }
-        let (start, mut settled_polls) = (Instant::now(), 0);
+        let start = Instant::now();
+        let mut settled_polls = 0;
         while settled_polls < 3 && start.elapsed() < WARM_UP_LIMIT {
             self.poll();
             let is_settled = self.latest().deployments.iter().all(|deployment| deployment.status == "successful");
@@ -173,7 +176,8 @@ impl Run<'_> {
 
     fn steer_deployment(&self, job: JobNumber, action: &str, mut request: Value) -> Outcome {
         let deployment = self.server.send("GET", &self.job_path(job, "/deployment"), &Value::Null)?;
-        let (id, namespace) = (text(&deployment, "ID"), text(&deployment, "Namespace"));
+        let id = text(&deployment, "ID");
+        let namespace = text(&deployment, "Namespace");
         request["DeploymentID"] = json!(id);
         self.put(&format!("deployment/{action}/{id}?namespace={namespace}"), request)
     }

@@ -49,7 +49,8 @@ pub fn last_ended<'r>(history: History<'r>, key: &JobKey) -> Vec<BatchRun<'r>> {
     let mut runs = runs(history, key);
     runs.retain(|run| run.state != RunState::UnderWay);
     let Some(newest) = runs.iter().rposition(|run| run.state != RunState::Unknown) else { return runs };
-    let (launch, end) = (runs[newest].job.create_index, runs[newest].last_event);
+    let launch = runs[newest].job.create_index;
+    let end = runs[newest].last_event;
     runs.retain(|run| run.job.create_index >= launch || run.last_event >= end);
     runs
 }

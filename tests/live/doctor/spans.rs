@@ -58,7 +58,8 @@ impl<'r> JobSpans<'r> {
     }
 
     pub fn start(&self, problem: &Problem) -> Outcome {
-        let (since, timeline) = (problem.lead.since.nanos(), &self.outages.timeline);
+        let since = problem.lead.since.nanos();
+        let timeline = &self.outages.timeline;
         let is_new_want = timeline.wants_change(Window { from: since - LATE_START - LOG_LAG, to: since });
         let delay = if is_new_want { LATE_START + LOG_LAG } else { LOG_LAG };
         if let Some(outage) = self.outages.surrounding(since, delay, 0) {
@@ -127,7 +128,8 @@ impl<'r> JobSpans<'r> {
             let was_only_starting = self.covered(problem).all(|outage| self.outages.is_first_start(outage));
             return require(was_only_starting, || "it has no shortfall, although the job was short".into());
         };
-        let (span, timeline) = (self.span(problem), &self.outages.timeline);
+        let span = self.span(problem);
+        let timeline = &self.outages.timeline;
         let (Ok(working), Ok(wanted)) = (usize::try_from(claim.working), usize::try_from(claim.wanted)) else {
             return Err(format!("its count is {} of {}", claim.working, claim.wanted));
         };
@@ -137,7 +139,8 @@ impl<'r> JobSpans<'r> {
         require(possible.contains(&(seconds * SECOND)), || {
             // An open problem gets longer with every moment, and one complaint is enough for it.
             let side = if seconds * SECOND < *possible.start() { "short" } else { "long" };
-            let (least, most) = (possible.start() / SECOND, possible.end() / SECOND);
+            let least = possible.start() / SECOND;
+            let most = possible.end() / SECOND;
             let numbers = format!(": {seconds} s, not {least} to {most} s");
             let numbers = if problem.open { "" } else { &numbers };
             format!("its time at {working} of {wanted} is too {side}{numbers}")
@@ -178,7 +181,8 @@ fn may_be_at(stretch: &Stretch, present: usize, wanted: usize) -> bool {
 fn lowest(timeline: &Timeline, span: Window, present: usize, wanted: usize) -> Outcome {
     let is_lower = |stretch: &&Stretch| stretch.is_surely_short && *stretch.present.end() < present;
     if let Some(lower) = timeline.during(span.widened(-LOG_LAG)).find(is_lower) {
-        let (count, time) = (lower.present.end(), clock(lower.window.from));
+        let count = lower.present.end();
+        let time = clock(lower.window.from);
         return Err(format!("the lowest count is not {present} of {wanted}: it was {count} at {time}"));
     }
     let occurred = timeline.during(span.widened(LOG_LAG)).any(|stretch| may_be_at(stretch, present, wanted));

@@ -59,7 +59,8 @@ impl TaskState {
 
     /// An exit after a requested stop or restart does not count as a failure, whatever its code.
     pub fn failure_events(&self) -> Vec<&TaskEvent> {
-        let (mut failures, mut is_requested) = (Vec::new(), false);
+        let mut failures = Vec::new();
+        let mut is_requested = false;
         for (position, event) in self.events.iter().enumerate() {
             let is_failure = match event.kind.as_str() {
                 // The request may have been the event that dropped off the list.
@@ -85,7 +86,9 @@ impl TaskState {
 
     /// When the client decided to restart the task, and why.
     pub fn restart_events(&self) -> Vec<(i64, RestartCause)> {
-        let (failures, mut restarts, mut cause) = (self.failures(), Vec::new(), RestartCause::Other);
+        let failures = self.failures();
+        let mut restarts = Vec::new();
+        let mut cause = RestartCause::Other;
         for event in &self.events {
             match event.kind.as_str() {
                 "Restarting" => restarts.push((event.time, std::mem::replace(&mut cause, RestartCause::Other))),

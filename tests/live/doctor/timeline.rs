@@ -153,8 +153,8 @@ fn tracks<'r>(history: History<'r>, key: &JobKey, standard: Standard) -> BTreeMa
     let mut earlier: Option<&Sample> = None;
     for sample in history.0 {
         let gap = Window { from: earlier.map_or(0, |earlier| earlier.time), to: sample.last_time() };
-        let (wanted_before, wanted) =
-            (earlier.map(|earlier| wants(earlier, key)).unwrap_or_default(), wants(sample, key));
+        let wanted_before = earlier.map(|earlier| wants(earlier, key)).unwrap_or_default();
+        let wanted = wants(sample, key);
         for slot in wanted_before.keys().chain(wanted.keys()).collect::<BTreeSet<_>>() {
             let [before, after] = [&wanted_before, &wanted].map(|wants| wants.get(slot).copied().unwrap_or(0));
             if before != after {
@@ -167,7 +167,8 @@ fn tracks<'r>(history: History<'r>, key: &JobKey, standard: Standard) -> BTreeMa
             let own = sample.allocations.iter().filter(|row| row.namespace == key.namespace && row.job == key.id);
             own.map(|row| (row.id.as_str(), row)).collect::<BTreeMap<_, _>>()
         };
-        let (rows_before, rows) = (earlier.map(rows).unwrap_or_default(), rows(sample));
+        let rows_before = earlier.map(rows).unwrap_or_default();
+        let rows = rows(sample);
         for (id, row) in rows_before.iter().chain(&rows).collect::<BTreeMap<_, _>>() {
             let slot = Slot { group: &row.task_group, node: is_system.then_some(&row.node) };
             let change = change(rows_before.get(id).copied(), rows.get(id).copied(), gap, standard);
@@ -214,7 +215,8 @@ fn submission(before: Option<&Job>, after: Option<&Job>, gap: Window) -> Window 
 /// What happened to an allocation between two samples. `None` if it counted all the time, or at no time.
 fn change(before: Option<&Allocation>, after: Option<&Allocation>, gap: Window, standard: Standard) -> Option<Change> {
     let counts = |row: &Allocation| if standard == Standard::Working { row.is_working() } else { row.is_running() };
-    let (counted, counts) = (before.is_some_and(counts), after.is_some_and(counts));
+    let counted = before.is_some_and(counts);
+    let counts = after.is_some_and(counts);
     let Some(after) = after else {
         return counted.then_some(Change { window: gap, meanwhile: 0..=1, after: 0 });
     };

@@ -76,9 +76,12 @@ pub fn record(seed: u64, dir: &Path) {
     let snapshot_second = plan.snapshot_second;
     let heartbeat_grace = if plan.needs_missed_heartbeats() { FLAPPING_GRACE } else { USUAL_GRACE };
     let mut run = Run::start(plan, heartbeat_grace);
-    let (mut second, mut seconds_left) = (0, AFTERMATH);
+    let mut second = 0;
+    let mut seconds_left = AFTERMATH;
     while seconds_left > 0 {
-        scripts.iter_mut().for_each(|script| run.advance_script(script));
+        for script in scripts.iter_mut() {
+            run.advance_script(script);
+        }
         run.pass_second();
         second += 1;
         if second == snapshot_second {
@@ -110,7 +113,9 @@ impl Run {
     /// Returns when all jobs that exist from the start work.
     fn start(plan: Plan, heartbeat_grace: u32) -> Self {
         let mut server = Server::start(heartbeat_grace);
-        plan.senders.iter().for_each(|name| server.add_token(name));
+        for name in plan.senders.iter() {
+            server.add_token(name);
+        }
         for name in &plan.namespaces {
             server.configure("namespace", &json!({"Name": name}));
         }
@@ -208,7 +213,9 @@ impl Run {
         self.watch_nodes();
         self.advance_allocations();
         self.watch_allocations();
-        self.clients.values_mut().for_each(Client::report_changes);
+        for client in self.clients.values_mut() {
+            client.report_changes();
+        }
         self.finish_maintenance();
     }
 
@@ -248,7 +255,8 @@ impl Run {
                     is_exposed.then_some(&harm.failure)
                 });
                 if let Some(harm) = harm.filter(|_| was_hit) {
-                    let (object, allocation) = (allocation.job.clone(), Some(allocation.id.clone()));
+                    let object = allocation.job.clone();
+                    let allocation = Some(allocation.id.clone());
                     self.truth.note_hit(harm.fault, Hit { object, allocation, after: self.index });
                 }
             }

@@ -220,8 +220,8 @@ impl Display for Score<'_> {
         writeln!(f, "  faults of an act that get that act: {}", self.explained())?;
         writeln!(f, "  faults that need a proof and get it: {}", self.proven())?;
         writeln!(f, "  dependent jobs that are linked to their root: {}", self.linked())?;
-        let (suspected, problems) =
-            (sum(|verdict| verdict.suspected_innocents.len()), sum(|verdict| verdict.problems.len()));
+        let suspected = sum(|verdict| verdict.suspected_innocents.len());
+        let problems = sum(|verdict| verdict.problems.len());
         writeln!(f, "  problems with an innocent suspect at any moment or stage: {suspected} of {problems}")?;
         let innocent: usize = faults.iter().map(|fault| fault.count(Blame::Innocent)).sum();
         let scored: usize = faults.iter().map(|fault| fault.blames.len()).sum();

@@ -66,7 +66,8 @@ impl Server {
     }
 
     pub fn of_version(version: &'static str, heartbeat_grace: u32) -> Self {
-        let (dir, ports) = (tempfile::tempdir().unwrap(), Ports::free());
+        let dir = tempfile::tempdir().unwrap();
+        let ports = Ports::free();
         let process = spawn(version, ports, &settings(heartbeat_grace, WHOLE_LOG), dir.path());
         let root = eventually(|| http::request(ports.http, "", "POST", "acl/bootstrap", &Value::Null).ok());
         let root = text(&root.expect("no leader").body, "SecretID").to_owned();

@@ -62,7 +62,7 @@ fn run_steps(
 /// GitHub starts a shell for each step. GitLab runs all lines of a script in one shell, so they count as one step.
 fn steps_of(job: &Value) -> Vec<Value> {
     match job["script"].as_array() {
-        Some(lines) => vec![Vec::from_iter(lines.iter().filter_map(command_of)).join("\n").into()],
+        Some(lines) => vec![lines.iter().filter_map(command_of).collect::<Vec<_>>().join("\n").into()],
         None => job["steps"].as_array().unwrap().clone(),
     }
 }

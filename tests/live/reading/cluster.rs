@@ -130,7 +130,8 @@ impl Cluster {
         };
         let recommended = token("recommended", include_str!("../../../deploy/nomad/raftscope-read.policy.hcl"));
         let narrow = token("narrow", "namespace \"shop\" { policy = \"read\" }");
-        let (sent, nomad) = (Arc::<Mutex<Vec<Vec<u8>>>>::default(), agent.ports.http);
+        let sent = Arc::<Mutex<Vec<Vec<u8>>>>::default();
+        let nomad = agent.ports.http;
         let record = sent.clone();
         let proxy = format!("http://127.0.0.1:{}", listen(move |client| forward(client, nomad, &record)));
         Cluster { agent, recommended, narrow, proxy, sent, is_cart_broken: Arc::default() }
@@ -141,7 +142,7 @@ impl Cluster {
         let is_broken = self.is_cart_broken.clone();
         let port = listen(move |mut stream| {
             let head = BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
-            let head = String::from_iter(head);
+            let head: String = head.into_iter().collect();
             let passes =
                 head.starts_with("GET /ok") || (head.starts_with("GET /cart") && !is_broken.load(Ordering::SeqCst));
             let (status, body) = if passes { ("200 OK", "fine") } else { ("503 Unavailable", "out of order") };
@@ -211,7 +212,8 @@ pub fn listen(serve: impl Fn(TcpStream) + Clone + Send + 'static) -> u16 {
 
 fn forward(mut client: TcpStream, port: u16, sent: &Mutex<Vec<Vec<u8>>>) {
     let mut server = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    let (mut answers, mut back) = (server.try_clone().unwrap(), client.try_clone().unwrap());
+    let mut answers = server.try_clone().unwrap();
+    let mut back = client.try_clone().unwrap();
     std::thread::spawn(move || std::io::copy(&mut answers, &mut back));
     let position = {
         let mut sent = sent.lock().unwrap();

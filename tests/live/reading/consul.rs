@@ -64,7 +64,7 @@ impl Lab {
         let is_broken = self.is_late_broken.clone();
         let port = listen(move |mut stream| {
             let head = BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
-            let head = String::from_iter(head);
+            let head: String = head.into_iter().collect();
             let passes =
                 head.starts_with("GET /ok") || (head.starts_with("GET /late") && !is_broken.load(Ordering::SeqCst));
             let _ = write!(stream, "HTTP/1.0 {} X\r\nContent-Length: 0\r\n\r\n", if passes { 200 } else { 500 });

@@ -7,7 +7,8 @@ use crate::agent::{eventually, stdout_of};
 use crate::process::{AgentProcess, Ports, Role, Settings, program};
 
 pub fn requires_both_certificates(version: &str) {
-    let (dir, ports) = (tempfile::tempdir().unwrap(), Ports::free());
+    let dir = tempfile::tempdir().unwrap();
+    let ports = Ports::free();
     for line in ["tls ca create", "tls cert create -server", "tls cert create -cli"] {
         stdout_of(Command::new(program(version)).env_clear().args(line.split(' ')).current_dir(dir.path()));
     }

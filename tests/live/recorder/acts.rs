@@ -58,18 +58,23 @@ impl Users {
     }
 
     pub fn go_back_to(&mut self, Memory(tokens, running): Memory) {
-        (self.tokens, self.running) = (tokens, running);
+        self.tokens = tokens;
+        self.running = running;
     }
 
     pub fn perform(&mut self, count: usize, cluster: &Cluster, dice: &mut Dice) {
         cluster.leader();
-        (0..count).for_each(|_| eventually(|| self.attempt(cluster, dice)).expect("every request fails"));
+        for _ in 0..count {
+            eventually(|| self.attempt(cluster, dice)).expect("every request fails");
+        }
     }
 
     fn attempt(&mut self, cluster: &Cluster, dice: &mut Dice) -> Option<()> {
         let user = self.tokens[dice.below(self.tokens.len())].clone();
-        let (secret, unique) = (text(&user, "SecretID"), self.acts.len() + self.failures);
-        let (mut target, mut file) = (format!("app{}", dice.below(12)), None);
+        let secret = text(&user, "SecretID");
+        let unique = self.acts.len() + self.failures;
+        let mut target = format!("app{}", dice.below(12));
+        let mut file = None;
         let put = |path, body, kinds| Request { method: "PUT", path, body, kinds };
         let delete = |path, kinds| Request { method: "DELETE", path, body: Value::Null, kinds };
         let request = match dice.below(12) {

@@ -34,7 +34,9 @@ impl Cluster {
     }
 
     fn bootstrap(&mut self) {
-        (0..3).for_each(|n| self.spawn(n));
+        for n in 0..3 {
+            self.spawn(n);
+        }
         self.root = eventually(|| self.request("", "POST", "acl/bootstrap", &Value::Null)).expect("no leader").body;
         let keys = || self.request(text(&self.root, "SecretID"), "GET", "operator/keyring/keys", &Value::Null);
         eventually(|| keys().filter(|keys| has_active_key(&keys.body))).expect("no keyring");
@@ -42,8 +44,12 @@ impl Cluster {
 
     /// Starts a new cluster in the place of this one.
     pub fn lose_all_servers(&mut self) {
-        (0..3).for_each(|n| self.kill(n));
-        (0..3).for_each(|n| std::fs::remove_dir_all(self.dir().join(format!("s{n}"))).unwrap());
+        for n in 0..3 {
+            self.kill(n);
+        }
+        for n in 0..3 {
+            std::fs::remove_dir_all(self.dir().join(format!("s{n}"))).unwrap();
+        }
         self.bootstrap();
     }
 
@@ -78,7 +84,8 @@ impl Cluster {
              server_join {{\nretry_join = {peers:?}\nretry_interval = \"1s\"\n}}\n}}\n\
              autopilot {{\ncleanup_dead_servers = false\n}}\n"
         );
-        let (name, ports) = (&format!("s{n}"), self.servers[n].ports);
+        let name = &format!("s{n}");
+        let ports = self.servers[n].ports;
         let settings = Settings { version: VERSION, name, role: Role::Server, ports, more };
         self.servers[n].process = Some(AgentProcess::spawn(&settings, &self.dir().join(name)));
         eventually(|| TcpStream::connect(("127.0.0.1", ports.http)).ok()).expect("the server does not start");

@@ -37,20 +37,25 @@ fn is_listed(act: &Act, event: &Value) -> bool {
 #[test]
 #[ignore = "needs Nomad 1.11.3"]
 fn every_act_of_both_clusters_is_recorded_once() {
-    let (mut cluster, mut dice) = (Cluster::start(), Dice(seed(0x5eed_0043)));
+    let mut cluster = Cluster::start();
+    let mut dice = Dice(seed(0x5eed_0043));
     cluster.elect_until(5);
-    let (mut recorder, mut users) = (Recorder::start(&cluster, 0), Users::new(&cluster));
-    let (mut undone, mut orders) = (Vec::new(), Vec::new());
+    let mut recorder = Recorder::start(&cluster, 0);
+    let mut users = Users::new(&cluster);
+    let mut undone = Vec::new();
+    let mut orders = Vec::new();
     for wanted in [Ordering::Less, Ordering::Greater, Ordering::Equal] {
         users.perform(20, &cluster, &mut dice);
         let _ = fs::remove_file(cluster.dir().join("backup.snap"));
         stdout_of(&mut cluster.nomad("operator snapshot save backup.snap"));
-        let (saved, first_lost) = (users.memory(), users.acts.len());
+        let saved = users.memory();
+        let first_lost = users.acts.len();
         users.perform(15, &cluster, &mut dice);
         record(&mut recorder, &cluster, users.acts.last().unwrap());
         undone.extend(first_lost..users.acts.len());
 
-        let (term, root) = (cluster.term(), cluster.root.clone());
+        let term = cluster.term();
+        let root = cluster.root.clone();
         cluster.lose_all_servers();
         cluster.elect_until(term.saturating_add_signed(wanted as i64) * u64::from(wanted != Ordering::Less));
         orders.push(cluster.term().cmp(&term));

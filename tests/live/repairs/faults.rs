@@ -164,7 +164,8 @@ impl TestJob<'_> {
 
     /// By Nomad's API, the current version runs in full, and its deployment has succeeded if it has one.
     fn works(&self) -> bool {
-        let (job, deployment) = (self.get(""), self.get("/deployment"));
+        let job = self.get("");
+        let deployment = self.get("/deployment");
         let runs = |alloc: &&Value| {
             alloc["JobVersion"] == job["Version"]
                 && alloc["DesiredStatus"] == "run"
@@ -217,7 +218,8 @@ fn drain_its_node(job: &TestJob<'_>) {
 /// Nomad does not replace the stopped allocation of a system job.
 fn stop_its_allocation(job: &TestJob<'_>) {
     let mut spec = job.spec(SLEEP);
-    (spec["Type"], spec["TaskGroups"][0]["Update"]) = (json!("system"), Value::Null);
+    spec["Type"] = json!("system");
+    spec["TaskGroups"][0]["Update"] = Value::Null;
     job.start_steadily(&spec);
     nomad(job.agent, &format!("alloc stop -detach -namespace={} {}", job.namespace, text(&job.allocs()[0], "ID")));
 }

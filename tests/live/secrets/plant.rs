@@ -152,7 +152,9 @@ impl<'a> Planter<'a> {
         };
         await_event("script", "Task started");
         self.nomad(&format!("var put nomad/jobs/quoted-script key={ENCRYPTED}"));
-        FAILING_TASKS.iter().for_each(|(name, _, words)| await_event(name, words));
+        for (name, _, words) in FAILING_TASKS.iter() {
+            await_event(name, words);
+        }
         // For `restarts` to have something to print.
         self.nomad("job restart -yes -on-error=fail quoted-script");
         await_event("script", "Restart Signaled");
@@ -257,7 +259,11 @@ impl<'a> Planter<'a> {
 /// A server writes an ingress gateway to Consul before it accepts the job. This answers at the agent's Consul port.
 fn stand_in_for_consul(agent: &Agent) {
     let listener = TcpListener::bind(("127.0.0.1", agent.ports.unused)).unwrap();
-    std::thread::spawn(move || listener.incoming().flatten().for_each(|stream| _ = accept_config_entry(&stream)));
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let _ = accept_config_entry(&stream);
+        }
+    });
 }
 
 fn accept_config_entry(mut stream: &TcpStream) -> std::io::Result<()> {

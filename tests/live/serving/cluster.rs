@@ -54,7 +54,8 @@ struct Client {
 
 impl Client {
     fn new(situation: &Situation, server: &Agent) -> Self {
-        let (name, ports) = (node_of(situation), Ports::free());
+        let name = node_of(situation);
+        let ports = Ports::free();
         Client {
             name,
             fault: situation.fault,
@@ -67,7 +68,8 @@ impl Client {
     }
 
     fn start(&mut self, server: &Agent) {
-        let (ports, rpc) = (self.task_ports.settings(), server.ports.rpc);
+        let ports = self.task_ports.settings();
+        let rpc = server.ports.rpc;
         let more = &format!("{QUIET}\nclient {{\n{ports}\nservers = [\"127.0.0.1:{rpc}\"]\n}}");
         let settings = Settings { version: VERSION, name: self.name, role: Role::Client, ports: self.ports, more };
         self.process = Some(AgentProcess::spawn(&settings, Path::new(&server.path(self.name))));

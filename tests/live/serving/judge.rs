@@ -80,7 +80,8 @@ fn judge_recovery(truth: &Truth<'_>, recovery: i64) -> Option<Contradiction> {
             State::Starting => {}
             State::Down if tick.from < recovery + LOG_LAG => {}
             State::Down => {
-                let (recovery, down) = (clock(recovery), clock(tick.from));
+                let recovery = clock(recovery);
+                let down = clock(tick.from);
                 let text = format!("it claims a recovery at {recovery}, but a group still did not answer at {down}");
                 return Some(Contradiction { rule: Rule::FalseRecovery, text });
             }

@@ -11,7 +11,8 @@ use crate::http;
 
 /// Adds one tick to the record. Its last step writes a variable, because the log's time advances only with its entries.
 pub fn sample(server: &Agent, record: &mut Record) {
-    let (tick, from) = (record.ticks.len(), UNIX_EPOCH.elapsed().unwrap().as_nanos() as i64);
+    let tick = record.ticks.len();
+    let from = UNIX_EPOCH.elapsed().unwrap().as_nanos() as i64;
     for row in server.get("allocations").as_array().unwrap() {
         let job = record.jobs.iter_mut().find(|job| row["JobID"] == job.situation.job).unwrap();
         let allocation = find_or_add(job, row, server, tick);
@@ -20,7 +21,8 @@ pub fn sample(server: &Agent, record: &mut Record) {
     }
     let variable = json!({"Items": {"tick": tick.to_string()}});
     let written = eventually(|| server.send("PUT", "var/clock", &variable).ok()).expect("the server refuses a write");
-    let (to, index) = (written["ModifyTime"].as_i64().unwrap(), written["ModifyIndex"].as_u64().unwrap());
+    let to = written["ModifyTime"].as_i64().unwrap();
+    let index = written["ModifyIndex"].as_u64().unwrap();
     record.ticks.push(Tick { from, to, index });
 }
 
@@ -64,7 +66,8 @@ fn probe(allocation: &Allocation) -> Reply {
 /// The API shows only the last ten events of a task, so they are collected over the whole run.
 fn add_events(allocation: &mut Allocation, row: &Value, tick: usize) {
     for event in row["TaskStates"][TASK]["Events"].as_array().into_iter().flatten() {
-        let (kind, time) = (text(event, "Type"), event["Time"].as_i64().unwrap());
+        let kind = text(event, "Type");
+        let time = event["Time"].as_i64().unwrap();
         if !allocation.events.iter().any(|known| known.time == time && known.kind == kind) {
             let message = text(event, "DisplayMessage").to_owned();
             allocation.events.push(Event { kind: kind.to_owned(), message, time, tick });

@@ -59,7 +59,8 @@ pub fn record(seed: u64, dir: &Path) {
     let mut run = Run::new(&situations);
     run.warm_up();
 
-    let (start, mut acts) = (Instant::now(), timetable(&situations).into_iter().peekable());
+    let start = Instant::now();
+    let mut acts = timetable(&situations).into_iter().peekable();
     while start.elapsed().as_secs() < DURATION {
         while let Some((_, act)) = acts.next_if(|(second, _)| *second <= start.elapsed().as_secs()) {
             run.perform(&act);

@@ -110,7 +110,8 @@ impl Fault {
     }
 
     fn draw_repair(self, dice: &mut Dice) -> Option<Repair> {
-        let (deploy, outside) = (Some(Repair::Deploy), Some(Repair::Outside));
+        let deploy = Some(Repair::Deploy);
+        let outside = Some(Repair::Outside);
         match self {
             Fault::BadDeploy | Fault::SlowStart => pick(&[None, deploy], dice),
             Fault::LaterFailure => pick(&[None, deploy, outside], dice),

@@ -145,7 +145,8 @@ impl<'a> GroupHistory<'a> {
         let first_up = states.iter().position(answers).unwrap_or(states.len());
         states[..first_up].fill(State::Starting);
         for Stretch { first, last } in outages(&states) {
-            let (states, ticks) = (&mut states[first..=last], &self.ticks[first..=last]);
+            let states = &mut states[first..=last];
+            let ticks = &self.ticks[first..=last];
             if least_time(states, ticks, |state| state == State::Down) < SHORTEST_OUTAGE + LOG_LAG {
                 states.fill(State::DownBriefly);
             }
@@ -251,7 +252,8 @@ impl<'a> GroupHistory<'a> {
 
     /// Returns the replies during a run, with the numbers of their ticks.
     fn replies(&self, run: &TaskRun<'_>) -> impl Iterator<Item = (usize, Reply)> {
-        let (start, end) = (run.start, self.end(run));
+        let start = run.start;
+        let end = self.end(run);
         let during = self.ticks.iter().enumerate().filter(move |(_, tick)| start <= tick.from && tick.to <= end);
         during.filter_map(|(number, _)| Some((number, run.allocation.sample(number)?.1)))
     }

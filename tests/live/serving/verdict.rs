@@ -128,7 +128,8 @@ pub struct Verdict {
 
 impl Verdict {
     pub fn of(dir: &Path) -> Self {
-        let (record, raft) = (Record::read(dir), dir.join("raft"));
+        let record = Record::read(dir);
+        let raft = dir.join("raft");
         let moments: Vec<Moment<'_>> =
             ticks_to_ask_about(&record).par_iter().map(|tick| Moment::new(&raft, &record.ticks[..=*tick])).collect();
         let mut verdict = Verdict::default();

@@ -86,11 +86,15 @@ impl Generator<'_> {
 
     fn task_constraints(&mut self) -> Vec<Value> {
         // Nomad refuses `distinct_hosts` and `distinct_property` in a task.
-        Vec::from_iter(self.one_in(5).then(|| self.constraint()).filter(|rule| rule["Operand"] != "distinct_hosts"))
+        self.one_in(5)
+            .then(|| self.constraint())
+            .filter(|rule| rule["Operand"] != "distinct_hosts")
+            .into_iter()
+            .collect()
     }
 
     fn constraints(&mut self) -> Vec<Value> {
-        let mut constraints = Vec::from_iter(self.one_in(3).then(|| self.constraint()));
+        let mut constraints: Vec<_> = self.one_in(3).then(|| self.constraint()).into_iter().collect();
         if self.one_in(8) {
             self.is_decidable = false;
             let property = self.pick(&["${meta.rack}", "${node.datacenter}", "${node.class}"]);
@@ -103,7 +107,8 @@ impl Generator<'_> {
         let modes = ["", "host", "none", "bridge", "cni/blue", "cni/green"];
         let mode = self.pick(if self.must_start { &modes[..2] } else { &modes });
         let host_network = self.pick(&["", "default", "inner", "outer", "${meta.network}", "${meta.none}"]);
-        let ports = Vec::from_iter(self.one_in(2).then(|| json!({"Label": "http", "HostNetwork": host_network})));
+        let ports: Vec<_> =
+            self.one_in(2).then(|| json!({"Label": "http", "HostNetwork": host_network})).into_iter().collect();
         json!({"Mode": mode, "DynamicPorts": ports})
     }
 
@@ -120,7 +125,7 @@ impl Generator<'_> {
             "Name": name,
             "Count": u8::from(!self.one_in(25)),
             "Constraints": self.constraints(),
-            "Networks": Vec::from_iter(self.one_in(3).then(|| self.network())),
+            "Networks": self.one_in(3).then(|| self.network()).into_iter().collect::<Vec<_>>(),
             "Update": {"HealthCheck": "task_states", "MinHealthyTime": 1},
             "EphemeralDisk": {"SizeMB": 10},
             "Tasks": [task],
@@ -145,7 +150,7 @@ impl Generator<'_> {
         json!({
             "ID": id,
             "Type": "system",
-            "Datacenters": Vec::from_iter(datacenters.split(' ')),
+            "Datacenters": datacenters.split(' ').collect::<Vec<_>>(),
             "NodePool": self.pick(&["", "default", "all", "all", "all", "all", "edge"]),
             "Constraints": self.constraints(),
             "TaskGroups": groups,

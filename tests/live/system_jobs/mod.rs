@@ -75,7 +75,8 @@ fn of_job<'a>(allocs: &'a [Value], job: &SystemJob) -> Vec<&'a Value> {
 
 /// Stops one allocation of each job that has several. `doctor` must name its node, and no other.
 fn judge_stopped(server: &Agent, dice: &mut Dice) -> Score {
-    let (mut jobs, mut number) = (Vec::new(), 0);
+    let mut jobs = Vec::new();
+    let mut number = 0;
     while jobs.len() < RUNNING_JOBS {
         number += 1;
         let job = jobs::generate(format!("running-{number}"), dice, true);
@@ -103,12 +104,13 @@ fn judge_stopped(server: &Agent, dice: &mut Dice) -> Score {
         serde_json::from_str(&doctor(&server.save_backup("stopped.snap"), &["--format", "json"])).unwrap();
     let mut score = Score::default();
     for job in &jobs {
-        let (before, after) = (of_job(&before, job), of_job(&after, job));
+        let before = of_job(&before, job);
+        let after = of_job(&after, job);
         let is_left =
             |old: &&&Value| after.len() < before.len() && after.iter().all(|new| new["NodeID"] != old["NodeID"]);
-        let left = Vec::from_iter(before.iter().filter(is_left).map(|alloc| &alloc["NodeID"]));
+        let left: Vec<_> = before.iter().filter(is_left).map(|alloc| &alloc["NodeID"]).collect();
         let problems = report["problems"].as_array().unwrap().iter().filter(|problem| problem["object"] == job.id);
-        let named = Vec::from_iter(problems.filter_map(|problem| problem["evidence"]["nodes"].as_array()).flatten());
+        let named: Vec<_> = problems.filter_map(|problem| problem["evidence"]["nodes"].as_array()).flatten().collect();
         if left.is_empty() && named.is_empty() {
             continue;
         }
@@ -127,9 +129,12 @@ fn judge_placed(server: &Agent, dice: &mut Dice) -> [Score; 2] {
     set_paused(server, false);
     let allocs = settled_allocs(server);
     let after = wanted(server, "placed.snap");
-    let (mut left_out, mut foreseen) = (Score::default(), Score::default());
+    let mut left_out = Score::default();
+    let mut foreseen = Score::default();
     for job in &jobs {
-        let (placed, before, after) = (of_job(&allocs, job).len(), before[&job.id], after[&job.id]);
+        let placed = of_job(&allocs, job).len();
+        let before = before[&job.id];
+        let after = after[&job.id];
         let claim = format!("Nomad placed {placed}; doctor expected {before} before, and {after} afterwards");
         left_out.check(after == placed && before <= placed, job, claim.clone());
         if job.is_decidable && placed > 0 {

@@ -23,7 +23,7 @@ impl Operator<'_> {
     pub(super) fn delete_evals_by_filter(&mut self, filter: &str, listing: &str) {
         let before = self.eval_rows(listing);
         self.send("delete evaluations by filter", "DELETE", "evaluations", json!({"Filter": filter}));
-        let deleted = Vec::from_iter(&before - &self.eval_rows(listing));
+        let deleted: Vec<_> = before.difference(&self.eval_rows(listing)).cloned().collect();
         self.put_at_stake(&deleted);
     }
 

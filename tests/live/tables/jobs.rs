@@ -58,7 +58,8 @@ impl Operator<'_> {
             "edge" if self.has_host_volumes() => group["Disconnect"] = json!({"LostAfter": 20 * SECOND}),
             "edge" => group["MaxClientDisconnect"] = json!(20 * SECOND),
             "store" => {
-                let (source, is_sticky) = (self.pick(&["v0", "v1"]), self.one_in(2));
+                let source = self.pick(&["v0", "v1"]);
+                let is_sticky = self.one_in(2);
                 group["Count"] = json!(1);
                 let label = self.pick(&["v", "v0", "v1"]);
                 group["Volumes"][label] = json!({"Name": label, "Type": "host", "Source": source, "Sticky": is_sticky});
@@ -97,12 +98,14 @@ impl Operator<'_> {
 
     pub(super) fn job_act(&mut self) {
         let job = self.any("jobs?namespace=*", |job| job["ParentID"] == "");
-        let (name, namespace) = (text(&job, "ID"), text(&job, "Namespace"));
+        let name = text(&job, "ID");
+        let namespace = text(&job, "Namespace");
         let path = |rest: &str| format!("job/{name}{rest}?namespace={namespace}");
         let version = self.dice.below(4);
         match self.dice.below(24) {
             0..=5 => {
-                let (name, namespace) = (self.pick(&JOBS), self.namespace());
+                let name = self.pick(&JOBS);
+                let namespace = self.namespace();
                 self.register(name, namespace);
             }
             6 => _ = self.send("stop", "DELETE", &path(""), Value::Null),
@@ -122,7 +125,8 @@ impl Operator<'_> {
                 self.put_at_stake(&["Indexes job_version".to_owned()]);
             }
             11..=13 => {
-                let (namespace, count) = (self.namespace(), self.pick(&[None, Some(0), Some(1), Some(2), Some(3)]));
+                let namespace = self.namespace();
+                let count = self.pick(&[None, Some(0), Some(1), Some(2), Some(3)]);
                 self.scale(namespace, count);
             }
             14 => _ = self.send("dispatch", "PUT", "job/work/dispatch", json!({})),
@@ -163,7 +167,8 @@ impl Operator<'_> {
     fn deployment_act(&mut self) {
         let deployment =
             self.any("deployments?namespace=*", |row| ["running", "paused"].contains(&text(row, "Status")));
-        let (id, namespace) = (text(&deployment, "ID"), text(&deployment, "Namespace"));
+        let id = text(&deployment, "ID");
+        let namespace = text(&deployment, "Namespace");
         let verb = self.pick(&["promote", "promote", "pause", "fail"]);
         let request = json!({"DeploymentID": id, "All": true, "Pause": deployment["Status"] == "running"});
         self.send(verb, "PUT", &format!("deployment/{verb}/{id}?namespace={namespace}"), request);

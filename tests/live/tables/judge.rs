@@ -136,7 +136,7 @@ impl Trial<'_> {
     }
 
     fn state(&self, tables: &[TableName], options: &[&str], source: &str) -> Value {
-        let names = Vec::from_iter(tables.iter().map(|table| table.name())).join(",");
+        let names = tables.iter().map(|table| table.name()).collect::<Vec<_>>().join(",");
         raftscope(self.dir, &[&["state", "--unsafe-show-secrets", "--tables", &names], options].concat(), source)
     }
 
@@ -186,8 +186,12 @@ pub fn judge(dir: &Path, version: Version) -> Verdict {
         ..Verdict::default()
     };
     let mut trial = Trial { dir, version, record, writes, seen: BTreeSet::new(), verdict };
-    writes.iter().for_each(|write| trial.compare_reply(write));
-    record.backups.iter().for_each(|backup| trial.compare_backup(backup));
+    for write in writes.iter() {
+        trial.compare_reply(write);
+    }
+    for backup in record.backups.iter() {
+        trial.compare_backup(backup);
+    }
     trial.check_audit();
     trial.verdict
 }

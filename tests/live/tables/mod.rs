@@ -80,7 +80,9 @@ fn perform_acts(mut operator: Operator<'_>) {
     for client in &clients {
         for round in 0..ROUNDS_PER_CLIENT {
             client.disturb(round, &mut operator);
-            (0..ACTS_PER_ROUND).for_each(|_| act(&mut operator));
+            for _ in 0..ACTS_PER_ROUND {
+                act(&mut operator);
+            }
             operator.save_backup();
         }
     }

@@ -16,7 +16,9 @@ impl Operator<'_> {
     pub(super) fn one_of_everything(&mut self) {
         login_token(self.agent);
         self.send("write a namespace", "PUT", "namespace/shop", json!({"Name": "shop"}));
-        JOBS.iter().for_each(|name| self.register(name, "default"));
+        for name in JOBS.iter() {
+            self.register(name, "default");
+        }
         self.scale("default", Some(3));
         self.write_policy("p0", Value::Null);
         self.write_role();
@@ -80,7 +82,8 @@ impl Operator<'_> {
     }
 
     fn write_role(&mut self) {
-        let (name, policy) = (self.pick(&["r0", "r1"]), self.any("acl/policies", |_| true));
+        let name = self.pick(&["r0", "r1"]);
+        let policy = self.any("acl/policies", |_| true);
         let id = self.any("acl/roles", |role| role["Name"] == name)["ID"].clone();
         let role =
             json!({"ID": id, "Name": name, "Description": self.description(), "Policies": [{"Name": policy["Name"]}]});
@@ -119,7 +122,7 @@ impl Operator<'_> {
 
     fn write_token(&mut self) {
         let role = self.any("acl/roles", |_| true);
-        let roles = Vec::from_iter(role.is_object().then(|| json!({"ID": role["ID"]})));
+        let roles: Vec<_> = role.is_object().then(|| json!({"ID": role["ID"]})).into_iter().collect();
         let mut token = json!({"Name": self.description(), "Type": "client", "Policies": ["p0"], "Roles": roles});
         let old = self.any("acl/tokens", |token| token["Type"] == "client");
         if old.is_object() && self.one_in(2) {
@@ -138,7 +141,8 @@ impl Operator<'_> {
     }
 
     fn acl_act(&mut self) {
-        let (policy, method) = (self.pick(&["p0", "p1"]), self.pick(&["m0", "m1"]));
+        let policy = self.pick(&["p0", "p1"]);
+        let method = self.pick(&["m0", "m1"]);
         match self.dice.below(17) {
             0 => self.write_policy(policy, Value::Null),
             1 => {

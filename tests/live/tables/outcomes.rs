@@ -53,7 +53,7 @@ impl ReplayedEntry {
             return exchanges.iter().position(|exchange| exchange.mark == mark);
         }
         let act = self.unmarked_act()?;
-        let mut open = Vec::from_iter(exchanges.iter().enumerate());
+        let mut open: Vec<_> = exchanges.iter().enumerate().collect();
         open.retain(|(_, exchange)| {
             exchange.act == act && (exchange.sent..=exchange.answered).contains(&self.appended)
         });
@@ -72,7 +72,7 @@ pub struct LoggedWrite<'a> {
 }
 
 pub fn logged_writes<'a>(exchanges: &'a [Exchange], entries: &'a [ReplayedEntry]) -> Vec<LoggedWrite<'a>> {
-    let mut writes = Vec::from_iter(exchanges.iter().map(|exchange| LoggedWrite { exchange, entries: Vec::new() }));
+    let mut writes: Vec<_> = exchanges.iter().map(|exchange| LoggedWrite { exchange, entries: Vec::new() }).collect();
     for entry in entries {
         if let Some(sender) = entry.sender(exchanges) {
             writes[sender].entries.push(entry);

@@ -45,16 +45,19 @@ pub fn compare(agent: &Agent, ui: &ServedUi, index: u64) -> Option<()> {
         paths += &format!(" {NEWER_PATHS}").replace("VOLUME", text(&agent.get("volumes?type=host")[0], "ID"));
     }
     let port = ui.host().split_once(':').unwrap().1.parse().unwrap();
-    let differences = Vec::from_iter(paths.split_whitespace().filter_map(|path| {
-        let mut real = agent.get(path);
-        assert_ne!(real, json!([]), "{path}");
-        // A server takes the times of a plugin from its own clock.
-        if let Some(plugin) = real.as_object_mut().filter(|_| path.starts_with("plugin/")) {
-            plugin.retain(|key, _| !key.ends_with("Time"));
-        }
-        let replayed =
-            http::request(port, ui.token(), "GET", path, &Value::Null).map_or_else(Value::from, |it| it.body);
-        Some(format!("{path}: {}", difference(&real, &replayed)?))
-    }));
+    let differences: Vec<_> = paths
+        .split_whitespace()
+        .filter_map(|path| {
+            let mut real = agent.get(path);
+            assert_ne!(real, json!([]), "{path}");
+            // A server takes the times of a plugin from its own clock.
+            if let Some(plugin) = real.as_object_mut().filter(|_| path.starts_with("plugin/")) {
+                plugin.retain(|key, _| !key.ends_with("Time"));
+            }
+            let replayed =
+                http::request(port, ui.token(), "GET", path, &Value::Null).map_or_else(Value::from, |it| it.body);
+            Some(format!("{path}: {}", difference(&real, &replayed)?))
+        })
+        .collect();
     (last_change(agent) == index).then(|| assert!(differences.is_empty(), "{differences:#?}"))
 }

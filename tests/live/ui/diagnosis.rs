@@ -23,7 +23,8 @@ fn key_down(key: &str) -> Value {
 #[ignore = "needs Nomad 1.11.3 and Chromium"]
 fn a_row_opens_its_job_whose_page_has_the_verdict_and_steps_by_key() {
     let log = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/vault-night/server.tar.gz");
-    let (ui, browser) = (start_ui("1.11.3", &["--until", "1600", log]), &mut page::browser());
+    let ui = start_ui("1.11.3", &["--until", "1600", log]);
+    let browser = &mut page::browser();
     browser.visit(&ui.url);
     page::await_bar_text(browser, "open incidents");
     let marked = "[...document.querySelectorAll('[data-raftscope-problem=error]')].map((link) => link.pathname)";

@@ -49,7 +49,9 @@ fn populate(agent: &Agent) {
     agent.write("host.hcl", format!("name = \"scratch\"\ntype = \"host\"\nplugin_id = \"mkdir\"\n{CAPABILITY}"));
     act(agent, "namespace apply shop");
     act(agent, "node pool apply pool.hcl");
-    ["crash", "web", "huge", "nightly", "cart", "plugin"].iter().for_each(|name| submit(agent, name, ""));
+    for name in ["crash", "web", "huge", "nightly", "cart", "plugin"].iter() {
+        submit(agent, name, "");
+    }
     act(agent, "volume register csi.hcl");
     if agent.version != "1.7.7" {
         act(agent, "volume create host.hcl");
@@ -69,7 +71,7 @@ fn populate(agent: &Agent) {
         act(agent, &format!("deployment pause {}", text(&agent.get(&format!("job/{job}/deployment")), "ID")));
     }
     let jobs = agent.jobs();
-    let indexes = HashSet::<_>::from_iter(jobs.iter().map(|job| job["ModifyIndex"].as_u64()));
+    let indexes: HashSet<_> = jobs.iter().map(|job| job["ModifyIndex"].as_u64()).collect();
     assert_eq!(indexes.len(), jobs.len(), "the real server will omit jobs that share a ModifyIndex: {jobs:#?}");
 }
 
@@ -111,7 +113,8 @@ struct Pair<'a> {
 
 impl<'a> Pair<'a> {
     fn new(agent: &'a Agent) -> Self {
-        let (mut real, mut replayed) = (page::browser(), page::browser());
+        let mut real = page::browser();
+        let mut replayed = page::browser();
         let sign_in = format!("localStorage.nomadTokenSecret = {}", json!(agent.root_secret()));
         real.call("Page.addScriptToEvaluateOnNewDocument", json!({"source": sign_in}));
         let (ui, index) = replay_at_rest(agent, &mut replayed);
@@ -160,7 +163,8 @@ impl<'a> Pair<'a> {
             let cells = "[...document.querySelectorAll('tbody td')].map((cell) => cell.innerText.trim().toLowerCase())";
             eventually(|| Some(browser.eval(cells)).filter(|cells| cells[2] == "true")).expect("no leader is listed")
         };
-        let (real, id) = (row(&mut self.real), &self.agent.get("agent/members")["Members"][0]["Tags"]["id"]);
+        let real = row(&mut self.real);
+        let id = &self.agent.get("agent/members")["Members"][0]["Tags"]["id"];
         assert_eq!(row(&mut self.replayed), json!([id, "unknown", real[2], real[3], "", "unknown", "unknown"]));
         page::await_bar_text(&mut self.replayed, "but not their names");
         page::assert_no_trouble(&mut self.replayed, &self.ui);

@@ -54,7 +54,8 @@ pub fn assert_no_trouble(browser: &mut Browser, ui: &ServedUi) {
     assert_eq!(browser.events("Log.entryAdded").iter().find(|event| event["entry"]["source"] == "rendering"), None);
     assert_only_own_requests(browser, ui);
     for event in browser.events("Network.responseReceived") {
-        let (url, status) = (field(&event["response"], "url"), event["response"]["status"].as_u64().unwrap());
+        let url = field(&event["response"], "url");
+        let status = event["response"]["status"].as_u64().unwrap();
         assert!(
             status < 400 || status == 404 && !url.contains("/v1/") || status == 501 && url.contains("/v1/client/"),
             "{status} {url}"
@@ -65,7 +66,7 @@ pub fn assert_no_trouble(browser: &mut Browser, ui: &ServedUi) {
 #[track_caller]
 pub fn assert_only_own_requests(browser: &mut Browser, ui: &ServedUi) {
     let requests = browser.events("Network.requestWillBeSent");
-    let urls = Vec::from_iter(requests.iter().map(|event| field(&event["request"], "url")));
+    let urls: Vec<_> = requests.iter().map(|event| field(&event["request"], "url")).collect();
     assert!(urls.iter().any(|url| url.contains("/v1/")));
     let own = format!("http://{}/", ui.host());
     assert!(urls.iter().all(|url| url.starts_with(&own) || url.starts_with("data:")), "{urls:#?}");

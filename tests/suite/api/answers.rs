@@ -38,7 +38,8 @@ fn lists_follow_namespaces_and_prefixes() {
 fn pages_add_up_to_the_list() {
     let api = Served::start(&mut at("-1", NIGHT));
     for list in ["jobs?", "allocations?", "evaluations?reverse=true&", "deployments?", "nodes?"] {
-        let (mut ids, mut next) = (Vec::new(), Some(String::new()));
+        let mut ids = Vec::new();
+        let mut next = Some(String::new());
         while let Some(token) = next {
             let path = format!("{list}namespace=*&per_page=2&next_token={token}");
             let page = api.ids(&path);
@@ -178,7 +179,7 @@ fn an_old_node_has_its_resources_in_the_current_form() {
 /// The bodies of all that `get` answers for a path after `/v1/`.
 pub(super) fn all_answers(get: impl Fn(&str) -> Answer) -> String {
     let lists = "vars services namespaces acl/policies node/pools jobs/statuses volumes/claims agent/members";
-    let mut paths = Vec::from_iter(lists.split(' ').map(String::from));
+    let mut paths: Vec<_> = lists.split(' ').map(String::from).collect();
     for (list, details) in [
         ("jobs?meta=true", "job/* job/*/versions?diffs=true job/*/submission?version=0 job/*/allocations"),
         ("jobs", "job/*/scale job/*/services"),

@@ -50,7 +50,7 @@ impl Answer {
     fn over_tcp(host: &str, line: &str, headers: &[&str]) -> Self {
         let own = format!("Host: {host}");
         let has_host = headers.iter().any(|header| header.starts_with("Host:"));
-        let headers = Vec::from_iter(headers.iter().copied().chain((!has_host).then_some(&*own))).join("\r\n");
+        let headers = headers.iter().copied().chain((!has_host).then_some(&*own)).collect::<Vec<_>>().join("\r\n");
         Answer::to(&format!("{line} HTTP/1.0\r\n{headers}\r\n\r\n"), TcpStream::connect(host).unwrap())
     }
 

@@ -29,7 +29,7 @@ fn text(value: &Value) -> &str {
 /// Checks the headlines and their order, and each incident's reason, times, causes and commands.
 #[track_caller]
 fn assert_same(shown: &Value, printed: &str) {
-    let blocks = Vec::from_iter(printed.split("\n\n").filter(|block| block.starts_with(['✗', '!'])));
+    let blocks: Vec<_> = printed.split("\n\n").filter(|block| block.starts_with(['✗', '!'])).collect();
     assert_eq!(shown["openIncidents"], blocks.len(), "{printed}");
     for (incident, block) in list(&shown["incidents"]).iter().zip(blocks) {
         let sign = if incident["severity"] == "error" { '✗' } else { '!' };
@@ -39,7 +39,7 @@ fn assert_same(shown: &Value, printed: &str) {
         start += &format!("since {}", text(&incident["since"]["text"]));
         assert!(block.starts_with(&start), "{start}\n{block}");
         assert!(!block[start.len()..].starts_with(" or earlier"), "{start}\n{block}");
-        let mut lines = Vec::from_iter(incident["next"].as_str().map(|next| format!("  Next: {next}")));
+        let mut lines: Vec<_> = incident["next"].as_str().map(|next| format!("  Next: {next}")).into_iter().collect();
         for attribution in list(&incident["attributions"]) {
             let at = attribution["at"]["text"].as_str().map(|at| format!(" ({at})")).unwrap_or_default();
             lines.push(format!("  {}{at}.", text(&attribution["sentence"])));
@@ -94,7 +94,8 @@ fn each_link_leads_to_a_job_or_node_with_the_verdict_of_doctor() {
         (1000, &format!("node={node}"), node),
         (900, &format!("node={node}"), node),
     ] {
-        let (verdict, printed) = (diagnosis(&site, index, query), doctor(VAULT_NIGHT, index, &[name]));
+        let verdict = diagnosis(&site, index, query);
+        let printed = doctor(VAULT_NIGHT, index, &[name]);
         assert_same(&verdict, &printed);
         assert_eq!([verdict["healthy"] == true, verdict["summary"].is_string()], [index == 900; 2], "{printed}");
     }

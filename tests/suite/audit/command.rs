@@ -43,7 +43,8 @@ fn the_investigation_is_answered() {
 #[test]
 #[ignore = "runs in CI"]
 fn faults_now_and_ever_decide_the_code() {
-    let (healed, wrong) = (fixture("oracles/real-2.0.5/s1"), fixture("horizontal_hey"));
+    let healed = fixture("oracles/real-2.0.5/s1");
+    let wrong = fixture("horizontal_hey");
     run_to(0, &["audit", &healed]);
     run_to(1, &["audit", "--fail-on", "ever", &healed]);
     run_to(1, &["audit", &wrong]);
@@ -213,8 +214,10 @@ fn what_healed_is_no_alert_unless_asked_for() {
 #[ignore = "runs in CI"]
 fn a_ledger_still_knows_the_cause_when_the_log_has_lost_it() {
     let dir = tempfile::tempdir().unwrap();
-    let (log, db) = (dir.path().join("raft"), dir.path().join("ledger.db"));
-    let (log, db) = (log.to_str().unwrap(), db.to_str().unwrap());
+    let log = dir.path().join("raft");
+    let db = dir.path().join("ledger.db");
+    let log = log.to_str().unwrap();
+    let db = db.to_str().unwrap();
     copy_tree(fixture("oracles/compacted_with_overlap").as_ref(), log.as_ref());
     let whole = run_to(1, &["audit", "--json", "--db", db, log]).json();
     assert_eq!(negatives(&whole)[0]["cause"]["rule"], "parent_recreated");
@@ -222,7 +225,9 @@ fn a_ledger_still_knows_the_cause_when_the_log_has_lost_it() {
 
     let mut db_file = Db::open(&std::path::Path::new(log).join("raft.db")).unwrap();
     let mut transaction = Transaction::default();
-    (1..=90_u64).for_each(|index| transaction.delete("logs", &index.to_be_bytes()));
+    for index in 1..=90_u64 {
+        transaction.delete("logs", &index.to_be_bytes());
+    }
     db_file.commit(transaction).unwrap();
 
     let alone = run_to(1, &["audit", "--json", log]).json();
@@ -312,9 +317,12 @@ fn whoever_sent_the_guilty_entry_is_named_where_the_log_knows_the_token() {
 fn made(edit: impl FnOnce(&mut Vec<Entry>, &mut Transaction)) -> (tempfile::TempDir, String) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");
-    let (mut entries, mut transaction) = (History::new(Plot::default()).take(120).collect(), Transaction::default());
+    let mut entries = History::new(Plot::default()).take(120).collect();
+    let mut transaction = Transaction::default();
     edit(&mut entries, &mut transaction);
-    entries.iter().for_each(|entry| put(&mut transaction, entry));
+    for entry in entries.iter() {
+        put(&mut transaction, entry);
+    }
     Db::create(&path, Layout::default()).unwrap().commit(transaction).unwrap();
     let path = path.to_str().unwrap().to_owned();
     (dir, path)
@@ -327,7 +335,14 @@ fn where_a_fault_could_hide_the_verdict_is_inconclusive() {
     run_to(0, &["audit", &sure.1]);
     let unsure = [
         ("gap", made(|entries, _| drop(entries.drain(59..62)))),
-        ("term_regression", made(|entries, _| entries[70..].iter_mut().for_each(|entry| entry.term = 1))),
+        (
+            "term_regression",
+            made(|entries, _| {
+                for entry in entries[70..].iter_mut() {
+                    entry.term = 1;
+                }
+            }),
+        ),
         ("undecodable_entry", made(|entries, _| entries[80].data.truncate(20))),
         ("undecodable_entry", made(|entries, _| entries[80].data.clear())),
         ("unknown_type", made(|entries, _| entries[80].data[0] = 78)),
@@ -360,7 +375,9 @@ fn a_window_that_begins_before_the_base_is_inconclusive_and_one_behind_it_is_not
     copy_tree(fixture("oracles/compacted_with_overlap").as_ref(), dir.path());
     let mut db = Db::open(&dir.path().join("raft.db")).unwrap();
     let mut transaction = Transaction::default();
-    (1..=90_u64).for_each(|index| transaction.delete("logs", &index.to_be_bytes()));
+    for index in 1..=90_u64 {
+        transaction.delete("logs", &index.to_be_bytes());
+    }
     db.commit(transaction).unwrap();
     let run = |code: i32, rest: &[&str]| {
         let only = ["audit", "--json", "--filter", "parent!=geo_import", log];

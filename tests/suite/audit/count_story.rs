@@ -10,7 +10,7 @@ fn two_namespaces() -> String {
 /// Runs the last command that an error suggests.
 fn follow_advice(error: &str, code: i32) -> String {
     let command = error.rsplit('`').nth(1).unwrap().strip_prefix("raftscope ").unwrap();
-    run_to(code, &Vec::from_iter(command.split(' '))).stdout
+    run_to(code, &command.split(' ').collect::<Vec<_>>()).stdout
 }
 
 #[test]
@@ -18,7 +18,10 @@ fn only_the_table_has_the_resets_of_a_parent() {
     let log = fixture("reports/parent-counts-skip-restore/raft.tar.xz");
     snapshot!(run_to(0, &["logs", "--filter", "parent=etl", &log]));
     let rows = run_to(0, &["logs", "--format", "ndjson", "--filter", "parent=etl", &log]).ndjson();
-    assert_eq!(Vec::from_iter(rows.iter().map(|row| &row["Index"])), [16, 17, 18, 19, 20, 24, 25, 28, 29, 30, 31, 32]);
+    assert_eq!(
+        rows.iter().map(|row| &row["Index"]).collect::<Vec<_>>(),
+        [16, 17, 18, 19, 20, 24, 25, 28, 29, 30, 31, 32]
+    );
 }
 
 #[test]

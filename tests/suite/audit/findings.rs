@@ -91,13 +91,17 @@ type Counts = BTreeMap<(String, String), (i64, i64)>;
 fn wrong_in(state: &Value) -> Counts {
     let text = |row: &Value, key: &str| row[key].as_str().unwrap_or_default().to_owned();
     let rows = |table: &str| state[table].as_array().cloned().unwrap_or_default();
-    let (jobs, allocs, mut wrong) = (rows("Jobs"), rows("Allocs"), Counts::new());
+    let jobs = rows("Jobs");
+    let allocs = rows("Allocs");
+    let mut wrong = Counts::new();
     for summary in rows("JobSummaries") {
-        let (namespace, id) = (text(&summary, "Namespace"), text(&summary, "JobID"));
+        let namespace = text(&summary, "Namespace");
+        let id = text(&summary, "JobID");
         let is_of = |row: &Value, key: &str| text(row, "Namespace") == namespace && text(row, key) == id;
         let Some(job) = jobs.iter().find(|job| is_of(job, "ID")) else { continue };
         let mut count = |counter: String, stored: &Value, due: usize, is_wrong: fn(i64, i64) -> bool| {
-            let (stored, due) = (stored.as_i64().unwrap_or_default(), due as i64);
+            let stored = stored.as_i64().unwrap_or_default();
+            let due = due as i64;
             if is_wrong(stored, due) {
                 wrong.insert((format!("{namespace}/{id}"), counter), (stored, due));
             }

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 fn each_group_that_one_entry_breaks_is_printed() {
     let log = fixture("reports/follow-drops-second-group/log.json");
     let findings = Following::with(&["audit", "--follow"], log.as_ref()).end();
-    assert_eq!(Vec::from_iter(findings.iter().filter_map(|finding| finding["group"].as_str())), ["g", "h"]);
+    assert_eq!(findings.iter().filter_map(|finding| finding["group"].as_str()).collect::<Vec<_>>(), ["g", "h"]);
 }
 
 #[test]
@@ -50,7 +50,8 @@ fn a_tail_that_a_new_leader_replaced_by_one_as_long_is_looked_at() {
     entries.truncate(at + 1);
     let term = entries[at].term;
     let mut before = entries.clone();
-    (before[at].kind, before[at].data) = (LogType::Noop, Vec::new());
+    before[at].kind = LogType::Noop;
+    before[at].data = Vec::new();
     write_entries(&path, Layout::default(), &before, term).unwrap();
     let following = Following::with(&["audit", "--follow"], &path);
     let mut transaction = Transaction::default();
@@ -84,16 +85,19 @@ fn prints_each_new_finding_once(command: &[&str]) {
     let following = Following::with(command, &path);
     let append = |entries: &[Entry]| {
         let mut transaction = Transaction::default();
-        entries.iter().for_each(|entry| put(&mut transaction, entry));
+        for entry in entries.iter() {
+            put(&mut transaction, entry);
+        }
         Db::open(&path).unwrap().commit(transaction).unwrap();
     };
-    append(&Vec::from_iter(history.by_ref().take(200)));
+    append(&history.by_ref().take(200).into_iter().collect::<Vec<_>>());
     let mut findings: Vec<Value> = vec![following.next()];
 
     // The last entry cannot be decoded, so its finding shows that the follower has read the whole log.
-    let mut entries = Vec::from_iter(history.by_ref().take(200));
+    let mut entries: Vec<_> = history.by_ref().take(200).into_iter().collect();
     let last = entries.last_mut().unwrap();
-    (last.kind, last.data) = (LogType::Command, Vec::new());
+    last.kind = LogType::Command;
+    last.data = Vec::new();
     let last_index = last.index;
     append(&entries);
     while !findings.iter().any(|finding| finding["index"] == last_index) {
@@ -115,7 +119,8 @@ fn prints_each_new_finding_once(command: &[&str]) {
 #[test]
 fn a_log_that_is_exchanged_for_another_one_is_told() {
     let dir = tempfile::tempdir().unwrap();
-    let (path, new) = (dir.path().join("raft.db"), dir.path().join("new"));
+    let path = dir.path().join("raft.db");
+    let new = dir.path().join("new");
     let grown = |entries| write_bolt(&new, Layout::default(), &mut History::new(Plot::default()), entries).unwrap();
     std::fs::copy(fixture("oracles/real-1.0.4/s2/raft.db"), &path).unwrap();
     let following = Following::with(&["audit", "--follow"], &path);
@@ -136,7 +141,7 @@ fn an_altered_log_is_audited_again_after_it_was_unreadable() {
     std::fs::remove_file(&log.path).unwrap();
     following.waits_for("it is tried again");
     std::fs::rename(&TypedLog::new(entries).path, &log.path).unwrap();
-    assert_eq!(Vec::from_iter(following.take(2).iter().map(|finding| &finding["index"])), [3, 3]);
+    assert_eq!(following.take(2).iter().map(|finding| &finding["index"]).collect::<Vec<_>>(), [3, 3]);
     assert!(following.end().is_empty());
 }
 

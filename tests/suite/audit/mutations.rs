@@ -96,7 +96,8 @@ fn planted(seed: u64, mechanism: Mechanism) -> (Memory, Planted) {
 /// Plants a mechanism in history after history and looks at what is blamed. `base` begins the audit behind the fault.
 fn name_the_planted(mechanism: Mechanism, rule: Rule, versions: &[&str]) {
     let cases = how_many(100);
-    let (mut named, mut unexplained) = (0, 0);
+    let mut named = 0;
+    let mut unexplained = 0;
     for seed in 0..cases {
         let version = versions[(seed as usize / 4) % versions.len()];
         let rules = rules(version);
@@ -114,9 +115,10 @@ fn name_the_planted(mechanism: Mechanism, rule: Rule, versions: &[&str]) {
         for finding in found.iter().filter(|finding| matches!(finding.kind, FindingKind::Negative | FindingKind::Drift))
         {
             let cause = finding.cause.as_ref().unwrap();
-            match cause.rule == rule && cause.at.index == guilty {
-                true => is_named = true,
-                false => assert_eq!(cause.rule, Rule::Unexplained, "a wrong accusation; {}", label()),
+            if cause.rule == rule && cause.at.index == guilty {
+                is_named = true;
+            } else {
+                assert_eq!(cause.rule, Rule::Unexplained, "a wrong accusation; {}", label())
             }
             if mechanism != Mechanism::ReconcileMergedNamespaces {
                 let parent = (finding.namespace.as_deref().unwrap(), finding.parent.as_deref().unwrap());
@@ -236,7 +238,8 @@ fn a_recommended_remedy_repairs_the_count_and_breaks_no_other() {
         entries.retain(|entry| entry.index <= end);
         let before = wrong_now(&entries, version);
         let last = entries.last().unwrap();
-        let (index, term) = (last.index + 1, last.term);
+        let index = last.index + 1;
+        let term = last.term;
         entries.push(Entry { index, term, kind: LogType::Command, data: vec![10], appended_at: None });
         let after = wrong_now(&entries, version);
         let broken = after.iter().any(|(job, (_, off))| before.get(job).is_none_or(|(_, was_off)| off > was_off));

@@ -41,7 +41,8 @@ fn negative_of(job: &str, log: &str) -> Value {
 #[ignore = "runs in CI"]
 fn every_output_names_the_child_and_both_statuses() {
     let dir = tempdir().unwrap();
-    let (log, db) = (fixture(ETL), ledger_of(ETL, &dir));
+    let log = fixture(ETL);
+    let db = ledger_of(ETL, &dir);
     let outputs = [
         run_to(1, &["audit", &log]).paragraphs(2),
         run_to(1, &["doctor", "etl", &log]).grep("c0c9ab41"),
@@ -65,7 +66,7 @@ fn children_can_end_together_be_stopped_while_pending_or_be_purged() {
         let finding = negative_of(job, PARENTS);
         let children = finding["children"].as_array().unwrap().iter();
         let statuses = children.map(|child| json!([child["status_before"], child["status_after"]]));
-        assert_eq!(Vec::from_iter(statuses), expected, "{job}");
+        assert_eq!(statuses.into_iter().collect::<Vec<_>>(), expected, "{job}");
     }
 }
 
@@ -113,7 +114,9 @@ fn extreme_counts_do_not_overflow() {
         for summary in print["JobSummaries"].as_array_mut().unwrap() {
             summary["Children"] = json!({"Pending": extreme, "Running": extreme, "Dead": extreme});
             for group in summary["Summary"].as_object_mut().unwrap().values_mut() {
-                group.as_object_mut().unwrap().values_mut().for_each(|count| *count = json!(extreme));
+                for count in group.as_object_mut().unwrap().values_mut() {
+                    *count = json!(extreme);
+                }
             }
         }
         let path = saved(&print, &dir);

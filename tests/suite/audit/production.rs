@@ -29,7 +29,7 @@ fn collected_allocations_explain_wrong_group_counts() {
     let collected: Vec<&Value> =
         causes.into_iter().filter(|cause| cause["rule"] == "collected_while_counted").collect();
     assert_eq!(
-        Value::from_iter(collected.iter().map(|cause| cause["index"].clone())),
+        collected.iter().map(|cause| cause["index"].clone()).collect::<Value>(),
         json!([2882, 5810, 1401, 1922, 5808, 5808])
     );
     assert!(collected.iter().all(|cause| cause["proof"]["symptom"] == "gone" && cause["by"].is_null()));
@@ -41,7 +41,8 @@ fn a_restore_ends_and_brings_back_faults_without_a_gap_or_an_election() {
     let path = fixture("servers/restored_fault/raft.tar.xz");
     let report = report(1, &[&path]);
     assert_eq!(json!([report["complete"], report["evidence"]["gaps"], report["restores"]]), json!([true, [], [30]]));
-    let (back, undone) = (&report["faults"][0], &report["faults"][2]);
+    let back = &report["faults"][0];
+    let undone = &report["faults"][2];
     assert_eq!(
         json!([back["parent"], back["since"]["entry"], back["leader_change"]]),
         json!(["back", "restore", null])

@@ -34,7 +34,7 @@ fn a_limit_keeps_the_totals_and_the_failure() {
         assert_eq!(sarif["runs"][0]["results"][0]["baselineState"], "new");
     }
     let rows = audit(&["--limit", "1", "--format", "ndjson"]).ndjson();
-    assert_eq!(Vec::from_iter(rows.iter().map(|row| &row["parent"])), ["tick"]);
+    assert_eq!(rows.iter().map(|row| &row["parent"]).collect::<Vec<_>>(), ["tick"]);
     snapshot!(audit(&["--limit", "1"]).messages());
 }
 

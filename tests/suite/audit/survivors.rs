@@ -41,7 +41,8 @@ fn the_purge_and_its_sender_are_the_proven_cause() {
 #[test]
 #[ignore = "runs in CI"]
 fn every_output_has_the_explanation() {
-    let (log, dir) = (case("raft.tar.gz"), tempfile::tempdir().unwrap());
+    let log = case("raft.tar.gz");
+    let dir = tempfile::tempdir().unwrap();
     let explanation = only_cause(&report(1, &[&log]))["explanation"].as_str().unwrap().to_owned();
     // The formats escape the quotes around the sender in their own ways.
     let first_sentence = explanation.split(". ").next().unwrap();
@@ -71,7 +72,8 @@ fn the_cause_stays_when_one_of_several_survivors_is_replaced() {
 
 #[test]
 fn the_plan_is_named_if_the_purge_is_older_than_the_log() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), case("service.tar.gz"));
+    let dir = tempfile::tempdir().unwrap();
+    let log = case("service.tar.gz");
     unpack_into(&log, &dir);
     // The server has a snapshot at entry 30, which registered the job again.
     let store = dir.path().join("raft/raft.db");

@@ -21,7 +21,7 @@ fn a_negative_count_names_ten_children_and_counts_the_others() {
     entries.extend([
         purge("cron"),
         parent("cron"),
-        command("JobBatchDeregister", json!({"Jobs": Value::from_iter(jobs)})),
+        command("JobBatchDeregister", json!({"Jobs": jobs.into_iter().collect::<Value>()})),
     ]);
     snapshot!(TypedLog::new(entries).run_line(1, "audit"));
 }

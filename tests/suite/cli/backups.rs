@@ -49,11 +49,12 @@ fn a_moment_without_a_state_names_the_reason_and_the_option() {
 #[test]
 #[ignore = "runs in CI"]
 fn every_replaying_command_starts_from_the_backup() {
-    let (log, backups) = (hidden("raft.tar.gz"), hidden("backups"));
+    let log = hidden("raft.tar.gz");
+    let backups = hidden("backups");
     for line in
         ["doctor", "audit", "history", "why 160", "spec cart", "timeline", "diff 150 160", "restarts", "report -o -"]
     {
-        let ran = run(&[&Vec::from_iter(line.split(' '))[..], &["--backup", &backups, &log]].concat());
+        let ran = run(&[&line.split(' ').collect::<Vec<_>>()[..], &["--backup", &backups, &log]].concat());
         has(&ran.stderr, "noon.snap");
         has(&ran.stderr, " 148");
         assert!(ran.code < 2 && !ran.stderr.contains("warning"), "{line}: {}", ran.stderr);
@@ -65,14 +66,15 @@ fn every_replaying_command_starts_from_the_backup() {
 #[test]
 #[ignore = "runs in CI"]
 fn suggested_commands_carry_the_option_and_run() {
-    let (log, backups) = (hidden("raft.tar.gz"), hidden("backups"));
+    let log = hidden("raft.tar.gz");
+    let backups = hidden("backups");
     let of_problems = ["doctor", "--all", "--raw-output", "--jq", r#".problems[] | " " + .next"#, &log];
     for command in [&of_problems[..], &[&log, "--until", "160"]] {
         let page = run(&[command, &["--backup", &backups]].concat()).stdout;
         let next = page.lines().filter(|line| line.contains(&log)).filter_map(|line| line.split_once(" raftscope "));
         let next: Vec<_> = next.map(|(_, line)| shlex::split(line).unwrap()).collect();
         assert!(!next.is_empty() && next.iter().all(|words| words.contains(&backups)), "{page}");
-        run_to(0, &Vec::from_iter(next[0].iter().map(String::as_str)));
+        run_to(0, &next[0].iter().map(String::as_str).collect::<Vec<_>>());
     }
 }
 
@@ -106,7 +108,8 @@ fn a_backup_that_the_log_does_not_reach_is_not_used() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_backup_serves_its_own_side_of_a_restore() {
-    let (log, before) = (log("restored"), backup("61"));
+    let log = log("restored");
+    let before = backup("61");
     assert_eq!(versions_at("67", &before, &log), "api 0, web 3");
     assert_eq!(versions_at("82", &backup("restored-81"), &log), "api 0, web 4");
     assert_eq!(run_to(0, &["doctor", "--json", "--until", "70", "--backup", &before, &log]).json()["at"]["index"], 70);
@@ -117,7 +120,8 @@ fn a_backup_serves_its_own_side_of_a_restore() {
 #[test]
 fn a_folder_can_hold_other_files_and_bad_backups() {
     let dir = tempfile::tempdir().unwrap();
-    let (folder, log) = (text(dir.path()), log("before"));
+    let folder = text(dir.path());
+    let log = log("before");
     let mut answers = run(&["state", "--backup", &folder, &log]).expect_refusal().to_string();
     let whole = fs::read(backup("66")).unwrap();
     fs::write(dir.path().join("cut.snap"), &whole[..whole.len() / 2]).unwrap();
@@ -132,7 +136,9 @@ fn a_folder_can_hold_other_files_and_bad_backups() {
 #[ignore = "runs in CI"]
 fn a_ledger_gains_from_a_backup_but_takes_none_itself() {
     let dir = tempfile::tempdir().unwrap();
-    let (ledger, log, backups) = (text(&dir.path().join("ledger.db")), hidden("raft.tar.gz"), hidden("backups"));
+    let ledger = text(&dir.path().join("ledger.db"));
+    let log = hidden("raft.tar.gz");
+    let backups = hidden("backups");
     run_to(0, &["audit", "--db", &ledger, &log]);
     run_to(0, &["audit", "--db", &ledger, "--backup", &backups, &log]);
     has(&run_to(1, &["doctor", "--until", "160", &ledger]).stdout, "exit code 7");
@@ -146,13 +152,14 @@ fn a_ledger_gains_from_a_backup_but_takes_none_itself() {
 fn no_output_replaces_a_backup() {
     let dir = tempfile::tempdir().unwrap();
     copy_tree(Path::new(&hidden("backups")), dir.path());
-    let (noon, before) = (text(&dir.path().join("noon.snap")), stamps(dir.path()));
+    let noon = text(&dir.path().join("noon.snap"));
+    let before = stamps(dir.path());
     for line in
         ["report -o", "audit --db", "audit --write-baseline", "export --format sqlite -o", "export -o", "spec --all -o"]
     {
         run_to(
             2,
-            &[&Vec::from_iter(line.split(' '))[..], &[&noon, "--backup", &noon, &hidden("raft.tar.gz")]].concat(),
+            &[&line.split(' ').collect::<Vec<_>>()[..], &[&noon, "--backup", &noon, &hidden("raft.tar.gz")]].concat(),
         );
     }
     assert!(stamps(dir.path()) == before);

@@ -93,7 +93,9 @@ fn log(count: usize) -> (Vec<u8>, Vec<Entry>) {
     let mut db = Db::create(&path, Layout::default()).unwrap();
     for chunk in entries.chunks(50) {
         let mut transaction = Transaction::default();
-        chunk.iter().for_each(|entry| put(&mut transaction, entry));
+        for entry in chunk.iter() {
+            put(&mut transaction, entry);
+        }
         db.commit(transaction).unwrap();
     }
     (fs::read(&path).unwrap(), entries)
@@ -182,7 +184,9 @@ fn with_a_cut_body() -> (TempDir, PathBuf, u64) {
     let cut = cut.index;
     let mut db = Db::create(&path, Layout::default()).unwrap();
     let mut transaction = Transaction::default();
-    entries.iter().for_each(|entry| put(&mut transaction, entry));
+    for entry in entries.iter() {
+        put(&mut transaction, entry);
+    }
     db.commit(transaction).unwrap();
     (dir, path, cut)
 }

@@ -43,8 +43,8 @@ fn a_key_of_the_filter_as_an_option_gets_the_command_that_works() {
         ("logs --parent horizontal_hey --limit 1", "logs --filter parent=horizontal_hey --limit 1"),
         ("diff 1608 1609 --job horizontal_hey", "diff 1608 1609 --filter job=horizontal_hey"),
     ] {
-        refused(&Vec::from_iter(typed.split(' ').chain([&*log])), &[&format!("`raftscope {working} ")]);
-        assert!(run(&Vec::from_iter(working.split(' ').chain([&*log]))).code < 2, "{working}");
+        refused(&typed.split(' ').chain([&*log]).collect::<Vec<_>>(), &[&format!("`raftscope {working} ")]);
+        assert!(run(&working.split(' ').chain([&*log]).collect::<Vec<_>>()).code < 2, "{working}");
     }
 }
 
@@ -91,7 +91,8 @@ fn a_cut_archive_is_to_be_copied_again_and_a_huge_entry_names_the_limit() {
 #[test]
 fn a_server_that_finds_no_log_is_told_which_entries_it_lacks() {
     let folder = tempfile::tempdir().unwrap();
-    let (log, tail) = (fixture("oracles/healthy"), folder.path().join("tail.json"));
+    let log = fixture("oracles/healthy");
+    let tail = folder.path().join("tail.json");
     std::fs::write(&tail, run_to(0, &["logs", "--json", "--since", "10", &log]).stdout).unwrap();
     snapshot!(
         [tail.to_str().unwrap(), &log]

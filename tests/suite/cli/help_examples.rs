@@ -15,7 +15,7 @@ fn examples(help: &str) -> Vec<String> {
     let mut lines = help.lines();
     let first = lines.next().unwrap_or_default();
     assert_eq!(first, "Examples:");
-    let lines = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
+    let lines: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
     let command = |pair: &[&str]| {
         assert!(pair[0].starts_with("  # ") && pair[0].len() <= 80 && pair[1].starts_with("  raftscope "), "{pair:?}");
         pair[1].trim_start().to_owned()
@@ -52,7 +52,8 @@ fn scene(of: &str) -> tempfile::TempDir {
     if of == "restarts" {
         fs::create_dir_all(path("server/raft")).unwrap();
         fs::copy(fixture("oracles/real-2.0.5/s1/raft.db"), path("server/raft/raft.db")).unwrap();
-        let (ledger, log) = (path("ledger.db"), path("server/raft"));
+        let ledger = path("ledger.db");
+        let log = path("server/raft");
         let [ledger, log] = [&ledger, &log].map(|path| path.to_str().unwrap());
         run_to(0, &["audit", "--exit-zero", "--keep-specs", "--db", ledger, log]);
         return dir;
@@ -110,8 +111,8 @@ fn the_manual_has_the_examples_of_the_help() {
         let help = raftscope([&command.name, "--help"]).expect_code(0).stdout;
         let told = help.strip_prefix("Examples:\n").unwrap().split("\n\n").next().unwrap();
         assert_eq!(
-            Vec::from_iter(shown.lines()),
-            Vec::from_iter(told.lines().map(str::trim_start)),
+            shown.lines().collect::<Vec<_>>(),
+            told.lines().map(str::trim_start).collect::<Vec<_>>(),
             "{}",
             command.name
         );
@@ -168,7 +169,8 @@ fn the_examples_that_read_a_cluster_work() {
 #[test]
 #[ignore = "slow"]
 fn the_examples_of_every_command_work() {
-    let (one, other) = (scene("help"), scene("restarts"));
+    let one = scene("help");
+    let other = scene("restarts");
     for command in declared::commands().iter().map(|command| &*command.name) {
         let lines = examples_of(command);
         assert!(lines.len() >= 3, "{command}: {lines:?}");

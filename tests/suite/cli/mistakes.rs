@@ -181,7 +181,8 @@ fn a_file_that_cannot_be_read_gets_its_true_reason() {
 #[test]
 fn a_report_takes_its_format_from_the_name_of_its_file() {
     let dir = tempfile::tempdir().unwrap();
-    let (path, log) = (dir.path().join("pm.md"), fixture("oracles/healthy"));
+    let path = dir.path().join("pm.md");
+    let log = fixture("oracles/healthy");
     let is_html = |options: &[&str]| {
         run_to(0, &[&["report", "-o", path.to_str().unwrap(), &log], options].concat());
         fs::read_to_string(&path).unwrap().contains("<html")

@@ -17,7 +17,7 @@ fn log_at(times: &[&str]) -> NamedTempFile {
         json!({"Index": index, "Term": 1, "LogType": "LogNoop", "AppendedAt": time}).to_string() + "\n"
     };
     let file = NamedTempFile::new().unwrap();
-    std::fs::write(&file, String::from_iter(times.iter().zip(1..).map(entry))).unwrap();
+    std::fs::write(&file, times.iter().zip(1..).map(entry).collect::<String>()).unwrap();
     file
 }
 
@@ -39,7 +39,8 @@ fn printed_times(recording: &str, zone: &str) -> Vec<String> {
         r"(about )?\b((\d{4}-)?\d\d-\d\d[ T])?\d\d:\d\d(:\d\d(\.\d+)?)?",
         r"(Z| ?[+-]\d\d(:?\d\d)?\b| (UTC|[A-Z]{2,3}T)\b)?(, entry \d+( or earlier)?)?",
     ));
-    let (time, mut examples) = (time.unwrap(), BTreeMap::new());
+    let time = time.unwrap();
+    let mut examples = BTreeMap::new();
     for line in [
         "report --format html -o -",
         "report --format markdown",
@@ -50,7 +51,7 @@ fn printed_times(recording: &str, zone: &str) -> Vec<String> {
         "logs",
         "info",
     ] {
-        let printed = run(&Vec::from_iter(line.split(' ').chain(["--tz", zone, recording])));
+        let printed = run(&line.split(' ').chain(["--tz", zone, recording]).collect::<Vec<_>>());
         // The sentences inside JSON and CSV are in UTC, so only their times with a zone stand alone.
         let is_data = line.contains("json") || line.contains("csv");
         assert!(time.is_match(&printed.stdout), "{line}: {}", printed.stderr);
@@ -70,9 +71,10 @@ fn printed_times_lead_back_to_their_entries() {
     let recording = fixture("post-mortem/acl.tar.xz");
     let times = run_to(0, &["logs", "-r", "--jq", ".[1:][].AppendedAt", &recording]).stdout;
     // The copy begins earlier and ends later, so that it includes the ends of a chart's axis and predicted times.
-    let times =
-        Vec::from_iter(["2026-12-25T18:00:00Z"].into_iter().chain(times.lines()).chain(["2026-12-26T06:00:00Z"]));
-    let (log, clock) = (log_at(&times), Regex::new(r"\d\d:\d\d(:\d\d(\.\d+)?)?").unwrap());
+    let times: Vec<_> =
+        ["2026-12-25T18:00:00Z"].into_iter().chain(times.lines()).chain(["2026-12-26T06:00:00Z"]).collect();
+    let log = log_at(&times);
+    let clock = Regex::new(r"\d\d:\d\d(:\d\d(\.\d+)?)?").unwrap();
     let zones = [BERLIN, "Asia/Kathmandu", "UTC", "America/Sao_Paulo", "Asia/Jerusalem", "Pacific/Auckland"];
     for zone in zones.into_iter().take(if crate::support::full() { usize::MAX } else { 1 }) {
         let examples = printed_times(&recording, zone);
@@ -87,7 +89,7 @@ fn printed_times_lead_back_to_their_entries() {
                 }
                 let zone = if text.ends_with('Z') || text.ends_with("UTC") { "UTC" } else { zone };
                 let local = |time: &str| time.parse::<jiff::Timestamp>().unwrap().in_tz(zone).unwrap();
-                let clocks = Vec::from_iter(times.iter().map(|time| local(time).strftime("%T%.9f").to_string()));
+                let clocks: Vec<_> = times.iter().map(|time| local(time).strftime("%T%.9f").to_string()).collect();
                 // A time of day before that of the first entry is after midnight.
                 let place = |clock: &str| (*clock < clocks[0][..shown.len()], clock[..shown.len()].to_owned());
                 clocks.iter().take_while(|clock| place(clock) <= place(&shown)).count() as u64
@@ -148,7 +150,8 @@ fn an_abbreviation_has_the_meaning_of_the_chosen_zone() {
 #[ignore = "runs in CI"]
 fn a_time_in_the_repeated_hour_is_refused_only_if_the_log_has_it_twice() {
     let times = ["2026-10-25T00:30:00Z", "2026-10-25T01:00:00Z", "2026-10-25T01:30:00Z", "2026-10-25T02:00:00Z"];
-    let (both, winter) = (log_at(&times), log_at(&times[1..]));
+    let both = log_at(&times);
+    let winter = log_at(&times[1..]);
     let mut errors = String::new();
     for time in ["02:30", "2026-10-25 02:30:00", "Oct 25 02:30", "today 2:30"] {
         assert_eq!(entry_at(&format!("{time} CEST"), BERLIN, &both), 1, "{time}");

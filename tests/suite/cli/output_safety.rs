@@ -48,7 +48,8 @@ fn suggested_commands_are_quoted() {
 #[ignore = "needs script of util-linux"]
 fn output_arrives_when_the_pager_is_missing_or_fails() {
     let on_terminal = |setting: &str| {
-        let (program, log) = (quote(env!("CARGO_BIN_EXE_raftscope")), fixture("oracles/healthy"));
+        let program = quote(env!("CARGO_BIN_EXE_raftscope"));
+        let log = fixture("oracles/healthy");
         let line = format!("stty cols 200 rows 5; {setting} {program} --progress never logs {}", quote(&log));
         let mut script = Command::new("script");
         script.args(["-qec", &line, "/dev/null"]).stdin(Stdio::null());

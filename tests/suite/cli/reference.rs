@@ -77,9 +77,9 @@ fn with_code(text: &str) -> String {
         }
     };
     let parts = text.split('`').enumerate().map(|(place, part)| {
-        if place % 2 == 1 { part.to_owned() } else { Vec::from_iter(part.split(' ').map(word_with_code)).join(" ") }
+        if place % 2 == 1 { part.to_owned() } else { part.split(' ').map(word_with_code).collect::<Vec<_>>().join(" ") }
     });
-    Vec::from_iter(parts).join("`")
+    parts.into_iter().collect::<Vec<_>>().join("`")
 }
 
 /// Reads clap's list of two columns.
@@ -104,16 +104,17 @@ fn shared_options(commands: &[CommandHelp]) -> Vec<&HelpItem> {
     for option in commands.iter().flat_map(|command| &command.options) {
         *counts.entry(option).or_default() += 1;
     }
-    let mut candidates = Vec::from_iter(counts.into_iter().filter(|(_, count)| *count >= SHARED_BY));
+    let mut candidates: Vec<_> = counts.into_iter().filter(|(_, count)| *count >= SHARED_BY).collect();
     candidates.sort_by_key(|(option, count)| (option.long_name(), std::cmp::Reverse(*count)));
     candidates.dedup_by_key(|(option, _)| option.long_name());
     candidates.into_iter().map(|(option, _)| option).collect()
 }
 
 fn page() -> String {
-    let (overview, declared) = (run_to(0, &["--help"]).stdout, declared::commands());
+    let overview = run_to(0, &["--help"]).stdout;
+    let declared = declared::commands();
     let place = |name: &str| overview.find(&format!("\n  {name}  "));
-    let mut commands = Vec::from_iter(declared.iter().map(|command| CommandHelp::of(&command.name)));
+    let mut commands: Vec<_> = declared.iter().map(|command| CommandHelp::of(&command.name)).collect();
     for (help, command) in commands.iter().zip(&declared) {
         for name in command.options.iter().map(|option| format!("--{}", option.name)).filter(|name| name != "--help") {
             assert!(help.options.iter().any(|option| option.long_name() == name), "{} lacks {name}", help.name);

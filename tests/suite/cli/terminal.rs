@@ -30,7 +30,8 @@ fn plain(text: &str) -> String {
 
 /// Commands that print tables, each with more than a few rows.
 fn tables() -> Vec<Vec<String>> {
-    let (hey, real) = (fixture("horizontal_hey"), fixture("oracles/real-2.0.5/s1"));
+    let hey = fixture("horizontal_hey");
+    let real = fixture("oracles/real-2.0.5/s1");
     let line = |words: &[&str], path: &str| words.iter().chain(&[path]).map(|word| (*word).to_owned()).collect();
     vec![
         line(&["audit", "--all"], &hey),

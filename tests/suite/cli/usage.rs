@@ -65,7 +65,8 @@ fn a_command_describes_its_main_options_and_help_describes_all() {
     let main = "all by since until follow live task-logs wait namespace backup tz format json quiet help";
     assert_eq!(described(&["doctor", "--help"]).join(" "), main);
     for command in crate::support::declared::commands() {
-        let (main, all) = (described(&[&command.name, "-h"]), described(&["help", &command.name]));
+        let main = described(&[&command.name, "-h"]);
+        let all = described(&["help", &command.name]);
         assert!(command.options.iter().all(|option| all.contains(&option.name)), "{}: {all:?}", command.name);
         let is_old = ["watch", "blame", "rules"].contains(&&*command.name);
         assert!(is_old || main.len() <= 15 && !main.contains(&"patch".into()), "{}: {main:?}", command.name);

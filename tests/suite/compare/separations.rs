@@ -21,7 +21,8 @@ pub fn entries_of(path: &str) -> Vec<Entry> {
     let mut entries = Vec::new();
     let read = evidence.log.entries(Index(1)..=Index(u64::MAX), &mut |record| {
         let appended_at = record.appended_at.map(|time| i64::try_from(time.as_nanosecond()).unwrap());
-        let (index, term) = (record.index.0, record.term.0);
+        let index = record.index.0;
+        let term = record.term.0;
         let kinds = [LogType::Command, LogType::Noop, LogType::Barrier, LogType::Configuration];
         let kind = kinds.into_iter().find(|kind| format!("Log{kind:?}") == record.kind.name()).unwrap();
         entries.push(Entry { index, term, kind, data: record.data.to_vec(), appended_at });
@@ -48,13 +49,16 @@ pub(super) fn details(document: &Value) -> String {
 }
 
 fn remove_times(entries: &mut [Entry]) {
-    entries.iter_mut().for_each(|entry| entry.appended_at = None);
+    for entry in entries.iter_mut() {
+        entry.appended_at = None;
+    }
 }
 
 /// The answer must not call anything corrupted.
 #[test]
 fn joined_servers_are_reported_once_with_their_own_jobs() {
-    let (alder, birch) = (server("alder"), server("birch"));
+    let alder = server("alder");
+    let birch = server("birch");
     let document = compare(1, &[&alder, &birch]);
     assert_eq!(document["verdict"], "differ");
     let expected = [("different_clusters".into(), 6, 11), ("state".into(), 33, 33), ("state".into(), 33, 33)];

@@ -86,7 +86,8 @@ fn the_servers_of_a_real_cluster_are_the_same_where_they_overlap() {
 #[test]
 #[ignore = "runs in CI"]
 fn logs_of_different_clusters_are_not_called_corrupted() {
-    let (new, old) = (fixture("oracles/real-2.0.5/s1"), fixture("oracles/real-1.0.4/s2"));
+    let new = fixture("oracles/real-2.0.5/s1");
+    let old = fixture("oracles/real-1.0.4/s2");
     for other in [old, fixture("horizontal_hey")] {
         let document = compare(1, &[&new, &other]);
         assert_eq!(document["verdict"], "different_clusters");
@@ -107,7 +108,9 @@ fn a_tail_of_another_term_is_one_divergence_and_refuted_by_a_majority() {
     }
     // The others went on under a new leader; the old one kept what nobody else has.
     let old = write(dir.path(), "old.db", &all[..1_100], term);
-    all[1_000..].iter_mut().for_each(|entry| entry.term = term + 1);
+    for entry in all[1_000..].iter_mut() {
+        entry.term = term + 1;
+    }
     let first = all[1_000].index;
     let a = write(dir.path(), "a.db", &all, term + 1);
     let b = write(dir.path(), "b.db", &all[..1_150], term + 1);
@@ -131,7 +134,9 @@ fn a_majority_of_an_older_term_is_no_proof_while_a_later_one_may_win() {
     let term = all[299].term;
     let a = write(dir.path(), "a.db", &all, term + 1);
     let b = write(dir.path(), "b.db", &all[..290], term + 1);
-    all[250..].iter_mut().for_each(|entry| entry.term = term + 1);
+    for entry in all[250..].iter_mut() {
+        entry.term = term + 1;
+    }
     let later = write(dir.path(), "later.db", &all[..260], term + 1);
     let document = compare(1, &[&a, &b, &later]);
     assert_eq!(standing(&document, &a), "unknown");
@@ -150,7 +155,9 @@ fn other_content_under_one_term_is_corruption_except_in_the_bootstrap_entry() {
     let at = all.iter().position(|entry| entry.index > 400 && entry.data.len() > 20).unwrap();
     *all[at].data.last_mut().unwrap() ^= 1;
     // The clock is part of the envelope, which each server writes for itself.
-    all.iter_mut().for_each(|entry| entry.appended_at = None);
+    for entry in all.iter_mut() {
+        entry.appended_at = None;
+    }
     let altered = write(dir.path(), "altered.db", &all, all[599].term);
     let document = compare(1, &[&sound, &altered]);
     let index = all[at].index;
@@ -218,7 +225,8 @@ fn servers_that_load_another_state_since_an_upgrade_differ_although_their_logs_a
     // One server keeps its whole log and no snapshot, the other starts from what 1.0.3 had counted.
     let replays = dir.path().join("raft.db");
     std::fs::copy(fixture("oracles/compacted_old_rules/raft.db"), &replays).unwrap();
-    let (replays, keeps) = (replays.to_str().unwrap(), fixture("oracles/compacted_old_rules"));
+    let replays = replays.to_str().unwrap();
+    let keeps = fixture("oracles/compacted_old_rules");
     let document = compare(1, &["--rules", "1.0.5", replays, &keeps]);
     assert_eq!(document["verdict"], "differ");
     assert_eq!(told(&document)[0].0, "state");
@@ -257,7 +265,8 @@ fn with_snapshot(dir: &Path, log: &str, version: &str, index: u64) -> String {
 
 #[test]
 fn an_upgrade_that_refuses_an_old_scaling_entry_is_named_with_the_entry() {
-    let (dir, log) = (tempdir().unwrap(), fixture("replay/corners/scale_reverts/raft.db"));
+    let dir = tempdir().unwrap();
+    let log = fixture("replay/corners/scale_reverts/raft.db");
     let keeps = with_snapshot(dir.path(), &log, "2.0.0", 3);
     let document = compare(1, &["--rules", "2.0.5", &log, &keeps]);
     assert_eq!(told(&document), [("state".into(), 3, 3)]);

@@ -35,7 +35,7 @@ fn assert_like_whole_log(case: &str) {
     let folder = tempfile::tempdir().unwrap();
     let ledger = folder.path().join("ledger.db").display().to_string();
     run(&["audit", "--db", &ledger, &fixture(&compacted)]);
-    let identities = |all: &[Value]| Vec::from_iter(all.iter().map(|own| json!([own["id"], own["text"]])));
+    let identities = |all: &[Value]| all.iter().map(|own| json!([own["id"], own["text"]])).collect::<Vec<_>>();
     assert_eq!(identities(&open_problems(&ledger)), identities(&found));
 }
 

@@ -10,7 +10,7 @@ const BULK_STOPS: &str = "incidents/bulk-stops/raft.tar.zst";
 
 /// The job, the sender and the last entry of each warning, sorted by job.
 fn warnings(problems: &[Value]) -> Value {
-    let mut stops = Vec::from_iter(problems.iter().filter(|problem| problem["check"] == "stopped_in_bulk"));
+    let mut stops: Vec<_> = problems.iter().filter(|problem| problem["check"] == "stopped_in_bulk").collect();
     assert!(stops.iter().all(|stop| stop["severity"] == "warning" && stop["cause"]["basis"] == "proven"), "{stops:?}");
     stops.sort_by_key(|stop| stop["object"].as_str());
     stops.into_iter().map(|stop| json!([stop["object"], stop["cause"]["by"], stop["until"]["index"]])).collect()
@@ -44,6 +44,6 @@ fn a_burst_is_one_incident_and_routine_stops_are_none() {
     let all = all_problems("mass-stop/raft.tar.zst");
     let jobs = ["archive", "comments", "exports", "gateway", "maps", "orders", "uploads", "webhooks"];
     assert_eq!(warnings(&all), json!(jobs.map(|job| json!([job, "cleanup-script", null]))));
-    let stops = Vec::from_iter(all.iter().filter(|problem| problem["check"] == "stopped_in_bulk"));
+    let stops: Vec<_> = all.iter().filter(|problem| problem["check"] == "stopped_in_bulk").collect();
     assert!(stops.iter().all(|stop| stop["incident"] == stops[0]["incident"]));
 }

@@ -17,14 +17,19 @@ fn a_dead_node_with_200_jobs_is_one_item() {
 
 #[test]
 fn outages_come_first_and_warnings_last() {
-    let rank = |problem: &Value| match problem["severity"] == "error" {
-        true if problem["never_worked"] == true => 3,
-        true if problem["outage"] == true => 1,
-        true => 2,
-        false => 4,
+    let rank = |problem: &Value| {
+        if problem["severity"] != "error" {
+            4
+        } else if problem["never_worked"] == true {
+            3
+        } else if problem["outage"] == true {
+            1
+        } else {
+            2
+        }
     };
     let ranks: Vec<_> = problems(NIGHT_1, &[]).iter().map(rank).collect();
-    assert!(ranks.is_sorted() && BTreeSet::from_iter(&ranks).len() == 4, "{ranks:?}");
+    assert!(ranks.is_sorted() && ranks.iter().collect::<BTreeSet<_>>().len() == 4, "{ranks:?}");
 }
 
 #[test]
@@ -53,7 +58,7 @@ fn every_suggested_command_answers() {
         // `diff` exits with 1 if it finds a difference.
         let code = i32::from(words[0] == "diff");
         assert!(
-            run_to(code, &Vec::from_iter(words.iter().map(String::as_str))).stdout.lines().count() > 1,
+            run_to(code, &words.iter().map(String::as_str).collect::<Vec<_>>()).stdout.lines().count() > 1,
             "{words:?}"
         );
     }
@@ -121,7 +126,7 @@ fn no_output_has_a_secret() {
 fn a_log_with_a_gap_gets_no_all_clear() {
     let log = run_to(0, &["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture(NIGHT_1)]).stdout;
     let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&file, Vec::from_iter(log.lines().take(30).chain(log.lines().skip(40))).join("\n")).unwrap();
+    std::fs::write(&file, log.lines().take(30).chain(log.lines().skip(40)).collect::<Vec<_>>().join("\n")).unwrap();
     let path = file.path().to_str().unwrap();
     snapshot!(run_to(3, &["doctor", path]));
     assert_eq!(run_to(3, &["doctor", "--format", "json", path]).json()["complete"], false);
@@ -131,7 +136,8 @@ fn a_log_with_a_gap_gets_no_all_clear() {
 #[ignore = "slow"]
 fn a_ledger_has_the_problems_of_its_log() {
     let dir = tempfile::tempdir().unwrap();
-    let (log, ledger) = (fixture(NIGHT_1), dir.path().join("ledger.db").to_str().unwrap().to_owned());
+    let log = fixture(NIGHT_1);
+    let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     run_to(0, &["audit", "--db", &ledger, &log]);
     let [from_log, from_ledger] = [&log, &ledger].map(|path| run_to(1, &["doctor", "--all", path]).stdout);
     assert_eq!(comparable(&from_ledger, &ledger), comparable(&from_log, &log));
@@ -145,7 +151,8 @@ fn following_prints_each_problem_when_it_opens_and_when_it_ends() {
     use crate::support::synth::server::{Backend, StandInServer};
 
     let dir = tempfile::tempdir().unwrap();
-    let (mut server, mut playback) = (StandInServer::new(dir.path(), Backend::Bolt), Playback::of(&[NIGHT_1]));
+    let mut server = StandInServer::new(dir.path(), Backend::Bolt);
+    let mut playback = Playback::of(&[NIGHT_1]);
     playback.play(174, &mut server, u64::MAX);
     let following = Following::with(&["doctor", "--follow"], dir.path());
     let mut lines = following.take(3);
@@ -162,7 +169,7 @@ fn following_prints_each_problem_when_it_opens_and_when_it_ends() {
         .into_iter()
         .zip(&at_end)
         .map(|(name, p)| (p["id"].as_str().unwrap().to_owned(), (name, p["incident"].clone())));
-    assert_eq!(open, BTreeMap::from_iter(at_end));
+    assert_eq!(open, at_end.into_iter().collect::<BTreeMap<_, _>>());
     let trainer = lines.iter().filter(|line| line["object"] == "trainer");
-    assert_eq!(Vec::from_iter(trainer.map(|line| line["until"]["index"].as_u64())), [None, Some(296)]);
+    assert_eq!(trainer.map(|line| line["until"]["index"].as_u64()).into_iter().collect::<Vec<_>>(), [None, Some(296)]);
 }

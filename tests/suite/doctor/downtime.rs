@@ -94,10 +94,11 @@ fn a_lost_allocation_that_ran_on_turns_downtime_into_unknown_time_also_in_a_ledg
     assert!(times(&only_outage("shop-13", problems_at(SERVING, 520)))[0] > 20);
     assert_eq!(times(&only_outage("shop-13", problems_at(SERVING, SERVING_END))), [1, 32]);
 
-    let (dir, log) = (TempDir::new().unwrap(), fixture(SERVING));
+    let dir = TempDir::new().unwrap();
+    let log = fixture(SERVING);
     let ledger = ledger(&dir, &[&["--until", "520", &log], &[&log]]);
     let stored = run(&["doctor", "--all", "--json", "shop-13", &ledger]).json();
-    assert_eq!(Vec::from_iter(stored["problems"].as_array().unwrap().iter().map(times)), [[1, 32]]);
+    assert_eq!(stored["problems"].as_array().unwrap().iter().map(times).collect::<Vec<_>>(), [[1, 32]]);
     let answer = run(&["doctor", "--all", "shop-13", &ledger]);
     snapshot!(format!("{answer}{:?}", review_cells(&markdown(&[&ledger]), "shop-13").unwrap()));
 }
@@ -108,17 +109,21 @@ fn a_ledger_that_grows_in_steps_has_the_corrected_shortfalls_of_the_log() {
     let shortfalls = |path: &str| {
         let lines = run_to(0, &["history", "--all", "--format=ndjson", path]).ndjson();
         let own = lines.iter().filter(|line| line["kind"] == "shortfall");
-        BTreeSet::from_iter(own.map(|line| format!("{} {} {}", line["index"], line["job"], line["text"])))
+        own.map(|line| format!("{} {} {}", line["index"], line["job"], line["text"]))
+            .into_iter()
+            .collect::<BTreeSet<_>>()
     };
     let logs = [(SERVING, 70), (CHECKS_A, sampling::size(500, 250)), (CHECKS_B, 350)];
     for (evidence, step) in logs.into_iter().take(sampling::size(2, logs.len())) {
-        let (dir, log) = (TempDir::new().unwrap(), fixture(evidence));
+        let dir = TempDir::new().unwrap();
+        let log = fixture(evidence);
         let last = recordings::open(log.as_ref(), Purpose::History).unwrap().last().0;
         for until in (step..last).step_by(step as usize) {
             ledger(&dir, &[&["--until", &until.to_string(), &log]]);
         }
-        let (stored, whole) = (shortfalls(&ledger(&dir, &[&[&log]])), shortfalls(&log));
-        let different = Vec::from_iter(stored.symmetric_difference(&whole));
+        let stored = shortfalls(&ledger(&dir, &[&[&log]]));
+        let whole = shortfalls(&log);
+        let different: Vec<_> = stored.symmetric_difference(&whole).into_iter().collect();
         assert!(whole.len() > 10 && different.is_empty(), "{evidence}: {different:#?}");
     }
 }
@@ -191,7 +196,7 @@ fn a_disconnect_and_a_preemption_by_design_are_warnings() {
 #[ignore = "slow"]
 fn a_service_still_yields_after_its_preempted_allocations_are_collected() {
     let after = problems("reports/preemption-collected/raft.tar.xz", &["consul-gateway", "--until", "2249"]);
-    assert_eq!(Vec::from_iter(after.iter().map(|problem| &problem["severity"])), ["warning"]);
+    assert_eq!(after.iter().map(|problem| &problem["severity"]).collect::<Vec<_>>(), ["warning"]);
 }
 
 #[test]

@@ -68,7 +68,8 @@ fn a_run_that_fails_for_good_and_a_deployment_that_times_out_have_not_recovered(
 #[test]
 #[ignore = "slow"]
 fn a_ledger_keeps_the_endings_of_its_log() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture(NIGHT_2));
+    let dir = tempfile::tempdir().unwrap();
+    let log = fixture(NIGHT_2);
     let ledger = dir.path().join("ledger.db").display().to_string();
     // The first run stops between most repairs and their effects.
     run(&["audit", "--db", &ledger, "--until", "1200", &log]);

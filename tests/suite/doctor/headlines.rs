@@ -73,7 +73,8 @@ fn a_dead_node_is_not_given_as_its_own_cause() {
 #[test]
 #[ignore = "slow"]
 fn every_output_has_the_same_headline_counts_and_times() {
-    let (path, dir) = (fixture(VAULT_NIGHT), tempfile::tempdir().unwrap());
+    let path = fixture(VAULT_NIGHT);
+    let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("report.html");
     run(&["report", "-o", file.to_str().unwrap(), &path]);
     let html = std::fs::read_to_string(file).unwrap().replace("</strong>", "");

@@ -57,7 +57,8 @@ fn a_restore_is_the_cause_of_the_launches_that_a_revived_run_blocks() {
     const MINUTE: i64 = 60_000_000_000;
     let log = RecordedLog::open(DOCKER);
     let last = log.entries.last().unwrap();
-    let (restore, time) = (last.index + 1, last.appended_at.unwrap());
+    let restore = last.index + 1;
+    let time = last.appended_at.unwrap();
     let folder = tempfile::tempdir().unwrap();
     let mut server = StandInServer::new(folder.path(), Backend::Bolt);
     server.append(&log.entries);

@@ -38,7 +38,7 @@ fn text(value: &Value) -> &str {
 fn deploying_the_repair_changes_no_id() {
     let ids = |until: &str| {
         let all = problems(REPAIR, &["--all", "--until", until]);
-        Vec::from_iter(all.iter().map(|problem| [problem["id"].clone(), problem["incident"].clone()]))
+        all.iter().map(|problem| [problem["id"].clone(), problem["incident"].clone()]).collect::<Vec<_>>()
     };
     let before = ids("30");
     assert_eq!(before.len(), 1);
@@ -51,7 +51,8 @@ fn deploying_the_repair_changes_no_id() {
 #[test]
 #[ignore = "slow"]
 fn each_id_finds_an_incident_that_has_ended_in_a_log_and_a_ledger() {
-    let (dir, ended) = (tempfile::tempdir().unwrap(), &all_problems(REPAIR)[0]);
+    let dir = tempfile::tempdir().unwrap();
+    let ended = &all_problems(REPAIR)[0];
     let page = page(&["--until", "54"], REPAIR);
     let mut answers = BTreeSet::new();
     for path in [fixture(REPAIR), ledger_of(REPAIR, &dir)] {
@@ -84,7 +85,7 @@ fn a_page_stands_for_the_latest_incident_of_its_job_unless_all_are_wanted() {
     let page = page(&["--until", "140", "checkout"], POST_MORTEM);
     let starts = |options: &[&str]| {
         let own = problems(POST_MORTEM, options).into_iter().filter(|problem| problem["object"] == "checkout");
-        Vec::from_iter(own.map(|problem| problem["since"]["index"].as_u64().unwrap()))
+        own.map(|problem| problem["since"]["index"].as_u64().unwrap()).into_iter().collect::<Vec<_>>()
     };
     assert_eq!(starts(&[&page]), [554]);
     let all = starts(&["--all", &page]);

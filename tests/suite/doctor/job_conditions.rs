@@ -92,7 +92,7 @@ fn a_late_launch_is_marked() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_namespace_means_its_jobs() {
-    assert_eq!(Vec::from_iter(problems(VERDICTS, &["prod"]).iter().map(|problem| &problem["object"])), ["bad"]);
+    assert_eq!(problems(VERDICTS, &["prod"]).iter().map(|problem| &problem["object"]).collect::<Vec<_>>(), ["bad"]);
 }
 
 #[test]

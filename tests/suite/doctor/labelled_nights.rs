@@ -44,7 +44,8 @@ fn without_registrations(mut truth: Truth, evidence: &str) -> Truth {
             is_first && act["index"] == incident["cause_index"] && act["job"] == incident["object"]
         };
         if acts.as_array().unwrap().iter().any(is_registration) {
-            (incident["cause_index"], incident["by"]) = (Value::Null, Value::Null);
+            incident["cause_index"] = Value::Null;
+            incident["by"] = Value::Null;
         }
     }
     truth
@@ -76,7 +77,8 @@ fn assert_only_incidents_are_open(truth: &Truth, problems: &[Value], is_open: &s
 
 #[test]
 fn the_first_night_has_each_incident_with_its_start_cause_and_sender() {
-    let (truth, problems) = (without_registrations(truth("night-1"), NIGHT_1), all_problems(NIGHT_1));
+    let truth = without_registrations(truth("night-1"), NIGHT_1);
+    let problems = all_problems(NIGHT_1);
     assert_eq!(truth.incidents.iter().filter(|incident| incident["open_at_end"] == true).count(), 13);
     assert_eq!(unmatched(&truth, &problems), [""; 0]);
     // The labels have only the garbage collection of this batch job. It failed, and was never run again.
@@ -88,7 +90,8 @@ fn the_first_night_has_each_incident_with_its_start_cause_and_sender() {
 #[test]
 #[ignore = "slow"]
 fn the_second_night_has_each_incident_and_all_of_them_end() {
-    let (truth, found) = (without_registrations(truth("incidents/night-2"), NIGHT_2), all_problems(NIGHT_2));
+    let truth = without_registrations(truth("incidents/night-2"), NIGHT_2);
+    let found = all_problems(NIGHT_2);
     assert_eq!(unmatched(&truth, &found), ["storefront", "resize"]);
     let of = |check: &str| found.iter().find(|problem| problem["check"] == check).unwrap();
     // The entries of storefront's flood carry no token.
@@ -107,7 +110,8 @@ fn a_backup_or_a_compacted_log_shows_every_open_incident_and_no_wrong_sender() {
         ("incidents/night-2/backup.snap", "open_at_backup"),
         ("incidents/night-3/server.tar.gz", "open_at_end"),
     ] {
-        let (truth, problems) = (truth(evidence.rsplit_once('/').unwrap().0), still_open(all_problems(evidence)));
+        let truth = truth(evidence.rsplit_once('/').unwrap().0);
+        let problems = still_open(all_problems(evidence));
         assert_only_incidents_are_open(&truth, &problems, is_open);
         for incident in truth.incidents.iter().filter(|incident| incident[is_open] == true) {
             // The exit code went with the allocations.
@@ -142,7 +146,7 @@ fn the_log_and_the_backup_of_the_long_night_show_each_open_incident_and_nothing_
     let is_expected = |label: &&Value| {
         label["open_at_end"] == true && !["payments", "ci-legacy"].contains(&label["object"].as_str().unwrap())
     };
-    let labels = Vec::from_iter(truth["incidents"].as_array().unwrap().iter().filter(is_expected));
+    let labels: Vec<_> = truth["incidents"].as_array().unwrap().iter().filter(is_expected).collect();
     for evidence in [LONG_NIGHT, "incidents/long-night/backup.snap"] {
         let found = still_open(all_problems(evidence));
         assert_eq!(found.len(), labels.len(), "{evidence}: {:?}", names(&found));

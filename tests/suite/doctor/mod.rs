@@ -125,7 +125,7 @@ fn open_of(object: &str, problems: Vec<Value>) -> Vec<Value> {
 /// The only problem of a check and an object, open or ended.
 fn problem(evidence: &str, name: &str) -> Value {
     let all = all_problems(evidence);
-    let found = Vec::from_iter(names(&all).into_iter().zip(&all).filter(|(own, _)| own == name));
+    let found: Vec<_> = names(&all).into_iter().zip(&all).filter(|(own, _)| own == name).collect();
     assert_eq!(found.len(), 1, "{name} in {:?}", names(&all));
     found[0].1.clone()
 }

@@ -50,8 +50,8 @@ fn a_filter_or_damage_that_can_hide_a_problem_gives_no_all_clear() {
 #[ignore = "runs in CI"]
 fn a_ledger_of_an_earlier_release_knows_who_scaled_or_stopped_a_job() {
     let dir = tempfile::tempdir().unwrap();
-    let (packed, ledger) =
-        (std::fs::File::open(fixture("incidents/long-night/ledger-9.db.xz")).unwrap(), dir.path().join("ledger.db"));
+    let packed = std::fs::File::open(fixture("incidents/long-night/ledger-9.db.xz")).unwrap();
+    let ledger = dir.path().join("ledger.db");
     std::io::copy(&mut lzma_rust2::XzReader::new(packed, false), &mut std::fs::File::create(&ledger).unwrap()).unwrap();
     // `coupons` was purged at entry 1442, and registered again. Its answer must give entry 1827.
     let jobs = ["payments", "promo", "coupons"];

@@ -25,9 +25,10 @@ const MAX_SAMPLED_BYTES: u64 = 50_000;
 fn recordings(folder: &Path) -> Vec<PathBuf> {
     let below = |path: PathBuf| {
         let name = path.file_name().unwrap().to_str().unwrap();
-        match path.is_dir() {
-            true => recordings(&path),
-            false => Vec::from_iter((name.contains(".tar.") || name.ends_with(".snap")).then_some(path)),
+        if path.is_dir() {
+            recordings(&path)
+        } else {
+            (name.contains(".tar.") || name.ends_with(".snap")).then_some(path).into_iter().collect::<Vec<_>>()
         }
     };
     fs::read_dir(folder).unwrap().flat_map(|entry| below(entry.unwrap().path())).collect()
@@ -40,7 +41,7 @@ fn is_in_sample(recording: &Path) -> bool {
 /// Bash splits the command, because a name with control characters is quoted as `$'…'`.
 fn output_of(command: &str) -> String {
     let split = Command::new("bash").arg("-c").arg(format!("printf '%s\\0' {command}")).output().unwrap();
-    let words = Vec::from_iter(std::str::from_utf8(&split.stdout).unwrap().split_terminator('\0'));
+    let words: Vec<_> = std::str::from_utf8(&split.stdout).unwrap().split_terminator('\0').into_iter().collect();
     assert_eq!(words[0], "raftscope", "{command}");
     run(&words[1..]).stdout
 }
@@ -60,14 +61,15 @@ fn adds_to_cause(output: &str, cause: u64) -> bool {
 #[test]
 #[ignore = "slow"]
 fn the_next_command_shows_more_than_the_cause() {
-    let (mut checked, mut misses) = (0, Vec::new());
+    let mut checked = 0;
+    let mut misses = Vec::new();
     for recording in recordings(&fixtures()).into_iter().filter(|path| full() || is_in_sample(path)) {
         let ran = run(&["doctor", "--all", "--format", "json", recording.to_str().unwrap()]);
         // Some archives hold several servers, or are damaged on purpose.
         let Ok(report) = serde_json::from_str::<Value>(&ran.stdout) else { continue };
         let problems = report["problems"].as_array().unwrap().iter().filter(|one| one["check"] != "wrong_count");
         let commands = problems.filter_map(|one| Some((one["next"].as_str()?, one["cause"]["index"].as_u64()?)));
-        let all = BTreeSet::from_iter(commands.filter(|(command, _)| command.starts_with("raftscope ")));
+        let all: BTreeSet<_> = commands.filter(|(command, _)| command.starts_with("raftscope ")).into_iter().collect();
         let step = all.len().div_ceil(if full() { FULL_SAMPLE } else { SAMPLE }).max(1);
         for (command, cause) in all.into_iter().step_by(step) {
             if !adds_to_cause(&output_of(command), cause) {
@@ -126,5 +128,5 @@ fn a_suggestion_works_on_a_log_that_no_snapshot_precedes() {
     let report = run(&["doctor", "--all", "--json", "--allow-incomplete", log.path().to_str().unwrap()]).json();
     let next = report["problems"][0]["next"].as_str().unwrap();
     assert!(next.ends_with(" --allow-incomplete"), "{next}");
-    run_to(0, &Vec::from_iter(next.split(' ').skip(1)));
+    run_to(0, &next.split(' ').skip(1).collect::<Vec<_>>());
 }

@@ -29,7 +29,9 @@ fn the_id_and_the_start_outlast_every_symptom_and_the_repair() {
 fn an_outage_begins_with_the_kill_of_the_running_task() {
     let all = all_problems(VAULT_NIGHT);
     for (job, since, minutes) in [("card-api", 894, 6), ("checkout", 926, 6), ("geo", 1344, 3)] {
-        let [own] = Vec::from_iter(all.iter().filter(|problem| problem["object"] == job))[..] else { panic!("{job}") };
+        let [own] = all.iter().filter(|problem| problem["object"] == job).collect::<Vec<_>>()[..] else {
+            panic!("{job}")
+        };
         assert_eq!([&own["since"]["index"], &own["shortfall"]["working"]], [since, 0], "{job}");
         assert_eq!(own["shortfall"]["seconds"].as_i64().unwrap() / 60, minutes, "{job}");
     }
@@ -69,7 +71,7 @@ fn a_dead_node_is_a_warning_and_the_job_that_fits_nowhere_else_is_an_error() {
     let severities = |evidence, node| {
         let all = all_problems(evidence);
         let own = all.iter().filter(|problem| problem["check"] == "node_down" && problem["object"] == node);
-        Vec::from_iter(own.map(|problem| problem["severity"].clone()))
+        own.map(|problem| problem["severity"].clone()).into_iter().collect::<Vec<_>>()
     };
     assert_eq!(severities(NIGHT_2, "birch"), ["warning"; 3]);
     assert_eq!(severities(NIGHT_2, "cedar"), ["warning"]);

@@ -124,7 +124,7 @@ fn a_system_job_without_nodes_is_an_error_only_if_an_update_stopped_it() {
     story.wait(5.minutes()).submit(&logs.job(elsewhere.clone())).stop(alloc).complete_evals("logs").shut_down(alloc);
     story.submit(&system("proxy").job(elsewhere)).complete_evals("proxy").wait(1.hour());
     let problems = open_problems(&story);
-    let severities = Vec::from_iter(problems.iter().map(|problem| json!([problem["object"], problem["severity"]])));
+    let severities: Vec<_> = problems.iter().map(|problem| json!([problem["object"], problem["severity"]])).collect();
     assert_eq!(severities, [json!(["logs", "error"]), json!(["proxy", "warning"])]);
     snapshot!(sentences(&problems[0]));
 
@@ -221,7 +221,7 @@ fn the_folder_for_secrets_counts_as_memory() {
 #[test]
 fn distinct_hosts_is_off_if_its_first_value_is_false() {
     for (values, is_on) in [(&["False"][..], false), (&["0", "true"], false), (&["no"], true), (&["", "f"], true)] {
-        let rules = Vec::from_iter(values.iter().map(|value| json!({"Operand": "distinct_hosts", "RTarget": value})));
+        let rules: Vec<_> = values.iter().map(|value| json!({"Operand": "distinct_hosts", "RTarget": value})).collect();
         let mut story = Story::new();
         story.submit(&service("web").count(3).memory(3000).group(json!({"Constraints": rules})));
         story.place_number("web", 0, "ash");

@@ -96,7 +96,7 @@ fn every_table_that_a_check_names_has_a_topic() {
     let topics = code_in(&in_repository("src/cluster/coverage/topics.rs"));
     let lists = topics.split("CheckTopic::new(").skip(1).map(|rest| rest.split_once(']').unwrap().0);
     // Not even a whole snapshot has the claims on sticky volumes, so partial evidence lacks nothing more.
-    let known = BTreeSet::from_iter(lists.flat_map(identifiers).chain(["TaskGroupHostVolumeClaims"]));
+    let known: BTreeSet<_> = lists.flat_map(identifiers).chain(["TaskGroupHostVolumeClaims"]).collect();
     for CheckFile { name, code } in check_files() {
         for table in code.split("TableName::").skip(1).filter_map(|rest| identifiers(rest).next()) {
             assert!(
@@ -168,7 +168,7 @@ pub struct DiskFull {
 
 #[test]
 fn a_stored_symptom_needs_no_field_that_old_ledgers_lack() {
-    let listed = BTreeSet::from_iter(include_str!("stored_fields.txt").split_whitespace());
+    let listed: BTreeSet<_> = include_str!("stored_fields.txt").split_whitespace().collect();
     let code = code_in(&in_repository("src/doctor/checks")) + &code_in(&in_repository("src/doctor/types"));
     let mut unlisted = required_fields(&code);
     unlisted.retain(|field| !listed.contains(field.as_str()));

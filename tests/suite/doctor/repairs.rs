@@ -21,7 +21,7 @@ const CLOCKS: &str = "repairs/client-clock.tar.xz";
 fn repairs(object: &str, problems: Vec<Value>) -> Vec<String> {
     let own = open_of(object, problems);
     let commands = own.iter().filter_map(|problem| Some(problem["repair"]["command"].as_str()?.to_owned()));
-    BTreeSet::from_iter(commands).into_iter().collect()
+    commands.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 #[test]
@@ -81,7 +81,8 @@ fn a_repair_is_printed_once_on_a_line_of_its_own() {
 #[ignore = "slow"]
 fn a_ledger_has_the_repairs_of_its_log_at_every_entry() {
     for (evidence, entries) in [(DRAIN, 262..=292), (NIGHT_2, 494..=497), (HARMFUL, 286..=291)] {
-        let (log, dir) = (fixture(evidence), tempfile::tempdir().unwrap());
+        let log = fixture(evidence);
+        let dir = tempfile::tempdir().unwrap();
         let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
         // A sample stops recording soon after the entries that it asks about.
         let soon_after = (entries.end() + 100).to_string();
@@ -98,7 +99,7 @@ fn a_ledger_has_the_repairs_of_its_log_at_every_entry() {
             } else {
                 still_open(problems_at(evidence, entry))
             };
-            let expected = Value::from_iter(open.iter().map(|one| json!([one["object"], one["repair"], one["hints"]])));
+            let expected: Value = open.iter().map(|one| json!([one["object"], one["repair"], one["hints"]])).collect();
             assert_eq!(kept, expected, "{evidence} at {entry}");
             answers.push(expected);
         }
@@ -229,7 +230,7 @@ fn a_repair_that_0_4_0_stored_is_advised_only_once_a_log_confirms_it() {
             "SELECT DISTINCT json ->> '$.repair.command' AS line FROM problem WHERE lasts AND line NOT NULL ORDER BY 1";
         let conn = rusqlite::Connection::open(&ledger).unwrap();
         let mut query = conn.prepare(sql).unwrap();
-        Vec::<String>::from_iter(query.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap))
+        query.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).into_iter().collect::<Vec<String>>()
     };
     assert_eq!(advised(&ledger, "274"), json!([]));
     assert!(stored().contains(&"nomad job revert api 0".to_owned()));
@@ -259,7 +260,7 @@ fn each_job_on_real_docker_gets_its_repair_or_none() {
     expected.extend(
         ["catalog", "ledger", "logship", "ranker", "report", "storefront", "thumbs"].map(|job| (job, "revert")),
     );
-    assert_eq!(BTreeSet::from_iter(kinds), expected);
+    assert_eq!(kinds.into_iter().collect::<BTreeSet<_>>(), expected);
     let catalog = all.iter().find(|problem| problem["object"] == "catalog").unwrap();
     snapshot!(sentences(catalog));
 }

@@ -46,7 +46,7 @@ fn each_job_gets_the_rule_that_it_was_written_for() {
         let all = all_problems(&format!("settings/rules-{version}.tar.xz"));
         for (object, rule) in RULES {
             let own = all.iter().filter(|problem| problem["object"] == *object);
-            let rules = Vec::from_iter(own.filter_map(|problem| problem["setting"]["rule"].as_str()));
+            let rules: Vec<_> = own.filter_map(|problem| problem["setting"]["rule"].as_str()).collect();
             assert_eq!(rules, [*rule], "{object} on {version}");
         }
     }
@@ -115,7 +115,7 @@ fn room_is_counted_as_the_scheduler_counts_it() {
     for (version, jobs) in [("1.7.7", 9), ("1.11.3", 10)] {
         let path = format!("settings/room-{version}.tar.xz");
         let all = problems(&path, &[]);
-        let mixed = Vec::from_iter(all.iter().filter(|one| one["object"].as_str().unwrap().starts_with("mix-")));
+        let mixed: Vec<_> = all.iter().filter(|one| one["object"].as_str().unwrap().starts_with("mix-")).collect();
         assert_eq!(mixed.len(), jobs, "{version}");
         let state = run(&["state", "--json", &fixture(&path)]).json();
         for problem in mixed {

@@ -17,7 +17,7 @@ fn severities(problems: &[Value]) -> Vec<Value> {
 #[ignore = "slow"]
 fn an_ordinary_day_has_errors_only_for_its_abandoned_jobs() {
     let all = all_problems(ORDINARY_DAY);
-    let errors = Vec::from_iter(all.iter().filter(|problem| problem["severity"] == "error").cloned());
+    let errors: Vec<_> = all.iter().filter(|problem| problem["severity"] == "error").cloned().collect();
     assert!(errors.iter().all(|error| error["never_worked"] == true), "{:?}", names(&errors));
     assert_eq!(errors.iter().filter(|error| error["open"] == true).count(), 4);
     assert_eq!(names(&all).iter().filter(|name| *name == "runs_failing build").count(), 1);
@@ -77,7 +77,7 @@ fn outages_without_a_failure_are_listed_and_judged_by_their_harm() {
     let all = problems(SILENT_OUTAGES, &["--all", "--until=405"]);
     let jobs = |severity: &str| {
         let outages = all.iter().filter(|problem| problem["outage"] == true && problem["severity"] == severity);
-        let mut jobs = Vec::from_iter(outages.map(|problem| problem["object"].as_str().unwrap()));
+        let mut jobs: Vec<_> = outages.map(|problem| problem["object"].as_str().unwrap()).into_iter().collect();
         jobs.sort_unstable();
         jobs
     };
@@ -116,7 +116,7 @@ fn a_long_day_has_errors_for_its_faults_alone_and_lists_every_outage() {
     let is_about = |problem: &Value, answer: &Value| {
         answer["object"].as_str().unwrap().rsplit('/').next() == problem["object"].as_str()
     };
-    let errors = Vec::from_iter(all.iter().filter(|problem| problem["severity"] == "error"));
+    let errors: Vec<_> = all.iter().filter(|problem| problem["severity"] == "error").collect();
     let pages = answers["pages"].as_array().unwrap();
     assert_eq!(errors.len(), pages.len());
     for page in pages {

@@ -39,9 +39,12 @@ fn every_command_names_vault_and_consul() {
     ];
     for (product, file) in [("Vault", "vault"), ("Consul", "consul")] {
         let [log, backup] = ["-raft.tar.gz", ".snap"].map(|ending| format!("{file}{ending}"));
-        let (compacted, unpacked) = (unpack(&log), unpack(&backup));
+        let compacted = unpack(&log);
+        let unpacked = unpack(&backup);
         let mut transaction = Transaction::default();
-        (1..=6_u64).for_each(|index| transaction.delete("logs", &index.to_be_bytes()));
+        for index in 1..=6_u64 {
+            transaction.delete("logs", &index.to_be_bytes());
+        }
         Db::open(&compacted.path().join("raft/raft.db")).unwrap().commit(transaction).unwrap();
         let recorded = [log, backup].map(|name| fixture(&format!("reports/not-nomad/{name}")));
         let made = [compacted.path(), &unpacked.path().join("state.bin")].map(|path| path.display().to_string());

@@ -51,7 +51,9 @@ fn a_gzip_that_grows_a_thousandfold_is_refused() {
         let path = dir.path().join(name);
         let mut file = File::create(&path).unwrap();
         // Four gigabytes, if anybody should unpack it all.
-        (0..256).for_each(|_| file.write_all(&member).unwrap());
+        for _ in 0..256 {
+            file.write_all(&member).unwrap();
+        }
         defused(&path, &[&["info"]], |output| {
             assert_eq!(output.code, 2, "{}", output.stderr);
             assert!(output.stderr.contains(name) && output.stderr.contains("times its size"), "{}", output.stderr);
@@ -68,7 +70,9 @@ fn the_files_of_a_zip_share_one_limit() {
     let mut archive = zip::ZipWriter::new(File::create_new(&path).unwrap());
     archive.start_file("0", zip::write::SimpleFileOptions::default()).unwrap();
     archive.write_all(&vec![0; 16 << 20]).unwrap();
-    (1..80).for_each(|n| archive.deep_copy_file("0", &n.to_string()).unwrap());
+    for n in 1..80 {
+        archive.deep_copy_file("0", &n.to_string()).unwrap();
+    }
     archive.finish().unwrap();
     let cost = cost(&["info", path.to_str().unwrap()], None);
     assert!(cost.most_memory < MEMORY);
@@ -132,7 +136,9 @@ fn a_tree_that_goes_in_circles_is_walked_once() {
     let mut bent = 0;
     for start in (0..bytes.len()).step_by(4096) {
         let page = &mut bytes[start..start + 4096];
-        let (id, flags, count) = (page[..8].to_vec(), page[8], u16::from_le_bytes([page[10], page[11]]));
+        let id = page[..8].to_vec();
+        let flags = page[8];
+        let count = u16::from_le_bytes([page[10], page[11]]);
         // Each child of a branch becomes the branch itself.
         if flags == 1 && page[9] == 0 && u64::from_le_bytes(id.clone().try_into().unwrap()) == (start / 4096) as u64 {
             for element in 0..usize::from(count) {

@@ -34,7 +34,8 @@ fn wrong_counts(report: &Value) -> Vec<Value> {
 #[test]
 fn a_bundle_of_all_namespaces_has_the_wrong_count_of_the_backup() {
     for release in RELEASES {
-        let (dir, expected) = (tempdir().unwrap(), wrong_counts(&audit(1, &[&recorded(release, "backup.snap")])));
+        let dir = tempdir().unwrap();
+        let expected = wrong_counts(&audit(1, &[&recorded(release, "backup.snap")]));
         assert_eq!(expected.len(), 1);
         for path in [&recorded(release, "debug-all.tgz"), unpacked(&dir, release).to_str().unwrap()] {
             let report = audit(1, &[path]);
@@ -60,7 +61,8 @@ fn a_bundle_of_default_names_the_namespace_that_it_lacks() {
 #[test]
 #[ignore = "runs in CI"]
 fn lists_from_different_moments_give_no_finding() {
-    let bundles = Vec::from_iter(fs::read_dir(cases::fixture("servers/prints-and-bundles/dispatching")).unwrap());
+    let bundles: Vec<_> =
+        fs::read_dir(cases::fixture("servers/prints-and-bundles/dispatching")).unwrap().into_iter().collect();
     assert_eq!(bundles.len(), 10);
     let mut torn = 0;
     for bundle in bundles {
@@ -98,7 +100,8 @@ fn an_emptied_list_gives_neither_a_wrong_count_nor_an_all_clear() {
 
 #[test]
 fn a_truncated_bundle_is_never_clean() {
-    let (dir, whole) = (tempdir().unwrap(), fs::read(recorded("1.7.7", "debug-all.tgz")).unwrap());
+    let dir = tempdir().unwrap();
+    let whole = fs::read(recorded("1.7.7", "debug-all.tgz")).unwrap();
     for tenths in 1..10 {
         let output = run(&["audit", &put(&dir, "bundle.tgz", &whole[..whole.len() * tenths / 10])]);
         assert!(matches!(output.code, 1..=3), "{tenths}: {}", output.stdout);

@@ -43,7 +43,8 @@ fn a_majority_of_servers_proves_what_one_log_leaves_open() {
     let case = cases::named("oracles/real-2.0.5");
     let (paths, _unpacked): (Vec<_>, Vec<_>) = ["s1", "s2", "s3"].iter().map(|s| case.evidence(Some(s))).unzip();
     let paths: Vec<&str> = paths.iter().map(|path| path.to_str().unwrap()).collect();
-    let (alone, together) = (audited(0, &paths[..1]), audited(0, &paths));
+    let alone = audited(0, &paths[..1]);
+    let together = audited(0, &paths);
     let reversed: Vec<&str> = paths.iter().rev().copied().collect();
     assert_eq!(together, audited(0, &reversed), "the order does not matter");
     assert!(marks(&together).iter().all(|(_, mark)| mark == "proven"), "{:?}", marks(&together));
@@ -62,9 +63,12 @@ fn the_most_up_to_date_log_is_audited_whichever_comes_first() {
     let mut others = all.clone();
     let term = all.last().unwrap().term + 1;
     for entry in &mut others[parted..] {
-        (entry.term, entry.kind, entry.data) = (term, LogType::Noop, Vec::new());
+        entry.term = term;
+        entry.kind = LogType::Noop;
+        entry.data = Vec::new();
     }
-    let (old, new) = (write(&dir, "old.db", &all[..=end]), write(&dir, "new.db", &others));
+    let old = write(&dir, "old.db", &all[..=end]);
+    let new = write(&dir, "new.db", &others);
     assert!(marks(&audited(1, &[&old])).iter().any(|(index, mark)| *index == planted && mark == "unknown"));
     let behind = write(&dir, "behind.db", &all[..parted]);
     for (code, one, other) in [(0, &old, &new), (0, &new, &behind), (1, &old, &behind)] {
@@ -114,7 +118,8 @@ fn a_log_that_proves_nothing_gives_no_committed_state() {
 
 #[test]
 fn servers_of_other_clusters_and_paths_that_are_not_there_are_no_witnesses() {
-    let (new, old) = (fixture("oracles/real-2.0.5/s1"), fixture("oracles/real-1.0.4/s2"));
+    let new = fixture("oracles/real-2.0.5/s1");
+    let old = fixture("oracles/real-1.0.4/s2");
     snapshot!(joined([
         refusal(&["audit", &new, &old]),
         refusal(&["audit", &new, &new]),

@@ -45,7 +45,8 @@ fn the_export_of_a_parent_has_the_findings_of_the_whole_log() {
     let faults = truth["faults"].as_array().unwrap();
     let in_other_namespace = faults.iter().find(|fault| fault["namespace"] != "default").unwrap();
     for fault in [&faults[0], in_other_namespace] {
-        let (namespace, parent) = (&fault["namespace"], &fault["parent"]);
+        let namespace = &fault["namespace"];
+        let parent = &fault["parent"];
         let job = format!("job:{}/{}", namespace.as_str().unwrap(), parent.as_str().unwrap());
         let answer = run(&["audit", "--all", "--json", "--ignore-gaps", &export(&folder, &[&job, &whole])]).json();
         assert_eq!(findings_of(&answer, namespace, parent), findings_of(&truth, namespace, parent), "{job}");
@@ -293,7 +294,7 @@ fn an_unknown_type_keeps_its_index_beside_a_gap() {
     let unknown = |index| json!({"Index": index, "Term": null, "CommandType": "Register"});
     let log = write_log(&folder, &[unknown(5), parent(10), unknown(30)]);
     let audit = run_to(3, &["audit", "--ignore-gaps", "--json", &log]).json();
-    let indexes = Vec::from_iter(audit["findings"].as_array().unwrap().iter().map(|finding| &finding["index"]));
+    let indexes: Vec<_> = audit["findings"].as_array().unwrap().iter().map(|finding| &finding["index"]).collect();
     assert_eq!(indexes, [5, 30]);
 }
 

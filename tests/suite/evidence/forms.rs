@@ -47,7 +47,8 @@ fn open(path: &Path) -> Evidence {
 fn a_write_ahead_log_in_a_tar_equals_the_raft_db_of_another_server() {
     let wal = open(&fixture("oracles/real-2.0.5/s3.tar.gz"));
     let db = open(&fixture("oracles/real-2.0.5/s1"));
-    let (wal_rows, db_rows) = (rows(&wal), rows(&db));
+    let wal_rows = rows(&wal);
+    let db_rows = rows(&db);
     let shared = wal_rows.len().min(db_rows.len());
     assert!(shared > 280, "{shared}");
     assert_eq!(wal_rows[1..shared], db_rows[1..shared]);
@@ -195,7 +196,9 @@ fn compare(a: &Value, b: &Value, path: &str, differ: &mut dyn FnMut(&str)) {
             }
         }
         (Value::Array(x), Value::Array(y)) if x.len() == y.len() => {
-            x.iter().zip(y).for_each(|(x, y)| compare(x, y, path, differ));
+            for (x, y) in x.iter().zip(y) {
+                compare(x, y, path, differ);
+            }
         }
         _ if a == b || is_zero(a) && is_zero(b) => {}
         _ => differ(path),
@@ -209,11 +212,13 @@ fn the_json_of_raft_logs_gives_the_entries_of_the_raft_db_but_for_bytes() {
         ("oracles/real-1.0.4/logs.json.gz", "oracles/real-1.0.4/s2"),
         ("oracles/real-2.0.5/s1.logs.ndjson.gz", "oracles/real-2.0.5/s1"),
     ] {
-        let (json, db) = (open(&fixture(json)), open(&fixture(db)));
+        let json = open(&fixture(json));
+        let db = open(&fixture(db));
         assert_eq!(json.log.bounds(), db.log.bounds());
         let losses = json.log.facts().json.unwrap().losses();
         assert!(losses.iter().any(|note| note.contains("AppendedAt")), "{losses:?}");
-        let (json_rows, db_rows) = (rows(&json), rows(&db));
+        let json_rows = rows(&json);
+        let db_rows = rows(&db);
         let mut different = std::collections::BTreeSet::new();
         for (a, b) in json_rows.iter().zip(&db_rows).skip(1) {
             assert_eq!((a.index, a.term, a.kind), (b.index, b.term, b.kind));

@@ -17,7 +17,9 @@ fn fuzz(target: &str, changed: u64) {
     let (_, body) = *TARGETS.iter().find(|(name, _)| *name == target).unwrap();
     let kept = kept(target);
     assert!(!kept.is_empty());
-    kept.iter().for_each(|(name, input)| tried(body, name, input));
+    for (name, input) in kept.iter() {
+        tried(body, name, input);
+    }
     let mut dice = Dice(seed(0x5eed));
     // The target `output` searches for secrets, so it is never sampled.
     let changed = if target == "output" { changed } else { crate::support::sample(changed) };
@@ -69,10 +71,13 @@ fn change(input: &mut Vec<u8>, other: &[u8], dice: &mut Dice) {
         0 if at < input.len() => input[at] ^= 1 << dice.below(8),
         1 if at < input.len() => input[at] = dice.below(256) as u8,
         2 => {
-            let (edge, width) = (EDGES[dice.below(EDGES.len())], 1 << dice.below(4));
+            let edge = EDGES[dice.below(EDGES.len())];
+            let width = 1 << dice.below(4);
             let bytes = if dice.below(2) == 0 { edge.to_be_bytes() } else { edge.to_le_bytes() };
             let written = input[at..].iter_mut().zip(bytes).take(width);
-            written.for_each(|(to, from)| *to = from);
+            for (to, from) in written {
+                *to = from;
+            }
         }
         3 => {
             input.drain(at..end);
@@ -144,5 +149,7 @@ bounded! {
 
 #[test]
 fn every_target_has_its_inputs() {
-    TARGETS.iter().for_each(|(name, _)| assert!(kept(name).len() > 3, "{name}"));
+    for (name, _) in TARGETS.iter() {
+        assert!(kept(name).len() > 3, "{name}");
+    }
 }

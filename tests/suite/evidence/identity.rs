@@ -72,7 +72,7 @@ fn a_node_id_is_compared_only_with_a_newest_configuration_of_uuids() {
     const OTHER: &str = "6d4af0f1-0000-0000-0000-000000000002";
     const ADDRESS: &str = "192.0.2.1:4647";
     let listing = |index, ids: &[&str]| {
-        let servers = Vec::from_iter(ids.iter().map(|id| (ADDRESS, *id)));
+        let servers: Vec<_> = ids.iter().map(|id| (ADDRESS, *id)).collect();
         Entry { data: configuration(&servers), ..entry(index, LogType::Configuration) }
     };
     let mut non_voter = listing(1, &[OWN, OTHER]);

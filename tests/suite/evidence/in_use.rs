@@ -36,7 +36,9 @@ fn bolt_writer(path: &Path) -> impl FnMut() + Send {
     let mut db = Db::create(path, Layout::default()).unwrap();
     db.syncs = false;
     let mut transaction = Transaction::default();
-    (1..=TRAILING).for_each(|index| put(&mut transaction, &entry(index)));
+    for index in 1..=TRAILING {
+        put(&mut transaction, &entry(index));
+    }
     db.commit(transaction).unwrap();
     let mut first = 1;
     let mut next = TRAILING + 1;
@@ -47,7 +49,9 @@ fn bolt_writer(path: &Path) -> impl FnMut() + Send {
         }
         next += 1 + next % 5;
         if next - first > 3 * TRAILING {
-            (first..next - TRAILING).for_each(|index| transaction.delete("logs", &index.to_be_bytes()));
+            for index in first..next - TRAILING {
+                transaction.delete("logs", &index.to_be_bytes());
+            }
             first = next - TRAILING;
         }
         let pending = db.write_pages(transaction).unwrap();
@@ -79,7 +83,7 @@ fn wal_writer(path: &Path) -> impl FnMut() + Send {
 
 fn append(wal: &mut Wal, count: u64) {
     let next = wal.bounds().1;
-    wal.append(&Vec::from_iter((next..next + count).map(entry))).unwrap();
+    wal.append(&(next..next + count).map(entry).collect::<Vec<_>>()).unwrap();
 }
 
 /// Reads and checks every entry once, and returns the first index.
@@ -163,7 +167,9 @@ fn reading_holds_no_lock() {
     let path = dir.path().join("raft.db");
     let mut db = Db::create(&path, Layout::default()).unwrap();
     let mut transaction = Transaction::default();
-    (1..=50).for_each(|index| put(&mut transaction, &entry(index)));
+    for index in 1..=50 {
+        put(&mut transaction, &entry(index));
+    }
     db.commit(transaction).unwrap();
     let evidence = replay::open(&path).unwrap();
     let mut looked = 0;

@@ -56,7 +56,8 @@ fn zip_and_bzip2_archives_are_read() {
 
 #[test]
 fn a_zip_with_bzip2_and_a_long_zstd_window_are_read() {
-    let (dir, log) = (tempdir().unwrap(), bytes("oracles/healthy/raft.db"));
+    let dir = tempdir().unwrap();
+    let log = bytes("oracles/healthy/raft.db");
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
     zip.start_file("raft.db", SimpleFileOptions::default().compression_method(zip::CompressionMethod::Bzip2)).unwrap();
     zip.write_all(&log).unwrap();
@@ -75,7 +76,8 @@ fn a_zip_with_bzip2_and_a_long_zstd_window_are_read() {
 
 #[test]
 fn a_bad_zip_is_refused_or_incomplete() {
-    let (dir, log) = (tempdir().unwrap(), bytes("oracles/healthy/raft.db"));
+    let dir = tempdir().unwrap();
+    let log = bytes("oracles/healthy/raft.db");
     let mut whole = zipped("raft.db", &log);
     let cut = refusal(&["audit", &put(&dir, "cut", &whole[..whole.len() / 2])]);
     let outside = refusal(&["audit", &put(&dir, "outside", &zipped("../raft.db", &log))]);
@@ -122,8 +124,8 @@ fn a_compressed_log_keeps_the_snapshots_beside_it() {
 
 #[test]
 fn stray_first_lines_are_skipped() {
-    let (dir, text) =
-        (tempdir().unwrap(), fs::read_to_string(fixture("servers/production/first-line.ndjson")).unwrap());
+    let dir = tempdir().unwrap();
+    let text = fs::read_to_string(fixture("servers/production/first-line.ndjson")).unwrap();
     let (warning, log) = text.split_once('\n').unwrap();
     for stray in [warning, "Password:", "$ nomad operator raft logs ${DATA}", "==> \"unclosed {"] {
         let path = put(&dir, "log", format!("{stray}\n{log}").as_bytes());

@@ -59,7 +59,9 @@ fn a_log_larger_than_the_bound_is_read_within_it_in_every_form() {
 /// The entries of `raft.db` as a write-ahead log, as JSON, and in a compressed tar.
 fn write_other_forms(entries: &[Entry], path: &dyn Fn(&str) -> PathBuf) {
     let mut wal = Wal::create(&path("wal"), 64 << 20).unwrap();
-    entries.chunks(50).for_each(|batch| wal.append(batch).unwrap());
+    for batch in entries.chunks(50) {
+        wal.append(batch).unwrap();
+    }
     assert!(wal.segments() > 1);
     let mut lines = BufWriter::new(File::create(path("logs.ndjson")).unwrap());
     let text = "x".repeat(BYTES);

@@ -118,7 +118,9 @@ fn sweep(source: &Source, share: f64) {
     let whole = read(source, &source.files, dir.path());
     assert!(whole.damage.is_empty() && !whole.entries.is_empty(), "{}: {:?}", source.name, whole.damage);
     let mut dice = Dice(seed(0x9e37_79b9_7f4a_7c15));
-    let (mut files, mut failed, mut tried) = (source.files.clone(), Vec::new(), 0);
+    let mut files = source.files.clone();
+    let mut failed = Vec::new();
+    let mut tried = 0;
     let mut check = |files: &[(String, Vec<u8>)], what: String| {
         tried += 1;
         let got = read(source, files, dir.path());
@@ -269,7 +271,9 @@ fn wal(name: &'static str, dir: &Path) -> Source {
         let n = files.len();
         if let Some(base) = file.strip_suffix(".wal") {
             structure.push((n, 0..32));
-            let (mut index, mut at, mut begins) = (base[..20].parse::<u64>().unwrap(), 32, true);
+            let mut index = base[..20].parse::<u64>().unwrap();
+            let mut at = 32;
+            let mut begins = true;
             while bytes.get(at).is_some_and(|kind| *kind != 0) {
                 structure.push((n, at..at + 8));
                 match bytes[at] {

@@ -140,7 +140,8 @@ fn reading_changes_neither_content_nor_times() {
     let path = dir.path().join("raft.db");
     put("oracles/healthy/raft.db", &path);
     let look = || {
-        let (a, b) = (fs::metadata(&path).unwrap(), fs::metadata(dir.path()).unwrap());
+        let a = fs::metadata(&path).unwrap();
+        let b = fs::metadata(dir.path()).unwrap();
         let times = [&a, &b].map(|m| (m.mtime(), m.mtime_nsec(), m.ctime(), m.ctime_nsec()));
         (times, fs::read(&path).unwrap(), fs::read_dir(dir.path()).unwrap().count())
     };

@@ -22,7 +22,8 @@ pub fn recorded(release: &str, name: &str) -> String {
 }
 
 fn print_text() -> String {
-    let (packed, mut text) = (bytes("servers/prints-and-bundles/1.11.3/snapshot-state.json.xz"), String::new());
+    let packed = bytes("servers/prints-and-bundles/1.11.3/snapshot-state.json.xz");
+    let mut text = String::new();
     lzma_rust2::XzReader::new(&packed[..], true).read_to_string(&mut text).unwrap();
     text
 }
@@ -52,7 +53,7 @@ fn audit(code: i32, path: &str) -> Value {
 
 fn problems(report: &Value) -> Vec<Value> {
     let said = |problem: &Value| json!([problem["text"], problem["cause"]["text"], problem["repair"]["command"]]);
-    let mut problems = Vec::from_iter(report["problems"].as_array().unwrap().iter().map(said));
+    let mut problems: Vec<_> = report["problems"].as_array().unwrap().iter().map(said).collect();
     problems.sort_by_key(Value::to_string);
     problems
 }
@@ -82,10 +83,11 @@ fn both_prints_of_each_release_give_the_problems_of_the_backup() {
 #[test]
 #[ignore = "runs in CI"]
 fn encodings_and_messages_before_the_json_change_no_answer() {
-    let (dir, text) = (tempdir().unwrap(), print_text());
+    let dir = tempdir().unwrap();
+    let text = print_text();
     let crlf = text.replace('\n', "\r\n");
     let utf16 =
-        |to_bytes: fn(u16) -> [u8; 2]| Vec::from_iter(format!("\u{feff}{crlf}").encode_utf16().flat_map(to_bytes));
+        |to_bytes: fn(u16) -> [u8; 2]| format!("\u{feff}{crlf}").encode_utf16().flat_map(to_bytes).collect::<Vec<_>>();
     let messages = "2026-12-29T02:11:29.000Z [INFO]  nomad.fsm: restored: {\"a\": [1]}\n==> WARNING: slow\n";
     let expected = problems(&doctor(1, &[&put(&dir, "plain", text.as_bytes())]));
     for (name, content) in [
@@ -104,7 +106,8 @@ fn encodings_and_messages_before_the_json_change_no_answer() {
 
 #[test]
 fn a_truncated_print_is_refused_without_quoting_it() {
-    let (dir, text) = (tempdir().unwrap(), print_text());
+    let dir = tempdir().unwrap();
+    let text = print_text();
     let after_secret = text.find(SECRETS[0]).unwrap() + SECRETS[0].len();
     let mut refusals = Vec::new();
     for end in [40, after_secret, text.len() / 2, text.trim_end().len() - 1] {
@@ -119,8 +122,8 @@ fn a_truncated_print_is_refused_without_quoting_it() {
 #[test]
 #[ignore = "runs in CI"]
 fn the_secrets_of_a_print_are_hidden() {
-    let (path, print) =
-        (recorded("1.11.3", "raft-state.json.xz"), serde_json::from_str::<Value>(&print_text()).unwrap());
+    let path = recorded("1.11.3", "raft-state.json.xz");
+    let print = serde_json::from_str::<Value>(&print_text()).unwrap();
     let of_rows = ["ACLTokens", "Nodes"].map(|table| print[table][0]["SecretID"].as_str().unwrap());
     for command in [&["state", "--json"][..], &["doctor", "-v"], &["history"], &["report", "--format", "markdown"]] {
         let output = run(&[command, &[&path]].concat());
@@ -167,11 +170,9 @@ fn rows_that_were_cut_down_give_no_false_problem() {
         ("Nodes", "/Attributes", json!({})),
     ] {
         let path = edited(&dir, |print| {
-            print[table]
-                .as_array_mut()
-                .unwrap()
-                .iter_mut()
-                .for_each(|row| *row.pointer_mut(field).unwrap() = value.clone());
+            for row in print[table].as_array_mut().unwrap().iter_mut() {
+                *row.pointer_mut(field).unwrap() = value.clone();
+            }
         });
         if table == "Jobs" {
             snapshot!(refusal(&["doctor", &path]));
@@ -216,7 +217,8 @@ fn no_command_takes_a_missing_table_for_an_empty_one() {
 
 #[test]
 fn hidden_values_are_no_differences() {
-    let (dir, backup) = (tempdir().unwrap(), recorded("1.11.3", "backup.snap"));
+    let dir = tempdir().unwrap();
+    let backup = recorded("1.11.3", "backup.snap");
     let print = put(&dir, "state.json", run_to(0, &["state", "--json", &backup]).stdout.as_bytes());
     run_to(0, &["diff", "--tables", "Jobs,ACLTokens", &print, &backup]);
 }
@@ -279,7 +281,10 @@ fn a_json_log_keeps_its_times_and_its_hidden_values_are_unknown() {
     let [hidden, log] = ["reports/json-hidden-meta/logs.json.xz", "night-1/server.tar.gz"].map(|name| {
         let report = doctor(1, &[&fixture(name)]);
         let problems = report["problems"].as_array().unwrap().iter();
-        BTreeSet::from_iter(problems.map(|problem| format!("{} {}", problem["check"], problem["object"])))
+        problems
+            .map(|problem| format!("{} {}", problem["check"], problem["object"]))
+            .into_iter()
+            .collect::<BTreeSet<_>>()
     });
     assert_eq!(hidden, log);
 }

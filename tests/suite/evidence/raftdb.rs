@@ -15,7 +15,8 @@ type Row = (u64, u64, usize, Option<i64>);
 
 /// Each entry, and the damage between them as text.
 fn walk(evidence: &Evidence) -> (Vec<Row>, Vec<String>) {
-    let (mut entries, mut damage) = (Vec::new(), Vec::new());
+    let mut entries = Vec::new();
+    let mut damage = Vec::new();
     evidence
         .log
         .scan(Index(0)..=Index(u64::MAX), &mut |met| {

@@ -129,7 +129,8 @@ fn check(whole: &[u8], truth: &BTreeMap<u64, Truth>, damaged: &[u8], path: &Path
             return;
         }
     };
-    let (mut read, mut lost) = (BTreeSet::new(), BTreeSet::new());
+    let mut read = BTreeSet::new();
+    let mut lost = BTreeSet::new();
     let walked = evidence.log.scan(Index(0)..=Index(u64::MAX), &mut |met| {
         match met {
             Scanned::Entry(record) => {
@@ -166,7 +167,8 @@ fn check(whole: &[u8], truth: &BTreeMap<u64, Truth>, damaged: &[u8], path: &Path
     }
     let missed: Vec<_> = sound.difference(&read).collect();
     assert!(missed.is_empty(), "{what}: not read though undamaged: {missed:?}; lost: {lost:?}");
-    let (first, last) = (read.first().copied().unwrap_or(0), read.last().copied().unwrap_or(0));
+    let first = read.first().copied().unwrap_or(0);
+    let last = read.last().copied().unwrap_or(0);
     let untold: Vec<_> = (first..last).filter(|index| !read.contains(index) && !lost.contains(index)).collect();
     assert!(untold.is_empty(), "{what}: neither read nor told as lost: {untold:?}");
     tally.read += read.len();

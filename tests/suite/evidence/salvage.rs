@@ -40,7 +40,9 @@ fn carved(bytes: &[u8], code: i32) -> (Vec<Value>, Vec<Value>) {
     assert!(carved.iter().all(|row| row["Salvaged"]["Page"].as_u64().unwrap() > 1));
     assert_eq!(info["salvaged"]["entries"], carved.len());
     let mut carved = carved.to_vec();
-    carved.iter_mut().for_each(|row| drop(row.as_object_mut().unwrap().remove("Salvaged")));
+    for row in carved.iter_mut() {
+        row.as_object_mut().unwrap().remove("Salvaged");
+    }
     (live.to_vec(), carved)
 }
 
@@ -56,7 +58,9 @@ fn what_no_tree_reaches_is_carved_as_it_was() {
     let mut no_metas = bytes.clone();
     no_metas[..2 * PAGE].fill(0);
     let mut bad_sums = bytes.clone();
-    [40, PAGE + 40].iter().for_each(|&at| bad_sums[at] ^= 1);
+    for &at in [40, PAGE + 40].iter() {
+        bad_sums[at] ^= 1;
+    }
     for (harm, bytes) in [("root", no_root), ("metas", no_metas), ("sums", bad_sums)] {
         let (live, carved) = carved(&bytes, 3);
         assert_eq!(live.len(), 0, "{harm}");
@@ -106,10 +110,18 @@ fn commit(db: &mut Db, change: impl FnOnce(&mut Transaction)) {
 /// A log whose end another leader has replaced.
 fn replaced(path: &Path, len: usize) {
     let mut db = Db::create(path, Layout::default()).unwrap();
-    commit(&mut db, |t| (1..=40).for_each(|index| put(t, &entry(index, 1, len))));
     commit(&mut db, |t| {
-        (36..=40).for_each(|index| t.delete("logs", &u64::to_be_bytes(index)));
-        (31..=35).for_each(|index| put(t, &entry(index, 2, len)));
+        for index in 1..=40 {
+            put(t, &entry(index, 1, len));
+        }
+    });
+    commit(&mut db, |t| {
+        for index in 36..=40 {
+            t.delete("logs", &u64::to_be_bytes(index));
+        }
+        for index in 31..=35 {
+            put(t, &entry(index, 2, len));
+        }
     });
 }
 

@@ -78,7 +78,8 @@ fn the_last_page_of_a_raft_db_is_missed() {
 #[ignore = "slow"]
 fn json_that_breaks_off_is_missed() {
     let dir = tempfile::tempdir().unwrap();
-    let (db, path) = (dir.path().join("raft.db"), dir.path().join("logs.json"));
+    let db = dir.path().join("raft.db");
+    let path = dir.path().join("logs.json");
     write_bolt(&db, Layout::default(), &mut History::new(Plot::default()), 200).unwrap();
     let text = run_to(0, &["logs", "--unsafe-show-secrets", "--json", db.to_str().unwrap()]).stdout;
     let at = text.find("\"Index\":151,").unwrap();
@@ -90,7 +91,8 @@ fn json_that_breaks_off_is_missed() {
 #[ignore = "slow"]
 fn an_archive_that_ends_inside_of_a_segment_is_missed() {
     let dir = tempfile::tempdir().unwrap();
-    let (wal, path) = (dir.path().join("wal"), dir.path().join("parcel.tar"));
+    let wal = dir.path().join("wal");
+    let path = dir.path().join("parcel.tar");
     fs::create_dir(&wal).unwrap();
     write_wal(&wal, 4 << 20, &mut History::new(Plot::default()), 600).unwrap();
     let mut tar = tar::Builder::new(Vec::new());

@@ -16,7 +16,9 @@ fn rows(args: &[&str]) -> Vec<Value> {
     rows.retain(|row| row["reconstructed"] != true);
     rows.retain_mut(|row| {
         if let Some(groups) = row.get_mut("groups").and_then(Value::as_object_mut) {
-            groups.values_mut().for_each(|group| drop(group.as_object_mut().unwrap().remove("Queued")));
+            for group in groups.values_mut() {
+                group.as_object_mut().unwrap().remove("Queued");
+            }
         }
         let what = serde_json::json!([row["status"], row["children"], row["groups"], row["deleted"]]);
         let job = format!("{}/{}", row["namespace"], row["job"]);
@@ -88,12 +90,14 @@ fn what_raft_logs_printed_gives_the_timeline_and_the_findings_of_the_raft_db() {
     ] {
         let plain = dir.path().join("printed");
         fs::write(&plain, cases::read_text(&cases::fixtures().join(json))).unwrap();
-        let (plain, packed, db) = (plain.to_str().unwrap(), fixture(&format!("{json}.gz")), fixture(db));
+        let plain = plain.to_str().unwrap();
+        let packed = fixture(&format!("{json}.gz"));
+        let db = fixture(db);
         // What Nomad printed has no AppendedAt, so it knows fewer times.
         let untimed = |mut rows: Vec<Value>| {
-            rows.iter_mut()
-                .filter_map(Value::as_object_mut)
-                .for_each(|row| row.retain(|key, _| !key.starts_with("time")));
+            for row in rows.iter_mut().filter_map(Value::as_object_mut) {
+                row.retain(|key, _| !key.starts_with("time"));
+            }
             rows
         };
         let on = |path: &str| untimed(run_to(0, &["timeline", "--format", "ndjson", path]).ndjson());

@@ -28,7 +28,7 @@ fn write_text(folder: &TempDir, text: &str) -> String {
 }
 
 pub(super) fn write_log(folder: &TempDir, entries: &[Value]) -> String {
-    write_text(folder, &String::from_iter(entries.iter().map(|entry| format!("{entry}\n"))))
+    write_text(folder, &entries.iter().map(|entry| format!("{entry}\n")).collect::<String>())
 }
 
 fn audit(code: i32, entries: &[Value]) -> Output {
@@ -39,7 +39,7 @@ fn audit(code: i32, entries: &[Value]) -> Output {
 
 #[track_caller]
 fn assert_says(ran: &Output, words: &str) {
-    let text = Vec::from_iter(ran.stdout.split_whitespace().chain(ran.stderr.split_whitespace())).join(" ");
+    let text = ran.stdout.split_whitespace().chain(ran.stderr.split_whitespace()).collect::<Vec<_>>().join(" ");
     assert!(text.contains(words), "{words:?} is not in\n{}{}", ran.stdout, ran.stderr);
 }
 

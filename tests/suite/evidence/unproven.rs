@@ -36,7 +36,8 @@ fn a_ledger_knows_them_too() {
 #[test]
 #[ignore = "runs in CI"]
 fn committed_only_leaves_them_out() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), thawed());
+    let dir = tempfile::tempdir().unwrap();
+    let log = thawed();
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     run_to(0, &["audit", "--committed-only", "--db", &ledger, &log]);
     for (code, key, args) in [
@@ -46,7 +47,11 @@ fn committed_only_leaves_them_out() {
     ] {
         let ran = run_to(code, &[&args[..], &["--format", "ndjson"]].concat());
         let indexes = ran.ndjson().into_iter().filter_map(|row| row[key].as_u64());
-        assert_eq!(Vec::from_iter(indexes.filter(|index| (1567..=1578).contains(index))), [1567], "{args:?}");
+        assert_eq!(
+            indexes.filter(|index| (1567..=1578).contains(index)).into_iter().collect::<Vec<_>>(),
+            [1567],
+            "{args:?}"
+        );
         assert!(!ran.stdout.contains("unproven"), "{args:?}");
     }
     run_to(2, &["spec", "--committed-only", "j773", &log]);
@@ -60,7 +65,8 @@ fn a_follower_takes_a_later_snapshot_as_proof_only_within_one_term() {
     use crate::support::synth::server::{Backend, StandInServer};
 
     for (term, expected) in [(2, vec![4, 5, 8, 9]), (3, vec![8, 9])] {
-        let (dir, mut log) = (tempfile::tempdir().unwrap(), Dispatches::new(100));
+        let dir = tempfile::tempdir().unwrap();
+        let mut log = Dispatches::new(100);
         let mut server = StandInServer::new(dir.path(), Backend::Bolt);
         server.append(&log.take(2));
         server.snapshot(3, 2, &log.state());
@@ -71,7 +77,8 @@ fn a_follower_takes_a_later_snapshot_as_proof_only_within_one_term() {
         server.snapshot(8, term, &log.state());
         server.append(&log.take(1));
         server.snapshot(9, term, &log.state());
-        let indexes = Vec::from_iter(following.take(expected.len()).iter().map(|line| line["index"].as_u64().unwrap()));
+        let indexes: Vec<_> =
+            following.take(expected.len()).iter().map(|line| line["index"].as_u64().unwrap()).collect();
         assert_eq!(indexes, expected, "term {term}");
     }
 }

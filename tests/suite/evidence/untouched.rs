@@ -46,7 +46,8 @@ fn tree() -> (TempDir, Vec<PathBuf>) {
     fs::write(dir.path().join("bolt/server/node-id"), "8beab86a-50b2-f8ef-dd7b-1c81ab8d2d16").unwrap();
     let both = dir.path().join("both");
     copy(&fixtures().join("oracles/wal_and_stale_db"), &both, &["raft.db", "wal"]);
-    let (parcel, backup) = (dir.path().join("parcel.tar.gz"), dir.path().join("backup.snap"));
+    let parcel = dir.path().join("parcel.tar.gz");
+    let backup = dir.path().join("backup.snap");
     fs::copy(fixtures().join("oracles/real-2.0.5/s2.tar.gz"), &parcel).unwrap();
     fs::copy(fixtures().join("oracles/real-1.0.4/backup.snap"), &backup).unwrap();
     let printed = dir.path().join("logs.json");
@@ -69,7 +70,8 @@ fn tree() -> (TempDir, Vec<PathBuf>) {
 fn copy(from: &Path, to: &Path, names: &[&str]) {
     fs::create_dir_all(to).unwrap();
     for name in names {
-        let (from, to) = (from.join(name), to.join(name));
+        let from = from.join(name);
+        let to = to.join(name);
         if from.is_dir() {
             let inner: Vec<_> = fs::read_dir(&from).unwrap().map(|entry| entry.unwrap().file_name()).collect();
             copy(&from, &to, &inner.iter().map(|name| name.to_str().unwrap()).collect::<Vec<_>>());

@@ -40,7 +40,9 @@ fn map_entries(files: &[(String, Vec<u8>)]) -> BTreeMap<u64, Truth> {
     for (n, (name, bytes)) in files.iter().enumerate().skip(1) {
         let mut index: u64 = name[..20].parse().unwrap();
         truth.split_off(&index);
-        let (mut at, mut start, mut batch) = (32, 0, Vec::new());
+        let mut at = 32;
+        let mut start = 0;
+        let mut batch = Vec::new();
         while at + 8 <= bytes.len() {
             let len = u32::from_le_bytes(bytes[at + 4..at + 8].try_into().unwrap()) as usize;
             match bytes[at] {
@@ -115,7 +117,8 @@ fn check(
             return tally;
         }
     };
-    let (mut read, mut lost) = (BTreeSet::new(), BTreeSet::new());
+    let mut read = BTreeSet::new();
+    let mut lost = BTreeSet::new();
     let sink = &mut |met: Scanned<'_>| {
         match met {
             Scanned::Entry(record) => {
@@ -141,7 +144,8 @@ fn check(
     evidence.log.scan(Index(0)..=Index(u64::MAX), sink).unwrap();
     let missed: Vec<_> = sound.difference(&read).collect();
     assert!(missed.is_empty(), "{what}: not read though undamaged: {missed:?}, lost {lost:?}");
-    let (first, last) = (read.first().copied().unwrap_or(0), read.last().copied().unwrap_or(0));
+    let first = read.first().copied().unwrap_or(0);
+    let last = read.last().copied().unwrap_or(0);
     let untold: Vec<_> = (first..last).filter(|index| !read.contains(index) && !lost.contains(index)).collect();
     assert!(untold.is_empty(), "{what}: neither read nor told as lost: {untold:?}");
     for index in read.iter().step_by(29) {

@@ -20,7 +20,8 @@ use crate::support::synth::server::Backend;
 #[test]
 fn logs_prints_each_entry_once_and_warns_of_overwritten_ones() {
     for backend in BACKENDS {
-        let ((dir, mut server), mut log) = (server(backend), Dispatches::new(100));
+        let (dir, mut server) = server(backend);
+        let mut log = Dispatches::new(100);
         server.append(&log.take(3));
         let following = Following::with(&["logs", "--follow", "--since", "-2"], dir.path());
         server.compact(2);
@@ -39,7 +40,8 @@ fn logs_prints_each_entry_once_and_warns_of_overwritten_ones() {
 #[ignore = "runs in CI"]
 fn restarts_prints_the_steps_of_every_restart_once() {
     let name = "oracles/real-2.0.5/s1";
-    let ((dir, mut server), mut playback) = (server(Backend::Bolt), Playback::of(&[name]));
+    let (dir, mut server) = server(Backend::Bolt);
+    let mut playback = Playback::of(&[name]);
     let restarts = run_to(0, &["restarts", "--format", "ndjson", &fixture(name)]).ndjson();
     playback.play(restarts[0]["last_index"].as_u64().unwrap() as usize - 1, &mut server, u64::MAX);
     let following = Following::with(&["restarts", "--follow"], dir.path());
@@ -47,8 +49,10 @@ fn restarts_prints_the_steps_of_every_restart_once() {
     let printed = following.terminate();
     for id in restarts.iter().map(|restart| restart["id"].as_str().unwrap()) {
         let mut steps = run_to(0, &["restarts", "--id", id, "--format", "ndjson", &fixture(name)]).ndjson();
-        steps.iter_mut().for_each(|step| step["restart"] = id.into());
-        assert_eq!(Vec::from_iter(printed.iter().filter(|step| step["restart"] == id).cloned()), steps);
+        for step in steps.iter_mut() {
+            step["restart"] = id.into();
+        }
+        assert_eq!(printed.iter().filter(|step| step["restart"] == id).cloned().collect::<Vec<_>>(), steps);
     }
 }
 
@@ -60,7 +64,8 @@ fn a_listing_outlasts_a_compaction() {
     use std::io::{BufRead, BufReader};
     use std::process::Stdio;
 
-    let ((dir, mut server), mut log) = (server(Backend::Bolt), Dispatches::new(2000));
+    let (dir, mut server) = server(Backend::Bolt);
+    let mut log = Dispatches::new(2000);
     server.append(&log.take(999));
     // `flock` holds the lock that a server would.
     let mut command = Command::new("flock");
@@ -69,18 +74,22 @@ fn a_listing_outlasts_a_compaction() {
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().peekable();
     lines.peek();
     server.compact(1);
-    (0..5).for_each(|_| server.append(&log.take(100)));
+    for _ in 0..5 {
+        server.append(&log.take(100));
+    }
     let indexes = lines.map(|line| serde_json::from_str::<serde_json::Value>(&line.unwrap()).unwrap()["Index"].clone());
-    assert_eq!(Vec::from_iter(indexes), Vec::from_iter(1..=1000));
+    assert_eq!(indexes.into_iter().collect::<Vec<_>>(), (1..=1000).collect::<Vec<_>>());
     assert!(child.wait().unwrap().success());
 }
 
 /// `--append` of a named pipe holds the command between opening the log and reading it.
 #[test]
 fn a_command_that_a_compaction_overtakes_runs_again() {
-    let ((dir, mut server), mut log) = (server(Backend::Bolt), Dispatches::new(100));
+    let (dir, mut server) = server(Backend::Bolt);
+    let mut log = Dispatches::new(100);
     server.append(&log.take(9));
-    let (path, pipe) = (dir.path().to_str().unwrap(), dir.path().join("pipe"));
+    let path = dir.path().to_str().unwrap();
+    let pipe = dir.path().join("pipe");
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let printed = std::thread::scope(|scope| {
         let command =
@@ -114,7 +123,8 @@ fn a_restart_by_a_workload_names_the_workload() {
 
 #[test]
 fn an_autopilot_change_after_a_snapshot_is_not_called_ineffective() {
-    let ((dir, mut server), mut log) = (server(Backend::Bolt), Dispatches::new(100));
+    let (dir, mut server) = server(Backend::Bolt);
+    let mut log = Dispatches::new(100);
     let last = log.take(1).remove(1);
     server.snapshot(2, 2, &log.state());
     let mut data = vec![24];

@@ -9,7 +9,9 @@ use crate::support::synth::dispatches::Dispatches;
 use crate::support::synth::server::{Backend, StandInServer};
 
 fn brief(lines: &[Value]) -> Vec<String> {
-    lines.iter().for_each(|line| check_schema("history-follow", line));
+    for line in lines.iter() {
+        check_schema("history-follow", line);
+    }
     lines.iter().map(|line| format!("{}/{} {}", line["index"], line["term"], line["kind"].as_str().unwrap())).collect()
 }
 
@@ -20,7 +22,8 @@ fn since(moment: &Value, path: &std::path::Path) -> Following {
 #[test]
 fn it_waits_for_a_server_and_prints_the_last_entries_before_sigterm_ends_it() {
     for backend in BACKENDS {
-        let (dir, mut log) = (tempfile::tempdir().unwrap(), Dispatches::new(100));
+        let dir = tempfile::tempdir().unwrap();
+        let mut log = Dispatches::new(100);
         let following = Following::with(&["history", "--follow"], dir.path());
         let mut server = StandInServer::new(dir.path(), backend);
         server.append(&log.take(1));
@@ -37,7 +40,8 @@ fn it_waits_for_a_server_and_prints_the_last_entries_before_sigterm_ends_it() {
 #[ignore = "runs in CI"]
 fn overwritten_acts_are_retracted_also_after_a_pause() {
     for backend in BACKENDS {
-        let ((dir, mut server), mut log) = (server(backend), Dispatches::new(100));
+        let (dir, mut server) = server(backend);
+        let mut log = Dispatches::new(100);
         server.append(&log.take(2));
         server.append(&log.clone().take(2));
         let following = Following::with(&["history", "--follow"], dir.path());
@@ -57,7 +61,8 @@ fn overwritten_acts_are_retracted_also_after_a_pause() {
 #[test]
 #[ignore = "runs in CI"]
 fn since_resumes_after_an_id_at_an_index_or_with_a_gap() {
-    let ((dir, mut server), mut log) = (server(Backend::Bolt), Dispatches::new(100));
+    let (dir, mut server) = server(Backend::Bolt);
+    let mut log = Dispatches::new(100);
     server.append(&log.take(5));
     let all = Following::with(&["history", "--follow"], dir.path()).terminate();
     assert_eq!(since(&all[2]["id"], dir.path()).terminate(), all[3..]);
@@ -76,9 +81,11 @@ fn since_resumes_after_an_id_at_an_index_or_with_a_gap() {
 
 #[test]
 fn a_directory_that_is_away_for_a_while_is_followed_on() {
-    let ((dir, mut server), mut log) = (server(Backend::Bolt), Dispatches::new(100));
+    let (dir, mut server) = server(Backend::Bolt);
+    let mut log = Dispatches::new(100);
     server.append(&log.take(1));
-    let (following, away) = (since(&json!("3"), dir.path()), dir.path().with_extension("away"));
+    let following = since(&json!("3"), dir.path());
+    let away = dir.path().with_extension("away");
     std::fs::rename(dir.path(), &away).unwrap();
     following.waits_for("it is tried again");
     server.append(&log.take(1));

@@ -55,7 +55,8 @@ impl Following {
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
-        let (stdout, stderr) = (lines(child.stdout.take().unwrap()), lines(child.stderr.take().unwrap()));
+        let stdout = lines(child.stdout.take().unwrap());
+        let stderr = lines(child.stderr.take().unwrap());
         Following { child, stdout, stderr }
     }
 
@@ -100,7 +101,7 @@ impl Following {
         assert!(
             status.code().is_some_and(|code| codes.contains(&code)),
             "{status}: {:?}",
-            Vec::from_iter(&self.stderr)
+            self.stderr.iter().collect::<Vec<_>>()
         );
         output
     }
@@ -108,7 +109,7 @@ impl Following {
     /// Sends SIGTERM; the lines that were not read yet.
     pub fn terminate(mut self) -> Vec<Value> {
         send_signal(&self.child, "TERM");
-        assert_eq!(self.child.wait().unwrap().code(), Some(0), "{:?}", Vec::from_iter(&self.stderr));
+        assert_eq!(self.child.wait().unwrap().code(), Some(0), "{:?}", self.stderr.iter().collect::<Vec<_>>());
         self.stdout.iter().map(|line| serde_json::from_str(&line).unwrap()).collect()
     }
 

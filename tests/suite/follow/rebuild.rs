@@ -33,15 +33,19 @@ fn stand_in(dir: &Path, backend: Backend) -> StandInServer {
 fn rebuild(dir: &Path, backend: Backend, mut backup: Dispatches, term: u64) {
     let mut server = stand_in(dir, backend);
     server.snapshot(6, term, &backup.state());
-    (backup.index, backup.term) = (7, term);
+    backup.index = 7;
+    backup.term = term;
     let mut entries = backup.take(2);
     entries.insert(0, Entry { index: 7, kind: LogType::Noop, data: Vec::new(), ..entries[0].clone() });
-    entries.iter_mut().for_each(|entry| entry.appended_at = entry.appended_at.map(|at| at + HOUR));
+    for entry in entries.iter_mut() {
+        entry.appended_at = entry.appended_at.map(|at| at + HOUR);
+    }
     server.append(&entries);
 }
 
 fn run_through(backend: Backend, term: u64) {
-    let (dir, mut log) = (tempfile::tempdir().unwrap(), Dispatches::new(100));
+    let dir = tempfile::tempdir().unwrap();
+    let mut log = Dispatches::new(100);
     let [raft, new, lost] = ["raft", "new", "lost"].map(|name| dir.path().join(name));
     let mut server = stand_in(&raft, backend);
     log.term = 3;
@@ -56,10 +60,12 @@ fn run_through(backend: Backend, term: u64) {
     assert_eq!(alone.iter().filter(|line| line["kind"] == "dispatched").count(), 2);
 
     let suffix = |line: &Value| if term == 3 && line["kind"] == "dispatched" { "-r1" } else { "" };
-    let expected = Vec::from_iter(alone.iter().map(|line| format!("{}{}", id(line), suffix(line))));
-    assert_eq!(Vec::from_iter(streamed.iter().map(id)), expected, "term {term}");
-    assert_eq!(BTreeSet::from_iter(old.iter().chain(&streamed).map(id)).len(), old.len() + streamed.len());
-    streamed.iter().for_each(|line| check_schema("history-follow", line));
+    let expected: Vec<_> = alone.iter().map(|line| format!("{}{}", id(line), suffix(line))).collect();
+    assert_eq!(streamed.iter().map(id).collect::<Vec<_>>(), expected, "term {term}");
+    assert_eq!(old.iter().chain(&streamed).map(id).collect::<BTreeSet<_>>().len(), old.len() + streamed.len());
+    for line in streamed.iter() {
+        check_schema("history-follow", line);
+    }
 
     // The new log has passed the one entry, and has not reached the other.
     for last in [&old[6], &old[9]] {
@@ -95,21 +101,23 @@ fn an_id_of_the_lost_cluster_resumes_at_the_start_of_a_real_rebuilt_log() {
 
 #[test]
 fn acts_wait_until_the_log_shows_whether_the_id_is_its_own() {
-    let ((dir, mut server), mut log) = (server(Backend::Bolt), Dispatches::new(100));
+    let (dir, mut server) = server(Backend::Bolt);
+    let mut log = Dispatches::new(100);
     server.append(&log.take(1));
     let following = follow("4-2-0123456789ab", dir.path());
     server.append(&log.take(2));
-    assert_eq!(Vec::from_iter(following.terminate().iter().map(|line| line["index"].clone())), [1, 2, 3, 4]);
+    assert_eq!(following.terminate().iter().map(|line| line["index"].clone()).collect::<Vec<_>>(), [1, 2, 3, 4]);
 }
 
 #[test]
 fn an_election_in_a_young_cluster_does_not_retract_a_far_later_act() {
-    let ((dir, mut server), mut log) = (server(Backend::Bolt), Dispatches::new(100));
+    let (dir, mut server) = server(Backend::Bolt);
+    let mut log = Dispatches::new(100);
     server.append(&log.take(1));
     log.term = 3;
     server.append(&log.take(1));
     let lines = follow("2365-2-0123456789ab", dir.path()).terminate();
-    assert_eq!(Vec::from_iter(lines.iter().map(|line| &line["kind"])), ["registered", "dispatched", "dispatched"]);
+    assert_eq!(lines.iter().map(|line| &line["kind"]).collect::<Vec<_>>(), ["registered", "dispatched", "dispatched"]);
 }
 
 #[test]

@@ -39,7 +39,7 @@ impl RecordedSnapshot {
         let servers = self.servers.iter().map(|server| {
             json!({"Suffrage": u8::from(server.suffrage != "Voter"), "ID": server.id, "Address": server.address})
         });
-        meta["Configuration"] = json!({"Servers": Value::from_iter(servers)});
+        meta["Configuration"] = json!({"Servers": servers.into_iter().collect::<Value>()});
         meta["ConfigurationIndex"] = self.configuration_index.0.into();
         std::fs::write(path, meta.to_string()).unwrap();
     }
@@ -100,7 +100,7 @@ impl Playback {
             server.snapshot_with_id(id.clone(), base, *term, state);
         }
         let kept = self.entries.range((base + 1).saturating_sub(trailing)..=last);
-        server.append(&Vec::from_iter(kept.map(|(_, entry)| entry.clone())));
+        server.append(&kept.map(|(_, entry)| entry.clone()).into_iter().collect::<Vec<_>>());
     }
 
     /// Plays up to `count` entries, with a compaction after each snapshot. Returns false if no entries were left.
@@ -126,15 +126,19 @@ struct Followed {
 }
 
 fn follow(names: &[&str], backend: Backend, step: usize) -> Followed {
-    let ((dir, mut server), mut playback) = (server(backend), Playback::of(names));
+    let (dir, mut server) = server(backend);
+    let mut playback = Playback::of(names);
     let mut follower = Follower::new(dir.path(), FollowPlan { whole_log: true, ..FollowPlan::default() });
     assert!(follower.start(()).unwrap().is_none(), "the log is empty");
     playback.play(step, &mut server, 20);
-    let (bodies, mut followed, mut heard) = (follower.bodies(), Followed::default(), Index(0));
+    let bodies = follower.bodies();
+    let mut followed = Followed::default();
+    let mut heard = Index(0);
     loop {
         let mut replay = follower.start(()).unwrap().unwrap();
         followed.versions.push(replay.chosen.rules.version);
-        let (mut history, repeated) = (History::of_log(&replay, &bodies, Scope::Job), heard);
+        let mut history = History::of_log(&replay, &bodies, Scope::Job);
+        let repeated = heard;
         loop {
             match follower.advance(&mut replay, &mut [&mut history], ()).unwrap() {
                 FollowStep::StartOver => break,
@@ -176,7 +180,8 @@ fn lines(events: &[Event]) -> Vec<String> {
 #[track_caller]
 fn assert_same(ours: &[String], theirs: &[String], what: &str) {
     let only = |a: &[String], b: &[String]| a.iter().filter(|line| !b.contains(line)).cloned().collect::<Vec<_>>();
-    let (extra, missing) = (only(ours, theirs), only(theirs, ours));
+    let extra = only(ours, theirs);
+    let missing = only(theirs, ours);
     assert!(extra.is_empty() && missing.is_empty(), "{what}: extra {extra:#?}, missing {missing:#?}");
     assert!(ours.len() == theirs.len() && !ours.is_empty(), "{what}: {} and {} lines", ours.len(), theirs.len());
 }
@@ -248,7 +253,8 @@ fn six_real_compactions_need_no_new_start_and_each_copy_has_the_same_ids() {
 #[test]
 fn an_act_has_the_same_id_without_any_state() {
     for name in ["night-1/server.tar.gz", "history/acts/1.11.3.tar.xz", "history/acts/1.7.7.tar.xz"] {
-        let ((dir, mut server), mut playback) = (server(Backend::Bolt), Playback::of(&[name]));
+        let (dir, mut server) = server(Backend::Bolt);
+        let mut playback = Playback::of(&[name]);
         playback.snapshots.clear();
         playback.entries.remove(&1);
         playback.play(usize::MAX, &mut server, 0);
@@ -273,21 +279,24 @@ fn an_act_has_the_same_id_without_any_state() {
 fn a_drained_history_settles_each_stretch_once_and_then_forgets_it() {
     let names = ["night-1/server.tar.gz", "nomad_restart/labelled.raft.db.xz", "history/real-1.10.5/raft.db.xz"];
     for name in names.into_iter().take(size(2, 3)) {
-        let ((dir, mut server), mut playback) = (server(Backend::Bolt), Playback::of(&[name]));
+        let (dir, mut server) = server(Backend::Bolt);
+        let mut playback = Playback::of(&[name]);
         let last = playback.entries.last_key_value().unwrap().1.clone();
         // A month in which nothing happens.
         for hour in 1..=720 {
-            let (index, appended_at) =
-                (last.index + hour, last.appended_at.map(|at| at + hour as i64 * 3_600_000_000_000));
+            let index = last.index + hour;
+            let appended_at = last.appended_at.map(|at| at + hour as i64 * 3_600_000_000_000);
             playback.entries.insert(index, Entry { index, appended_at, kind: Kind::Barrier, data: Vec::new(), ..last });
         }
         let mut plan = FollowPlan { whole_log: true, ..FollowPlan::default() };
         plan.replay.rules = replay::rules::RulesName::Version(whole_log(&fixture(name)).chosen.rules.version);
         playback.play(1, &mut server, u64::MAX);
         let mut follower = Follower::new(dir.path(), plan);
-        let (bodies, mut replay) = (follower.bodies(), follower.start(()).unwrap().unwrap());
+        let bodies = follower.bodies();
+        let mut replay = follower.start(()).unwrap().unwrap();
         let mut history = History::of_log(&replay, &bodies, Scope::Job);
-        let (mut settled, mut open) = (Vec::new(), Vec::new());
+        let mut settled = Vec::new();
+        let mut open = Vec::new();
         while playback.play(47, &mut server, u64::MAX) {
             assert_eq!(follower.advance(&mut replay, &mut [&mut history], ()).unwrap(), FollowStep::Grew);
             let drained = history.drain(replay.state());

@@ -51,7 +51,8 @@ struct Lab {
 
 impl Lab {
     fn new(backend: Backend) -> Self {
-        let ((dir, mut server), mut log) = (server(backend), Dispatches::new(100));
+        let (dir, mut server) = server(backend);
+        let mut log = Dispatches::new(100);
         server.append(&log.take(9));
         let mut follower = Follower::new(dir.path(), FollowPlan::default());
         let replay = follower.start(()).unwrap().unwrap();
@@ -90,7 +91,7 @@ fn rows_outlive_compactions_and_old_evidence_is_released() {
             let (first, last) = lab.replay.evidence.log.bounds().unwrap();
             assert!(last.0 - first.0 <= 50 && lab.replay.evidence.snapshots.len() <= 3, "{first} to {last}");
         }
-        assert_eq!(lab.heard.entries, Vec::from_iter(1..=lab.log.index));
+        assert_eq!(lab.heard.entries, (1..=lab.log.index).collect::<Vec<_>>());
     }
 }
 
@@ -110,7 +111,7 @@ fn entries_are_copied_while_the_caller_is_busy() {
         }
         assert_eq!(lab.replay.evidence.log.bounds(), Some((Index(1), Index(10))));
         assert_eq!(lab.advance(), FollowStep::Grew);
-        assert_eq!(lab.heard.entries, Vec::from_iter(1..=30));
+        assert_eq!(lab.heard.entries, (1..=30).collect::<Vec<_>>());
     }
 }
 
@@ -148,7 +149,9 @@ fn entries_that_a_restore_deletes_unread_are_rescued_or_reported() {
     for (segment_bytes, gaps) in [(1 << 20, vec![]), (1 << 10, vec![(12, 14)])] {
         let mut lab = Lab::new(Backend::Wal { segment_bytes });
         let backup = lab.log.state();
-        (0..3).for_each(|_| lab.append(1));
+        for _ in 0..3 {
+            lab.append(1);
+        }
         lab.server.snapshot(14, 2, &backup);
         lab.server.append(&[Entry { index: 15, term: 2, kind: LogType::Noop, data: Vec::new(), appended_at: None }]);
         assert_eq!(lab.advance(), FollowStep::Grew);
@@ -172,7 +175,8 @@ fn a_snapshot_that_disagrees_starts_over_once() {
 
 #[test]
 fn committed_only_holds_back_what_nothing_proves() {
-    let ((dir, mut server), mut log) = (server(Backend::Bolt), Dispatches::new(100));
+    let (dir, mut server) = server(Backend::Bolt);
+    let mut log = Dispatches::new(100);
     let mut follower = Follower::new(dir.path(), FollowPlan { committed_only: true, ..FollowPlan::default() });
     server.append(&log.take(4));
     assert!(follower.start(()).unwrap().is_none());
@@ -198,7 +202,9 @@ fn a_step_reads_only_what_is_new() {
     };
     for mut lab in [Backend::Bolt, Backend::Wal { segment_bytes: 64 << 20 }].map(Lab::new) {
         // About 5 MB.
-        (0..100).for_each(|_| lab.append(20));
+        for _ in 0..100 {
+            lab.append(20);
+        }
         lab.advance();
         lab.append(1);
         let before = bytes_read();

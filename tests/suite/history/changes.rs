@@ -85,7 +85,10 @@ fn real_updates_are_described_as_their_authors_would() {
     let updates = history.iter().filter(|event| event["kind"] == "updated");
     let lines = updates.map(|event| [&event["job"], &event["text"]].map(|text| text.as_str().unwrap()).join("\t"));
     let expected = std::fs::read_to_string(fixture("reports/job-updates/descriptions.tsv")).unwrap();
-    assert_eq!(Vec::from_iter(lines), Vec::from_iter(expected.replace('\t', "\tupdated: ").lines()));
+    assert_eq!(
+        lines.into_iter().collect::<Vec<_>>(),
+        expected.replace('\t', "\tupdated: ").lines().collect::<Vec<_>>()
+    );
 }
 
 #[test]

@@ -35,12 +35,18 @@ fn period(job: &Value) -> Option<i64> {
 fn acts(path: &str) -> Vec<Act> {
     let log = run_to(0, &["logs", "--format", "ndjson", "--unsafe-show-secrets", "-q", path]).ndjson();
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
-    let (mut tokens, mut restarts, mut submitted) = (BTreeMap::new(), HashSet::new(), HashSet::new());
-    let (mut acts, mut now) = (Vec::new(), String::new());
-    let (mut periods, mut elected) = (BTreeMap::new(), jiff::Timestamp::UNIX_EPOCH);
-    let (mut taken_over, mut down) = (HashSet::new(), HashSet::new());
+    let mut tokens = BTreeMap::new();
+    let mut restarts = HashSet::new();
+    let mut submitted = HashSet::new();
+    let mut acts = Vec::new();
+    let mut now = String::new();
+    let mut periods = BTreeMap::new();
+    let mut elected = jiff::Timestamp::UNIX_EPOCH;
+    let mut taken_over = HashSet::new();
+    let mut down = HashSet::new();
     for row in log {
-        let (index, body) = (row["Index"].as_u64().unwrap(), &row["Body"]);
+        let index = row["Index"].as_u64().unwrap();
+        let body = &row["Body"];
         now = time(&row).unwrap_or(now);
         let by_request = body["Region"] != "";
         let kind = row["CommandType"].as_str().unwrap_or(row["LogType"].as_str().unwrap());
@@ -51,7 +57,8 @@ fn acts(path: &str) -> Vec<Act> {
         let job = |job: &Value| format!("{}/{}", job["Namespace"], job["ID"]);
         let texts = |values: Vec<Value>, key: &str| values.iter().map(|value| text(value, key)).collect::<Vec<_>>();
         // What the sender and the servers did it to.
-        let (mut sent, mut server) = (Vec::new(), Vec::new());
+        let mut sent = Vec::new();
+        let mut server = Vec::new();
         match kind {
             "LogConfiguration" | "LogRemovePeerDeprecated" => server.push(String::new()),
             "LogNoop" => {
@@ -257,7 +264,8 @@ fn the_life_of_a_job_has_its_restarts_and_shortfalls() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_ledger_keeps_the_history() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/real-2.0.5/s1"));
+    let dir = tempfile::tempdir().unwrap();
+    let log = fixture("oracles/real-2.0.5/s1");
     let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     run_to(0, &["audit", "--exit-zero", "--db", &db, &log]);
     let web = lines(&["web", &db]);

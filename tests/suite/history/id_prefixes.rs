@@ -100,7 +100,8 @@ fn a_filter_for_the_parent_selects_the_child() {
 fn a_ledger_knows_the_burst_that_a_child_belongs_to() {
     let mut story = Story::new();
     story.submit(&build());
-    let children = Vec::from_iter(PREFIXES.iter().cycle().take(40).map(|prefix| story.dispatch("build", prefix)));
+    let children: Vec<_> =
+        PREFIXES.iter().cycle().take(40).map(|prefix| story.dispatch("build", prefix)).into_iter().collect();
     let ledger = StoryLedger::of(&story);
     let histories: Vec<String> = children[20..24].iter().map(|child| ledger.answer(&["history", child])).collect();
     snapshot!(histories.join("\n"));
@@ -117,7 +118,7 @@ fn every_answer_about_a_wrong_count_has_the_whole_name_of_the_child() {
         let entry = audit["faults"][0]["since"]["index"].to_string();
         for arguments in [&["audit"][..], &["doctor"], &["why", &entry], &["report", "--format", "markdown"]] {
             let text = story.ask(arguments).stdout;
-            let names = Vec::from_iter(text.split_whitespace().filter(|word| word.contains("-1767225600-")));
+            let names: Vec<_> = text.split_whitespace().filter(|word| word.contains("-1767225600-")).collect();
             assert!(!names.is_empty(), "{arguments:?}: {text}");
             assert!(names.iter().all(|name| name.contains(without_parent(&child))), "{arguments:?}: {text}");
         }

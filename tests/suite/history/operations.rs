@@ -48,14 +48,15 @@ fn filters_and_json_keep_every_act() {
     let events = run_to(0, &["history", "--format", "json", &log]).json();
     check_schema("history", &events);
     let members = events.as_array().unwrap().iter().filter(|event| event["operation"] == 739);
-    let indexes = Vec::from_iter(members.map(|event| event["index"].as_u64().unwrap()));
+    let indexes: Vec<_> = members.map(|event| event["index"].as_u64().unwrap()).into_iter().collect();
     assert_eq!(indexes, [739, 747, 750, 762, 770, 773, 786, 795]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_ledger_has_the_operations_of_its_log() {
-    let (folder, log) = (tempfile::tempdir().unwrap(), fixture(FLEET));
+    let folder = tempfile::tempdir().unwrap();
+    let log = fixture(FLEET);
     let ledger = folder.path().join("ledger.db").display().to_string();
     run(&["audit", "--db", &ledger, &log]);
     let mut operations = String::new();

@@ -91,7 +91,8 @@ fn a_log_without_its_snapshots_is_read_and_called_incomplete() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_restore_is_an_event_and_the_time_before_it_stays_readable() {
-    let (before, after) = (of(&[], "servers/production/before-restore.tar.xz"), of(&[], RESTORED));
+    let before = of(&[], "servers/production/before-restore.tar.xz");
+    let after = of(&[], RESTORED);
     let [restore, next] = after.strip_prefix(&before[..]).unwrap() else { panic!("{after:#?}") };
     let answers = [
         format!("{}\n{next}\n\n", raftscope::render::text::visible(restore)),

@@ -23,7 +23,8 @@ fn the_volume_and_its_holder_show_each_step_of_a_claim() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_plugin_has_a_history_in_a_log_and_in_a_ledger() {
-    let (log, folder) = (fixture(STUCK), tempfile::tempdir().unwrap());
+    let log = fixture(STUCK);
+    let folder = tempfile::tempdir().unwrap();
     let ledger = folder.path().join("ledger.db").display().to_string();
     run_to(0, &["audit", "--db", &ledger, &log]);
     snapshot!(listing(&format!("mockdisk {STUCK}")));

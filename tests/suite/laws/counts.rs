@@ -20,7 +20,8 @@ fn check(trial: &mut Trial<'_>) {
     let changes = trial.rows("find --changes '.JobSummaries[] | {Children}'");
     let parents = recording.jobs_with_children();
     let rows = recording.timeline.values.iter().filter(|row| parents.contains(&timeline_job(row)));
-    let mut moments = BTreeSet::from_iter(trial.some(2, BTreeSet::from_iter(rows.clone().map(index))));
+    let mut moments: BTreeSet<_> =
+        trial.some(2, rows.clone().map(index).into_iter().collect::<BTreeSet<_>>()).into_iter().collect();
     moments.extend(trial.some(1, rows.filter(|row| text(&row["entry"]).starts_with("Reconcile")).map(index)));
     moments.extend(recording.moments().first());
     moments.extend(recording.moments().last());
@@ -53,7 +54,7 @@ impl StateCounts {
         for summary in items(&state["JobSummaries"]) {
             counts.insert(job_name(&summary["Namespace"], &summary["JobID"]), summary["Children"].clone());
         }
-        let mut exempt = BTreeSet::from_iter(counts.keys().cloned());
+        let mut exempt: BTreeSet<_> = counts.keys().cloned().collect();
         for job in items(&state["Jobs"]) {
             if !job["Periodic"].is_null() || (!job["ParameterizedJob"].is_null() && job["Dispatched"] != true) {
                 exempt.remove(&job_name(&job["Namespace"], &job["ID"]));

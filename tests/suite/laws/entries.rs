@@ -15,7 +15,7 @@ fn check(trial: &mut Trial<'_>) {
     if !recording.has_entries {
         return;
     }
-    let mut jobs = BTreeSet::from_iter(trial.some(2, recording.jobs_with_children()));
+    let mut jobs: BTreeSet<_> = trial.some(2, recording.jobs_with_children()).into_iter().collect();
     jobs.extend(trial.some(2, recording.jobs()));
     for job in jobs {
         let operand = job_operand(&job);
@@ -41,5 +41,5 @@ fn require_entries(trial: &mut Trial<'_>, timeline: &Rows, line: &str) {
 }
 
 fn indexes(rows: &Rows) -> Vec<Value> {
-    BTreeSet::from_iter(rows.values.iter().map(index)).into_iter().map(Value::from).collect()
+    rows.values.iter().map(index).collect::<BTreeSet<_>>().into_iter().map(Value::from).collect()
 }

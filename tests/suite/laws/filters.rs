@@ -22,7 +22,8 @@ fn check(trial: &mut Trial<'_>) {
         let whole = listing.whole(trial);
         let mut conditions = Vec::new();
         for key in KEYS {
-            let values = BTreeSet::from_iter(whole.rows.values.iter().flat_map(|row| reader.shown(listing, key, row)));
+            let values: BTreeSet<_> =
+                whole.rows.values.iter().flat_map(|row| reader.shown(listing, key, row)).collect();
             // A filter takes a star for a wildcard, and refuses a second equals sign as a typo.
             let literal = values.into_iter().filter(|value| !value.contains('*') && !value.starts_with('='));
             conditions.extend(trial.one(literal).map(|value| (key, value)));
@@ -77,7 +78,7 @@ impl RowReader<'_> {
             (_, "type") => &row["entry"],
             _ => &row[key],
         };
-        Vec::from_iter(Some(plain(value)).filter(|value| !value.is_empty()))
+        Some(plain(value)).filter(|value| !value.is_empty()).into_iter().collect()
     }
 
     fn parent(&self, job: &str) -> Option<String> {

@@ -86,9 +86,10 @@ fn questions(trial: &mut Trial<'_>) -> Vec<Question> {
 fn check_csv(trial: &mut Trial<'_>, output: &Output, rows: &Rows) {
     let mut reader = csv::Reader::from_reader(output.stdout.as_bytes());
     let columns = reader.headers().unwrap().clone();
-    let found = Vec::from_iter(reader.records().map(|record| Value::from_iter(record.unwrap().iter().map(typed))));
-    let cells = |row: &Value| Value::from_iter(columns.iter().map(|column| typed(&plain(&row[column]))));
-    let expected = Vec::from_iter(rows.values.iter().map(cells));
+    let found: Vec<_> =
+        reader.records().map(|record| record.unwrap().iter().map(typed).collect::<Value>()).into_iter().collect();
+    let cells = |row: &Value| columns.iter().map(|column| typed(&plain(&row[column]))).collect::<Value>();
+    let expected: Vec<_> = rows.values.iter().map(cells).collect();
     trial.tally.require_same("the CSV", &found, &expected, &[&output.line, &rows.line]);
 }
 
@@ -107,7 +108,7 @@ fn indexes_in(table: &Output) -> Vec<Value> {
             end = line.find("Index  ").map_or(0, |start| start + "Index".len());
             continue;
         }
-        let start = String::from_iter(line.chars().take(end));
+        let start: String = line.chars().take(end).collect();
         found.extend(start.rsplit("  ").next().unwrap().trim().parse::<u64>().ok().map(Value::from));
     }
     found
@@ -116,18 +117,18 @@ fn indexes_in(table: &Output) -> Vec<Value> {
 /// The table of `history` joins a task's end with its restart, and folds repeats into their first line.
 fn check_folded_indexes(trial: &mut Trial<'_>, table: &Output, rows: &Rows) {
     let found = indexes_in(table);
-    let all = Vec::from_iter(rows.values.iter().map(|row| json!(index(row))));
+    let all: Vec<_> = rows.values.iter().map(|row| json!(index(row))).collect();
     let mut seen = BTreeSet::new();
     let others = rows.values.iter().filter(|row| !text(&row["kind"]).starts_with("task"));
     let firsts = others.filter(|row| seen.insert([text(&row["kind"]), text(&row["job"])]));
-    let needed = Vec::from_iter(firsts.map(|row| json!(index(row))));
+    let needed: Vec<_> = firsts.map(|row| json!(index(row))).into_iter().collect();
     trial.tally.require_within("the table lacks rows", &needed, &found, &[&table.line, &rows.line]);
     trial.tally.require_within("the table has other rows", &found, &all, &[&table.line, &rows.line]);
 }
 
 fn check_indexes(trial: &mut Trial<'_>, table: &Output, rows: &Rows) {
     let found = indexes_in(table);
-    let expected = Vec::from_iter(rows.values.iter().map(|row| json!(index(row))));
+    let expected: Vec<_> = rows.values.iter().map(|row| json!(index(row))).collect();
     trial.tally.require_same("the column Index", &found, &expected, &[&table.line, &rows.line]);
 }
 
@@ -146,7 +147,7 @@ fn check_length(trial: &mut Trial<'_>, table: &Output, rows: &Rows) {
 fn check_names(trial: &mut Trial<'_>, printed: &Output, rows: &Rows) {
     let objects = rows.values.iter().filter(|row| row["namespace"].is_string());
     let names = objects.filter_map(|row| ["parent", "job", "object"].iter().find_map(|key| row[*key].as_str()));
-    for name in BTreeSet::from_iter(names) {
+    for name in names.into_iter().collect::<BTreeSet<_>>() {
         trial.tally.require(
             printed.stdout.contains(&*visible(name)),
             &format!("the text omits {name}"),
@@ -174,5 +175,5 @@ fn changed_row(change: &Value) -> String {
 }
 
 fn distinct(names: impl Iterator<Item = String>) -> Vec<Value> {
-    BTreeSet::from_iter(names).into_iter().map(Value::from).collect()
+    names.into_iter().collect::<BTreeSet<_>>().into_iter().map(Value::from).collect()
 }

@@ -34,7 +34,7 @@ fn check(trial: &mut Trial<'_>) {
 
 fn narrowings(trial: &mut Trial<'_>, listing: Listing) -> Vec<Narrowing> {
     let jobs = trial.jobs();
-    let mut all = Vec::from_iter(jobs.iter().cloned().map(Narrowing::Job));
+    let mut all: Vec<_> = jobs.iter().cloned().map(Narrowing::Job).collect();
     if !matches!(listing, Listing::Find | Listing::Timeline) {
         all.push(Narrowing::Namespace(namespace(&jobs[0]).to_owned()));
     }

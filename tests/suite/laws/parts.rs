@@ -121,7 +121,7 @@ fn three_runs(dice: &mut Dice, last: u64) -> [Range<u64>; 3] {
 /// at one of the snapshots in `ends`.
 fn try_law(name: &str, ends: RangeInclusive<u64>, rounds: usize) -> FactTally {
     let log = RecordedLog::open(name);
-    let snapshots = Vec::from_iter(log.snapshots.range(ends.clone()).map(|(index, _)| *index));
+    let snapshots: Vec<_> = log.snapshots.range(ends.clone()).map(|(index, _)| *index).collect();
     let truth = Facts::of(log.part(|index| index <= *ends.end(), &[]).path());
     let mut dice = Dice(seed(131));
     let mut recovered = FactTally::default();

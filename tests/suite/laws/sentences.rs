@@ -21,7 +21,7 @@ const RESERVATIONS: [&str; 6] = ["filter", "limit", "match", "select", "listed",
 
 fn check(trial: &mut Trial<'_>) {
     let (from, to) = trial.span();
-    let mut lines = Vec::from_iter(Listing::all(trial).iter().map(|listing| listing.command().to_owned()));
+    let mut lines: Vec<_> = Listing::all(trial).iter().map(|listing| listing.command().to_owned()).collect();
     if from < to {
         lines.push(format!("diff {from} {to} --unsafe-show-secrets"));
         check_diff(trial, from, to);
@@ -87,7 +87,7 @@ fn verdict(output: &Output, format: &str) -> Value {
     let said = match format {
         "json" => {
             let answer = document(output);
-            Value::from_iter(["verdict", "complete", "wrong_now", "healed"].map(|key| answer[key].clone()))
+            ["verdict", "complete", "wrong_now", "healed"].map(|key| answer[key].clone()).into_iter().collect::<Value>()
         }
         "junit" => json!({"fails": output.stdout.contains("<failure")}),
         _ => {

@@ -29,7 +29,8 @@ fn a_migrated_view_carries_no_count_across_them() {
             ),
         )
     };
-    let (gaps, after) = (query(&db, "SELECT * FROM gap"), dead_at(1637));
+    let gaps = query(&db, "SELECT * FROM gap");
+    let after = dead_at(1637);
     assert_eq!(dead_at(1620), "38\n", "Nomad had 51");
     migrate(&db);
     assert_eq!(query(&db, "PRAGMA user_version"), format!("{SCHEMA_VERSION}\n"));
@@ -77,11 +78,16 @@ fn each_gap_adds_the_same_number_of_steps_to_a_view() {
         add_gaps(&db, gaps);
         let conn = Connection::open(&db).unwrap();
         let views = rows(&conn, "SELECT name FROM sqlite_schema WHERE type = 'view'");
-        Vec::from_iter(views.lines().map(|view| {
-            let mut statement = conn.prepare(&format!("SELECT * FROM {view}")).unwrap();
-            statement.query_map([], |_| Ok(())).unwrap().for_each(Result::unwrap);
-            (view.to_owned(), statement.get_status(StatementStatus::VmStep))
-        }))
+        views
+            .lines()
+            .map(|view| {
+                let mut statement = conn.prepare(&format!("SELECT * FROM {view}")).unwrap();
+                for row in statement.query_map([], |_| Ok(())).unwrap() {
+                    row.unwrap();
+                }
+                (view.to_owned(), statement.get_status(StatementStatus::VmStep))
+            })
+            .collect::<Vec<_>>()
     };
     for ((view, few), (_, many)) in steps_by_view(200).into_iter().zip(steps_by_view(800)) {
         assert!(many <= few * 9 / 2, "{view} takes {few} steps with 200 gaps, and {many} with 800");

@@ -25,10 +25,16 @@ fn ledger_of(log: &[&str]) -> (TempDir, String) {
 
 fn remove_everywhere(value: &mut Value, keys: &[&str]) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(|item| remove_everywhere(item, keys)),
+        Value::Array(items) => {
+            for item in items.iter_mut() {
+                remove_everywhere(item, keys);
+            }
+        }
         Value::Object(fields) => {
             fields.retain(|key, _| !keys.contains(&key.as_str()));
-            fields.values_mut().for_each(|field| remove_everywhere(field, keys));
+            for field in fields.values_mut() {
+                remove_everywhere(field, keys);
+            }
         }
         _ => {}
     }
@@ -60,7 +66,9 @@ fn compare(recording: &Recording) {
 #[ignore = "slow"]
 fn the_ledger_of_every_recording_answers_as_its_log() {
     for case in cases::all() {
-        case.recordings().iter().for_each(compare);
+        for recording in case.recordings().iter() {
+            compare(recording);
+        }
     }
 }
 
@@ -68,7 +76,9 @@ fn the_ledger_of_every_recording_answers_as_its_log() {
 #[ignore = "runs in CI"]
 fn the_ledgers_of_some_recordings_answer_as_their_logs() {
     for case in cases::all().iter().step_by(9) {
-        case.recordings().iter().take(1).for_each(compare);
+        for recording in case.recordings().iter().take(1) {
+            compare(recording);
+        }
     }
 }
 
@@ -88,7 +98,7 @@ fn options_select_the_same_from_a_ledger() {
         "--until 162",
         "--committed-only",
     ] {
-        let options = Vec::from_iter(options.split(' '));
+        let options: Vec<_> = options.split(' ').collect();
         // A ledger has also seen the proofs that came after the range.
         assert_eq!(audit(&[&db], &options, &["committed"]), audit(&[&log], &options, &["committed"]), "{options:?}");
         if !options.contains(&"--namespace") && !options.contains(&"--fail-on") {

@@ -254,7 +254,8 @@ fn a_real_log_and_its_json_agree() {
 fn a_compacted_log_names_the_senders_that_its_json_has_hidden() {
     let recorded = RecordedLog::open("servers/production/run-3.tar.xz");
     let log = recorded.path.to_str().unwrap();
-    let (expected, folder) = (Folder::new(), Folder::new());
+    let expected = Folder::new();
+    let folder = Folder::new();
     expected.add(&[log]);
     let printed = folder.write("log.json", run_to(0, &["logs", "--json", log]).json().as_array().unwrap());
     folder.add(&[&printed, "--backup", &format!("{log}/snapshots")]);

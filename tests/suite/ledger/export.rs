@@ -20,7 +20,8 @@ fn a_file_is_not_taken_for_the_folder_to_write_to() {
 #[test]
 #[ignore = "slow"]
 fn tables_are_exported_as_text_and_replace_only_earlier_exports() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/real-2.0.5/s1"));
+    let dir = tempfile::tempdir().unwrap();
+    let log = fixture("oracles/real-2.0.5/s1");
     let args = |format| ["export", "--format", format, "-o", dir.path().to_str().unwrap(), &log];
     let read = |name| fs::read_to_string(dir.path().join(name)).unwrap();
     for format in ["csv", "ndjson", "csv", "ndjson"] {

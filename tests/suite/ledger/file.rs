@@ -101,7 +101,8 @@ fn two_runs_do_not_write_at_once() {
 #[test]
 fn a_run_that_was_killed_leaves_the_ledger_as_it_was() {
     let dir = tempdir().unwrap();
-    let (path, killed) = (dir.path().join("ledger.db"), dir.path().join("killed"));
+    let path = dir.path().join("ledger.db");
+    let killed = dir.path().join("killed");
     create(&path);
     let ledger = Ledger::open(&path).unwrap();
     let conn = ledger.connection();
@@ -148,7 +149,8 @@ fn leave_companions(dir: &Path, journal_mode: &str) -> Vec<(String, Vec<u8>)> {
 #[test]
 fn the_files_of_a_removed_ledger_are_moved_aside_without_overwriting_any() {
     let log = fixture("oracles/healthy");
-    let (audit, export) = (["audit", "--db"], ["export", "-o"]);
+    let audit = ["audit", "--db"];
+    let export = ["export", "-o"];
     for (command, journal_mode, is_empty) in [(audit, "wal", false), (audit, "delete", true), (export, "wal", true)] {
         let dir = tempdir().unwrap();
         let path = dir.path().join("ledger.db");

@@ -56,7 +56,8 @@ fn rows(conn: &Connection, sql: &str) -> Vec<Vec<Value>> {
 fn assert_same(ours: &Ledger, theirs: &Ledger) {
     for table in ["entry", "count_change", "job_change", "fault", "finding", "snapshot", "meta"] {
         let sql = format!("SELECT * FROM {table} ORDER BY 1");
-        let (ours, theirs) = (rows(ours.connection(), &sql), rows(theirs.connection(), &sql));
+        let ours = rows(ours.connection(), &sql);
+        let theirs = rows(theirs.connection(), &sql);
         for (ours, theirs) in ours.iter().zip(&theirs) {
             assert_eq!(ours, theirs, "{table}");
         }
@@ -120,7 +121,8 @@ fn a_gap_between_ledger_and_log_is_marked_and_the_state_after_it_is_right() {
     let evidence = replay::open(Path::new(&fixture("oracles/real-2.0.5/s1"))).unwrap();
     let log = &*evidence.log;
     let last = log.bounds().unwrap().1.0;
-    let (end, base) = (last / 3, last / 2);
+    let end = last / 3;
+    let base = last / 2;
     let dir = tempdir().unwrap();
     let path = dir.path().join("ledger.db");
     extend(Ledger::open(&path).unwrap(), log, (0, end));
@@ -161,7 +163,8 @@ fn after_an_upgrade_other_rules_apply_from_the_next_entry() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_copy_that_is_whole_replaces_what_a_damaged_one_left_and_never_the_other_way_round() {
-    let (dir, other) = (tempdir().unwrap(), tempdir().unwrap());
+    let dir = tempdir().unwrap();
+    let other = tempdir().unwrap();
     let good = raft_db(dir.path(), 5, 800);
     drop(raft_db(other.path(), 5, 800));
     let mut transaction = Transaction::default();
@@ -179,15 +182,20 @@ fn a_copy_that_is_whole_replaces_what_a_damaged_one_left_and_never_the_other_way
 #[ignore = "runs in CI"]
 fn entries_that_a_new_leader_replaced_are_removed() {
     let dir = tempdir().unwrap();
-    let (log, path) = (dir.path().join("a"), dir.path().join("ledger.db"));
+    let log = dir.path().join("a");
+    let path = dir.path().join("ledger.db");
     let evidence = raft_db(&log, 5, 800);
     extend(Ledger::open(&path).unwrap(), &*evidence.log, (0, 800));
     drop(evidence);
     let term = history(5).take(800).last().unwrap().term + 1;
     let mut transaction = Transaction::default();
-    (701..=800_u64).for_each(|index| transaction.delete("logs", &index.to_be_bytes()));
+    for index in 701..=800_u64 {
+        transaction.delete("logs", &index.to_be_bytes());
+    }
     let others = history(6).skip(300).take(60).zip(701..).map(|(entry, index)| Entry { index, term, ..entry });
-    others.for_each(|entry| put(&mut transaction, &entry));
+    for entry in others {
+        put(&mut transaction, &entry);
+    }
     Db::open(&log.join("raft.db")).unwrap().commit(transaction).unwrap();
 
     let evidence = replay::open(&log).unwrap();

@@ -42,7 +42,9 @@ fn looked_at(db: &Path) -> (u64, Vec<i64>) {
 #[ignore = "slow"]
 fn a_run_that_is_killed_at_any_moment_costs_nothing_but_itself() {
     let dir = tempfile::tempdir().unwrap();
-    let (log, db, whole) = (dir.path().join("raft.db"), dir.path().join("ledger.db"), dir.path().join("whole.db"));
+    let log = dir.path().join("raft.db");
+    let db = dir.path().join("ledger.db");
+    let whole = dir.path().join("whole.db");
     let fault = Some("register_with_status@2500".parse().unwrap());
     let mut history = History::new(Plot { seed: 11, fault, ..Plot::default() });
     write_bolt(&log, Layout::default(), &mut history, FIRST).unwrap();
@@ -51,7 +53,9 @@ fn a_run_that_is_killed_at_any_moment_costs_nothing_but_itself() {
     assert_eq!(before.0, FIRST);
 
     let mut transaction = Transaction::default();
-    history.take((SECOND - FIRST) as usize).for_each(|entry| put(&mut transaction, &entry));
+    for entry in history.take((SECOND - FIRST) as usize) {
+        put(&mut transaction, &entry);
+    }
     Db::open(&log).unwrap().commit(transaction).unwrap();
     run_to(0, &arguments(&whole, &log));
     let after = looked_at(&whole);
@@ -70,7 +74,8 @@ fn a_run_that_is_killed_at_any_moment_costs_nothing_but_itself() {
     let now = looked_at(&db);
     assert!(now == before || now == after, "{now:?}");
 
-    let (db, log) = (db.to_str().unwrap(), log.to_str().unwrap());
+    let db = db.to_str().unwrap();
+    let log = log.to_str().unwrap();
     let kept = run_to(0, &["audit", "--all", "--json", "--exit-zero", "--db", db, log]).stdout;
     assert_eq!(kept, run_to(0, &["audit", "--all", "--json", "--exit-zero", log]).stdout);
     assert_eq!(looked_at(db.as_ref()), after);
@@ -82,7 +87,9 @@ fn a_run_that_is_killed_at_any_moment_costs_nothing_but_itself() {
 #[ignore = "slow"]
 fn a_first_run_that_is_killed_leaves_no_ledger() {
     let dir = tempfile::tempdir().unwrap();
-    let (log, db, whole) = (dir.path().join("raft.db"), dir.path().join("ledger.db"), dir.path().join("whole.db"));
+    let log = dir.path().join("raft.db");
+    let db = dir.path().join("ledger.db");
+    let whole = dir.path().join("whole.db");
     write_bolt(&log, Layout::default(), &mut History::new(Plot { seed: 12, ..Plot::default() }), SECOND).unwrap();
     run_to(0, &arguments(&whole, &log));
     let after = looked_at(&whole);

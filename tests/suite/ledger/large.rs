@@ -43,8 +43,8 @@ fn ledger_bytes() -> Vec<u8> {
 #[ignore = "slow"]
 fn small_pages_have_each_event_once_and_do_not_block_a_writer() {
     let (_dir, path) = ledger();
-    let (ledger, writer) =
-        (LedgerFile::open(path.as_ref()).unwrap().unwrap(), rusqlite::Connection::open(&path).unwrap());
+    let ledger = LedgerFile::open(path.as_ref()).unwrap().unwrap();
+    let writer = rusqlite::Connection::open(&path).unwrap();
     let span = ledger.event_span(&Range { since: Some(FIRST.to_string().parse().unwrap()), until: None }, ()).unwrap();
     let mut seen = Vec::new();
     let read = ledger.history(None, &span, |page| {

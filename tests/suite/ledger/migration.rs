@@ -64,7 +64,7 @@ fn every_migrated_ledger_has_the_shape_of_a_new_one_and_keeps_every_stored_value
     for (schema, name) in every_ledger() {
         let (_dir, db) = released(schema, &name);
         let selects = query(&db, selects);
-        let values = || Vec::from_iter(selects.lines().map(|sql| query(&db, &format!("{sql} NOT INDEXED"))));
+        let values = || selects.lines().map(|sql| query(&db, &format!("{sql} NOT INDEXED"))).collect::<Vec<_>>();
         let before = values();
         let ledger = Ledger::open(db.as_ref()).unwrap();
         assert_eq!(shape(ledger.connection()), new, "{schema} {name}");
@@ -100,7 +100,8 @@ fn an_older_ledger_answers_alike_before_and_after_its_migration() {
                 (answer.code, answer.stdout, answer.stderr)
             })
         };
-        let (bytes, before) = (fs::read(&db).unwrap(), answers());
+        let bytes = fs::read(&db).unwrap();
+        let before = answers();
         assert!(fs::read(&db).unwrap() == bytes);
         assert!(before[3].1.contains("162"), "{before:?}");
         migrate(&db);

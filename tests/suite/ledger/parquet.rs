@@ -64,12 +64,11 @@ fn files(dir: &Path) -> BTreeMap<String, u64> {
     let mut waiting = vec![dir.to_owned()];
     while let Some(folder) = waiting.pop() {
         for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
-            match entry.file_type().unwrap().is_dir() {
-                true => waiting.push(entry.path()),
-                false => {
-                    let name = path(entry.path().strip_prefix(dir).unwrap()).to_owned();
-                    found.insert(name, entry.metadata().unwrap().len());
-                }
+            if entry.file_type().unwrap().is_dir() {
+                waiting.push(entry.path())
+            } else {
+                let name = path(entry.path().strip_prefix(dir).unwrap()).to_owned();
+                found.insert(name, entry.metadata().unwrap().len());
             }
         }
     }
@@ -98,7 +97,8 @@ pub fn rows(file: &Path) -> Vec<Vec<(String, Value)>> {
 #[ignore = "slow"]
 fn the_rows_are_those_of_the_ledger() {
     let dir = tempfile::tempdir().unwrap();
-    let (fleet, ledger) = (dir.path().join("fleet"), dir.path().join("ledger.db"));
+    let fleet = dir.path().join("fleet");
+    let ledger = dir.path().join("ledger.db");
     // Its entries have clocks.
     let evidence = fixture("oracles/real-2.0.5/s1");
     // Some are of types that 1.0.4 does not know.
@@ -252,7 +252,8 @@ fn parquet_takes_less_than_a_fifth_of_the_log_and_bounded_memory() {
     let args = ["export", "--cluster", "c", "--server", "s", "-o", path(&fleet), path(&log)];
     let cost = cost(&args, None);
     assert_eq!(cost.output.code, 0, "{}", cost.output.stderr);
-    let (whole, parquet) = (fs::metadata(&log).unwrap().len(), files(&fleet).values().sum::<u64>());
+    let whole = fs::metadata(&log).unwrap().len();
+    let parquet = files(&fleet).values().sum::<u64>();
     println!("{entries} entries: log {whole} bytes, Parquet {parquet}, memory {} MiB", cost.most_memory >> 20);
     assert!(parquet * 5 < whole, "{parquet} of {whole} bytes");
     assert!(cost.most_memory < 256 << 20, "{} MiB", cost.most_memory >> 20);
@@ -314,7 +315,8 @@ fn every_query_of_the_parquet_page_gives_what_it_says() {
 #[test]
 fn parquet_of_evidence_that_cannot_be_read_leaves_nothing() {
     let dir = tempfile::tempdir().unwrap();
-    let (fleet, log) = (dir.path().join("fleet"), dir.path().join("s1.db"));
+    let fleet = dir.path().join("fleet");
+    let log = dir.path().join("s1.db");
     fs::write(&log, "no log").unwrap();
     let ran = run(&["export", "-o", path(&fleet), path(&log)]);
     assert_eq!(ran.code, 2, "{}", ran.stderr);

@@ -72,7 +72,8 @@ fn schema_7_is_read_unchanged_and_migrated_by_a_writer() {
         ["entry", "event WHERE kind != 'run_succeeded'", "count_row", "job_row", "fault"]
             .map(|t| number(&format!("SELECT count(*) FROM {t}")))
     };
-    let (bytes, counts) = (fs::read(&db).unwrap(), rows());
+    let bytes = fs::read(&db).unwrap();
+    let counts = rows();
     let events = history(&["--by", "Bootstrap Token", "--until", "292", &db]);
     assert!(events.len() > 10 && events.iter().all(|event| event["accessor"] == "" && event["term"] != 0));
     // A run that fails migrates nothing.

@@ -403,7 +403,7 @@ fn a_recorders_ledger_of_schema_12_keeps_its_ids_senders_and_review() {
                 r"prod/postgres .*71\.7\d%.*6 min 48 s[\s\S]*prod/invoice-export \| 24 \| 6 \|",
             ),
         ] {
-            let answer = run_to(0, &Vec::from_iter(line.split(' ').chain([db.as_str()]))).stdout;
+            let answer = run_to(0, &line.split(' ').chain([db.as_str()]).collect::<Vec<_>>()).stdout;
             assert!(Regex::new(pattern).unwrap().is_match(&answer), "{line}: {answer}");
         }
     };
@@ -417,13 +417,14 @@ fn assert_keeps_views_acts_and_ids(schema: i64) {
     let recorded = fs::read_to_string(fixture(&format!("ledgers/schema-{schema}-problems.txt"))).unwrap();
     for (name, log) in FIRST_LOGS.into_iter().chain(LATER_LOGS) {
         let (_dir, db) = released(schema, name);
-        let expected = BTreeSet::from_iter(recorded.lines().filter_map(|line| line.strip_prefix(&format!("{name} "))));
+        let expected: BTreeSet<_> =
+            recorded.lines().filter_map(|line| line.strip_prefix(&format!("{name} "))).collect();
         assert!(!expected.is_empty(), "{name}");
         let assert_same_problems = || {
             let fields = r#".problems[] | "\(.id) \(.incident) \(.check) \(.object) \(.since.index)""#;
             let listed = run(&["doctor", "--all", "-r", "--jq", fields, &db]);
             assert_ne!(listed.code, 2, "{}", listed.stderr);
-            assert_eq!(BTreeSet::from_iter(listed.stdout.lines()), expected, "{name}");
+            assert_eq!(listed.stdout.lines().collect::<BTreeSet<_>>(), expected, "{name}");
         };
         let acts = || {
             let fields = ".[] | [.index, .kind, .by, .namespace, .job, .standing]";
@@ -499,7 +500,8 @@ fn a_fault_that_schema_4_knew_is_not_new() {
 fn a_kill_during_a_migration_loses_nothing() {
     for (schema, name, log) in ledgers(..=8) {
         let (_dir, db) = released(schema, name);
-        let (queries, bytes) = (queries(&db), fs::read(&db).unwrap());
+        let queries = queries(&db);
+        let bytes = fs::read(&db).unwrap();
         let before = answers(&db, &queries);
         // These two files are what a kill leaves when the migration has reached the disk but is not committed.
         let migrating = Ledger::open(db.as_ref()).unwrap();

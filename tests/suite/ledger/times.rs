@@ -38,8 +38,8 @@ fn assert_same_entries(path: &str) {
         let shift = [0, 1, 1_000_000, 700_000_000, 20_000_000_000, 4_000_000_000_000][dice.below(6)];
         let time = times[dice.below(times.len())].1 + SignedDuration::from_nanos([shift, -shift][dice.below(2)]);
         let second = Timestamp::from_second(time.as_second()).unwrap();
-        let (clock, ago) =
-            (second.to_zoned(jiff::tz::TimeZone::UTC).time(), times[times.len() - 1].1.duration_since(time));
+        let clock = second.to_zoned(jiff::tz::TimeZone::UTC).time();
+        let ago = times[times.len() - 1].1.duration_since(time);
         let moment = [LogMoment::Time(second), LogMoment::Clock(clock), LogMoment::Ago(ago.abs())][dice.below(3)];
         let exact = Range { since: None, until: Some(LogMoment::AsOf(time)) };
         for range in [exact, Range { since: None, until: Some(moment) }, Range { since: Some(moment), until: None }] {
@@ -95,7 +95,8 @@ fn where_the_clock_steps_back() {
 #[test]
 #[ignore = "slow"]
 fn doctor_answers_for_the_same_entry() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("post-mortem/acl.tar.xz"));
+    let dir = tempfile::tempdir().unwrap();
+    let log = fixture("post-mortem/acl.tar.xz");
     let at = |path: &str| run(&["doctor", "--json", "--until", "18:18:45", path]).json()["at"].clone();
     assert!(at(&log)["time"].as_str().unwrap().contains("T18:18:43"));
     assert_eq!(at(&record(&log, dir.path())), at(&log));

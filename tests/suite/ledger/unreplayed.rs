@@ -17,7 +17,7 @@ fn each_answer_whose_range_has_an_unknown_entry_is_unsure() {
     let dir = tempdir().unwrap();
     let [db, out] = ["ledger.db", "out"].map(|name| dir.path().join(name).to_str().unwrap().to_owned());
     run_to(3, &["audit", "--keep-specs", "--db", &db, &fixture("reports/ledger-forgets-unknown-entry/raft.tar.xz")]);
-    let answer = |code, line: &str| run_to(code, &Vec::from_iter(line.split_whitespace().chain([&*db])));
+    let answer = |code, line: &str| run_to(code, &line.split_whitespace().chain([&*db]).collect::<Vec<_>>());
     for line in [
         "",
         "history",

@@ -32,7 +32,7 @@ fn a_named_job_gets_the_cause_and_the_repair_of_the_backup() {
     let backup = run_to(1, &["doctor", "--json", &recorded("backup.snap")]).json();
     // The recording has the rows of most jobs only as parts of the whole lists.
     let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
-        let parts = Vec::from_iter(path.split(['/', '?']));
+        let parts: Vec<_> = path.split(['/', '?']).collect();
         match parts[..] {
             _ if answer.status != 501 => {}
             ["jobs", _] => *answer = recorded_answer(Token::Recommended, "jobs?namespace=%2A"),
@@ -84,8 +84,9 @@ fn an_audit_finds_the_negative_count_in_the_lists_alone() {
 #[test]
 #[ignore = "runs in CI"]
 fn baselines_and_the_reports_for_pipelines_agree_with_those_of_a_backup() {
-    let (cluster, backup, dir) =
-        (PlayedCluster::new(Token::Recommended), recorded("backup.snap"), tempfile::tempdir().unwrap());
+    let cluster = PlayedCluster::new(Token::Recommended);
+    let backup = recorded("backup.snap");
+    let dir = tempfile::tempdir().unwrap();
     let [of_live, of_backup] = ["live.json", "backup.json"].map(|name| dir.path().join(name).display().to_string());
     cluster.run(1, &format!("audit --write-baseline {of_live}"));
     run_to(1, &["audit", "--write-baseline", &of_backup, &backup]);
@@ -197,8 +198,9 @@ fn a_version_that_is_newer_than_the_lists_is_not_judged_by_them() {
         if path.starts_with("job/web/versions") {
             answer.edit(|job| {
                 let mut newer = job["Versions"][0].clone();
-                (newer["Version"], newer["JobModifyIndex"], newer["TaskGroups"][0]["Count"]) =
-                    (json!(1), json!(9999), json!(5));
+                newer["Version"] = json!(1);
+                newer["JobModifyIndex"] = json!(9999);
+                newer["TaskGroups"][0]["Count"] = json!(5);
                 job["Versions"].as_array_mut().unwrap().insert(0, newer);
             });
         }
@@ -265,10 +267,12 @@ fn a_misspelt_namespace_is_no_empty_cluster() {
 #[ignore = "runs in CI"]
 fn a_state_has_the_rows_of_the_backup_without_their_secrets() {
     let output = PlayedCluster::new(Token::Recommended).run(0, "state");
-    let (live, backup) = (output.json(), run_to(0, &["state", &recorded("backup.snap")]).json());
+    let live = output.json();
+    let backup = run_to(0, &["state", &recorded("backup.snap")]).json();
     check_schema("state", &live);
     for table in ["Jobs", "Allocs", "Evals", "Deployments", "Nodes"] {
-        let ids = |state: &Value| Vec::from_iter(state[table].as_array().unwrap().iter().map(|row| row["ID"].clone()));
+        let ids =
+            |state: &Value| state[table].as_array().unwrap().iter().map(|row| row["ID"].clone()).collect::<Vec<_>>();
         assert_eq!(ids(&live), ids(&backup), "{table}");
     }
     assert_eq!(live["JobSummaries"], backup["JobSummaries"]);

@@ -33,10 +33,16 @@ fn web_with(status: &'static str, change: fn(&mut Value)) -> Value {
     let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
         if is_checks(path) {
             answer.edit(|checks| {
-                checks.as_object_mut().unwrap().values_mut().for_each(|check| check["Status"] = json!(status))
+                for check in checks.as_object_mut().unwrap().values_mut() {
+                    check["Status"] = json!(status);
+                }
             });
         } else if path.starts_with("job/web/allocations") {
-            answer.edit(|allocs| allocs.as_array_mut().unwrap().iter_mut().for_each(change));
+            answer.edit(|allocs| {
+                for row in allocs.as_array_mut().unwrap().iter_mut() {
+                    change(row);
+                }
+            });
         }
     });
     diagnosis(&cluster.run_with(&[], "doctor --json web"))
@@ -66,7 +72,11 @@ fn the_grace_of_a_new_allocation_ends_with_its_deadline_or_once_it_was_healthy()
 #[test]
 fn an_update_in_place_gives_no_new_grace_to_an_allocation_that_was_healthy() {
     let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
-        let each = |rows: &mut Value, change: fn(&mut Value)| rows.as_array_mut().unwrap().iter_mut().for_each(change);
+        let each = |rows: &mut Value, change: fn(&mut Value)| {
+            for row in rows.as_array_mut().unwrap().iter_mut() {
+                change(row);
+            }
+        };
         if is_checks(path) {
             answer.body = answer.body.replace("\"success\"", "\"failure\"");
         } else if path.starts_with("job/web/versions") {
@@ -75,7 +85,8 @@ fn an_update_in_place_gives_no_new_grace_to_an_allocation_that_was_healthy() {
             answer.edit(|allocs| {
                 each(allocs, |alloc| {
                     place_just_now(alloc);
-                    (alloc["DeploymentStatus"], alloc["JobVersion"]) = (Value::Null, json!(1));
+                    alloc["DeploymentStatus"] = Value::Null;
+                    alloc["JobVersion"] = json!(1);
                 })
             });
         }
@@ -152,8 +163,8 @@ fn quoted_output_is_bounded_escaped_and_searched_before_it_is_shortened() {
     });
     let printed = cluster.run(1, "doctor --task-logs").stdout;
     assert!(printed.contains("From the stdout of task api:") && printed.contains("https://[Credential#"), "{printed}");
-    let of_api =
-        Vec::from_iter(printed.lines().skip_while(|line| !line.contains("stdout of task api")).skip(1).take(3));
+    let of_api: Vec<_> =
+        printed.lines().skip_while(|line| !line.contains("stdout of task api")).skip(1).take(3).collect();
     assert!(of_api.iter().all(|line| line.starts_with("  | ") && line.len() < 320), "{of_api:?}");
     assert!(
         ["hunter", "rec74", "\x1b", "\x07", "me:pw"].iter().all(|part| !of_api.concat().contains(part)),

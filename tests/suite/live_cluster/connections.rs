@@ -103,7 +103,11 @@ fn a_redirect_is_not_followed() {
 fn a_server_that_hangs_up_is_named_without_its_password() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = format!("http://me:hush@{}", listener.local_addr().unwrap());
-    std::thread::spawn(move || listener.incoming().for_each(drop));
+    std::thread::spawn(move || {
+        for connection in listener.incoming() {
+            drop(connection);
+        }
+    });
     let told = PlayedCluster::new(Token::Shop).run_with(&[("NOMAD_ADDR", &address)], "doctor").expect_code(2).stderr;
     assert!(told.contains("check NOMAD_ADDR") && !told.contains("hush"), "{told}");
 }
@@ -123,7 +127,8 @@ fn a_request_is_sent_again_after_the_status_429() {
 #[test]
 fn an_error_names_the_option_that_has_overridden_a_variable() {
     let refusing = |status, text| PlayedCluster::changed(Token::Recommended, move |_, answer| answer.set(status, text));
-    let (cluster, other) = (refusing(500, "No path to region"), refusing(404, "no such page"));
+    let cluster = refusing(500, "No path to region");
+    let other = refusing(404, "no such page");
     snapshot!(reproducible([
         cluster.run(2, "doctor --region mars"),
         cluster.run(2, &format!("doctor --address {}", other.address))
@@ -142,7 +147,11 @@ fn a_proxy_gets_plain_requests_and_is_named_in_errors() {
     assert!(cluster.requests().iter().all(|request| request.starts_with("GET http://nomad.test:4646/v1/")));
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let broken_proxy = listener.local_addr().unwrap();
-    std::thread::spawn(move || listener.incoming().for_each(drop));
+    std::thread::spawn(move || {
+        for connection in listener.incoming() {
+            drop(connection);
+        }
+    });
     for scheme in ["socks5", "socks5h", "https", "ftp"] {
         let told = through(&format!("{scheme}://me:hush@{broken_proxy}")).expect_code(2).stderr;
         assert!(told.contains("HTTP_PROXY") && !told.contains("hush"), "{told}");

@@ -23,7 +23,8 @@ impl NewUser {
     }
 
     fn types(&self, line: &str) -> Reply {
-        let (secret, before) = (Token::Recommended.secret(), self.cluster.requests().len());
+        let secret = Token::Recommended.secret();
+        let before = self.cluster.requests().len();
         let line = line.replace("URL", &self.cluster.address).replace("SECRET", secret);
         let output = Command::new(env!("CARGO_BIN_EXE_raftscope"))
             .args(line.split_whitespace())
@@ -165,7 +166,8 @@ fn no_mistake_repeats_a_token() {
 
 #[test]
 fn the_address_and_the_region_override_the_environment() {
-    let (usual, other) = (PlayedCluster::new(Token::Recommended), PlayedCluster::new(Token::Recommended));
+    let usual = PlayedCluster::new(Token::Recommended);
+    let other = PlayedCluster::new(Token::Recommended);
     let notes = usual.run(1, &format!("audit --address {}", other.address)).stderr;
     assert!(notes.contains(&format!("`export NOMAD_ADDR={}`", other.address)), "{notes}");
     assert_eq!(usual.requests(), [""; 0]);

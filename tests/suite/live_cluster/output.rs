@@ -31,7 +31,7 @@ fn quoted_lines(report: &Value, job: &str) -> usize {
 #[test]
 #[ignore = "runs in CI"]
 fn a_named_job_gets_eight_lines_and_a_listed_one_three() {
-    let cluster = printing(WARNING, &String::from_iter(('a'..='z').map(|step| format!("step {step}\n"))));
+    let cluster = printing(WARNING, &('a'..='z').map(|step| format!("step {step}\n")).collect::<String>());
     assert_eq!(quoted_lines(&diagnosis(&cluster.run(1, "doctor --json --task-logs shop/api")), "api"), 8);
     let list = diagnosis(&cluster.run(1, "doctor --json --task-logs"));
     assert_eq!([quoted_lines(&list, "api"), quoted_lines(&list, "cart")], [3, 3]);
@@ -52,7 +52,7 @@ fn the_next_command_names_the_stream_with_the_reason() {
 
 #[test]
 fn the_key_lines_has_the_condensed_end_of_each_stream_whatever_the_excerpt_is() {
-    let frames = String::from_iter(('a'..='z').map(|name| format!("\tat {name}.run\n")));
+    let frames: String = ('a'..='z').map(|name| format!("\tat {name}.run\n")).collect();
     let cluster = printing("INFO try 1\nINFO try 2\n", &format!("{REASON}\n{frames}"));
     let report = diagnosis(&cluster.run(1, "doctor --json --task-logs"));
     let output = &problem(&report, "api")["output"];
@@ -145,9 +145,17 @@ fn run_only_version_two(alloc: &mut Value) {
 fn after_failed_deployment(description: &'static str) -> PlayedCluster {
     PlayedCluster::changed(Token::Recommended, move |path, answer| {
         if path.starts_with("jobs?") {
-            answer.edit(|jobs| rows_of_api(jobs, "ID").for_each(|job| job["JobModifyIndex"] = json!(138)));
+            answer.edit(|jobs| {
+                for job in rows_of_api(jobs, "ID") {
+                    job["JobModifyIndex"] = json!(138);
+                }
+            });
         } else if path.contains("allocations?") {
-            answer.edit(|allocs| rows_of_api(allocs, "JobID").for_each(run_only_version_two));
+            answer.edit(|allocs| {
+                for alloc in rows_of_api(allocs, "JobID") {
+                    run_only_version_two(alloc);
+                }
+            });
         } else if path.starts_with("job/api/versions") {
             answer.edit(|body| {
                 let restored = &mut body["Versions"][1];

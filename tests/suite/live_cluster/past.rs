@@ -33,7 +33,7 @@ pub fn cluster() -> PlayedCluster {
 }
 
 fn of_backup(line: &str) -> String {
-    run_to(0, &Vec::from_iter(line.split(' ').chain([&*recorded("backup.snap")]))).stdout
+    run_to(0, &line.split(' ').chain([&*recorded("backup.snap")]).collect::<Vec<_>>()).stdout
 }
 
 #[test]
@@ -97,7 +97,9 @@ fn why_does_not_take_an_allocation_with_another_name_for_a_replacement() {
 #[test]
 fn why_prefers_a_restarting_allocation_to_a_healthy_one() {
     let notes = why_after("web", "73e556a4", |alloc| {
-        alloc["TaskStates"].as_object_mut().unwrap().values_mut().for_each(|task| task["Restarts"] = 2.into());
+        for task in alloc["TaskStates"].as_object_mut().unwrap().values_mut() {
+            task["Restarts"] = 2.into();
+        }
     });
     snapshot!(reproducible([notes]));
 }

@@ -15,7 +15,8 @@ static RECORDING: LazyLock<Value> = LazyLock::new(|| unpacked(&recorded("answers
 static CSI_RECORDING: LazyLock<Value> = LazyLock::new(|| unpacked(&fixture("servers/live-csi/answers.json.xz")));
 
 pub fn unpacked(path: &str) -> Value {
-    let (packed, mut text) = (std::fs::read(path).unwrap(), String::new());
+    let packed = std::fs::read(path).unwrap();
+    let mut text = String::new();
     lzma_rust2::XzReader::new(&packed[..], true).read_to_string(&mut text).unwrap();
     serde_json::from_str(&text).unwrap()
 }
@@ -71,7 +72,8 @@ pub enum Delivery {
 
 impl Answer {
     pub fn set(&mut self, status: u16, body: &str) {
-        (self.status, self.body) = (status, body.to_owned());
+        self.status = status;
+        self.body = body.to_owned();
     }
 
     pub fn edit(&mut self, change: impl FnOnce(&mut Value)) {
@@ -99,11 +101,13 @@ impl PlayedCluster {
     pub fn changed(token: Token, change: impl Fn(&str, &mut Answer) + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());
-        let (requests, change) = (Arc::<Mutex<Vec<String>>>::default(), Arc::new(change));
+        let requests = Arc::<Mutex<Vec<String>>>::default();
+        let change = Arc::new(change);
         let seen = requests.clone();
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                let (seen, change) = (seen.clone(), change.clone());
+                let seen = seen.clone();
+                let change = change.clone();
                 std::thread::spawn(move || serve(stream, token, &seen, &*change));
             }
         });
@@ -138,7 +142,7 @@ impl PlayedCluster {
 fn serve(mut stream: TcpStream, token: Token, seen: &Mutex<Vec<String>>, change: &Change) -> Option<()> {
     let mut lines = BufReader::new(stream.try_clone().ok()?).lines().map_while(Result::ok);
     loop {
-        let head = Vec::from_iter(lines.by_ref().take_while(|line| !line.is_empty()));
+        let head: Vec<_> = lines.by_ref().take_while(|line| !line.is_empty()).collect();
         let (request, _) = head.first()?.rsplit_once(' ')?;
         seen.lock().unwrap().push(request.to_owned());
         let path = request.split_once("/v1/")?.1;

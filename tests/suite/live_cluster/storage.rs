@@ -49,7 +49,8 @@ fn the_tables_equal_those_of_the_backup_and_hide_their_secrets() {
     assert!(!cluster.run(0, "state").stdout.contains("hush-volume"));
     let shown = cluster.run(0, "state --unsafe-show-secrets");
     assert!(shown.stdout.contains("hush-volume-parameter"));
-    let (live, whole) = (shown.json(), run_to(0, &["state", "--unsafe-show-secrets", &backup()]).json());
+    let live = shown.json();
+    let whole = run_to(0, &["state", "--unsafe-show-secrets", &backup()]).json();
     assert_eq!(live["CSIPlugins"], whole["CSIPlugins"]);
     for field in ["ID", "PluginID", "AccessMode", "RequestedCapabilities", "ReadAllocs", "WriteAllocs"] {
         let values = |state: &Value| [0, 1, 2].map(|position| state["CSIVolumes"][position][field].clone());
@@ -62,7 +63,7 @@ fn the_tables_equal_those_of_the_backup_and_hide_their_secrets() {
 #[test]
 fn a_named_job_gets_the_plugins_and_its_own_volumes() {
     let paths = paths_for("doctor --json ledger");
-    let volumes = Vec::from_iter(paths.iter().filter(|path| path.starts_with("volume/")));
+    let volumes: Vec<_> = paths.iter().filter(|path| path.starts_with("volume/")).collect();
     assert_eq!(volumes, ["volume/csi/ledger-data"]);
     assert!(paths.contains(&"plugin/csi/disk".into()));
     assert!(paths_for("doctor --json nfs-nodes").contains(&"plugin/csi/nfs".into()));

@@ -141,7 +141,7 @@ fn a_replaced_submission_fails_with_the_diagnosis() {
     let file = tempfile::NamedTempFile::new().unwrap();
     // Windows PowerShell redirects output as UTF-16.
     let receipt = concat!("\u{feff}", r#"{"EvalCreateIndex":47,"JobModifyIndex":47}"#, "\r\n");
-    std::fs::write(&file, Vec::from_iter(receipt.encode_utf16().flat_map(u16::to_le_bytes))).unwrap();
+    std::fs::write(&file, receipt.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).unwrap();
     let line = format!("doctor --wait 10m --submitted {} shop/api", file.path().display());
     snapshot!(reproducible([PlayedCluster::new(Token::Recommended).run(1, &line)]));
 }

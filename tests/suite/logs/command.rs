@@ -242,7 +242,8 @@ fn entries_that_name_only_ids_are_resolved_through_the_state() {
         let rows = run_to(0, &[&filter[..], args, &[&hey]].concat()).ndjson();
         rows.iter().map(|r| (r["Index"].as_u64().unwrap(), r["CommandType"].as_str().unwrap().to_owned())).collect()
     };
-    let (plain, resolved) = (list(&[]), list(&["--resolve"]));
+    let plain = list(&[]);
+    let resolved = list(&["--resolve"]);
     let client_updates = |rows: &[(u64, String)]| rows.iter().filter(|r| r.1 == "AllocClientUpdateRequestType").count();
     assert_eq!(client_updates(&plain), 2);
     assert_eq!(plain, resolved);

@@ -23,8 +23,9 @@ fn answer_on(line: &str, path: &str) -> Output {
 
 /// Returns the numbers that each row has from the heading `first` to the heading `last`.
 fn numbers(table: &str, first: &str, last: &str) -> Vec<Vec<i64>> {
-    let (start, end) = (table.find(first).unwrap(), table.find(last).unwrap() + last.len());
-    let cells = table.lines().skip(1).map(|row| String::from_iter(row.chars().take(end).skip(start)));
+    let start = table.find(first).unwrap();
+    let end = table.find(last).unwrap() + last.len();
+    let cells = table.lines().skip(1).map(|row| row.chars().take(end).skip(start).collect::<String>());
     cells.map(|cells| cells.split_whitespace().map(|cell| cell.parse().unwrap()).collect()).collect()
 }
 
@@ -46,10 +47,15 @@ fn marked(table: &str) -> Vec<i64> {
 fn the_counts_are_those_of_the_timeline() {
     for (job, name) in [("etl", PURGED), ("shop/mail", NAMESAKES), ("invoice_mailer", "oracles/healed_by_reconcile")] {
         let log = fixture(name);
-        let mut changes = Vec::from_iter(counts(&answer_on(&format!("timeline --filter job={job}"), &log).stdout));
+        let mut changes: Vec<_> =
+            counts(&answer_on(&format!("timeline --filter job={job}"), &log).stdout).into_iter().collect();
         changes.dedup_by(|later, earlier| later.1 == earlier.1);
         assert!(changes.len() > 2, "{name}");
-        assert_eq!(Vec::from_iter(counts(&answer_on(&format!("logs {job}"), &log).stdout)), changes, "{name}");
+        assert_eq!(
+            counts(&answer_on(&format!("logs {job}"), &log).stdout).into_iter().collect::<Vec<_>>(),
+            changes,
+            "{name}"
+        );
     }
 }
 

@@ -48,7 +48,7 @@ pub(super) fn rows(table: &str) -> Vec<String> {
 fn logs(code: i32, options: &str, path: &Path) -> Output {
     run_to(
         code,
-        &Vec::from_iter(["logs", "--format=table", path.to_str().unwrap()].into_iter().chain(options.split(' '))),
+        &["logs", "--format=table", path.to_str().unwrap()].into_iter().chain(options.split(' ')).collect::<Vec<_>>(),
     )
 }
 

@@ -54,7 +54,8 @@ impl Oracle<'_> {
             TableName::ScalingPolicies => (&row["Target"], "Job"),
             _ => (row, "JobID"),
         };
-        let (namespace, id) = (row.text("Namespace"), row.text(field));
+        let namespace = row.text("Namespace");
+        let id = row.text(field);
         if namespace.is_empty() {
             return;
         }
@@ -83,7 +84,9 @@ impl Subscriber for Oracle<'_> {
             let table = changed.id().unwrap().table;
             let (before, after) = changed.build(&self.bodies).unwrap();
             if before != after {
-                before.iter().chain(&after).for_each(|row| self.add(table, row, &entry));
+                for row in before.iter().chain(&after) {
+                    self.add(table, row, &entry);
+                }
             }
         }
     }
@@ -156,7 +159,8 @@ fn a_filter_finds_each_entry_that_changes_a_row_of_its_jobs() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_filter_finds_no_entry_that_neither_names_nor_changes_its_job() {
-    let (log, expected) = (fixture(WHOLE), expected(WHOLE));
+    let log = fixture(WHOLE);
+    let expected = expected(WHOLE);
     let entries = run_to(0, &["logs", "--format", "ndjson", &log]).ndjson();
     // Clients delete services again that ended with their allocation. Those entries change nothing.
     let is_deletion = |entry: &Value| entry["CommandType"] == "ServiceRegistrationDeleteByIDRequestType";
@@ -180,7 +184,8 @@ fn a_filter_finds_no_entry_that_neither_names_nor_changes_its_job() {
 fn entries_before_the_oldest_snapshot_are_found_or_counted() {
     let log = fixture(COMPACTED);
     let first = *list(&[], &log).indexes.first().unwrap();
-    let (mut wanted, mut missed) = (0, 0);
+    let mut wanted = 0;
+    let mut missed = 0;
     for (filter, expected) in expected(WHOLE) {
         let expected: BTreeSet<u64> = expected.range(first..).copied().collect();
         // Nothing in the compacted log may name a job that had ended before it begins.
@@ -199,7 +204,8 @@ fn entries_before_the_oldest_snapshot_are_found_or_counted() {
 #[test]
 #[ignore = "slow"]
 fn entries_of_a_log_without_any_state_are_found_or_counted() {
-    let (mut dice, dir) = (Dice(seed(35)), tempfile::tempdir().unwrap());
+    let mut dice = Dice(seed(35));
+    let dir = tempfile::tempdir().unwrap();
     let tail = dir.path().join("tail.ndjson");
     let tail = tail.to_str().unwrap();
     let mut checked = 0;
@@ -232,7 +238,8 @@ fn the_children_of_the_investigation_have_all_their_entries() {
 #[ignore = "slow"]
 fn negations_patterns_ranges_and_limits_select_from_the_same_entries() {
     for log in [WHOLE, COMPACTED].map(fixture) {
-        let (all, children) = (list(&[], &log).indexes, found("parent=mail", &log));
+        let all = list(&[], &log).indexes;
+        let children = found("parent=mail", &log);
         assert_eq!(found("parent!=mail", &log), &all - &children);
         assert_eq!(found("job=mail/*", &log), children);
         let in_shop = list(&["--filter", "parent=mail", "--filter", "namespace=shop"], &log).indexes;
@@ -241,7 +248,8 @@ fn negations_patterns_ranges_and_limits_select_from_the_same_entries() {
         let with = |options: &[&str]| list(&[&["--filter", "parent=mail"], options].concat(), &log).indexes;
         let updates = &children & &found("type=AllocClientUpdate", &log);
         assert_eq!(with(&["--filter", "type=AllocClientUpdate"]), updates);
-        let (from, to) = (*updates.first().unwrap(), *updates.last().unwrap());
+        let from = *updates.first().unwrap();
+        let to = *updates.last().unwrap();
         let between: BTreeSet<u64> = children.range(from..=to).copied().collect();
         assert_eq!(with(&["--since", &from.to_string(), "--until", &to.to_string()]), between);
         assert_eq!(with(&["--filter", &format!("index={from}..{to}")]), between);
@@ -260,7 +268,8 @@ fn negations_patterns_ranges_and_limits_select_from_the_same_entries() {
 fn following_finds_the_same_entries_across_compactions() {
     for name in [WHOLE, COMPACTED, "servers/production/run-4.tar.xz"] {
         let dir = tempfile::tempdir().unwrap();
-        let (mut server, mut playback) = (StandInServer::new(dir.path(), Backend::Bolt), Playback::of(&[name]));
+        let mut server = StandInServer::new(dir.path(), Backend::Bolt);
+        let mut playback = Playback::of(&[name]);
         // A copy that begins after entry 1 has no state until its first snapshot comes.
         playback.play(60, &mut server, u64::MAX);
         let following = Following::with(&["logs", "--follow", "--filter", "job=*"], dir.path());
@@ -277,7 +286,8 @@ fn following_finds_the_same_entries_across_compactions() {
 #[test]
 fn following_prints_the_entries_of_a_new_leader_again() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut server, mut log) = (StandInServer::new(dir.path(), Backend::Bolt), Dispatches::new(100));
+    let mut server = StandInServer::new(dir.path(), Backend::Bolt);
+    let mut log = Dispatches::new(100);
     server.append(&log.take(3));
     let following = Following::with(&["logs", "--follow", "--since", "-2", "--filter", "parent=param"], dir.path());
     server.append(&log.clone().take(1));

@@ -21,7 +21,8 @@ const NIGHT: &str = "night-1/server.tar.gz";
 
 fn server_with(entries: usize) -> (TempDir, StandInServer, Playback) {
     let dir = tempfile::tempdir().unwrap();
-    let (mut server, mut playback) = (StandInServer::new(dir.path(), Backend::Bolt), Playback::of(&[NIGHT]));
+    let mut server = StandInServer::new(dir.path(), Backend::Bolt);
+    let mut playback = Playback::of(&[NIGHT]);
     playback.play(entries, &mut server, u64::MAX);
     (dir, server, playback)
 }
@@ -31,7 +32,8 @@ fn barrier(server: &mut StandInServer, index: u64, after: u64, seconds: i64) {
     let filter = format!("index={after}");
     let entry = &run_to(0, &["logs", "--format", "ndjson", "--filter", &filter, &fixture(NIGHT)]).ndjson()[0];
     let time = entry["AppendedAt"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap().as_nanosecond() as i64;
-    let (term, appended_at) = (entry["Term"].as_u64().unwrap(), Some(time + seconds * 1_000_000_000));
+    let term = entry["Term"].as_u64().unwrap();
+    let appended_at = Some(time + seconds * 1_000_000_000);
     server.append(&[Entry { index, term, kind: LogType::Barrier, data: Vec::new(), appended_at }]);
 }
 
@@ -76,8 +78,8 @@ fn both_followers_serve_what_a_single_run_prints_and_their_durations_advance() {
     }
     let recorded = followers[1].scrape_until(|_| true);
     assert!(recorded.value("ledger_size_bytes") > Some(0.0));
-    let mut commands =
-        Vec::from_iter(recorded.samples("incident_info").iter().filter_map(|one| one.labels.get("next").cloned()));
+    let mut commands: Vec<_> =
+        recorded.samples("incident_info").iter().filter_map(|one| one.labels.get("next").cloned()).collect();
     commands.retain(|next| next.starts_with("raftscope history"));
     assert!(!commands.is_empty() && commands.iter().all(|next| next.ends_with(&ledger)), "{commands:?}");
 }
@@ -99,7 +101,8 @@ fn a_restarted_recorder_serves_the_ids_that_its_ledger_had() {
             let kept = Metrics::of(&[&ledger]);
             assert!(served.by("incident_open", "incident").contains_key(paged), "{case}");
             for name in ["incident_open", "incident_start_timestamp_seconds"] {
-                let (served, kept) = (served.samples(name), kept.samples(name));
+                let served = served.samples(name);
+                let kept = kept.samples(name);
                 assert!(kept.iter().all(|sample| served.contains(sample)), "{case}: {served:?} {kept:?}");
             }
         }
@@ -116,8 +119,8 @@ fn a_problem_opens_while_no_entry_comes_and_stays_out_of_the_ledger() {
     assert_eq!(run_to(0, &["doctor", "--json", path]).json()["problems"], Value::Array(Vec::new()));
     let out = tempfile::tempdir().unwrap();
     let ledger = out.path().join("ledger.db").display().to_string();
-    let (recorder, doctor) =
-        (Serving::start(&["audit", "--db", &ledger], dir.path()), Following::with(&["doctor", "--follow"], dir.path()));
+    let recorder = Serving::start(&["audit", "--db", &ledger], dir.path());
+    let doctor = Following::with(&["doctor", "--follow"], dir.path());
     let early = doctor.next();
     assert_eq!([&early["object"], &early["severity"]], ["web", "warning"]);
     let served = recorder.scrape_until(|metrics| metrics.value("incident_open").is_some());
@@ -143,7 +146,8 @@ fn a_problem_that_time_ends_is_printed_as_ended_once() {
     assert_eq!(feed.news(vec![open.clone()], at(10)).len(), 1);
     let mut ends_at = |index| {
         let mut ended = open.clone();
-        (ended.open, ended.until) = (false, Some(at(index)));
+        ended.open = false;
+        ended.until = Some(at(index));
         feed.news(vec![ended], at(index)).len()
     };
     assert_eq!([10, 10, 11].map(&mut ends_at), [1, 0, 0]);
@@ -168,7 +172,7 @@ fn a_log_that_cannot_be_read_is_counted_and_changes_no_diagnosis() {
 fn only_the_flag_opens_a_port_and_an_idle_client_blocks_nobody() {
     let sockets = |following: &Following| {
         let files = fs::read_dir(format!("/proc/{}/fd", following.id())).unwrap();
-        let links = Vec::from_iter(files.filter_map(|file| fs::read_link(file.ok()?.path()).ok()));
+        let links: Vec<_> = files.filter_map(|file| fs::read_link(file.ok()?.path()).ok()).collect();
         let tcp = fs::read_to_string("/proc/net/tcp").unwrap();
         let inodes = tcp.lines().filter_map(|line| line.split_whitespace().nth(9));
         inodes.filter(|inode| links.iter().any(|link| *link == Path::new(&format!("socket:[{inode}]")))).count()

@@ -29,7 +29,7 @@ pub struct Metrics(BTreeMap<String, Vec<Sample>>);
 /// A label escapes only backslashes, quotes and line breaks.
 fn unescaped(label: &str) -> String {
     let parts = label.split(r"\\").map(|part| part.replace(r#"\""#, "\"").replace(r"\n", "\n"));
-    Vec::from_iter(parts).join(r"\")
+    parts.into_iter().collect::<Vec<_>>().join(r"\")
 }
 
 impl Metrics {
@@ -40,8 +40,8 @@ impl Metrics {
             let (series, value) = line.rsplit_once(' ').unwrap();
             let (name, labels) = series.split_once('{').unwrap_or((series, ""));
             let labels = label.captures_iter(labels).map(|found| (found[1].to_owned(), unescaped(&found[2])));
-            let (samples, labels) =
-                (metrics.entry(name.strip_prefix("raftscope_").unwrap().to_owned()).or_default(), labels.collect());
+            let samples = metrics.entry(name.strip_prefix("raftscope_").unwrap().to_owned()).or_default();
+            let labels = labels.collect();
             assert!(samples.iter().all(|sample| sample.labels != labels), "twice: {line}");
             samples.push(Sample { labels, value: value.parse().unwrap() });
         }
@@ -87,26 +87,32 @@ fn a_run_says_whether_it_has_answered_and_what_it_could_not_read() {
 #[ignore = "slow"]
 fn the_metrics_say_what_the_json_says() {
     let path = fixture(FLEET);
-    let (metrics, report) = (Metrics::of(&[&path]), run_to(1, &["doctor", "--json", &path]).json());
+    let metrics = Metrics::of(&[&path]);
+    let report = run_to(1, &["doctor", "--json", &path]).json();
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let label = |sample: &Sample, name: &str| sample.labels.get(name).cloned().unwrap_or_default();
     let incidents = report["incidents"].as_array().unwrap().iter();
     assert_eq!(
-        Vec::from_iter(
-            metrics
-                .samples("incident_info")
-                .iter()
-                .map(|one| ["incident", "text", "cause"].map(|name| label(one, name)))
-        ),
-        Vec::from_iter(incidents.map(|one| [&one["id"], &one["text"], &one["cause"]["text"]].map(text)))
+        metrics
+            .samples("incident_info")
+            .iter()
+            .map(|one| ["incident", "text", "cause"].map(|name| label(one, name)))
+            .collect::<Vec<_>>(),
+        incidents
+            .map(|one| [&one["id"], &one["text"], &one["cause"]["text"]].map(text))
+            .into_iter()
+            .collect::<Vec<_>>()
     );
     let seconds = |time: &Value| text(time).parse::<jiff::Timestamp>().unwrap().as_second();
     let keys = ["incident", "check", "severity", "namespace", "object_kind", "object"];
     let problems = report["problems"].as_array().unwrap().iter();
     let starts = metrics.samples("problem_start_timestamp_seconds").iter();
     assert_eq!(
-        Vec::from_iter(starts.map(|one| (keys.map(|key| label(one, key)), one.value as i64))),
-        Vec::from_iter(problems.map(|one| (keys.map(|key| text(&one[key])), seconds(&one["since"]["time"]))))
+        starts.map(|one| (keys.map(|key| label(one, key)), one.value as i64)).into_iter().collect::<Vec<_>>(),
+        problems
+            .map(|one| (keys.map(|key| text(&one[key])), seconds(&one["since"]["time"])))
+            .into_iter()
+            .collect::<Vec<_>>()
     );
     assert_eq!(metrics.by("open_incidents", "severity"), [("error".into(), 3.0), ("warning".into(), 2.0)].into());
     assert_eq!(metrics.value("last_index"), report["at"]["index"].as_f64());
@@ -116,7 +122,7 @@ fn the_metrics_say_what_the_json_says() {
     let [wanted, working] =
         ["job_wanted_allocations", "job_working_allocations"].map(|name| metrics.by(name, "job_id"));
     assert_eq!(Some(wanted.len() as u64), truth["jobs"].as_u64());
-    let down = BTreeSet::from_iter(working.iter().filter(|(_, count)| **count == 0.0).map(|(job, _)| job.clone()));
+    let down: BTreeSet<_> = working.iter().filter(|(_, count)| **count == 0.0).map(|(job, _)| job.clone()).collect();
     assert_eq!(down, truth["vault_sealed"].as_array().unwrap().iter().map(text).collect());
     assert_eq!([working["checkout"], wanted["checkout"]], [9.0, 12.0]);
 }
@@ -127,7 +133,7 @@ fn a_backup_has_the_errors_and_pages_of_its_log_under_other_incident_ids() {
     let [log, backup] = ["night-1/server.tar.gz", "night-1/backup.snap"].map(|path| Metrics::of(&[&fixture(path)]));
     let by_error = |metrics: &Metrics, label: &str| {
         let errors = metrics.samples("error_start_index").iter();
-        BTreeSet::from_iter(errors.map(|one| (one.labels["error"].clone(), one.labels[label].clone())))
+        errors.map(|one| (one.labels["error"].clone(), one.labels[label].clone())).into_iter().collect::<BTreeSet<_>>()
     };
     assert_eq!(by_error(&backup, "page").len(), 8);
     assert!(by_error(&backup, "page").is_subset(&by_error(&log, "page")));
@@ -189,13 +195,13 @@ fn errors_have_the_namespaces_of_their_problems_and_the_limit_keeps_one_for_each
     let path = fixture("incidents/flapping-datacenter/raft.tar.zst");
     let jq = r#".problems[] | select(.severity == "error") | "\(.incident) \(.namespace // "-")""#;
     let listed = run_to(1, &["doctor", "-r", "--jq", jq, &path]).stdout;
-    let expected = BTreeSet::from_iter(listed.lines().map(str::to_owned));
+    let expected: BTreeSet<_> = listed.lines().map(str::to_owned).collect();
 
     let enough = Metrics::of(&["--metrics-limit", &expected.len().to_string(), &path]);
     let exported = enough.samples("error_start_index").iter().map(|Sample { labels, .. }| {
         format!("{} {}", labels["incident"], labels.get("namespace").map_or("-", String::as_str))
     });
-    assert_eq!(BTreeSet::from_iter(exported), expected);
+    assert_eq!(exported.into_iter().collect::<BTreeSet<_>>(), expected);
     assert_eq!(enough.by("dropped_objects", "kind")["namespace"], 0.0);
 
     // One incident has errors of jobs, and errors of nodes, which have no namespace.
@@ -209,10 +215,12 @@ fn errors_have_the_namespaces_of_their_problems_and_the_limit_keeps_one_for_each
 #[test]
 #[ignore = "slow"]
 fn a_ledger_and_a_name_narrow_the_metrics() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("post-mortem/acl.tar.xz"));
+    let dir = tempfile::tempdir().unwrap();
+    let log = fixture("post-mortem/acl.tar.xz");
     let ledger = dir.path().join("ledger.db").display().to_string();
     run_to(0, &["audit", "--db", &ledger, &log]);
-    let (from_log, from_ledger) = (Metrics::of(&[&log]), Metrics::of(&[&ledger]));
+    let from_log = Metrics::of(&[&log]);
+    let from_ledger = Metrics::of(&[&ledger]);
     for name in ["incident_open", "incident_duration_seconds", "problem_start_timestamp_seconds", "last_index"] {
         assert!(!from_log.samples(name).is_empty(), "{name}");
         assert_eq!(from_log.samples(name), from_ledger.samples(name));

@@ -40,12 +40,15 @@ const PAGED_ERRORS: [PagedError<'static>; 3] = [
 #[track_caller]
 fn assert_released_pages(metrics: &Metrics) {
     let samples = metrics.samples("error_start_index");
-    let mut errors = Vec::from_iter(samples.iter().map(|sample| PagedError {
-        error: &sample.labels["error"],
-        incident: &sample.labels["incident"],
-        page: &sample.labels["page"],
-        start: sample.value,
-    }));
+    let mut errors: Vec<_> = samples
+        .iter()
+        .map(|sample| PagedError {
+            error: &sample.labels["error"],
+            incident: &sample.labels["incident"],
+            page: &sample.labels["page"],
+            start: sample.value,
+        })
+        .collect();
     errors.sort_by_key(|paged| paged.error);
     assert_eq!(errors, PAGED_ERRORS);
 }
@@ -54,11 +57,11 @@ fn assert_released_pages(metrics: &Metrics) {
 fn assert_released_ids(ledger: &str, last_index: f64) {
     let recorded = fs::read_to_string(fixture("ledgers/recorder-174e3611/ids.txt")).unwrap();
     let listed = run_to(1, &["doctor", "--all", "-r", "--jq", IDS_AND_STARTS, ledger]).stdout;
-    assert_eq!(BTreeSet::from_iter(listed.lines()), BTreeSet::from_iter(recorded.lines()));
+    assert_eq!(listed.lines().collect::<BTreeSet<_>>(), recorded.lines().collect::<BTreeSet<_>>());
 
     let open = run_to(1, &["doctor", "-r", "--jq", r#".problems[] | "\(.id) \(.object) \(.since.index)""#, ledger]);
     assert_eq!(
-        BTreeSet::from_iter(open.stdout.lines()),
+        open.stdout.lines().collect::<BTreeSet<_>>(),
         BTreeSet::from(["fa48a3572651 cart 2296", "1f26c2e49909 pay 2298", "4368a6a99504 mail 2311"])
     );
 

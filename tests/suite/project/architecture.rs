@@ -213,7 +213,7 @@ fn only_the_model_reads_the_fields_of_a_job() {
     // The readers of other rows need the keys that those share with a job.
     let shared = ["ID", "Name", "Namespace", "NodePool", "Meta", "StatusDescription", "CreateIndex", "ModifyIndex"];
     let job = SHAPES.split("\n\n").find(|shape| shape.starts_with("Job:")).unwrap();
-    let own = Vec::from_iter(fields_in(job).filter(|field| !shared.contains(field)));
+    let own: Vec<_> = fields_in(job).filter(|field| !shared.contains(field)).into_iter().collect();
     assert!(own.contains(&"TaskGroups"));
     wrong.extend(lines_matching(USERS_OF_THE_MODEL, &read_by_key(&own.join("|")), &[]));
     wrong.extend(lines_matching(USERS_OF_THE_MODEL, r"\b(Job|Group|Task)Details\b", &[]));
@@ -223,7 +223,7 @@ fn only_the_model_reads_the_fields_of_a_job() {
 #[test]
 fn the_model_reads_only_fields_that_nomad_has() {
     let values_in_lists = ["UTC"];
-    let known = Vec::from_iter(SHAPES.split("\n\n").flat_map(fields_in).chain(values_in_lists));
+    let known: Vec<_> = SHAPES.split("\n\n").flat_map(fields_in).chain(values_in_lists).collect();
     // The keys of a path or a list follow a bracket or a comma.
     let read = Regex::new(r#"(?:\[|, |\.(?:text|int|list|list_mut|get|get_mut|set)\()"([A-Z]\w*)""#).unwrap();
     let lines = lines_matching(&["cluster::model"], read.as_str(), &[]);
@@ -237,7 +237,7 @@ fn the_model_reads_only_fields_that_nomad_has() {
 fn no_status_is_compared_with_text() {
     let declared = lines_matching(&["cluster::model"], r#"[A-Z][a-z]+ = "[a-z]+""#, &[]);
     let declared = declared.iter().filter(|line| line.contains("statuses.rs"));
-    let words = Vec::from_iter(declared.flat_map(|line| line.split('"').skip(1).step_by(2)));
+    let words: Vec<_> = declared.flat_map(|line| line.split('"').skip(1).step_by(2)).collect();
     assert!(words.contains(&"running") && words.contains(&"sysbatch"));
     let text = format!(r#""({})""#, words.join("|"));
     let comparison =

@@ -64,7 +64,8 @@ impl Deployment {
     }
 
     fn image() -> Deployment {
-        let (file, text) = ("Containerfile", read("Containerfile"));
+        let file = "Containerfile";
+        let text = read("Containerfile");
         let command = text.lines().find_map(|line| line.strip_prefix("CMD ")).unwrap();
         let readme = read("README.md");
         let row = readme.lines().find_map(|line| line.strip_prefix("| `Containerfile` |")).unwrap();
@@ -85,7 +86,7 @@ impl Deployment {
     fn exits(&self, code: i32, log: &str) {
         let scratch = tempfile::tempdir().unwrap();
         let args = self.args_for(log, scratch.path());
-        run_to(code, &Vec::from_iter(args.iter().map(String::as_str)));
+        run_to(code, &args.iter().map(String::as_str).collect::<Vec<_>>());
     }
 }
 
@@ -123,7 +124,9 @@ fn a_wrong_data_directory_is_an_error() {
         deployment.exits(2, empty.path().join("missing").to_str().unwrap());
     }
     // A container runtime may create a missing directory.
-    audits().iter().for_each(|audit| audit.exits(2, empty.path().to_str().unwrap()));
+    for audit in audits().iter() {
+        audit.exits(2, empty.path().to_str().unwrap());
+    }
 }
 
 /// Runs as root with only these capabilities, and interrupts a recorder that has read the log.
@@ -186,7 +189,7 @@ fn both_recorders_follow_into_the_one_folder_that_they_can_write() {
     let task = &job["job"]["raftscope-record"]["group"]["record"]["task"]["record"];
     assert_eq!(texts(&task["config"]["args"]).join(" "), format!("{line} /raft"));
     let writable = task["volume_mount"].as_array().unwrap().iter().filter(|mount| mount["read_only"] != true);
-    assert_eq!(Vec::from_iter(writable.map(|mount| &mount["destination"])), ["/var/lib/raftscope"]);
+    assert_eq!(writable.map(|mount| &mount["destination"]).into_iter().collect::<Vec<_>>(), ["/var/lib/raftscope"]);
     let unit = read("systemd/raftscope-record.service");
     assert!([line, "\nProtectSystem=strict\n", "\nStateDirectory=raftscope\n"].iter().all(|part| unit.contains(part)));
 }
@@ -282,7 +285,8 @@ fn the_debian_package_includes_the_read_policy() {
 /// Returns all that the command printed.
 fn validate(command: &mut Command) -> String {
     let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
-    let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{command:?}: {stdout}{stderr}");
     format!("{stdout}{stderr}")
 }

@@ -53,8 +53,8 @@ fn history(seed: u64) -> History {
 #[test]
 #[ignore = "runs in CI"]
 fn every_layout_reads_back_entry_by_entry() {
-    let generated = Vec::from_iter(history(3).take(700));
-    let entries = Vec::from_iter(generated.iter().map(expected));
+    let generated: Vec<_> = history(3).take(700).into_iter().collect();
+    let entries: Vec<_> = generated.iter().map(expected).collect();
     for page_size in [1024, 4096, 16_384, 65_536] {
         for order in [Order::Little, Order::Big] {
             for stores_freelist in [true, false] {
@@ -118,12 +118,16 @@ fn a_file_can_be_written_on_compacted_and_cut_back() {
     let all: Vec<_> = history(4).take(1_200).collect();
 
     let mut transaction = Transaction::default();
-    all[1_000..].iter().for_each(|entry| put(&mut transaction, entry));
+    for entry in all[1_000..].iter() {
+        put(&mut transaction, entry);
+    }
     db.commit(transaction).unwrap();
     assert!(read(&path) == all.iter().map(expected).collect::<Vec<_>>());
 
     let mut transaction = Transaction::default();
-    all[..700].iter().chain(&all[1_100..]).for_each(|entry| transaction.delete("logs", &entry.index.to_be_bytes()));
+    for entry in all[..700].iter().chain(&all[1_100..]) {
+        transaction.delete("logs", &entry.index.to_be_bytes());
+    }
     db.commit(transaction).unwrap();
     assert!(read(&path) == all[700..1_100].iter().map(expected).collect::<Vec<_>>());
 }
@@ -137,7 +141,9 @@ fn a_transaction_counts_from_its_meta_page_on() {
     for more in history(4).take(400).skip(300).collect::<Vec<_>>().chunks(10) {
         let before = read(&path);
         let mut transaction = Transaction::default();
-        more.iter().for_each(|entry| put(&mut transaction, entry));
+        for entry in more.iter() {
+            put(&mut transaction, entry);
+        }
         let pending = db.write_pages(transaction).unwrap();
         assert!(read(&path) == before);
         pending.finish().unwrap();

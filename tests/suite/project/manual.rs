@@ -24,7 +24,7 @@ fn root() -> PathBuf {
 
 /// The files below these folders that have one of these extensions.
 fn files_below(folders: &[&str], extensions: &[&str]) -> Vec<PathBuf> {
-    let mut folders = Vec::from_iter(folders.iter().map(|folder| root().join(folder)));
+    let mut folders: Vec<_> = folders.iter().map(|folder| root().join(folder)).collect();
     let mut files = Vec::new();
     while let Some(folder) = folders.pop() {
         for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
@@ -113,7 +113,9 @@ fn every_session_in_the_manual_is_what_the_program_prints() {
 
 /// Splits a line of shell into the words of each command, and drops its comment and its redirections.
 fn commands_in(line: &str) -> Vec<Vec<String>> {
-    let (mut commands, mut words, mut word) = (Vec::new(), Vec::new(), String::new());
+    let mut commands = Vec::new();
+    let mut words = Vec::new();
+    let mut word = String::new();
     let mut quote = None;
     for letter in line.chars().chain([';']) {
         if quote == Some(letter) {
@@ -140,7 +142,7 @@ fn commands_in(line: &str) -> Vec<Vec<String>> {
 /// The arguments that a line of shell gives to raftscope, or `None` if it does not run raftscope.
 fn arguments(line: &str) -> Option<Vec<String>> {
     for words in commands_in(line) {
-        let words = Vec::from_iter(words.iter().map(String::as_str));
+        let words: Vec<_> = words.iter().map(String::as_str).collect();
         let arguments = match words.as_slice() {
             ["raftscope" | "ExecStart=/usr/bin/raftscope", rest @ ..]
             | ["$", "raftscope", rest @ ..]
@@ -289,7 +291,7 @@ fn the_query_for_counts_finds_the_entry() {
     run_to(1, &["audit", "--db", ledger.to_str().unwrap(), &fixture("horizontal_hey")]);
     let page = read("docs/counts.md");
     let conn = rusqlite::Connection::open(ledger).unwrap();
-    let queries = Vec::from_iter(page.split("```sql\n").skip(1));
+    let queries: Vec<_> = page.split("```sql\n").skip(1).collect();
     assert!(queries.len() >= 2);
     for query in queries {
         let (sql, rest) = query.split_once("```\n```text\n").unwrap();
@@ -307,7 +309,7 @@ fn anchors(text: &str) -> Vec<String> {
             Event::Text(words) | Event::Code(words) => heading += &words,
             Event::End(TagEnd::Heading(_)) => {
                 let letters = heading.chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
-                anchors.push(String::from_iter(letters).to_lowercase().replace(' ', "-"));
+                anchors.push(letters.into_iter().collect::<String>().to_lowercase().replace(' ', "-"));
             }
             _ => {}
         }
@@ -373,14 +375,15 @@ fn every_file_that_the_manual_names_exists() {
 fn source_text() -> String {
     let files = files_below(&["src", "engine/src", "client/src"], &["rs"]);
     let files = files.iter().filter(|file| !file.ends_with("tests.rs"));
-    let text = String::from_iter(files.map(|file| read_code(file)));
-    Vec::from_iter(text.split_whitespace().filter(|word| *word != "\\")).join(" ")
+    let text: String = files.map(|file| read_code(file)).into_iter().collect();
+    text.split_whitespace().filter(|word| *word != "\\").collect::<Vec<_>>().join(" ")
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn every_message_of_the_troubleshooting_page_is_in_the_program() {
-    let (source, page) = (source_text(), read("docs/troubleshooting.md"));
+    let source = source_text();
+    let page = read("docs/troubleshooting.md");
     let mut messages = 0;
     for table in page.split("| message | what to do |\n| --- | --- |\n").skip(1) {
         for row in table.lines().take_while(|line| !line.is_empty()) {
@@ -396,14 +399,16 @@ fn every_message_of_the_troubleshooting_page_is_in_the_program() {
 #[test]
 fn the_alert_rules_agree_with_the_manual_and_the_program() {
     let rules: serde_json::Value = serde_saphyr::from_str(&read("deploy/prometheus/raftscope.rules.yml")).unwrap();
-    let (page, help) = (read("docs/recorder.md"), raftscope(["help", "doctor"]).expect_code(0).stdout);
+    let page = read("docs/recorder.md");
+    let help = raftscope(["help", "doctor"]).expect_code(0).stdout;
     let rules = rules["groups"][0]["rules"].as_array().unwrap();
-    let alerts = Vec::from_iter(rules.iter().filter(|rule| rule["alert"].is_string()));
+    let alerts: Vec<_> = rules.iter().filter(|rule| rule["alert"].is_string()).collect();
     let table = page.split_once("| alert | fires when | severity |\n| --- | --- | --- |\n").unwrap().1;
-    let rows = Vec::from_iter(table.lines().take_while(|line| !line.is_empty()));
+    let rows: Vec<_> = table.lines().take_while(|line| !line.is_empty()).collect();
     assert_eq!(rows.len(), alerts.len());
     for (row, alert) in rows.iter().zip(alerts) {
-        let (name, severity) = (alert["alert"].as_str().unwrap(), alert["labels"]["severity"].as_str().unwrap());
+        let name = alert["alert"].as_str().unwrap();
+        let severity = alert["labels"]["severity"].as_str().unwrap();
         assert!(row.starts_with(&format!("| `{name}` |")) && row.ends_with(&format!("| {severity} |")), "{row}");
         let description = alert["annotations"]["description"].as_str().unwrap();
         for option in description.split_whitespace().filter(|word| word.starts_with("--")) {

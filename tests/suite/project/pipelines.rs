@@ -16,7 +16,8 @@ struct Runner {
 impl Runner {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let (docs, bin) = (dir.path().join("docs/ci"), dir.path().join("bin"));
+        let docs = dir.path().join("docs/ci");
+        let bin = dir.path().join("bin");
         fs::create_dir_all(&docs).unwrap();
         fs::create_dir_all(&bin).unwrap();
         fs::copy(root().join("docs/ci/audit.sh"), docs.join("audit.sh")).unwrap();
@@ -105,7 +106,8 @@ fn script(data: &TempDir, rest: &str) -> String {
 #[ignore = "slow"]
 fn the_script_ends_as_the_audit_does_and_leaves_every_report() {
     for (case, code) in [("oracles/healthy", 0), ("oracles/waiting_child_stopped", 1), ("oracles/unknown_types", 3)] {
-        let (runner, data) = (Runner::new(), data_dir(case));
+        let runner = Runner::new();
+        let data = data_dir(case);
         // The second time the ledger is there.
         for _ in 0..2 {
             let told = runner.run_to(code, &script(&data, ""), "");
@@ -130,7 +132,8 @@ fn a_failed_step_of_the_script_is_no_wrong_count_and_leaves_no_old_report() {
 #[test]
 #[ignore = "slow"]
 fn the_script_fails_once_for_each_fault_if_asked_to() {
-    let (runner, data) = (Runner::new(), data_dir("oracles/waiting_child_stopped"));
+    let runner = Runner::new();
+    let data = data_dir("oracles/waiting_child_stopped");
     for code in [1, 0] {
         runner.run_to(code, &script(&data, "--fail-on new"), "");
         runner.check_reports();
@@ -153,7 +156,8 @@ fn shell_examples() -> Vec<String> {
 fn every_shell_example_runs() {
     let examples = shell_examples();
     assert!(examples.len() >= 3);
-    let (runner, data) = (Runner::new(), data_dir("horizontal_hey"));
+    let runner = Runner::new();
+    let data = data_dir("horizontal_hey");
     for example in examples {
         let ran = runner.run_in_shell(&example, data.path().to_str().unwrap());
         // What they are for: they fail by faults.
@@ -182,7 +186,7 @@ fn each_pipeline_installs_raftscope_and_quotes_no_task() {
         let pipeline = pipeline(name);
         let job = pipeline.get("jobs").unwrap_or(&pipeline).as_object().unwrap().values().next().unwrap();
         let steps = job.get("steps").unwrap_or(&job["script"]).as_array().unwrap();
-        let lines = Vec::from_iter(steps.iter().filter_map(|step| step.get("run").unwrap_or(step).as_str()));
+        let lines: Vec<_> = steps.iter().filter_map(|step| step.get("run").unwrap_or(step).as_str()).collect();
         let runner = Runner::without_raftscope();
         runner.run_to(0, lines[0], "");
         runner.run_to(0, "raftscope --version", "");
@@ -195,7 +199,7 @@ fn the_page_shows_the_commands_of_the_deploy_pipeline() {
     let page = fs::read_to_string(root().join("docs/ci.md")).unwrap();
     let pipeline = pipeline("gitlab-deploy");
     let after_installation = &pipeline["deploy"]["script"].as_array().unwrap()[1..];
-    let block = Vec::from_iter(after_installation.iter().map(|line| line.as_str().unwrap())).join("\n    ");
+    let block = after_installation.iter().map(|line| line.as_str().unwrap()).collect::<Vec<_>>().join("\n    ");
     assert!(page.contains(&block), "{block}");
 }
 
@@ -203,7 +207,8 @@ fn the_page_shows_the_commands_of_the_deploy_pipeline() {
 #[ignore = "runs in CI"]
 fn every_command_of_the_pipeline_on_a_server_runs() {
     let job = &pipeline("gitlab-server")["nomad-audit"];
-    let (runner, data) = (Runner::new(), data_dir("oracles/healthy"));
+    let runner = Runner::new();
+    let data = data_dir("oracles/healthy");
     for line in job["script"].as_array().unwrap() {
         runner.run_to(0, line.as_str().unwrap(), data.path().to_str().unwrap());
     }

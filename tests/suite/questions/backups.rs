@@ -26,7 +26,9 @@ fn spec_all(code: i32, folder: &Path, arguments: &[&str]) -> Output {
 /// Writes a log that registers these jobs.
 fn log_of(path: &Path, jobs: impl IntoIterator<Item = Value>) -> String {
     let entry = |(mut job, index): (Value, u64)| {
-        (job["Namespace"], job["Type"], job["NodePool"]) = ("default".into(), "service".into(), "default".into());
+        job["Namespace"] = "default".into();
+        job["Type"] = "service".into();
+        job["NodePool"] = "default".into();
         job["TaskGroups"] = json!([{"Name": "app", "Count": 1}]);
         let entry = json!({"Index": index, "Term": 1, "LogType": "LogCommand", "CommandType": "JobRegisterRequestType",
                            "Body": {"Job": job}});
@@ -73,7 +75,8 @@ fn diff_of_a_log_and_a_backup_ignores_what_only_one_form_records() {
 
 #[test]
 fn spec_all_writes_private_files_by_namespace() {
-    let ([monday, _], dir) = (backups(), tempfile::tempdir().unwrap());
+    let [monday, _] = backups();
+    let dir = tempfile::tempdir().unwrap();
     let out = dir.path().join("jobs");
     let script = spec_all(0, &out, &[&monday]).stdout;
     assert!(script.starts_with("nomad namespace apply shop\n") && script.matches("job run").count() == 3, "{script}");
@@ -88,7 +91,8 @@ fn spec_all_writes_private_files_by_namespace() {
 
 #[test]
 fn spec_all_writes_nothing_if_one_file_exists() {
-    let ([monday, _], dir) = (backups(), tempfile::tempdir().unwrap());
+    let [monday, _] = backups();
+    let dir = tempfile::tempdir().unwrap();
     spec_all(0, dir.path(), &["--json", "--namespace", "shop", &monday]);
     assert_eq!(files(dir.path()), ["shop/cart.json"]);
     let before = stamps(dir.path());

@@ -144,7 +144,8 @@ fn a_diff_applied_to_one_state_gives_the_other() {
                 .json()
         };
         for (a, b) in [(2, last / 2), (last / 2, last / 2 + 3), (last / 3, last - 1), (last - 1, 3)] {
-            let (from, to) = (a.to_string(), b.to_string());
+            let from = a.to_string();
+            let to = b.to_string();
             let patch = commands::run(&["diff", &from, &to, "--unsafe-show-secrets", "--json", &path]);
             let patch = patch.json();
             check_schema("diff", &patch);
@@ -184,7 +185,8 @@ fn rule_books_part_where_the_recordings_do() {
     let told = run_to(1, &[&args[..], &["--json", &path]].concat()).json();
     check_schema("diff-rules", &told);
     let rows = |rules| run_to(0, &["timeline", "--rules", rules, "--format", "ndjson", &path]).ndjson();
-    let (old, new) = (rows("1.0.3"), rows("1.0.4"));
+    let old = rows("1.0.3");
+    let new = rows("1.0.4");
     let first = old.iter().zip(&new).find(|(a, b)| a != b).map(|(a, b)| a["index"].as_u64().min(b["index"].as_u64()));
     assert_eq!(told["first"]["index"].as_u64(), first.unwrap());
     let is_pending = |row: &&Value| row["row"] == "default/horizontal_hey" && row["field"] == "/Children/Pending";

@@ -37,8 +37,10 @@ fn indexes(what: &str, path: &str) -> Value {
 #[test]
 #[ignore = "runs in CI"]
 fn a_panic_leads_to_its_entry_and_is_not_repeated() {
-    let (log, folder) = (report("panic-after-downgrade"), tempfile::tempdir().unwrap());
-    let (ledger, data) = (ledger_of(&log, &folder), payload(&log, 100));
+    let log = report("panic-after-downgrade");
+    let folder = tempfile::tempdir().unwrap();
+    let ledger = ledger_of(&log, &folder);
+    let data = payload(&log, 100);
     let whole =
         format!("{PANIC}{}}}\n\ngoroutine 71 [running]:\nnomad.(*nomadFSM).Apply(0xc0008f31f0)", as_go_prints(&data));
     for path in [&log, &ledger] {
@@ -59,7 +61,8 @@ fn a_panic_leads_to_its_entry_and_is_not_repeated() {
 
 #[test]
 fn a_short_beginning_lists_all_entries_that_fit() {
-    let (log, beginning) = (report("csi-stuck-claim"), format!("{PANIC}0x23, "));
+    let log = report("csi-stuck-claim");
+    let beginning = format!("{PANIC}0x23, ");
     assert_eq!(indexes(&beginning, &log), json!([45, 49]));
     snapshot!(run_to(0, &["why", &beginning, &log]));
 }
@@ -67,7 +70,8 @@ fn a_short_beginning_lists_all_entries_that_fit() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_stack_trace_has_the_index_in_hexadecimal() {
-    let (log, folder) = (report("reconnect-kills-1.10"), tempfile::tempdir().unwrap());
+    let log = report("reconnect-kills-1.10");
+    let folder = tempfile::tempdir().unwrap();
     let size = payload(&log, 41).len() - 1;
     let trace = |size: usize| {
         let call = format!("applyAllocClientUpdate(0xc0008f31f0, 0x9, {{0xc000a10001, {size:#x}, {size:#x}}}, 0x29)");
@@ -83,7 +87,8 @@ fn a_stack_trace_has_the_index_in_hexadecimal() {
 #[test]
 #[ignore = "runs in CI"]
 fn an_error_is_found_in_the_words_of_the_server() {
-    let (log, folder) = (report("csi-stuck-claim"), tempfile::tempdir().unwrap());
+    let log = report("csi-stuck-claim");
+    let folder = tempfile::tempdir().unwrap();
     let logged = r#"[ERROR] nomad.fsm: CSIVolumeDeregister failed: error="volume in use: orders-data""#;
     for path in [&log, &ledger_of(&log, &folder)] {
         for text in ["volume in use: orders-data", logged] {
@@ -97,6 +102,7 @@ fn an_error_is_found_in_the_words_of_the_server() {
 
 #[test]
 fn a_ledger_has_the_errors_of_servers_too() {
-    let (log, folder) = (report("server-error-text"), tempfile::tempdir().unwrap());
+    let log = report("server-error-text");
+    let folder = tempfile::tempdir().unwrap();
     assert_eq!(indexes("default namespace can not be deleted", &ledger_of(&log, &folder)), json!([15, 18]));
 }

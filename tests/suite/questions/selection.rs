@@ -126,7 +126,7 @@ fn spec_writes_a_folder_only_with_all() {
 fn by_selects_the_same_entries_in_logs_and_find() {
     let indexes = |line: &str, key: &str| {
         let rows = on_recording("reports/login-senders/raft.tar.gz", &format!("{line} --format ndjson")).ndjson();
-        Vec::from_iter(rows.iter().map(|row| row[key].clone()))
+        rows.iter().map(|row| row[key].clone()).collect::<Vec<_>>()
     };
     let changing = indexes("find --changes .Indexes", "index");
     for filter in ["by=job scaler, task t, allocation f3990000", "by=job *", "by=s*", "by=JWT-corp", "by=*", "by!=*"] {
@@ -150,7 +150,7 @@ fn doctor_selects_a_wrong_count_by_the_sender_of_its_cause() {
             [("by=ines", "sweep"), ("by=9e06ca15", "sweep"), ("by!=9e06ca15", "convert"), ("by=server", "convert")]
         {
             let rows = raftscope(["doctor", "--all", "--format", "ndjson", "--filter", filter, path]).ndjson();
-            assert_eq!(Vec::from_iter(rows.iter().map(|row| &row["object"])), [job], "{filter} {path}");
+            assert_eq!(rows.iter().map(|row| &row["object"]).collect::<Vec<_>>(), [job], "{filter} {path}");
         }
     }
 }

@@ -68,7 +68,9 @@ fn json_says_what_the_register_said_and_nothing_that_servers_write() {
             assert!(!job.contains_key(key), "{key}");
         }
         let gone = ["Status", "Version", "SubmitTime", "CreateIndex", "ModifyIndex", "JobModifyIndex", "Stable"];
-        gone.iter().for_each(|key| drop(body.as_object_mut().unwrap().remove(*key)));
+        for key in gone.iter() {
+            body.as_object_mut().unwrap().remove(*key);
+        }
         assert_eq!(lean(&printed["Job"]), lean(&body), "entry {until}");
         compared += 1;
     }
@@ -116,7 +118,8 @@ fn a_job_with_markers_is_said_not_to_run() {
 #[test]
 #[ignore = "slow"]
 fn a_ledger_gives_back_what_the_log_gives() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/real-2.0.5/s1"));
+    let dir = tempfile::tempdir().unwrap();
+    let log = fixture("oracles/real-2.0.5/s1");
     let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     let audit = ["audit", "--exit-zero", "--db", &db];
     // A server whose log was compacted knows the rest.
@@ -135,7 +138,8 @@ fn a_ledger_gives_back_what_the_log_gives() {
         &["nightly_rollup"],
     ] {
         let of = |path: &str| run_to(0, &[&["spec"], args, &[path]].concat());
-        let (kept, read) = (of(&db), of(&log));
+        let kept = of(&db);
+        let read = of(&log);
         assert_eq!((kept.stdout, kept.stderr), (read.stdout, read.stderr), "{args:?}");
     }
     snapshot!(refusals(&[&format!("spec web --version 7 {db}")]));

@@ -46,7 +46,8 @@ fn a_file_that_would_give_another_job_is_replaced_by_json() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_snapshot_is_enough_to_judge_a_file() {
-    let (old, new) = (fixture("history/spec_flags/1.7.7.snap"), fixture("history/spec_flags/1.11.3.snap"));
+    let old = fixture("history/spec_flags/1.7.7.snap");
+    let new = fixture("history/spec_flags/1.11.3.snap");
     let of_new = ["uuid", "heredoc-file", "resources", "scaled", "by-api", "json-ns", "vault-ns", "dynamic"];
     let mut reasons = String::new();
     for (path, jobs) in [(&new, &of_new[..]), (&old, &["counts", "consul-ns"])] {
@@ -92,7 +93,8 @@ fn hostile_files_are_not_trusted() {
 #[test]
 #[ignore = "runs in CI"]
 fn entries_before_the_base_give_what_an_earlier_copy_replays() {
-    let (earlier, later) = (fixture("servers/production/run-3.tar.xz"), fixture("servers/production/run-4.tar.xz"));
+    let earlier = fixture("servers/production/run-3.tar.xz");
+    let later = fixture("servers/production/run-4.tar.xz");
     // Registered, reverted twice, and before a later version or a purge.
     for (job, until) in
         [("job4", "946"), ("job4", "952"), ("job4", "968"), ("job2", "970"), ("job3", "1020"), ("job1", "1014")]

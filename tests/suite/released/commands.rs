@@ -113,7 +113,11 @@ pub fn run_released_line(line: &str, scratch: &Path) -> Output {
 
 fn add_keys(value: &Value, prefix: &str, depth: usize, keys: &mut Keys) {
     match value {
-        Value::Array(items) => items.iter().for_each(|item| add_keys(item, &format!("{prefix}[]"), depth, keys)),
+        Value::Array(items) => {
+            for item in items.iter() {
+                add_keys(item, &format!("{prefix}[]"), depth, keys);
+            }
+        }
         Value::Object(fields) if depth > 0 => {
             for (name, item) in fields {
                 let key = format!("{prefix}.{name}");
@@ -165,12 +169,13 @@ impl Promise {
             fs::write(scratch.path().join(name), read(name)).unwrap();
         }
         let outputs: Vec<Output> = self.line.split(" ; ").map(|line| run_released_line(line, scratch.path())).collect();
-        let (line, output) = (&self.line, outputs.last().unwrap());
+        let line = &self.line;
+        let output = outputs.last().unwrap();
         if output.code != self.exit {
             let message = output.stderr.lines().last().unwrap_or_default();
             return Some(format!("{line}\texit {}\tnot {}; {message}", output.code, self.exit));
         }
-        let mut gone = Vec::from_iter(&self.keys - &keys_of(output));
+        let mut gone: Vec<_> = self.keys.difference(&keys_of(output)).cloned().collect();
         if let Some(stale) = self.given_up.iter().find(|start| !gone.iter().any(|key| key.starts_with(*start))) {
             return Some(format!("{line}\thas {stale}; remove the deviation"));
         }

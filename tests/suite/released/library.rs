@@ -3,8 +3,8 @@
 //! `library/` has a copy of each released example that used the library in a new way, so `examples/` is free to change.
 //! If a copy stops compiling, correct the library and not the copy.
 
-// The examples are compiled, but not run.
-#![allow(dead_code, deprecated)]
+// The examples are compiled, but not run. They are older than our lints.
+#![allow(dead_code, deprecated, clippy::disallowed_methods, clippy::pedantic)]
 
 use raftscope::entry::json::BodyWriter;
 use raftscope::evidence::{self, LogType};
@@ -44,7 +44,8 @@ mod liblzma {
 #[test]
 fn old_functions_open_a_log_and_write_a_body() {
     assert_eq!(evidence::open(&fixture("horizontal_hey")).unwrap().log.bounds(), Some((Index(1), Index(3045))));
-    let (command, mut json) = (b"\x05\x81\xa5JobID\xa3web", Vec::new());
+    let command = b"\x05\x81\xa5JobID\xa3web";
+    let mut json = Vec::new();
     assert!(BodyWriter::new().record(LogType::Command, command, &mut Redactor::showing(), &mut json).unwrap());
     assert_eq!(json, br#"{"JobID":"web"}"#);
 }

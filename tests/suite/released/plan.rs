@@ -77,7 +77,8 @@ fn the_rejected_fix_differs_from_the_newest_release_in_one_switch() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_ledger_keeps_the_rejected_fix_apart_from_a_release() {
-    let (log, dir) = (fixture("horizontal_hey"), tempfile::tempdir().unwrap());
+    let log = fixture("horizontal_hey");
+    let dir = tempfile::tempdir().unwrap();
     for (first, second) in [(RESET, "2.0.5"), ("2.0.5", RESET)] {
         let db = dir.path().join(first);
         let audit =
@@ -92,7 +93,8 @@ fn a_ledger_keeps_the_rejected_fix_apart_from_a_release() {
 fn an_emitted_plan_replays_as_a_restart() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, plan(0, "--emit --cancel-after 2").stdout).unwrap();
-    let (log, file) = (fixture("oracles/real-2.0.5/s1"), file.path().to_str().unwrap());
+    let log = fixture("oracles/real-2.0.5/s1");
+    let file = file.path().to_str().unwrap();
     let found = r#".restarts[] | select(.kind == "entry") | [.status, (.batches | length)]"#;
     let line = ["restarts", "--append", file, "--message-type", "100=JobRestartRequestType", "--jq", found, &log];
     assert_eq!(run_to(0, &line).json(), json!(["cancelled", 2]));

@@ -103,6 +103,7 @@ fn an_entry_that_changes_nothing_allocates_nothing() {
 #[ignore = "runs in CI"]
 fn memory_follows_what_is_alive_and_not_the_length_of_the_log() {
     let peak = |entries| replayed(&log(entries).1, &mut []).bytes_max;
-    let (short, long) = (peak(4_000), peak(16_000));
+    let short = peak(4_000);
+    let long = peak(16_000);
     assert!(long < short * 13 / 10, "{short} bytes at most for 4,000 entries, and {long} for 16,000");
 }

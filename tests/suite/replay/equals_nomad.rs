@@ -27,7 +27,8 @@ struct Watch {
 
 impl Subscriber for Watch {
     fn entry(&mut self, entry: Replayed<'_>) {
-        let (index, term) = (entry.record.index, entry.record.term);
+        let index = entry.record.index;
+        let term = entry.record.term;
         if entry.record.kind == LogType::Command && entry.record.data.first() == Some(&RECONCILE) {
             self.first_reconcile.get_or_insert(index.0);
         }

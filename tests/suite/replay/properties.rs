@@ -28,12 +28,14 @@ fn histories() -> impl Strategy<Value = (Memory, &'static str)> {
     let rules = prop::sample::select(vec!["1.0.3", "1.0.4", "1.2.0", "1.6.2", "1.9.5", "1.11.2", "1.11.3", "2.0.5"]);
     let shape = (any::<bool>(), any::<u64>(), 1..90_usize);
     (shape, prop::collection::vec(0..90_usize, 0..60), rules).prop_map(|((wild, seed, length), left_out, rules)| {
-        let mut entries: Vec<_> = match wild {
-            true => Wild::new(seed).take(length).collect(),
-            false => History::new(Plot { seed, ..Plot::default() }).take(length).collect(),
+        let mut entries: Vec<_> = if wild {
+            Wild::new(seed).take(length).collect()
+        } else {
+            History::new(Plot { seed, ..Plot::default() }).take(length).collect()
         };
         for place in left_out.into_iter().filter(|place| *place < length) {
-            (entries[place].kind, entries[place].data) = (Written::Noop, Vec::new());
+            entries[place].kind = Written::Noop;
+            entries[place].data = Vec::new();
         }
         (Memory(entries), rules)
     })
@@ -166,9 +168,10 @@ fn last_rows(told: &Told) -> BTreeMap<JobKey, serde_json::Value> {
     let mut rows = BTreeMap::new();
     for row in told.0.iter().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok()) {
         let key = JobKey::new(row["namespace"].as_str().unwrap(), row["job"].as_str().unwrap());
-        match row["deleted"] == true {
-            true => rows.remove(&key),
-            false => rows.insert(key, row),
+        if row["deleted"] == true {
+            rows.remove(&key)
+        } else {
+            rows.insert(key, row)
         };
     }
     rows

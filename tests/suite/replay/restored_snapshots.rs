@@ -78,13 +78,15 @@ fn base_of(recording: &Recording) -> Option<(String, Option<String>)> {
 #[test]
 #[ignore = "runs in CI"]
 fn a_replay_from_a_snapshot_is_the_recorded_one() {
-    let (mut compared, mut failures) = (0, Vec::new());
+    let mut compared = 0;
+    let mut failures = Vec::new();
     for recording in cases::all().iter().flat_map(|case| case.recordings()) {
         let Some((id, None)) = base_of(&recording) else { continue };
         compared += 1;
         let evidence = replay::open(&recording.evidence).unwrap();
         let snapshot = evidence.snapshots.iter().find(|s| s.info().id.as_deref() == Some(&*id)).unwrap();
-        let (index, term) = (snapshot.info().index, snapshot.info().term);
+        let index = snapshot.info().index;
+        let term = snapshot.info().term;
         let rules = rules(&recording.rules);
         let restored = restore(snapshot, &rules);
         assert!(restored.is_accepted(), "{} under {}", recording.label, recording.rules);
@@ -138,9 +140,11 @@ fn table_differences(replayed: &Value, restored: &Value, version: &str) -> Vec<S
 
 /// Holds every snapshot of `with` against a replay of the log of `of`, which begins at 1, to its index.
 fn hold(of: &Path, with: &Path, version: &str) -> usize {
-    let (whole, evidence) = (replay::open(of).unwrap(), replay::open(with).unwrap());
+    let whole = replay::open(of).unwrap();
+    let evidence = replay::open(with).unwrap();
     for snapshot in &evidence.snapshots {
-        let (info, rules) = (snapshot.info(), rules(version));
+        let info = snapshot.info();
+        let rules = rules(version);
         let mut fsm = Fsm::new(rules.clone());
         let start = (Index(0), Term(0));
         let reached = replay(&*whole.log, &mut fsm, start, info.index, &mut (), &mut []).unwrap();
@@ -163,7 +167,8 @@ fn every_row_of_a_snapshot_is_that_of_a_replay_to_its_index() {
         ("oracles/real-1.0.4", "s2", "s3", "1.0.4"),
     ] {
         let case = cases::named(name);
-        let (of, with) = (case.evidence(Some(of)), case.evidence(Some(with)));
+        let of = case.evidence(Some(of));
+        let with = case.evidence(Some(with));
         held += hold(&of.0, &with.0, version);
         held += hold(&of.0, &case.dir.join("backup.snap"), version);
     }
@@ -189,7 +194,8 @@ fn the_snapshot_with_secrets_goes_on_as_its_log_does() {
     replay(&*evidence.log, &mut fsm, base, Index(u64::MAX), &mut (), &mut []).unwrap();
     let mut other = Fsm::new(rules);
     replay(&*whole.log, &mut other, (Index(0), Term(0)), Index(u64::MAX), &mut (), &mut []).unwrap();
-    let (restored, replayed) = (state(&fsm, &evidence), state(&other, &whole));
+    let restored = state(&fsm, &evidence);
+    let replayed = state(&other, &whole);
     let found = table_differences(&replayed, &restored, "2.0.5");
     assert!(found.is_empty(), "{found:#?}");
     assert_eq!(replayed["CSIVolumes"].as_array().map(Vec::len), Some(1));

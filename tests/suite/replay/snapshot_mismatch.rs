@@ -29,7 +29,9 @@ impl Server {
         let mut snapshots: Vec<PathBuf> = snapshots.collect();
         snapshots.sort_by_key(|path| index(path));
         let snapshot = snapshots.pop().unwrap();
-        snapshots.iter().for_each(|older| fs::remove_dir_all(older).unwrap());
+        for older in snapshots.iter() {
+            fs::remove_dir_all(older).unwrap();
+        }
         Server { index: index(&snapshot).to_string(), dir, snapshot }
     }
 
@@ -39,7 +41,8 @@ impl Server {
 
     /// Replaces the first record of each of these types; `None` leaves it out.
     fn alter(&self, kinds: &[u8], change: impl Fn(&[u8]) -> Option<Vec<u8>>) {
-        let (mut state, mut left) = (vec![0x80], BTreeSet::from_iter(kinds.iter().copied()));
+        let mut state = vec![0x80];
+        let mut left: BTreeSet<_> = kinds.iter().copied().collect();
         let evidence = replay::open(Path::new(&self.path())).unwrap();
         let damage = evidence.snapshots[0].records(&mut |record| {
             let value = if left.remove(&record.kind) { change(record.value) } else { Some(record.value.to_vec()) };

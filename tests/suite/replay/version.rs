@@ -121,7 +121,8 @@ fn real_servers_get_the_answers_of_their_own_version() {
         ("reports/spec-not-runnable/raft.tar.gz", "1.11.3"),
         ("reports/stale-service/raft.tar.gz", "1.7.7"),
     ] {
-        let (version, (replay, answers)) = (version.parse().unwrap(), inferred(name));
+        let version = version.parse().unwrap();
+        let (replay, answers) = inferred(name);
         assert!(matches!(&*replay.chosen.stretches, [only] if only.fitting.contains(&version)), "{name}");
         assert!(answers == replayed(source(name), RulesName::Version(version)).1, "{name}");
         assert!(answers.indexes.is_sorted_by(|a, b| a < b), "{name}");
@@ -163,12 +164,16 @@ impl Patch for WithoutIndexes {
 
 #[test]
 fn a_later_evaluation_or_plan_proves_that_a_scaling_was_applied() {
-    let (scaling, evaluation, plan) = (Index(20), Index(21), Index(22));
+    let scaling = Index(20);
+    let evaluation = Index(21);
+    let plan = Index(22);
     let chosen = |last: Index, skipped: Option<Index>| {
         let mut source = source("reports/scale-called-refused/raft.tar.gz");
         let mut log = Altered::up_to(source.evidence.log, last);
         log.patch(scaling, &WithoutIndexes).unwrap();
-        skipped.into_iter().for_each(|index| log.skip(index).unwrap());
+        for index in skipped {
+            log.skip(index).unwrap();
+        }
         source.evidence.log = Box::new(log);
         replayed(source, RulesName::Auto).0.chosen.to_string()
     };
@@ -291,7 +296,8 @@ fn every_range_of_versions_is_true_wherever_the_log_begins() {
 fn every_range_of_versions_stays_true_while_following() {
     for (name, truth) in UPGRADED {
         let dir = tempdir().unwrap();
-        let (mut server, mut playback) = (StandInServer::new(dir.path(), Backend::Bolt), Playback::of(&[name]));
+        let mut server = StandInServer::new(dir.path(), Backend::Bolt);
+        let mut playback = Playback::of(&[name]);
         playback.play(2, &mut server, u64::MAX);
         let mut follower = Follower::new(dir.path(), FollowPlan::default());
         let mut replay = follower.start(()).unwrap().unwrap();
@@ -377,7 +383,8 @@ fn append_to_snapshots(raft: &Path, bytes: &[u8]) {
 #[test]
 #[ignore = "runs in CI"]
 fn a_snapshot_that_cannot_be_decoded_in_full_makes_answers_incomplete() {
-    let (job_with_a_list_as_id, cut_off) = (&b"\x01\x81\xa2ID\x91\x01"[..], &b"\x01\x82\xa2ID"[..]);
+    let job_with_a_list_as_id = &b"\x01\x81\xa2ID\x91\x01"[..];
+    let cut_off = &b"\x01\x82\xa2ID"[..];
     // The replay starts from a snapshot in the first, and only passes one in the second.
     for name in ["servers/production/run-4.tar.xz", "servers/production/before-restore.tar.xz"] {
         for bytes in [job_with_a_list_as_id, cut_off] {

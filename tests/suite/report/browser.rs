@@ -148,7 +148,8 @@ fn the_mouse_tells_index_term_and_entry_and_zooms() {
     let told = told.as_str().unwrap();
     assert!(told.contains("entry 1700: Pending 0, Running −2") && told.contains("since entry"), "{told}");
 
-    let (from, to) = (place(&mut browser, 1500), place(&mut browser, 1800));
+    let from = place(&mut browser, 1500);
+    let to = place(&mut browser, 1800);
     browser.mouse("mousePressed", from.0, from.1);
     browser.mouse("mouseMoved", (from.0 + to.0) / 2.0, from.1);
     browser.mouse("mouseMoved", to.0, to.1);

@@ -27,7 +27,9 @@ pub fn section<'m>(markdown: &'m str, heading: &str) -> &'m str {
 
 /// The cells of a table's rows.
 pub fn rows(markdown: &str) -> Vec<Vec<String>> {
-    let (mut rows, mut row, mut cell) = (Vec::new(), Vec::new(), String::new());
+    let mut rows = Vec::new();
+    let mut row = Vec::new();
+    let mut cell = String::new();
     for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
         match event {
             Event::Text(text) | Event::Code(text) => cell += &text,
@@ -55,8 +57,8 @@ fn the_time_at_the_fewest_is_that_of_the_states() {
         as $running | .Jobs[] | select(.ID == "checkout") | "\($running) of \(.TaskGroups[0].Count)""#;
     let times =
         run_to(0, &["logs", "--format", "ndjson", "--since", "171", "--until", "287", "--jq", ".AppendedAt", &path]);
-    let times =
-        Vec::from_iter(times.ndjson().iter().map(|time| time.as_str().unwrap().parse::<jiff::Timestamp>().unwrap()));
+    let times: Vec<_> =
+        times.ndjson().iter().map(|time| time.as_str().unwrap().parse::<jiff::Timestamp>().unwrap()).collect();
     let lengths = (171..).zip(times.windows(2)).map(|(index, ends): (u64, _)| (index, ends[1].duration_since(ends[0])));
     // The states that lasted for a tenth of a second or more are enough.
     let at_one = lengths.filter(|(_, length)| length.as_millis() >= 100).filter(|(index, _)| {
@@ -89,7 +91,8 @@ fn no_job_is_short_for_longer_than_its_problem_lasted() {
 #[test]
 #[ignore = "slow"]
 fn a_ledger_gives_the_same_report_as_its_log() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture(DRAIN));
+    let dir = tempfile::tempdir().unwrap();
+    let log = fixture(DRAIN);
     let ledger = dir.path().join("ledger.db").display().to_string();
     // In two runs, so that open problems continue from one to the other.
     run_to(0, &["audit", "--db", &ledger, "--until", "250", &log]);
@@ -142,7 +145,9 @@ fn symptoms_have_their_own_column() {
 fn names_stay_text() {
     let name = "@all [x](http://a.example) <img src=x onerror=y> | `#1` *b* www.a.example\n# c";
     let (_dir, log) = log_of(name);
-    let (report, mut prose, mut all) = (markdown(&["--rules", "1.0.4", &log]), String::new(), String::new());
+    let report = markdown(&["--rules", "1.0.4", &log]);
+    let mut prose = String::new();
+    let mut all = String::new();
     for event in Parser::new_ext(&report, Options::all()) {
         match event {
             Event::Text(text) => (prose, all) = (prose + &text, all + &text),
@@ -176,12 +181,16 @@ fn routine_acts_fold_and_a_large_report_fits_a_comment() {
 #[ignore = "runs in CI"]
 fn a_report_that_cuts_its_lists_says_so() {
     let real = &run_to(1, &["doctor", "--json", "search", &fixture(DRAIN)]).json()["problems"][0];
-    let problems = Vec::from_iter((0..300).map(|number| {
-        let mut problem: Problem = serde_json::from_value(real.clone()).unwrap();
-        (problem.object, problem.id, problem.never_worked) = (format!("job-{number}"), String::new(), false);
-        problem.text = format!("shop/job-{number} cannot be placed: {}", "no node fits, ".repeat(100));
-        problem
-    }));
+    let problems: Vec<_> = (0..300)
+        .map(|number| {
+            let mut problem: Problem = serde_json::from_value(real.clone()).unwrap();
+            problem.object = format!("job-{number}");
+            problem.id = String::new();
+            problem.never_worked = false;
+            problem.text = format!("shop/job-{number} cannot be placed: {}", "no node fits, ".repeat(100));
+            problem
+        })
+        .collect();
     let at = problems[0].since;
     let mortem = PostMortem::new(DoctorReport::new(problems, &[], at, true, "log".as_ref()), 0, Vec::new(), None);
     let report = post_mortem(&mortem, &ReportSource { doubts: Vec::new(), is_filtered: false });
@@ -199,7 +208,8 @@ fn a_report_that_cuts_its_lists_says_so() {
 fn the_report_on_a_fleet_is_short_and_has_every_incident() {
     let report = markdown(&[&fixture("incidents/fleet-operations/raft.tar.zst")]);
     assert!(report.lines().count() <= 171, "{} lines: {report}", report.lines().count());
-    let (summary, causes) = (section(&report, "Summary"), section(&report, "Causes"));
+    let summary = section(&report, "Summary");
+    let causes = section(&report, "Causes");
     let headings: Vec<&str> = causes.lines().filter(|line| line.starts_with("### ")).collect();
     snapshot!(format!("{summary}\n{}", headings.join("\n")));
     for subject in ["autoscaler", "edge", "prod/reco-ranker", "otel", "12 jobs", "upload-hook"] {
@@ -238,9 +248,12 @@ fn neither_format_has_a_local_path_or_a_second_zone() {
 
 #[test]
 fn only_an_earlier_report_is_overwritten() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/healthy"));
+    let dir = tempfile::tempdir().unwrap();
+    let log = fixture("oracles/healthy");
     let file = dir.path().join("report.md").display().to_string();
-    (0..2).for_each(|_| assert_eq!(markdown(&["-o", &file, &log]), ""));
+    for _ in 0..2 {
+        assert_eq!(markdown(&["-o", &file, &log]), "");
+    }
     assert_eq!(fs::read_to_string(&file).unwrap(), markdown(&[&log]));
     fs::write(&file, "# Our post-mortem\n").unwrap();
     snapshot!(refusals(&[

@@ -71,7 +71,9 @@ fn a_filter_that_matches_no_count_leaves_the_evidence_complete() {
 #[ignore = "runs in CI"]
 fn an_option_without_effect_is_named() {
     let folder = TempDir::new().unwrap();
-    let (log, ledger, backup) = (fixture(LOG), ledger_in(&folder), fixture(BACKUP));
+    let log = fixture(LOG);
+    let ledger = ledger_in(&folder);
+    let backup = fixture(BACKUP);
     let mut warnings = String::new();
     for (line, path, code) in [
         ("report --format=md --job=etl --all --prove", &log, 0),

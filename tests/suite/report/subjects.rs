@@ -31,7 +31,8 @@ fn the_report_on_a_repaired_job_has_its_outage_and_no_other_job() {
 #[test]
 #[ignore = "slow"]
 fn a_purge_belongs_to_the_story_of_its_job_in_a_log_and_in_a_ledger() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture(WEEK));
+    let dir = tempfile::tempdir().unwrap();
+    let log = fixture(WEEK);
     let ledger = dir.path().join("ledger.db").display().to_string();
     run_to(0, &["audit", "--db", &ledger, &log]);
     let [of_log, of_ledger] = [&log, &ledger].map(|path| {
@@ -65,7 +66,7 @@ fn no_row_has_a_failed_deployment_before_nomad_failed_it() {
     let log = fixture("incidents/docker-deploys/later.tar.xz");
     let table = rows(section(&markdown(&["web", &log]), "Timeline"));
     let failures = table.iter().filter(|row| row[2] != "problem ended" && row[3].contains("deployment"));
-    assert_eq!(Vec::from_iter(failures.map(|row| &row[1])), ["1019"], "{table:#?}");
+    assert_eq!(failures.map(|row| &row[1]).into_iter().collect::<Vec<_>>(), ["1019"], "{table:#?}");
 }
 
 /// The problem must begin only once in the timeline.

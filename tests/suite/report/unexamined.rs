@@ -180,11 +180,15 @@ fn a_table_of_impact_with_some_stops_says_that_it_lacks_others() {
 fn whole_and_compacted_logs() -> Vec<[String; 2]> {
     let names_in = |folder: &str| {
         let entries = fs::read_dir(fixture(folder)).into_iter().flatten();
-        Vec::from_iter(entries.map(|entry| format!("{folder}/{}", entry.unwrap().file_name().to_str().unwrap())))
+        entries
+            .map(|entry| format!("{folder}/{}", entry.unwrap().file_name().to_str().unwrap()))
+            .into_iter()
+            .collect::<Vec<_>>()
     };
     let mut pairs = Vec::new();
     for case in names_in(".").iter().flat_map(|group| names_in(group)) {
-        let (files, whole) = (names_in(&case), format!("{case}/whole.tar.xz"));
+        let files = names_in(&case);
+        let whole = format!("{case}/whole.tar.xz");
         if files.contains(&whole) {
             let others = files.into_iter().filter(|file| file.ends_with(".tar.xz") && *file != whole);
             pairs.extend(others.map(|compacted| [whole.clone(), compacted]));

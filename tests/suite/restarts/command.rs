@@ -47,8 +47,8 @@ fn both_restarts_of_the_real_cluster_are_found_and_nothing_else() {
             let Some(replaced) = recorded["replaced_by"].as_object() else { continue };
             for batch in found["batches"].as_array().unwrap() {
                 for steps in batch["steps"].as_array().unwrap() {
-                    let (old, new) =
-                        (&steps["alloc"].as_str().unwrap()[..8], &steps["replacement"].as_str().unwrap()[..8]);
+                    let old = &steps["alloc"].as_str().unwrap()[..8];
+                    let new = &steps["replacement"].as_str().unwrap()[..8];
                     assert_eq!(replaced[old], new);
                     let running = seconds(&steps["running"]["time"]).floor();
                     assert!(off(running, seconds(&recorded["running_at"][new])) < 1.0);
@@ -90,7 +90,8 @@ fn restarts_by_nomad_restart_are_told_from_others() {
     check_schema("restarts", &found);
     let restarts = found["restarts"].as_array().unwrap();
     let told: Vec<_> = restarts.iter().map(|r| (&r["variable"], &r["kind"], &r["status"], batches(r, 8))).collect();
-    let (variable, complete) = (json!("nomad-restart/web"), json!("complete"));
+    let variable = json!("nomad-restart/web");
+    let complete = json!("complete");
     let batches = |batches: &[&[&str]]| -> Vec<Vec<String>> {
         batches.iter().map(|batch| batch.iter().map(|id| (*id).to_owned()).collect()).collect()
     };
@@ -124,7 +125,9 @@ fn a_run_without_labels_has_a_sender_and_only_a_proven_ending() {
         ("failed", &["resume-failed", "replace-unhealthy"]),
         ("unknown", &["stop", "upd", "purge", "pause", "rstop", "rscale"]),
     ] {
-        jobs.iter().for_each(|job| assert_eq!(statuses(&found, job), [status], "{job}"));
+        for job in jobs.iter() {
+            assert_eq!(statuses(&found, job), [status], "{job}");
+        }
     }
     assert_eq!(statuses(&found, "scale"), ["complete", "unknown"]);
     for restart in found["restarts"].as_array().unwrap() {

@@ -55,8 +55,8 @@ fn each_run_has_its_own_requests_counts_and_duration() {
 fn a_manual_restart_during_a_run_is_not_part_of_it() {
     // Moves the request from four seconds before the run to three seconds after its first write.
     let moved = "(.Alloc[].TaskStates[].Events[].Time | select(. == 1798224807959574060)) = 1798224814500000000";
-    let (patches, log) =
-        ([2210, 2211, 2234, 2239, 2246].map(|index| format!("--patch={index}: {moved}")), fixture(OVERLAPS));
+    let patches = [2210, 2211, 2234, 2239, 2246].map(|index| format!("--patch={index}: {moved}"));
+    let log = fixture(OVERLAPS);
     let mut args = vec!["restarts", "--format=ndjson", "--single", "--until=2370", "--filter=job=byhand"];
     args.extend(patches.iter().chain([&log]).map(String::as_str));
     let found: Vec<_> = run_to(0, &args).ndjson().iter().map(|r| json!([r["id"], r["by"], allocs(r)])).collect();

@@ -173,7 +173,9 @@ fn clocks_that_differ_are_set_right_and_said() {
     let (restarts, stderr) = found(&log);
     assert_eq!(restarts.len(), 1, "{restarts:#?}");
     let mut batches = allocs(&restarts[0]);
-    batches.iter_mut().for_each(|b| b.sort());
+    for b in batches.iter_mut() {
+        b.sort();
+    }
     assert_eq!(batches, [log.ids(&[0, 2, 4]), log.ids(&[1, 3, 5])]);
     assert!((restarts[0]["batch_wait_s"].as_f64().unwrap() - 20.0).abs() < 1.5, "{}", restarts[0]["batch_wait_s"]);
     snapshot!(format!("{stderr}{}", notes(&restarts[0])));

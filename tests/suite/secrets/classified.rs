@@ -83,7 +83,7 @@ fn recordings(folder: &Path) -> Vec<PathBuf> {
             "not-nomad" => Vec::new(),
             "wal" => vec![path],
             _ if path.is_dir() => recordings(&path),
-            _ => Vec::from_iter((is_json_log || is_binary).then_some(path)),
+            _ => (is_json_log || is_binary).then_some(path).into_iter().collect::<Vec<_>>(),
         }
     };
     fs::read_dir(folder).unwrap().flat_map(|entry| below(entry.unwrap().path())).collect()
@@ -91,7 +91,8 @@ fn recordings(folder: &Path) -> Vec<PathBuf> {
 
 /// Also returns how many messages and records it has checked.
 fn unclassified_in(path: &Path) -> (Unclassified, usize) {
-    let (mut fields, mut checked) = (Unclassified::default(), 0);
+    let mut fields = Unclassified::default();
+    let mut checked = 0;
     let evidence = replay::open(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     let mut check = |msgpack: &[u8], secrecy, what: &str, number: u64| {
         fields.check(msgpack, secrecy, &|| format!("{}, {what} {number}: ", path.display()));
@@ -135,7 +136,7 @@ fn every_field_of_every_recording_has_a_class() {
 fn a_field_without_a_class_is_listed() {
     let mut fields = Unclassified::default();
     fields.check(b"\x81\xa3Job\x83\xa2ID\xa1a\xa3New\xa0\xa6Number\x07", Secrecy::message(4), &String::new);
-    assert_eq!(Vec::from_iter(fields.0), [("New".to_owned(), ".Job.New".to_owned())]);
+    assert_eq!(fields.0.into_iter().collect::<Vec<_>>(), [("New".to_owned(), ".Job.New".to_owned())]);
 }
 
 /// The fields of each struct of `shapes.txt`, with their kinds.

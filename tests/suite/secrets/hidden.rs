@@ -242,11 +242,11 @@ fn together() -> Vec<Line> {
 fn required_lines(scene: &Scene) -> BTreeSet<Line> {
     const WITH_SECRETS: &str = "ACLAuthMethods ACLTokens Allocs HostVolumes JobSubmissions JobVersions Jobs Nodes \
                                 OneTimeTokens ScalingEvents ScalingPolicies ServiceRegistrations Variables";
-    let all_tables = Vec::from_iter(TableName::ALL.iter().map(|table| table.name())).join(",");
+    let all_tables = TableName::ALL.iter().map(|table| table.name()).collect::<Vec<_>>().join(",");
     let mut lines = BTreeSet::new();
     for command in &hiding_commands() {
         let (usual, takes_path) = operands(&command.name, scene);
-        let path = Vec::from_iter(takes_path.then(|| fixture("oracles/secrets/planted.ndjson")));
+        let path: Vec<_> = takes_path.then(|| fixture("oracles/secrets/planted.ndjson")).into_iter().collect();
         for format in formats(command).into_iter().chain([Vec::new()]) {
             let operands = match (&*command.name, format.last().map_or("", String::as_str)) {
                 // `at` prints only what its command prints, the log has no restart, and `watch` refuses documents.
@@ -280,13 +280,19 @@ fn lines(scene: &Scene) -> BTreeSet<Line> {
                 lines.insert([&name, operands, options, &path].into_iter().flatten().cloned().collect());
             };
             let formats = formats(command);
-            operands.iter().for_each(|operands| line(operands, &Vec::new()));
+            for operands in operands.iter() {
+                line(operands, &Vec::new());
+            }
             for format in &formats {
                 let some = if number < 2 { operands.len() } else { 1 };
-                operands.iter().take(some).for_each(|operands| line(operands, format));
+                for operands in operands.iter().take(some) {
+                    line(operands, format);
+                }
             }
             if number < 2 {
-                options(command, scene).iter().for_each(|options| line(&operands[0], options));
+                for options in options(command, scene).iter() {
+                    line(&operands[0], options);
+                }
             }
         }
         lines.extend(together().into_iter().map(|line| line.into_iter().chain([form.clone()]).collect::<Line>()));
@@ -313,11 +319,15 @@ impl Said {
         let follows = line.iter().any(|word| ["--follow", "watch", "record"].contains(&word.as_str()));
         let is_quiet = line.iter().any(|word| word == "-q" || word == "--quiet");
         // A follower says when it has caught up. A quiet one does not, but it finishes its read before it obeys a signal.
-        let can_be_stopped = || match is_quiet {
-            true => fs::metadata(&files[0]).unwrap().len() > 0,
-            false => String::from_utf8_lossy(&fs::read(&files[1]).unwrap()).contains("waiting for new entries"),
+        let can_be_stopped = || {
+            if is_quiet {
+                fs::metadata(&files[0]).unwrap().len() > 0
+            } else {
+                String::from_utf8_lossy(&fs::read(&files[1]).unwrap()).contains("waiting for new entries")
+            }
         };
-        let (started, mut runs_forever) = (Instant::now(), follows);
+        let started = Instant::now();
+        let mut runs_forever = follows;
         let status = loop {
             if let Some(status) = child.try_wait().unwrap() {
                 break status;
@@ -355,10 +365,12 @@ const HANG: Duration = Duration::from_secs(120);
 #[test]
 #[ignore = "runs in CI"]
 fn no_secret_is_in_anything_that_any_command_says_or_writes() {
-    let (scene, prefixes) = (Scene::new(), prefixes());
+    let scene = Scene::new();
+    let prefixes = prefixes();
     let required = required_lines(&scene);
     let lines: BTreeSet<Line> = lines(&scene).into_iter().chain(required.iter().cloned()).collect();
-    let (next, faults) = (Mutex::new(lines.iter()), Mutex::new(Vec::new()));
+    let next = Mutex::new(lines.iter());
+    let faults = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
         for _ in 0..8 {
             scope.spawn(|| {
@@ -407,7 +419,8 @@ fn the_search_finds_secrets_on_both_streams_and_in_files() {
 #[test]
 #[ignore = "runs in CI"]
 fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
-    let (log, backup) = (fixture("oracles/secrets/canaries.tar.xz"), fixture("oracles/secrets/canary.snap"));
+    let log = fixture("oracles/secrets/canaries.tar.xz");
+    let backup = fixture("oracles/secrets/canary.snap");
     let whole = raftscope(["logs", "--json", "--unsafe-show-secrets", &log]).stdout;
     let pattern = Regex::new("canary[0-9A-Za-z]+|59f7c817-28d7").unwrap();
     let secrets: BTreeSet<_> = pattern.find_iter(&whole).map(|secret| secret.as_str()).collect();
@@ -439,7 +452,8 @@ fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
 #[test]
 #[ignore = "runs in CI"]
 fn no_checkpoint_has_a_secret_that_a_client_quoted() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/secrets/canaries.tar.xz"));
+    let dir = tempfile::tempdir().unwrap();
+    let log = fixture("oracles/secrets/canaries.tar.xz");
     let ledger = dir.path().join("ledger.db");
     let last = raftscope(["info", "--jq", ".last_index", &log]).stdout.trim().parse::<u64>().unwrap();
     let mut kept = String::new();

@@ -30,7 +30,7 @@ fn recorded_entries() -> Vec<Value> {
 
 fn write_log(entries: &[Value]) -> NamedTempFile {
     let log = NamedTempFile::with_suffix(".ndjson").unwrap();
-    fs::write(&log, String::from_iter(entries.iter().map(|entry| format!("{entry}\n")))).unwrap();
+    fs::write(&log, entries.iter().map(|entry| format!("{entry}\n")).collect::<String>()).unwrap();
     log
 }
 
@@ -41,10 +41,11 @@ fn assert_hidden(log: &str, job: &str, entries: &[u64], secrets: &[String]) -> S
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     run_to(0, &["audit", "--exit-zero", "--db", &ledger, log]);
     run_to(0, &["report", "-o", dir.path().join("report.html").to_str().unwrap(), log]);
-    let mut texts = Vec::from_iter(readable_files(dir.path()).into_iter().map(|(_, text)| ("a file".to_owned(), text)));
+    let mut texts: Vec<_> =
+        readable_files(dir.path()).into_iter().map(|(_, text)| ("a file".to_owned(), text)).collect();
     let history = format!("history {job}");
     let find = format!(r#"find --json --changes .Allocs[]|select(.JobID=="{job}")|[.Job,.TaskStates]"#);
-    let explanations = Vec::from_iter(entries.iter().map(|index| format!("why --json {index}")));
+    let explanations: Vec<_> = entries.iter().map(|index| format!("why --json {index}")).collect();
     let lines = [
         "doctor --all -v --json",
         "doctor --format prometheus",
@@ -57,7 +58,7 @@ fn assert_hidden(log: &str, job: &str, entries: &[u64], secrets: &[String]) -> S
         &history,
     ];
     for line in lines.into_iter().chain(explanations.iter().map(String::as_str)) {
-        let output = run(&Vec::from_iter(line.split(' ').chain([log])));
+        let output = run(&line.split(' ').chain([log]).collect::<Vec<_>>());
         assert!(output.code < 2 && !output.stdout.is_empty(), "{line}: {}", output.stderr);
         texts.push((line.to_owned(), output.stdout + &output.stderr));
     }
@@ -113,7 +114,8 @@ fn a_variable_stays_hidden_after_its_job_is_purged() {
 fn logs_hides_a_variable_whose_submission_it_does_not_list() {
     for options in ["--filter index=226", "--since 207", "--since 207 --filter job=art-path"] {
         let log = fixture(ARTIFACTS);
-        let shown = run_to(0, &Vec::from_iter(["logs", "--json", &log].into_iter().chain(options.split(' ')))).stdout;
+        let shown =
+            run_to(0, &["logs", "--json", &log].into_iter().chain(options.split(' ')).collect::<Vec<_>>()).stdout;
         assert!(shown.contains("[VariableFlags#") && !shown.contains(RECORDED_TOKENS[1]), "{options}");
     }
 }
@@ -129,7 +131,7 @@ impl Credentials {
     /// Adds each word of the credentials to `words`.
     fn random(dice: &mut Dice, words: &mut Vec<String>) -> Self {
         let mut word = |dice: &mut Dice, alphabet: &[u8], length: usize| {
-            let word = String::from_iter((0..length).map(|_| char::from(alphabet[dice.below(alphabet.len())])));
+            let word: String = (0..length).map(|_| char::from(alphabet[dice.below(alphabet.len())])).collect();
             words.push(word.clone());
             word
         };
@@ -141,7 +143,8 @@ impl Credentials {
             }
             text
         };
-        let (password, variable) = (awkward(dice), awkward(dice));
+        let password = awkward(dice);
+        let variable = awkward(dice);
         Credentials { password, variable, segment: word(dice, b"0123456789abcdef", 32) }
     }
 
@@ -161,7 +164,8 @@ impl Credentials {
     }
 
     fn plant_in_job(&self, job: &mut Value) {
-        let (url, variable) = (self.url(), &self.variable);
+        let url = self.url();
+        let variable = &self.variable;
         let path = format!("/health/{}/{variable}", self.segment);
         job["UI"] = json!({"Description": format!("uses {variable}"), "Links": [{"Label": "docs", "Url": url}]});
         let group = &mut job["TaskGroups"][0];
@@ -184,11 +188,19 @@ impl Credentials {
         match value {
             Value::String(text) if text == token => text.clone_from(&self.variable),
             Value::String(text) if text.contains(token) => *text = self.error(),
-            Value::Array(items) => items.iter_mut().for_each(|item| self.plant(item, token)),
+            Value::Array(items) => {
+                for item in items.iter_mut() {
+                    self.plant(item, token);
+                }
+            }
             Value::Object(job) if job.contains_key("TaskGroups") && json!(job).to_string().contains(token) => {
                 self.plant_in_job(value);
             }
-            Value::Object(fields) => fields.values_mut().for_each(|field| self.plant(field, token)),
+            Value::Object(fields) => {
+                for field in fields.values_mut() {
+                    self.plant(field, token);
+                }
+            }
             _ => {}
         }
     }
@@ -200,10 +212,13 @@ fn random_credentials_that_a_deploy_changes_are_hidden() {
     let recorded = recorded_entries();
     let mut dice = Dice(seed(72));
     for _ in 0..8 {
-        let (mut entries, mut words) = (recorded.clone(), Vec::new());
+        let mut entries = recorded.clone();
+        let mut words = Vec::new();
         for token in RECORDED_TOKENS {
             let credentials = Credentials::random(&mut dice, &mut words);
-            entries.iter_mut().for_each(|entry| credentials.plant(entry, token));
+            for entry in entries.iter_mut() {
+                credentials.plant(entry, token);
+            }
         }
         let log = write_log(&entries);
         let text = fs::read_to_string(&log).unwrap();

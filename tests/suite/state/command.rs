@@ -48,10 +48,12 @@ fn a_job_that_is_one_of_its_versions_is_printed_as_it_is_alone() {
     let path = dir.path().join("raft.db");
     write_bolt(&path, Layout::default(), &mut History::new(Plot::default()), 3000).unwrap();
     let table = |names: &str| run_to(0, &["state", "--tables", names, path.to_str().unwrap()]).stdout;
-    let (versions, jobs) = (table("JobVersions"), table("Jobs"));
+    let versions = table("JobVersions");
+    let jobs = table("Jobs");
     // More than is kept in one piece.
     assert!(jobs.len() > 100_000, "{}", jobs.len());
-    let (versions, jobs) = (versions.trim_end().trim_end_matches('}'), jobs.trim_start_matches('{'));
+    let versions = versions.trim_end().trim_end_matches('}');
+    let jobs = jobs.trim_start_matches('{');
     assert!(table("JobVersions,Jobs") == format!("{versions},{jobs}"));
 }
 

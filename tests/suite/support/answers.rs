@@ -170,7 +170,9 @@ fn comparable(rows: Vec<Row>, bounds: Bounds) -> Vec<Row> {
 
 fn without_queued(job: &mut Job) {
     if let Job::Present { groups, .. } = job {
-        groups.values_mut().for_each(|counters| counters[0] = None);
+        for counters in groups.values_mut() {
+            counters[0] = None;
+        }
     }
 }
 

@@ -47,8 +47,16 @@ pub fn planted_secrets() -> Vec<String> {
     fn collect(value: &Value, texts: &mut Vec<String>) {
         match value {
             Value::String(text) => texts.push(text.clone()),
-            Value::Array(values) => values.iter().for_each(|value| collect(value, texts)),
-            Value::Object(map) => map.values().for_each(|value| collect(value, texts)),
+            Value::Array(values) => {
+                for value in values.iter() {
+                    collect(value, texts);
+                }
+            }
+            Value::Object(map) => {
+                for value in map.values() {
+                    collect(value, texts);
+                }
+            }
             _ => {}
         }
     }
@@ -65,9 +73,10 @@ pub fn copy_tree(from: &Path, to: &Path) {
     for entry in std::fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
         let target = to.join(entry.file_name());
-        match entry.file_type().unwrap().is_dir() {
-            true => copy_tree(&entry.path(), &target),
-            false => _ = std::fs::copy(entry.path(), target).unwrap(),
+        if entry.file_type().unwrap().is_dir() {
+            copy_tree(&entry.path(), &target)
+        } else {
+            _ = std::fs::copy(entry.path(), target).unwrap();
         }
     }
 }

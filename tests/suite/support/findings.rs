@@ -180,9 +180,12 @@ fn put_entry(ours: &mut Finding, key: &str, recorded: &Value) {
 /// Severities, counts, verdict and exit code that do not follow from what an audit printed. `has_timeline` says
 /// whether any job of the log has ever existed.
 pub fn misjudged(audit: &Value, code: i32, has_timeline: impl Fn() -> bool) -> Vec<String> {
-    let (mut told, mut fails, mut unsure) = (Vec::new(), false, false);
+    let mut told = Vec::new();
+    let mut fails = false;
+    let mut unsure = false;
     for finding in all(audit) {
-        let (kind, severity) = (finding["kind"].as_str().unwrap(), finding["severity"].as_str().unwrap());
+        let kind = finding["kind"].as_str().unwrap();
+        let severity = finding["severity"].as_str().unwrap();
         let ignored = finding["ignore_flag"] == json!(true);
         let due: &[&str] = match kind {
             "negative" | "drift" | "snapshot_mismatch" | "gap" | "term_regression" | "key_mismatch" | "checksum" => {
@@ -205,7 +208,8 @@ pub fn misjudged(audit: &Value, code: i32, has_timeline: impl Fn() -> bool) -> V
     }
     let faults = audit["faults"].as_array().unwrap();
     let lasting = |fault: &&Value| fault["findings"].as_array().unwrap().iter().any(|f| f["until"].is_null());
-    let (now, wrong_now) = (faults.iter().filter(lasting).count(), faults.iter().filter(|f| f["wrong_now"] == true));
+    let now = faults.iter().filter(lasting).count();
+    let wrong_now = faults.iter().filter(|f| f["wrong_now"] == true);
     if (now, wrong_now.count(), &audit["healed"]) != (now, now, &json!(faults.len() - now)) || audit["wrong_now"] != now
     {
         told.push(format!("  {now} faults last, but it says {} and {}", audit["wrong_now"], audit["healed"]));
@@ -227,7 +231,9 @@ pub fn misjudged(audit: &Value, code: i32, has_timeline: impl Fn() -> bool) -> V
 /// Tells each finding that is on one side only, or has another value where the expected one has one.
 pub fn differences(expected: Vec<Finding>, printed: Vec<Finding>) -> Vec<String> {
     let mut left: BTreeMap<String, Vec<Finding>> = BTreeMap::new();
-    printed.into_iter().for_each(|finding| left.entry(place(&finding)).or_default().push(finding));
+    for finding in printed {
+        left.entry(place(&finding)).or_default().push(finding);
+    }
     let mut told = Vec::new();
     for finding in expected {
         match left.get_mut(&place(&finding)).and_then(Vec::pop) {

@@ -27,7 +27,8 @@ impl Memory {
             Kind::Barrier => LogType::Barrier,
             Kind::Configuration => LogType::Configuration,
         };
-        let (index, term) = (Index(entry.index), Term(entry.term));
+        let index = Index(entry.index);
+        let term = Term(entry.term);
         Record { index, term, kind, data: &entry.data, appended_at: None }
     }
 }

@@ -57,7 +57,7 @@ impl RecordedLog {
     /// Writes the entries whose index `is_kept`, and the snapshots at these indexes.
     pub fn part(&self, is_kept: impl Fn(u64) -> bool, snapshots: &[u64]) -> TempDir {
         let folder = tempfile::tempdir().unwrap();
-        let entries = Vec::from_iter(self.entries.iter().filter(|entry| is_kept(entry.index)).cloned());
+        let entries: Vec<_> = self.entries.iter().filter(|entry| is_kept(entry.index)).cloned().collect();
         let term = self.entries.last().unwrap().term;
         write_entries(&folder.path().join("raft.db"), Layout::default(), &entries, term).unwrap();
         for index in snapshots {

@@ -1,7 +1,7 @@
 //! Compares printed text without regard to its padding and its line breaks.
 
 pub fn one_line(text: &str) -> String {
-    Vec::from_iter(text.split_whitespace()).join(" ")
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[track_caller]
@@ -13,6 +13,6 @@ pub fn assert_has(text: &str, sentences: &str) {
 #[track_caller]
 pub fn columns(table: &str, first: &str, end: &str) -> Vec<String> {
     let [start, end] = [first, end].map(|heading| table.find(heading).unwrap_or_else(|| panic!("{heading}: {table}")));
-    let rows = table.lines().skip(1).map(|row| String::from_iter(row.chars().take(end).skip(start)));
+    let rows = table.lines().skip(1).map(|row| row.chars().take(end).skip(start).collect::<String>());
     rows.map(|cells| one_line(&cells)).collect()
 }

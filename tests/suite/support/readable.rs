@@ -44,9 +44,12 @@ fn base64_words(bytes: &[u8]) -> Vec<&[u8]> {
 /// The name and the readable text of every file below a folder. That includes the compressed parts of Parquet files
 /// and ledgers.
 pub fn readable_files(folder: &Path) -> Vec<(String, String)> {
-    let of_path = |path: &Path| match path.is_dir() {
-        true => readable_files(path),
-        false => vec![(path.file_name().unwrap().to_str().unwrap().to_owned(), readable_file(path))],
+    let of_path = |path: &Path| {
+        if path.is_dir() {
+            readable_files(path)
+        } else {
+            vec![(path.file_name().unwrap().to_str().unwrap().to_owned(), readable_file(path))]
+        }
     };
     fs::read_dir(folder).unwrap().flat_map(|entry| of_path(&entry.unwrap().path())).collect()
 }

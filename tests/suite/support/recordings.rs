@@ -11,10 +11,15 @@ const MADE_TO_DISAGREE: &str = "compacted_mismatch";
 /// The archives and raft directories below `folder`.
 pub fn logs(folder: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let of = |path: PathBuf| match path.is_dir() {
-        true if path.join("snapshots").exists() || path.join("raft.db").exists() => vec![path],
-        true => logs(&path),
-        false => Vec::from_iter(path.to_str().unwrap().contains(".tar.").then_some(path)),
+    let of = |path: PathBuf| {
+        if path.is_dir() {
+            let is_log = path.join("snapshots").exists() || path.join("raft.db").exists();
+            if is_log { vec![path] } else { logs(&path) }
+        } else if path.to_str().unwrap().contains(".tar.") {
+            vec![path]
+        } else {
+            Vec::new()
+        }
     };
     paths.flat_map(of).filter(|path| !path.ends_with("random.tar.xz") && !path.ends_with(MADE_TO_DISAGREE)).collect()
 }

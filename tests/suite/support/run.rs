@@ -246,7 +246,8 @@ pub fn cost(arguments: &[&str], input: Option<&Path>) -> Cost {
         }
     };
     let took = start.elapsed();
-    let (stdout, stderr) = (stdout.join().unwrap(), stderr.join().unwrap());
+    let stdout = stdout.join().unwrap();
+    let stderr = stderr.join().unwrap();
     let line = format!("raftscope {}", arguments.join(" "));
     assert!(!stderr.contains("panicked at"), "{line}\n{stderr}");
     Cost { output: Output { line, code, stdout, stderr }, most_memory, took }

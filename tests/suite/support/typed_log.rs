@@ -48,7 +48,7 @@ impl TypedLog {
     }
 
     pub fn entries(&self) -> Vec<Entry> {
-        Vec::from_iter(Playback::of(&[&self.path]).entries.into_values())
+        Playback::of(&[&self.path]).entries.into_values().collect()
     }
 
     /// Writes the entries as a server's directory, beside a snapshot without any job.

@@ -127,7 +127,9 @@ impl Allocation {
         let was_unknown = std::mem::replace(&mut self.is_unknown, status == "unknown");
         let reconnects = self.is_unknown && !was_unknown;
         if reconnects {
-            self.tasks.iter_mut().for_each(|task| task.emit(events::reconnected()));
+            for task in self.tasks.iter_mut() {
+                task.emit(events::reconnected());
+            }
             self.is_registered = false;
         }
         reconnects
@@ -172,23 +174,31 @@ impl Allocation {
     }
 
     pub fn crash_in(&mut self, seconds: u32) {
-        self.tasks.iter_mut().for_each(|task| task.crash_in(seconds));
+        for task in self.tasks.iter_mut() {
+            task.crash_in(seconds);
+        }
     }
 
     pub fn crash_once(&mut self) {
-        self.tasks.iter_mut().for_each(Task::crash_once);
+        for task in self.tasks.iter_mut() {
+            task.crash_once();
+        }
     }
 
     pub fn restart_for_template(&mut self) {
         if !self.is_ending {
-            self.tasks.iter_mut().for_each(Task::restart_for_template);
+            for task in self.tasks.iter_mut() {
+                task.restart_for_template();
+            }
         }
     }
 
     pub fn stop(&mut self) {
         if !self.is_ending {
             self.is_ending = true;
-            self.tasks.iter_mut().for_each(Task::kill);
+            for task in self.tasks.iter_mut() {
+                task.kill();
+            }
         }
     }
 

@@ -65,7 +65,8 @@ fn random_uuid() -> String {
 impl Client {
     /// Returns the client, and the index of its registration.
     pub fn join(plan: NodePlan, ports: Ports) -> (Self, u64) {
-        let (id, secret) = (random_uuid(), random_uuid());
+        let id = random_uuid();
+        let secret = random_uuid();
         let description = describe(&plan, &id, &secret, ports);
         let link = Link::open(ports.rpc, &id, &secret);
         let docker = Driver::healthy();

@@ -107,7 +107,7 @@ pub fn excuses(truth: &Truth) -> Vec<Excuse<'_>> {
         }
         let nodes = lost_nodes(truth, &shortfall);
         let period = shortfall.before.second..shortfall.after.second;
-        let mut starts = Vec::from_iter(shortfall.reaches(SHORTFALL_LIMIT));
+        let mut starts: Vec<_> = shortfall.reaches(SHORTFALL_LIMIT).into_iter().collect();
         for outage in
             outages.iter().filter(|outage| outage.job == shortfall.job && period.contains(&outage.before.second))
         {

@@ -30,7 +30,7 @@ pub fn judge(recording: &Path, truth: &Truth) -> ShareVerdict {
 
     let mut verdict = ShareVerdict::default();
     for job in last.services.keys() {
-        let own = Vec::from_iter(samples.iter().filter_map(|sample| of_service(sample, job)));
+        let own: Vec<_> = samples.iter().filter_map(|sample| of_service(sample, job)).collect();
         if own.iter().filter(|sample| sample.wanted > 0).count() < 2 {
             continue;
         }

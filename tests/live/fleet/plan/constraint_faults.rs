@@ -21,7 +21,8 @@ struct MetaRule {
 impl MetaRule {
     fn draw(scene: &mut Scene<'_>) -> Self {
         let words = scene.shuffled(&MISLEADING_WORDS);
-        let (word, other) = (words[0], words[1]);
+        let word = words[0];
+        let other = words[1];
         let operator =
             scene.pick(&["=", "!=", "regexp", "version", "semver", ">=", "set_contains", "set_contains_any"]);
         let [value, fitting_meta, unfitting_meta, mistaken_value] = match operator {

@@ -19,7 +19,8 @@ const SETUP_ERRORS: [&str; 2] = [
 fn bring_new_allocations(scene: &mut Scene<'_>, jobs: &[String]) {
     let jobs = scene.shuffled(jobs);
     let (in_bulk, singly) = jobs.split_at(if scene.one_in(3) { jobs.len() - 1 } else { 0 });
-    let (sender, change) = (scene.innocent_sender(), scene.new_env(false));
+    let sender = scene.innocent_sender();
+    let change = scene.new_env(false);
     for job in in_bulk {
         scene.pause(1..=2);
         scene.innocent_by(&sender, Action::Deploy { job: job.clone(), change: change.clone() });

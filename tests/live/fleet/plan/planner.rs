@@ -43,7 +43,8 @@ impl Planner {
             founder: innocent_senders[0].clone(),
             ..Plan::default()
         };
-        let (datacenters, registry) = (names.datacenters.draw_several(2), names.registries.draw());
+        let datacenters = names.datacenters.draw_several(2);
+        let registry = names.registries.draw();
         let exit_codes = shuffled(&[2, 3, 64, 69, 70, 78, 127, 134, 139], &mut dice);
         let env_keys =
             shuffled(&["POOL_SIZE", "CACHE_TTL", "MEMORY_LIMIT", "TIMEOUT_MS", "VAULT_RETRIES", "RETRIES"], &mut dice);
@@ -136,7 +137,8 @@ impl Planner {
 
     /// Adds a service with a count from this range, and returns its name.
     pub fn add_job(&mut self, pool: &str, counts: RangeInclusive<u32>) -> String {
-        let (name, count) = (self.names.jobs.draw(), self.number(counts));
+        let name = self.names.jobs.draw();
+        let count = self.number(counts);
         let namespace = self.pick(&self.plan.namespaces.clone());
         let mut job = JobPlan::service(name.clone(), namespace, &self.registry, count);
         job.spec["NodePool"] = pool.into();

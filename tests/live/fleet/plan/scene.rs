@@ -55,7 +55,8 @@ impl DerefMut for Scene<'_> {
 impl Scene<'_> {
     /// `write` adds the fault's jobs, nodes and steps, and returns its story.
     pub fn add_fault(planner: &mut Planner, kind: FaultKind, write: fn(&mut Scene<'_>) -> String) {
-        let (fault, culprit) = (Some(planner.plan.faults.len()), planner.names.senders.draw());
+        let fault = Some(planner.plan.faults.len());
+        let culprit = planner.names.senders.draw();
         planner.plan.senders.push(culprit.clone());
         let mut scene =
             Scene { planner, fault, culprit, needs_proof: false, chain: Vec::new(), steps: Vec::new(), pause: 0 };

@@ -112,7 +112,7 @@ impl Planner {
 #[test]
 fn most_services_are_in_consul() {
     for plan_of in [super::Plan::new, super::Plan::good_day] {
-        let jobs = Vec::from_iter((0..20).flat_map(|seed| plan_of(seed).jobs));
+        let jobs: Vec<_> = (0..20).flat_map(|seed| plan_of(seed).jobs).collect();
         let percent = |provider: &str| {
             let own = jobs.iter().filter(|job| job.spec["TaskGroups"][0]["Services"][0]["Provider"] == provider);
             100 * own.count() / jobs.len()

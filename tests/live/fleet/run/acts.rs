@@ -46,7 +46,9 @@ impl Run {
                 let answer = self.server.send(actor.sender, "DELETE", &path, &Value::Null).unwrap();
                 self.note_request(actor, ActKind::Stop, job, &answer["JobModifyIndex"]);
                 // A purge deletes the allocations, so the API never lists them as stopped.
-                self.allocations_of(job).for_each(Allocation::stop);
+                for allocation in self.allocations_of(job) {
+                    allocation.stop();
+                }
             }
             Action::Stop { job } => {
                 let answer = self.send_about_job(actor, "DELETE", job, "", &Value::Null).unwrap();
@@ -60,7 +62,11 @@ impl Run {
                 self.failing_runs.insert(run, Failure::Exit { code: 1, after: self.jobs[job].run_seconds.unwrap() });
             }
             Action::WriteVariable { job, restarts } => self.write_variable(actor, job, *restarts),
-            Action::Rerender { job } => self.allocations_of(job).for_each(Allocation::restart_for_template),
+            Action::Rerender { job } => {
+                for allocation in self.allocations_of(job) {
+                    allocation.restart_for_template();
+                }
+            }
             Action::Join(node) => {
                 let (client, index) = Client::join(node.clone(), self.server.ports);
                 self.clients.insert(node.name.clone(), client);
@@ -86,7 +92,9 @@ impl Run {
                 let client = self.client(node);
                 client.plan.is_faulty = true;
                 if *ends_tasks {
-                    client.allocations.values_mut().for_each(|allocation| allocation.crash_in(1));
+                    for allocation in client.allocations.values_mut() {
+                        allocation.crash_in(1);
+                    }
                 }
             }
             Action::ReportDeadDriver { node } => {
@@ -102,7 +110,9 @@ impl Run {
                 self.note_request(actor, ActKind::Purge, node, &answer["NodeModifyIndex"]);
             }
             Action::SetConnected { nodes, is_connected } => {
-                nodes.iter().for_each(|node| self.client(node).set_connected(*is_connected));
+                for node in nodes.iter() {
+                    self.client(node).set_connected(*is_connected);
+                }
             }
             Action::MaintainNodeOf { job } => self.begin_maintenance(actor, job),
             Action::ChangeMetaOnNodeOf { job } => {
@@ -223,12 +233,15 @@ impl Run {
     }
 
     fn write_variable(&mut self, actor: Actor<'_>, job: &str, restarts: bool) {
-        let (variable, namespace) = (self.jobs[job].variable(restarts), &self.jobs[job].namespace);
+        let variable = self.jobs[job].variable(restarts);
+        let namespace = &self.jobs[job].namespace;
         let body = json!({"Items": {"value": self.truth.acts.len().to_string()}});
         let answer = self.server.send(actor.sender, "PUT", &format!("var/{variable}?namespace={namespace}"), &body);
         self.note_request(actor, ActKind::WriteVariable, &variable, &answer.unwrap()["ModifyIndex"]);
         if restarts {
-            self.allocations_of(job).for_each(Allocation::restart_for_template);
+            for allocation in self.allocations_of(job) {
+                allocation.restart_for_template();
+            }
         }
     }
 
@@ -255,7 +268,8 @@ impl Run {
     fn note(&mut self, fault: Option<FaultNumber>, kind: ActKind, object: &str, index: u64) -> &mut Act {
         assert_ne!(index, 0, "{kind:?} of {object} has no index");
         self.index = self.index.max(index);
-        let (object, displaced) = (object.to_owned(), BTreeSet::new());
+        let object = object.to_owned();
+        let displaced = BTreeSet::new();
         self.truth.acts.push(Act { index, kind, sender: None, object, displaced, fault });
         self.truth.acts.last_mut().unwrap()
     }

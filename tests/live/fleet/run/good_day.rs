@@ -36,7 +36,9 @@ pub fn record(seed: u64, dir: &Path) {
             Some(_) => {}
             None => assert!(second < FIRST_HARM_LIMIT, "the fault of seed {seed} does no harm"),
         }
-        scripts.iter_mut().for_each(|script| run.advance_script(script));
+        for script in scripts.iter_mut() {
+            run.advance_script(script);
+        }
     }
     let Run { clients, server, truth, .. } = run;
     drop(clients);

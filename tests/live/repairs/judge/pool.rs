@@ -64,7 +64,8 @@ impl<'s> Pool<'s> {
 
     /// Lets a second pass for the tasks. `rows` are the live allocations of the cluster, as the API lists them.
     pub fn advance_clients(&mut self, rows: &[Value]) {
-        let (plan, server) = (&self.plan, self.server);
+        let plan = &self.plan;
+        let server = self.server;
         let follow = |client: &mut Client, job| {
             for row in rows {
                 if row["NodeID"] == client.id {
@@ -135,7 +136,9 @@ impl<'s> Pool<'s> {
             Step::BeginOverlap(outage) => {
                 self.plan.world.overlap = Some(failure_in(*outage, &self.plan.job.repository));
                 let client = self.neighbour_client.as_mut().unwrap();
-                client.allocations.values_mut().for_each(|allocation| allocation.crash_once());
+                for allocation in client.allocations.values_mut() {
+                    allocation.crash_once();
+                }
             }
             Step::EndOverlap => self.plan.world.overlap = None,
         }
@@ -197,7 +200,9 @@ impl<'s> Pool<'s> {
         match outage {
             Outage::DependencyDown => {
                 for client in &mut self.clients {
-                    client.allocations.values_mut().for_each(|allocation| allocation.crash_in(2));
+                    for allocation in client.allocations.values_mut() {
+                        allocation.crash_in(2);
+                    }
                 }
             }
             // A restart does not render templates again, so the task fails when it renews its secret.

@@ -64,9 +64,9 @@ impl NodeGenerator<'_> {
     }
 
     fn device(&mut self, model: &str, memory: u32) -> Value {
-        let instances = Vec::from_iter((0..=self.dice.below(3)).map(|position| {
+        let instances: Vec<_> = (0..=self.dice.below(3)).map(|position| {
             json!({"ID": format!("{model}-{position}"), "Healthy": self.mostly(), "HealthDescription": "too hot"})
-        }));
+        }).collect();
         let attributes = json!({"memory": {"Int": memory, "Unit": "MiB"}, "clock": {"Float": 1.5, "Unit": "GHz"}});
         json!({"Vendor": "nvidia", "Type": "gpu", "Name": model, "Instances": instances, "Attributes": attributes})
     }
@@ -91,11 +91,11 @@ impl NodeGenerator<'_> {
         for mode in ["bridge", "cni/blue"] {
             modes.extend(self.mostly().then(|| json!({"Mode": mode})));
         }
-        let mut devices = Vec::from_iter(self.mostly().then(|| self.device("T4", 16_384)));
+        let mut devices: Vec<_> = self.mostly().then(|| self.device("T4", 16_384)).into_iter().collect();
         devices.extend((self.dice.below(3) == 0).then(|| self.device("A100", 40_960)));
         let cores = 4 << self.dice.below(2);
         json!({
-            "Cpu": {"CpuShares": 1000 * cores, "TotalCpuCores": cores, "ReservableCpuCores": Vec::from_iter(0..cores)},
+            "Cpu": {"CpuShares": 1000 * cores, "TotalCpuCores": cores, "ReservableCpuCores": (0..cores).collect::<Vec<_>>()},
             "Memory": {"MemoryMB": 2048 << self.dice.below(3)},
             "Disk": {"DiskMB": 10_000 << self.dice.below(2)},
             "MinDynamicPort": 20_000, "MaxDynamicPort": last_dynamic_port,
@@ -150,7 +150,8 @@ impl Cluster {
         for (number, name) in NAMES.into_iter().chain(MORE_NAMES).enumerate() {
             let [id, secret] = [1, 2].map(|part| format!("{number:08}-0000-0000-0000-{part:012}"));
             let mut node = NodeGenerator { dice, number }.node(name);
-            (node["ID"], node["SecretID"]) = (json!(id), json!(secret));
+            node["ID"] = json!(id);
+            node["SecretID"] = json!(secret);
             let mut connection = Connection::open(server.ports.rpc, &secret);
             connection.call("Node.Register", json!({"Node": node})).unwrap();
             connection.call("Node.UpdateStatus", json!({"NodeID": id, "Status": "ready"})).unwrap();
@@ -175,7 +176,7 @@ impl Cluster {
             let volume = json!({
                 "ID": name, "Name": name, "ExternalID": name, "Namespace": namespace, "PluginID": "disk",
                 "RequestedCapabilities": [{"AccessMode": access_mode(name), "AttachmentMode": "file-system"}],
-                "RequestedTopologies": {"Required": Vec::from_iter(zones.iter().map(|zone| json!({"Segments": {"zone": zone}})))},
+                "RequestedTopologies": {"Required": zones.iter().map(|zone| json!({"Segments": {"zone": zone}})).collect::<Vec<_>>()},
             });
             self.server.configure(&format!("volume/csi/new?namespace={namespace}"), &json!({"Volumes": [volume]}));
         }

@@ -51,7 +51,8 @@ impl Wish {
     const KINDS: usize = 19;
 
     fn generate(kind: usize, dice: &mut Dice) -> Self {
-        let (is_read_only, is_per_alloc) = (dice.below(3) == 0, dice.below(4) == 0);
+        let is_read_only = dice.below(3) == 0;
+        let is_per_alloc = dice.below(4) == 0;
         let port = [22, 53, 80, 80, 443, 443, 8080][dice.below(7)];
         match kind {
             0 => Wish::Pool(pick(dice, &["default", "default", "edge", "empty"])),
@@ -178,7 +179,8 @@ impl Job {
 
     /// The number chooses one wish, so that a few jobs have every kind. About three more are left to chance.
     pub fn generate(number: usize, dice: &mut Dice) -> Self {
-        let kinds = Vec::from_iter((0..Wish::KINDS).filter(|kind| dice.below(7) == 0 || *kind == number % Wish::KINDS));
+        let kinds: Vec<_> =
+            (0..Wish::KINDS).filter(|kind| dice.below(7) == 0 || *kind == number % Wish::KINDS).collect();
         Job::new(&format!("job-{number}"), kinds.into_iter().map(|kind| Wish::generate(kind, dice)).collect())
     }
 

@@ -52,7 +52,7 @@ impl Tally {
     fn judge_pairs(&mut self, Trial { job, fitting }: &Trial, problem: &Value) {
         for set in list(&problem["node_tables"][0]["sets"]) {
             let needs = list(&set["unmet"]).iter().map(|unmet| &unmet["need"]);
-            let unmet = Vec::from_iter(needs.filter(|need| need["value"] != NO_NODE));
+            let unmet: Vec<_> = needs.filter(|need| need["value"] != NO_NODE).into_iter().collect();
             self.unmet_kinds.extend(unmet.iter().map(|need| text(need, "kind").to_owned()));
             for node in list(&set["nodes"]) {
                 let fits = fitting.contains(&node.as_str().unwrap());
@@ -97,8 +97,8 @@ impl Tally {
 
     /// The last node is eligible by now. It is left out unless the answer asks for it.
     fn judge_repair(&mut self, job: &Job, nearest: &[Value], cluster: &Cluster) {
-        let needs =
-            Vec::from_iter(nearest.iter().take(1).flat_map(|set| list(&set["unmet"])).map(|unmet| &unmet["need"]));
+        let needs: Vec<_> =
+            nearest.iter().take(1).flat_map(|set| list(&set["unmet"])).map(|unmet| &unmet["need"]).collect();
         let mut mended = job.with_only(|wish| !needs.iter().any(|need| wish.is_named_by(need)));
         if needs.iter().all(|need| need["kind"] != "ready_node") {
             mended.wishes.push(Wish::Constraint(constraint(
@@ -161,7 +161,7 @@ fn register_jobs(cluster: &Cluster, dice: &mut Dice) -> Vec<Trial> {
         (0..count).map(|number| Job::generate(number, dice)).chain(fixed_jobs()).filter(|job| cluster.accepts(job))
     {
         let names = cluster.nodes.iter().map(|node| node.name);
-        let fitting = Vec::from_iter(names.filter(|node| cluster.would_place(&job.on(node))));
+        let fitting: Vec<_> = names.filter(|node| cluster.would_place(&job.on(node))).into_iter().collect();
         cluster.register(&if fitting.is_empty() { job.clone() } else { job.on(NO_NODE) });
         trials.push(Trial { job, fitting });
     }

@@ -111,7 +111,7 @@ fn unusual_objects(operator: &mut Operator<'_>) {
 
 /// Each filter gets a job of its own, with a complete, a blocked and a pending evaluation.
 fn every_filter(operator: &mut Operator<'_>) {
-    let jobs = Vec::from_iter((0..filters().len()).map(|number| format!("filter-{number:02}")));
+    let jobs: Vec<_> = (0..filters().len()).map(|number| format!("filter-{number:02}")).collect();
     for job in &jobs {
         submit(operator, &unplaceable_job(job));
     }

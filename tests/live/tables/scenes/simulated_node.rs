@@ -78,7 +78,7 @@ fn csi_claims(operator: &mut Operator<'_>, connection: &mut Connection) {
     operator.send("stop", "DELETE", "job/db", Value::Null);
     await_rows(operator, "job/db/allocations", 3, |alloc| alloc["DesiredStatus"] == "stop");
     let reports = allocs.iter().map(|alloc| json!({"ID": alloc["ID"], "NodeID": NODE, "ClientStatus": "complete"}));
-    operator.call(connection, "Node.UpdateAlloc", json!({"Alloc": Vec::from_iter(reports)}));
+    operator.call(connection, "Node.UpdateAlloc", json!({"Alloc": reports.into_iter().collect::<Vec<_>>()}));
     operator.send("detach", "DELETE", &format!("volume/csi/disk/detach?node={NODE}"), Value::Null);
     operator.send("deregister a CSI volume", "DELETE", "volume/csi/disk", Value::Null);
 }

@@ -59,7 +59,7 @@ impl Answer {
             " no job ".to_owned()
         } else {
             let counts = Counter::ALL.iter().map(|counter| format!("{:>2}", number(balance.stored[*counter].exact())));
-            Vec::from_iter(counts).join(" ")
+            counts.into_iter().collect::<Vec<_>>().join(" ")
         };
         let mut moves = Vec::new();
         let mut statuses = Vec::new();

@@ -44,7 +44,7 @@ fn play(lines: &[&str]) -> Answer {
     let mut entries = Vec::new();
     let mut anchor = None;
     for line in lines {
-        match Vec::from_iter(line.split_whitespace()).as_slice() {
+        match line.split_whitespace().collect::<Vec<_>>().as_slice() {
             [] | ["#" | "~" | "!" | "rules", ..] => {}
             ["snapshot"] => server.snapshot(cluster.last(), cluster.term, &snapshot::encode(cluster.state())),
             ["snapshot", "damaged"] => {
@@ -68,7 +68,7 @@ fn play(lines: &[&str]) -> Answer {
 /// Returns the table with raftscope's answers in place of the expected ones.
 fn answered(table: &str) -> String {
     let given = table.lines().filter(|line| !line.starts_with('='));
-    let given = Vec::from_iter(given.map(|line| line.split('|').next().unwrap().trim_end()));
+    let given: Vec<_> = given.map(|line| line.split('|').next().unwrap().trim_end()).into_iter().collect();
     let answer = play(&given);
     let explanations = answer.explanations();
     let mut lines = Vec::new();
@@ -93,7 +93,7 @@ fn check(file: &str) {
     let text = fs::read_to_string(&path).unwrap().replace("\r\n", "\n");
     let tables = text.trim_end().split("\n\n");
     if std::env::var_os("BLESS").is_some() {
-        return fs::write(path, Vec::from_iter(tables.map(answered)).join("\n\n") + "\n").unwrap();
+        return fs::write(path, tables.map(answered).into_iter().collect::<Vec<_>>().join("\n\n") + "\n").unwrap();
     }
     for table in tables {
         let answered = answered(table);

@@ -29,9 +29,8 @@ fn guilty_acts_are_named_and_no_innocent_act_is_proven() {
         let all = all_problems(&format!("incidents/innocent-acts/{file}"));
         for (job, answer) in answers["jobs"].as_object().unwrap() {
             let own = all.iter().filter(|problem| problem["object"] == *job);
-            let causes = Vec::from_iter(
-                own.flat_map(|problem| problem["stages"].as_array().unwrap()).map(|stage| &stage["cause"]),
-            );
+            let causes: Vec<_> =
+                own.flat_map(|problem| problem["stages"].as_array().unwrap()).map(|stage| &stage["cause"]).collect();
             let is_named =
                 |act, basis: &str| causes.iter().any(|cause| cause["index"] == *entry(act) && cause["basis"] == basis);
             for act in answer["innocent"].as_array().unwrap() {
@@ -112,7 +111,11 @@ fn jobs_with_one_fault_are_one_incident_whatever_their_deploys() {
         let mut own = all_problems(evidence);
         own.retain(|problem| problem["severity"] == "error" && jobs.iter().any(|job| problem["object"] == *job));
         assert_eq!(own.len(), 3, "{own:?}");
-        assert_eq!(BTreeSet::from_iter(own.iter().map(|problem| problem["incident"].as_str())).len(), 1, "{evidence}");
+        assert_eq!(
+            own.iter().map(|problem| problem["incident"].as_str()).collect::<BTreeSet<_>>().len(),
+            1,
+            "{evidence}"
+        );
     }
 }
 
@@ -138,9 +141,10 @@ fn the_table_of_a_ledger_has_the_causes_that_doctor_prints() {
         let folder = tempfile::tempdir().unwrap();
         let ledger = folder.path().join("ledger.db");
         let all = all_problems(evidence);
-        let printed = BTreeSet::from_iter(
-            all.iter().map(|one| json!([one["id"], one["cause"]["index"], one["cause"]["basis"]]).to_string()),
-        );
+        let printed: BTreeSet<_> = all
+            .iter()
+            .map(|one| json!([one["id"], one["cause"]["index"], one["cause"]["basis"]]).to_string())
+            .collect();
         // Later runs must correct the rows of earlier ones.
         for until in [&["--until", "500"][..], &["--until", "800"], &[]] {
             run(&[&["audit", "--exit-zero", "--db", ledger.to_str().unwrap()], until, &[&fixture(evidence)]].concat())

@@ -45,8 +45,9 @@ impl Answer {
         for problem in self.problems() {
             objects.entry(problem["incident"].as_str()).or_default().insert(problem["object"].as_str().unwrap());
         }
-        let incidents = BTreeSet::from_iter(objects.into_values().map(|names| Vec::from_iter(names).join(" ")));
-        Vec::from_iter(incidents).join(" | ")
+        let incidents: BTreeSet<_> =
+            objects.into_values().map(|names| names.into_iter().collect::<Vec<_>>().join(" ")).collect();
+        incidents.into_iter().collect::<Vec<_>>().join(" | ")
     }
 }
 

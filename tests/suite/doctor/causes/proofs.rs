@@ -71,7 +71,8 @@ fn neither_a_first_registration_nor_a_scaling_explains_vault_or_consul() {
 fn a_new_symptom_does_not_keep_the_cause_of_the_old_one() {
     let shipper = problem(LONG_NIGHT, "unplaceable log-shipper");
     snapshot!(sentences(&shipper));
-    let of_stages = Vec::from_iter(shipper["stages"].as_array().unwrap().iter().map(|stage| &stage["cause"]["index"]));
+    let of_stages: Vec<_> =
+        shipper["stages"].as_array().unwrap().iter().map(|stage| &stage["cause"]["index"]).collect();
     assert_eq!(of_stages, [2454, 3432]);
     assert_eq!(shipper["cause"]["index"], 3432);
 }
@@ -95,8 +96,8 @@ fn what_took_the_memory_is_followed_through_preemption() {
     let all = all_problems(FLEET_OPERATIONS);
     let stages =
         all.iter().filter(|problem| problem["namespace"] != "dev").flat_map(|one| one["stages"].as_array().unwrap());
-    let shortages =
-        Vec::from_iter(stages.filter(|stage| stage["check"] == "unplaceable" || stage["check"] == "preempted"));
+    let shortages: Vec<_> =
+        stages.filter(|stage| stage["check"] == "unplaceable" || stage["check"] == "preempted").into_iter().collect();
     assert!(shortages.len() > 20, "{}", shortages.len());
     for stage in shortages {
         let is_batch = stage["text"].as_str().unwrap().starts_with("batch/");
@@ -113,7 +114,7 @@ fn what_took_the_memory_is_followed_through_preemption() {
 #[ignore = "slow"]
 fn no_deploy_is_blamed_for_a_bad_client_upgrade() {
     let all = all_problems(CLIENT_UPGRADE);
-    let failures = Vec::from_iter(all.iter().filter(|problem| problem["check"] == "cannot_start"));
+    let failures: Vec<_> = all.iter().filter(|problem| problem["check"] == "cannot_start").collect();
     assert!(failures.len() >= 8, "{}", failures.len());
     let mut causes = BTreeSet::new();
     for failure in failures {
@@ -143,23 +144,25 @@ fn causes_in<'p>(problems: &'p [Value], situation: &Value) -> Vec<&'p Value> {
 #[ignore = "slow"]
 fn no_innocent_act_is_proven_and_only_one_is_a_suspect() {
     for evidence in ["incidents/blame/raft.tar.zst", "incidents/blame/backup.snap"] {
-        let (all, mut blamed) = (all_problems(evidence), BTreeSet::new());
+        let all = all_problems(evidence);
+        let mut blamed = BTreeSet::new();
         for (name, situation) in situations() {
             let is_innocent = |cause: &&Value| situation["innocent"].as_array().unwrap().contains(&cause["index"]);
             let innocent = causes_in(&all, &situation).into_iter().filter(is_innocent);
             blamed.extend(innocent.map(|cause| format!("{name} {}", cause["basis"].as_str().unwrap())));
         }
         // Two variables were written before one restart, and the log does not show which of them was bad.
-        assert_eq!(Vec::from_iter(blamed), ["bad-variable suspected"], "{evidence}");
+        assert_eq!(blamed.into_iter().collect::<Vec<_>>(), ["bad-variable suspected"], "{evidence}");
     }
 }
 
 #[test]
 #[ignore = "slow"]
 fn the_log_names_the_guilty_act_or_none() {
-    let (all, mut missed) = (all_problems("incidents/blame/raft.tar.zst"), Vec::new());
+    let all = all_problems("incidents/blame/raft.tar.zst");
+    let mut missed = Vec::new();
     for (name, situation) in situations() {
-        let guilty = Vec::from_iter(situation["cause"].as_array().into_iter().flatten().map(|act| &act["index"]));
+        let guilty: Vec<_> = situation["cause"].as_array().into_iter().flatten().map(|act| &act["index"]).collect();
         let named = causes_in(&all, &situation);
         let has_act = ["proven", "suspected"].iter().any(|basis| situation["best_basis"] == *basis);
         let is_right =

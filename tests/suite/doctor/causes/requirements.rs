@@ -54,7 +54,8 @@ fn a_port_collision_names_the_port_although_the_job_asks_for_none() {
 #[test]
 fn a_volume_that_is_taken_names_its_holder() {
     let log = "reports/csi-stuck-claim/raft.tar.gz";
-    let (claim, job) = (problem(log, "claim_stuck orders-data"), problem(log, "unplaceable orders"));
+    let claim = problem(log, "claim_stuck orders-data");
+    let job = problem(log, "unplaceable orders");
     snapshot!(sentences(&problem(DEPENDENCIES, "unplaceable pg-copy")) + &sentences(&claim));
     assert_eq!((&claim["since"]["index"], &cause(&claim)["by"]), (&58.into(), &"tobias".into()));
     assert_eq!(job["incident"], claim["incident"]);
@@ -70,6 +71,7 @@ fn a_version_is_not_blamed_once_its_working_allocation_is_collected() {
 #[test]
 #[ignore = "slow"]
 fn a_lost_driver_comes_before_the_submission_of_the_job_that_needs_it() {
-    let (node, job) = (problem(LONG_NIGHT, "driver_unhealthy dogwood"), problem(LONG_NIGHT, "unplaceable edge-probe"));
+    let node = problem(LONG_NIGHT, "driver_unhealthy dogwood");
+    let job = problem(LONG_NIGHT, "unplaceable edge-probe");
     assert_eq!((&job["cause"]["index"], &job["incident"]), (&3432.into(), &node["incident"]));
 }

@@ -41,11 +41,13 @@ fn incident_of<'r>(report: &'r Value, object: &str) -> &'r Value {
 #[test]
 #[ignore = "slow"]
 fn each_fault_among_bulk_operations_is_one_incident_with_all_its_jobs() {
-    let (truth, report) = (truth("incidents/fleet-operations"), report(FLEET_OPERATIONS, &["--all"]));
+    let truth = truth("incidents/fleet-operations");
+    let report = report(FLEET_OPERATIONS, &["--all"]);
     for (id, job) in [("B2", "ads-web"), ("B3", "kafka-connect"), ("B4", "waf"), ("B5", "reco-ranker")] {
         assert_eq!(objects(&report, incident_of(&report, job), "job"), job_ids(&fault(&truth, id)["jobs"]), "{id}");
     }
-    let (scale_in, harmed) = (fault(&truth, "B1"), objects(&report, incident_of(&report, "model-train"), "job"));
+    let scale_in = fault(&truth, "B1");
+    let harmed = objects(&report, incident_of(&report, "model-train"), "job");
     let tiers = scale_in["tiers"].as_object().unwrap().values().flat_map(texts).collect();
     assert!(harmed.is_superset(&job_ids(&scale_in["preempted"]["jobs"])) && harmed.is_subset(&tiers), "{harmed:?}");
     let batch = ["gdpr-erase", "map-tiles", "payout-export", "send-receipt", "transcode"];
@@ -62,7 +64,8 @@ fn each_fault_among_bulk_operations_is_one_incident_with_all_its_jobs() {
 #[test]
 #[ignore = "slow"]
 fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
-    let (truth, report) = (truth("incidents/fleet-operations"), report(FLEET_OPERATIONS, &["--all"]));
+    let truth = truth("incidents/fleet-operations");
+    let report = report(FLEET_OPERATIONS, &["--all"]);
     let mut text = String::new();
     for (id, job) in [("B1", "model-train"), ("B6", "send-receipt")] {
         let incident = incident_of(&report, job);
@@ -79,8 +82,10 @@ fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
 #[test]
 #[ignore = "slow"]
 fn the_drains_of_a_replacement_prove_nothing_about_the_new_nodes() {
-    let (truth, report) = (truth("incidents/fleet-operations"), report(FLEET_OPERATIONS, &["--all"]));
-    let (incident, replacement) = (incident_of(&report, "kafka-connect"), fault(&truth, "B3"));
+    let truth = truth("incidents/fleet-operations");
+    let report = report(FLEET_OPERATIONS, &["--all"]);
+    let incident = incident_of(&report, "kafka-connect");
+    let replacement = fault(&truth, "B3");
     snapshot!(sentences(incident));
     assert_eq!(incident["cause"]["basis"], "suspected");
     let old_nodes = texts(&replacement["replaced"]).into_iter().map(|line| line.rsplit(' ').next().unwrap());
@@ -114,7 +119,8 @@ fn incidents_and_problems_are_ranked_by_loss() {
     let ranks = order.map(|object| rank(&incident_of(&report, object)["id"]));
     assert!(ranks.is_sorted(), "{ranks:?}");
     let place = |problem: &Value| {
-        let (is_warning, is_new) = (problem["severity"] == "warning", problem["never_worked"] == true);
+        let is_warning = problem["severity"] == "warning";
+        let is_new = problem["never_worked"] == true;
         let class = [is_warning, is_new, problem["outage"] == false].iter().position(|holds| *holds).unwrap_or(3);
         (3 - class, rank(&problem["incident"]))
     };
@@ -124,7 +130,8 @@ fn incidents_and_problems_are_ranked_by_loss() {
 #[test]
 #[ignore = "slow"]
 fn a_client_upgrade_is_one_incident_that_blames_no_deploy() {
-    let (truth, report) = (truth("incidents/client-upgrade"), report(CLIENT_UPGRADE, &["--all"]));
+    let truth = truth("incidents/client-upgrade");
+    let report = report(CLIENT_UPGRADE, &["--all"]);
     let [incident] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
     assert_eq!(objects(&report, incident, "job"), job_ids(&fault(&truth, "U1")["jobs"]));
     snapshot!(sentences(incident));
@@ -134,7 +141,8 @@ fn a_client_upgrade_is_one_incident_that_blames_no_deploy() {
 #[test]
 #[ignore = "slow"]
 fn nodes_that_flap_together_are_one_incident_and_another_dead_node_is_not() {
-    let (truth, report) = (truth("incidents/flapping-datacenter"), report(FLAPPING, &["--all"]));
+    let truth = truth("incidents/flapping-datacenter");
+    let report = report(FLAPPING, &["--all"]);
     let [datacenter, other] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
     let nodes = &texts(&fault(&truth, "F1")["back"]) | &texts(&fault(&truth, "F1")["still_down"]);
     assert_eq!(objects(&report, datacenter, "node"), nodes);
@@ -156,7 +164,7 @@ fn a_node_that_flapped_earlier_is_no_part_of_a_later_loss_in_its_rack() {
 fn the_nodes_that_are_back_still_count() {
     let all = report(FLAPPING, &["--all"]);
     let ends = list(&all["problems"]).iter().filter(|problem| problem["check"] == "node_down");
-    let ends = BTreeSet::from_iter(ends.filter_map(|problem| problem["until"]["index"].as_u64()));
+    let ends: BTreeSet<_> = ends.filter_map(|problem| problem["until"]["index"].as_u64()).collect();
     let fourth_return = ends.iter().nth(3).unwrap().to_string();
     let report = report(FLAPPING, &["--until", &fourth_return]);
     snapshot!(sentences(&report["incidents"][0]));
@@ -164,7 +172,8 @@ fn the_nodes_that_are_back_still_count() {
 
 #[test]
 fn a_burst_of_stops_is_one_warning_with_its_sender() {
-    let (truth, report) = (truth("mass-stop"), report(MASS_STOP, &["--all"]));
+    let truth = truth("mass-stop");
+    let report = report(MASS_STOP, &["--all"]);
     let [incident] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
     assert_eq!(objects(&report, incident, "job"), job_ids(&fault(&truth, "S1")["jobs"]));
     snapshot!(sentences(incident));

@@ -67,7 +67,7 @@ fn report(problems: Vec<Value>) -> DoctorReport {
 
 /// The headlines of the open incidents, in order.
 fn headlines(problems: impl IntoIterator<Item = Value>) -> Vec<String> {
-    let report = report(Vec::from_iter(problems));
+    let report = report(problems.into_iter().collect::<Vec<_>>());
     report.incidents(true).iter().map(|incident| incident.text.to_owned()).collect()
 }
 
@@ -145,12 +145,12 @@ fn an_operation_leads_the_headline_only_if_it_explains_every_job() {
 
 /// Returns the bytes that are allocated to group the crashes of 30 jobs on each node into one incident for that node.
 fn bytes_to_group(nodes: i64) -> u64 {
-    let problems = Vec::from_iter((1..=30 * nodes).map(|number| {
+    let problems: Vec<_> = (1..=30 * nodes).map(|number| {
         let node = format!("node-{}", number % nodes);
         let traits = json!([{"text": "datacenter = dc1", "nodes": 2 * nodes}]);
         let place = json!({"node": node, "nodes": [node], "traits": traits, "works_elsewhere": true, "cluster_size": 2 * nodes});
         with(crash(&format!("job-{number}"), number), [("links.place", place)])
-    }));
+    }).collect();
     allocation_counter::measure(|| assert_eq!(report(problems).incidents(true).len() as i64, nodes)).bytes_total
 }
 

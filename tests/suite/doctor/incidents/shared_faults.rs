@@ -16,7 +16,7 @@ use crate::support::transcript::snapshot;
 fn incident<'r>(report: &'r Value, objects: &BTreeSet<&str>) -> &'r Value {
     let objects_of = |incident: &Value| {
         let own = list(&report["problems"]).iter().filter(|problem| problem["incident"] == incident["id"]);
-        BTreeSet::from_iter(own.map(|problem| problem["object"].as_str().unwrap()))
+        own.map(|problem| problem["object"].as_str().unwrap()).into_iter().collect::<BTreeSet<_>>()
     };
     let found = list(&report["incidents"]).iter().find(|incident| objects_of(incident) == *objects);
     found.unwrap_or_else(|| panic!("no incident of {objects:?} in {}", report["incidents"]))
@@ -25,7 +25,8 @@ fn incident<'r>(report: &'r Value, objects: &BTreeSet<&str>) -> &'r Value {
 #[test]
 #[ignore = "slow"]
 fn a_hundred_nodes_have_five_incidents() {
-    let (truth, report) = (truth("incidents/fleet-100"), report("incidents/fleet-100/raft.tar.zst", &[]));
+    let truth = truth("incidents/fleet-100");
+    let report = report("incidents/fleet-100/raft.tar.zst", &[]);
     assert_eq!(list(&report["incidents"]).len(), 5);
     let vault = incident(&report, &texts(&truth["vault_sealed"]));
     assert_eq!(vault, &report["incidents"][0]);
@@ -39,7 +40,8 @@ fn a_hundred_nodes_have_five_incidents() {
 #[test]
 #[ignore = "slow"]
 fn sixty_nodes_have_six() {
-    let (truth, report) = (truth("incidents/fleet-60"), report(FLEET_60, &[]));
+    let truth = truth("incidents/fleet-60");
+    let report = report(FLEET_60, &[]);
     // Nodes on which only tasks fail have no problem of their own. That holds for the second and the last label.
     let nodes_have_problems = [true, false, true, true, true, false];
     assert_eq!(list(&report["incidents"]).len(), nodes_have_problems.len());
@@ -59,7 +61,8 @@ fn sixty_nodes_have_six() {
 #[test]
 #[ignore = "runs in CI"]
 fn unrelated_faults_on_one_node_stay_apart() {
-    let (truth, report) = (truth("incidents/dependencies"), report(DEPENDENCIES, &[]));
+    let truth = truth("incidents/dependencies");
+    let report = report(DEPENDENCIES, &[]);
     assert_eq!(list(&report["incidents"]).len(), list(&truth["open_incidents"]).len());
     for label in list(&truth["open_incidents"]) {
         // The labels of two jobs name the sender of their first registration, which is never a cause.
@@ -87,7 +90,8 @@ fn an_incident_keeps_its_id_while_problems_join_and_end() {
 #[test]
 #[ignore = "slow"]
 fn a_filter_lists_part_of_an_incident_and_describes_all_of_it() {
-    let (log, job) = (FLEET_60, ["--filter", "job=sitemap"]);
+    let log = FLEET_60;
+    let job = ["--filter", "job=sitemap"];
     let report = report(log, &job);
     assert_eq!(list(&report["incidents"][0]["problems"]).len(), list(&report["problems"]).len());
     // The text must not mention the incident, because a mere number of jobs is not worth a line.
@@ -99,10 +103,15 @@ fn a_filter_lists_part_of_an_incident_and_describes_all_of_it() {
 fn each_problem_is_in_one_incident_and_has_an_id_of_its_own() {
     for log in [NIGHT_1, NIGHT_2, "incidents/night-3/server.tar.gz", FLEET_60] {
         let report = report(log, &["--all"]);
-        let mut listed = Vec::from_iter(list(&report["incidents"]).iter().flat_map(|one| texts(&one["problems"])));
+        let mut listed: Vec<_> = list(&report["incidents"]).iter().flat_map(|one| texts(&one["problems"])).collect();
         listed.sort_unstable();
-        let ids = BTreeSet::from_iter(list(&report["problems"]).iter().map(|problem| problem["id"].as_str().unwrap()));
-        assert_eq!((listed.len(), listed), (list(&report["problems"]).len(), Vec::from_iter(ids)), "{log}");
+        let ids: BTreeSet<_> =
+            list(&report["problems"]).iter().map(|problem| problem["id"].as_str().unwrap()).collect();
+        assert_eq!(
+            (listed.len(), listed),
+            (list(&report["problems"]).len(), ids.into_iter().collect::<Vec<_>>()),
+            "{log}"
+        );
     }
 }
 
@@ -110,7 +119,8 @@ fn each_problem_is_in_one_incident_and_has_an_id_of_its_own() {
 #[ignore = "slow"]
 fn a_ledger_has_the_incidents_of_its_log() {
     let dir = tempfile::tempdir().unwrap();
-    let (log, ledger) = (fixture(FLEET_60), dir.path().join("ledger.db").to_str().unwrap().to_owned());
+    let log = fixture(FLEET_60);
+    let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     run_to(0, &["audit", "--db", &ledger, &log]);
     for entry in [800, 950, 1100, 1268] {
         let of_log = report_at(FLEET_60, entry);

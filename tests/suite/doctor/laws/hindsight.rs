@@ -24,7 +24,8 @@ const MAX_MOMENTS: usize = 8;
 fn check_refutations(recording: &Recording, outcomes: &Outcomes<'_>, tally: &mut Tally) {
     for problem in &recording.answer.problems {
         let proven = problem.causes().filter(|cause| cause.basis == Basis::Proven && cause.through.is_none());
-        for (act, version) in BTreeMap::from_iter(proven.filter_map(|cause| Some((cause.index, cause.version?)))) {
+        for (act, version) in proven.filter_map(|cause| Some((cause.index, cause.version?))).collect::<BTreeMap<_, _>>()
+        {
             let Some(found) = outcomes.refutations(&problem.subject, version, act..problem.lead.end()) else {
                 continue;
             };
@@ -39,7 +40,7 @@ fn check_refutations(recording: &Recording, outcomes: &Outcomes<'_>, tally: &mut
 /// Chooses among the first and last entries of the stages, where the evidence for a cause is least and most.
 fn moments(answer: &Answer) -> Vec<u64> {
     let stages = answer.problems.iter().flat_map(|problem| problem.symptoms());
-    let mut moments = BTreeSet::from_iter(stages.flat_map(|stage| [stage.since.index, stage.end() - 1]));
+    let mut moments: BTreeSet<_> = stages.flat_map(|stage| [stage.since.index, stage.end() - 1]).collect();
     moments.retain(|index| (1..answer.at.index).contains(index));
     let step = moments.len().div_ceil(MAX_MOMENTS).max(1);
     moments.into_iter().step_by(step).collect()
@@ -51,8 +52,8 @@ struct ProofHistory {
 }
 
 fn follow_proofs(recording: &Recording, copy: &LogCopy) -> BTreeMap<Proof, ProofHistory> {
-    let earlier =
-        Vec::from_iter(moments(&recording.answer).into_iter().filter_map(|index| copy.try_diagnose(Some(index))));
+    let earlier: Vec<_> =
+        moments(&recording.answer).into_iter().filter_map(|index| copy.try_diagnose(Some(index))).collect();
     let mut histories = BTreeMap::new();
     for (position, answer) in earlier.iter().enumerate() {
         for proof in answer.proofs() {
@@ -75,7 +76,7 @@ fn hindsight_agrees() {
         let log = recording.read();
         check_refutations(recording, &Outcomes::of(&log), tally);
         let prefix = format!("{}: ", recording.name);
-        let listed = Vec::from_iter(list.lines().filter(|line| line.starts_with(&prefix)));
+        let listed: Vec<_> = list.lines().filter(|line| line.starts_with(&prefix)).collect();
         for (proof, history) in follow_proofs(recording, &LogCopy::write(recording, "unpacked", log)) {
             let line = format!("{prefix}{}: entry {}", proof.subject, proof.act);
             let is_accepted = is_blessing || listed.contains(&line.as_str());
@@ -94,6 +95,6 @@ fn hindsight_agrees() {
     });
     println!("{} proofs were withdrawn", withdrawals.len());
     if is_blessing {
-        fs::write(LIST, String::from_iter(withdrawals.into_iter().map(|line| line + "\n"))).unwrap();
+        fs::write(LIST, withdrawals.into_iter().map(|line| line + "\n").collect::<String>()).unwrap();
     }
 }

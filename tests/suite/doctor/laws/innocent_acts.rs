@@ -84,7 +84,11 @@ fn unrelated_acts(model: &Entry, now: Option<i64>) -> Option<Vec<Entry>> {
     job.set("ID", UNRELATED_JOB);
     job.set("Name", UNRELATED_JOB);
     job.set("SubmitTime", now?);
-    job.walk("", &mut |_, part| ["Services", "Scaling"].into_iter().for_each(|field| part.set(field, Nil)));
+    job.walk("", &mut |_, part| {
+        for field in ["Services", "Scaling"] {
+            part.set(field, Nil);
+        }
+    });
     let submission = request.to_entry(model);
     add_unused_meta_key(request.get_mut("Job")?);
     let deploy = request.to_entry(model);
@@ -96,7 +100,7 @@ fn unrelated_acts(model: &Entry, now: Option<i64>) -> Option<Vec<Entry>> {
 fn try_unrelated_acts(recording: &Recording, log: &Playback, tally: &mut Tally) {
     let first = first_free_index(log);
     let mut insertions = Insertions::default();
-    let starts = BTreeSet::from_iter(recording.answer.problems.iter().map(|problem| problem.lead.since.index));
+    let starts: BTreeSet<_> = recording.answer.problems.iter().map(|problem| problem.lead.since.index).collect();
     for start in starts.range(first..).filter_map(|index| log.entries.get(index)) {
         // The model is always the first service, so that the job repeats no change that another job has had.
         let mut earlier = log.entries.range(..start.index);
@@ -111,9 +115,9 @@ fn try_unrelated_acts(recording: &Recording, log: &Playback, tally: &mut Tally) 
     let control = LogCopy::write(recording, "without-later-snapshots", log.clone());
     let original = control.diagnose(None).proofs();
     let altered = copy.diagnose(None).proofs();
-    for subject in BTreeSet::from_iter(recording.answer.problems.iter().map(|problem| &problem.subject)) {
-        let expected = Vec::from_iter(proven_acts(&original, subject).map(|act| insertions.moved(act)));
-        let found = Vec::from_iter(proven_acts(&altered, subject));
+    for subject in recording.answer.problems.iter().map(|problem| &problem.subject).collect::<BTreeSet<_>>() {
+        let expected: Vec<_> = proven_acts(&original, subject).map(|act| insertions.moved(act)).into_iter().collect();
+        let found: Vec<_> = proven_acts(&altered, subject).into_iter().collect();
         tally.check(UNRELATED, expected == found, || {
             let commands = [control.command(), copy.command()].join("\n");
             format!("{}: {subject}: the copy proves entries {found:?}, not {expected:?}\n{commands}", recording.name)
@@ -177,7 +181,7 @@ fn try_harmless_act(recording: &Recording, mut log: Playback, change: &HarmlessC
     let copy = LogCopy::write(recording, change.name, insertions.apply(&log));
     let answer = copy.diagnose(None);
     assert!(answer.complete && !answer.problems.is_empty(), "the copy is broken: {}", copy.command());
-    let proven = Vec::from_iter(causes_of_failures(&answer).filter(|cause| cause.basis == Basis::Proven));
+    let proven: Vec<_> = causes_of_failures(&answer).filter(|cause| cause.basis == Basis::Proven).into_iter().collect();
     for (job, version) in &insertions.versions {
         let innocent = insertions.moved(version.before);
         tally.check(change.rule, proven.iter().all(|cause| cause.index != innocent), || {

@@ -65,10 +65,10 @@ impl Snapshot {
 }
 
 fn check(recording: &Recording, tally: &mut Tally) {
-    let outages = Vec::from_iter(recording.answer.problems.iter().filter(|problem| problem.outage));
+    let outages: Vec<_> = recording.answer.problems.iter().filter(|problem| problem.outage).collect();
     let first = outages.iter().map(|outage| outage.lead.since.index).min().unwrap();
     let indexes = (1..=PARTS).map(|part| first + (recording.answer.at.index - first) * part / PARTS);
-    let snapshots = Vec::from_iter(indexes.filter_map(|index| Snapshot::take(recording, index)));
+    let snapshots: Vec<_> = indexes.filter_map(|index| Snapshot::take(recording, index)).collect();
     for (earlier, later) in snapshots.iter().zip(snapshots.iter().skip(1)) {
         for outage in &outages {
             let (Some(then), Some(now)) = (earlier.start_of(outage), later.start_of(outage)) else { continue };
@@ -80,7 +80,8 @@ fn check(recording: &Recording, tally: &mut Tally) {
                 continue;
             }
             tally.check(NOT_LATER, is_no_later(now, then) && (now.time.is_some() || then.time.is_none()), || {
-                let (path, job) = (recording.path.display(), &outage.subject);
+                let path = recording.path.display();
+                let job = &outage.subject;
                 format!(
                     "{path}: {job} began at {then} by entry {}, and at {now} by entry {}",
                     earlier.index, later.index

@@ -60,9 +60,9 @@ fn check_history(recording: &Recording, shortfalls: &[ShortfallRow], tally: &mut
 }
 
 fn check_stored_problems(recording: &Recording, stored: Vec<ProblemRow>, tally: &mut Tally) {
-    let stored = BTreeSet::from_iter(stored);
-    let diagnosed = BTreeSet::from_iter(recording.answer.problems.iter().map(ProblemRow::of));
-    let different = Vec::from_iter(stored.symmetric_difference(&diagnosed));
+    let stored: BTreeSet<_> = stored.into_iter().collect();
+    let diagnosed: BTreeSet<_> = recording.answer.problems.iter().map(ProblemRow::of).collect();
+    let different: Vec<_> = stored.symmetric_difference(&diagnosed).into_iter().collect();
     tally.check(STORED_PROBLEMS, different.is_empty(), || violation(recording, &format!("{different:?}")));
 }
 
@@ -94,14 +94,15 @@ fn check_listing(recording: &Recording, row: &ShortfallRow, tally: &mut Tally) {
 
 fn check_problem(recording: &Recording, problem: &Problem, ledger: &LedgerTables, tally: &mut Tally) {
     let Some(own) = problem.shortfall.filter(|own| !own.partial) else { return };
-    let lines = Vec::from_iter(ledger.shortfalls.iter().filter(|row| row.overlaps(problem)));
+    let lines: Vec<_> = ledger.shortfalls.iter().filter(|row| row.overlaps(problem)).collect();
     // A history has no lines for a system job, or for the first minute of a start.
     if lines.is_empty() {
         return;
     }
     let describe = || {
-        let lines = String::from_iter(lines.iter().map(|row| format!("\n{} to {}: {}", row.first, row.last, row.text)));
-        let (since, times) = (problem.lead.since, problem.availability);
+        let lines: String = lines.iter().map(|row| format!("\n{} to {}: {}", row.first, row.last, row.text)).collect();
+        let since = problem.lead.since;
+        let times = problem.availability;
         violation(recording, &format!("{} since {since} has {own:?} and {times:?}{lines}", problem.subject))
     };
     let end = recording.answer.at.time;
@@ -132,7 +133,7 @@ fn check_problem(recording: &Recording, problem: &Problem, ledger: &LedgerTables
     }
     let level = |row: &ShortfallRow| (row.facts.least.running + row.facts.unknown, row.facts.least.running);
     let is_as_low = |row: &ShortfallRow| level(row) <= level_of(own);
-    let as_low = Vec::from_iter(lines.iter().filter(|row| is_as_low(row)));
+    let as_low: Vec<_> = lines.iter().filter(|row| is_as_low(row)).collect();
     let is_lowest = as_low.iter().all(|row| level(row) == level_of(own) || !is_within(row));
     tally.check(COUNT, (!as_low.is_empty() || unlisted >= UNLISTED_START_SECONDS) && is_lowest, describe);
     if let Some(seconds) = own.seconds {
@@ -150,7 +151,7 @@ fn level_of(count: Shortfall) -> (i64, i64) {
 fn lowest_shortfalls(problems: &[&Problem]) -> Vec<Shortfall> {
     let working = |problem: &Problem| problem.shortfall.map(level_of);
     let fewest = problems.iter().filter_map(|problem| working(problem)).min();
-    let lowest = Vec::from_iter(problems.iter().filter(|problem| working(problem) == fewest));
+    let lowest: Vec<_> = problems.iter().filter(|problem| working(problem) == fewest).collect();
     let contains = |outer: &Problem, inner: &Problem| {
         outer.lead.since.index < inner.lead.since.index && inner.lead.end() <= outer.lead.end()
     };
@@ -194,7 +195,7 @@ fn is_row_of(row: &[String], problems: &[&Problem]) -> bool {
         (working, unknown) => count == format!("{working} of {}, and {unknown} unknown", own.wanted),
     };
     let shows_downtime = !was_down || lowest[0].working + lowest[0].unknown == 0 || row[1].contains("; 0 of ");
-    let at_count = Vec::from_iter(lowest.iter().filter(|own| own.working == 0 || is_count(own)));
+    let at_count: Vec<_> = lowest.iter().filter(|own| own.working == 0 || is_count(own)).collect();
     // Each problem leaves out a fraction of a second.
     let mut sums = (at_count.iter().filter_map(|own| own.seconds).sum::<u32>()..).take(at_count.len());
     lowest.iter().any(is_count) && shows_downtime && sums.any(|seconds| is_length(least_length, seconds))

@@ -145,7 +145,7 @@ impl<'t> Trial<'t> {
         if doctor.json["complete"] != true {
             return None;
         }
-        let troubled = Vec::from_iter(doctor.of_jobs());
+        let troubled: Vec<_> = doctor.of_jobs().into_iter().collect();
         let chosen = troubled.get(dice_for(backup).next() as usize % troubled.len().max(1));
         let name =
             chosen.map(|one| format!("job:{}/{}", one["namespace"].as_str().unwrap(), one["object"].as_str().unwrap()));
@@ -162,9 +162,10 @@ impl<'t> Trial<'t> {
 
     /// Withholds each table, each namespace, and seeded combinations of them.
     fn variants(&self) -> Vec<Withheld> {
-        let (tables, namespaces) = (self.print.tables(), self.print.namespaces());
-        let mut variants =
-            Vec::from_iter(tables.iter().map(|one| Withheld { tables: [one.clone()].into(), ..Withheld::default() }));
+        let tables = self.print.tables();
+        let namespaces = self.print.namespaces();
+        let mut variants: Vec<_> =
+            tables.iter().map(|one| Withheld { tables: [one.clone()].into(), ..Withheld::default() }).collect();
         variants
             .extend(namespaces.iter().map(|one| Withheld { namespaces: [one.clone()].into(), ..Withheld::default() }));
         let mut dice = dice_for(self.backup);
@@ -186,10 +187,11 @@ impl<'t> Trial<'t> {
         }
         let said = |reply: &Reply| {
             let keys = ["text", "severity", "since", "cause", "repair", "hints", "room"];
-            Vec::from_iter(reply.list("problems").iter().map(|problem| keys.map(|key| problem[key].clone())))
+            reply.list("problems").iter().map(|problem| keys.map(|key| problem[key].clone())).collect::<Vec<_>>()
         };
         tally.check(SAME, said(&printed) == said(&self.doctor) && printed.json["complete"] == true, || {
-            let (own, whole) = (said(&printed), said(&self.doctor));
+            let own = said(&printed);
+            let whole = said(&self.doctor);
             let difference = own.iter().zip(&whole).find(|(own, whole)| own != whole);
             format!("{}: {} {difference:?}", self.backup.display(), printed.json["coverage"]["text"])
         });
@@ -228,13 +230,14 @@ impl<'t> Trial<'t> {
     fn compare_problem(&self, problem: &Value, context: &str, tally: &mut Tally) {
         let describe = || {
             let whole = self.doctor.like(problem).map(|own| format!("\n{} {}", own["severity"], own["text"]));
-            format!("{context}\n{} {}{}", problem["severity"], problem["text"], String::from_iter(whole))
+            format!("{context}\n{} {}{}", problem["severity"], problem["text"], whole.into_iter().collect::<String>())
         };
         let is_as_bad = |whole: &Value| {
             (problem["severity"] != "error" || whole["severity"] == "error")
                 && ["outage", "never_worked"].iter().all(|key| problem[key] != true || whole[key] == true)
         };
-        let same = Vec::from_iter(self.doctor.like(problem).filter(|whole| has_symptom(whole, &problem["check"])));
+        let same: Vec<_> =
+            self.doctor.like(problem).filter(|whole| has_symptom(whole, &problem["check"])).into_iter().collect();
         tally.check(PROBLEM, same.iter().any(|whole| is_as_bad(whole)), describe);
         for act in proofs(problem) {
             tally.check(PROOF, self.doctor.like(problem).flat_map(proofs).any(|proven| proven == act), describe);
@@ -280,8 +283,11 @@ impl<'t> Trial<'t> {
 fn withheld_tables_and_namespaces_add_no_claim() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("state.json");
-    let (mut all, mut in_prints, mut for_tokens) = (0, 0, 0);
-    let (mut backups, mut doubted) = (0, 0);
+    let mut all = 0;
+    let mut in_prints = 0;
+    let mut for_tokens = 0;
+    let mut backups = 0;
+    let mut doubted = 0;
     let mut visible_without_nodes = 0;
     try_law(&[SAME, PROBLEM, PROOF, REPAIR, FIGURE, ALL_CLEAR], &chosen_backups(), |backup, tally| {
         let Some(trial) = Trial::of(backup, &file) else { return };

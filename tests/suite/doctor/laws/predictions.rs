@@ -111,7 +111,7 @@ impl Subscriber for Judge<'_> {
             assert!(!problem.hints.iter().any(|hint| hint.contains("not try again")), "{}", problem.text);
             let id = problem.evidence.jobs.first().unwrap_or(&problem.object);
             let job = JobKey::new(problem.namespace.as_deref().unwrap(), &**id);
-            let allocs = Vec::from_iter(problem.evidence.allocations.iter().map(|id| Id::new(id)));
+            let allocs: Vec<_> = problem.evidence.allocations.iter().map(|id| Id::new(id)).collect();
             let evals = allocs.iter().filter_map(|id| Some(entry.state.alloc(id)?.followup_eval.clone())).collect();
             self.open.entry((job, due)).or_insert(Prediction { made_at: entry.record.index, allocs, evals });
         }

@@ -95,7 +95,7 @@ impl Judge<'_> {
             let number = NUMBER.captures(&said["jobs"]);
             let subjects = match &said["jobs"] {
                 names if number.is_none() && !["", "they"].contains(&names) => {
-                    Vec::from_iter(names.replace(" and ", ", ").split(", ").map(|name| &jobs[name]))
+                    names.replace(" and ", ", ").split(", ").map(|name| &jobs[name]).collect::<Vec<_>>()
                 }
                 _ => jobs.values().collect(),
             };

@@ -63,7 +63,8 @@ fn a_new_raft_db_gets_its_past_only_from_the_log_of_its_own_cluster() {
     let raft = dir.path().join("raft");
     let db = raft.join("raft.db");
     fs::remove_file(&db).unwrap();
-    let (kind, appended_at) = (LogType::Noop, Some(1_798_226_543_000_000_000));
+    let kind = LogType::Noop;
+    let appended_at = Some(1_798_226_543_000_000_000);
     let election = Entry { index: 233, term: 1, kind, data: Vec::new(), appended_at };
     write_entries(&db, Layout::default(), &[election], 1).unwrap();
     assert_eq!(info(0, &raft, "[.first_index, .last_index, [.terms[].term]]"), json!([133, 233, [3, 1]]));

@@ -45,7 +45,9 @@ fn each_entry_is_read_once_there_and_back() {
             let mut reader = Reader::new(&if name.is_empty() { server.raft.clone() } else { server.raft.join(name) });
             server.migrate();
             server.snapshot();
-            (0..undone).for_each(|_| server.dispatch(1));
+            for _ in 0..undone {
+                server.dispatch(1);
+            }
             assert_eq!(reader.read(), None);
             server.go_back(way);
             assert_eq!(reader.read(), (undone > 0).then_some(Index(11)), "{way:?} {name}");
@@ -67,7 +69,11 @@ fn what_the_old_store_got_after_the_last_read_is_not_missed() {
         server.go_back(way);
         for reader in &mut readers {
             assert_eq!(reader.read(), None);
-            assert_eq!(Vec::from_iter(reader.entries.iter().map(|entry| entry.0)), Vec::from_iter(1..=15), "{way:?}");
+            assert_eq!(
+                reader.entries.iter().map(|entry| entry.0).collect::<Vec<_>>(),
+                (1..=15).collect::<Vec<_>>(),
+                "{way:?}"
+            );
         }
     }
 }
@@ -78,7 +84,8 @@ fn brief(lines: &[Value]) -> Vec<String> {
 
 fn history_and_recorder(way: WayBack) {
     let mut server = Migrating::new();
-    let (raft, ledger) = (server.raft.clone(), server.dir.path().join("ledger.db"));
+    let raft = server.raft.clone();
+    let ledger = server.dir.path().join("ledger.db");
     server.migrate();
     server.snapshot();
     server.dispatch(1);
@@ -87,7 +94,8 @@ fn history_and_recorder(way: WayBack) {
     while brief(&history.take(1)) != ["11/3 dispatched"] {}
     server.go_back(way);
     server.dispatch(2);
-    let (lines, term) = (history.terminate(), way.term());
+    let lines = history.terminate();
+    let term = way.term();
     let acts = ["11/3 retracted", "11/T elected", "13/T dispatched", "14/T dispatched"];
     assert_eq!(brief(&lines), acts.map(|act| act.replace('T', &term.to_string())), "{way:?}");
     recorder.terminate();
@@ -108,6 +116,8 @@ fn history_and_recorder(way: WayBack) {
 #[ignore = "runs in CI"]
 fn history_and_the_recorder_take_back_what_the_way_back_undid_and_go_on() {
     std::thread::scope(|scope| {
-        WayBack::ALL.into_iter().for_each(|way| _ = scope.spawn(move || history_and_recorder(way)))
+        for way in WayBack::ALL {
+            scope.spawn(move || history_and_recorder(way));
+        }
     });
 }

@@ -12,7 +12,8 @@ use crate::support::synth::msgpack::Encode;
 #[test]
 #[ignore = "runs in CI"]
 fn no_command_takes_the_gap_of_an_outdated_store_for_a_restore() {
-    let (path, dir) = (recording("invented-restore"), tempfile::tempdir().unwrap());
+    let path = recording("invented-restore");
+    let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     for args in [&["audit", "--db", &ledger][..], &["info"], &["history"], &["logs"]] {
         let ran = run_to(3, &[args, &[&path]].concat());
@@ -58,7 +59,8 @@ fn after_snapshot(last_write: u64) -> Migrating {
 
 #[test]
 fn the_last_write_of_the_snapshot_tells_what_a_gap_is() {
-    let (gap, both) = (json!([{"first": 6, "last": 9}]), "[.gaps, .restores]");
+    let gap = json!([{"first": 6, "last": 9}]);
+    let both = "[.gaps, .restores]";
     assert_eq!(info(0, &after_snapshot(8).raft, both), json!([[], [9]]));
     assert_eq!(info(3, &after_snapshot(9).raft, both), json!([gap, null]));
     assert_eq!(info(3, &after_snapshot(4).raft, both), json!([gap, [9]]));
@@ -67,7 +69,8 @@ fn the_last_write_of_the_snapshot_tells_what_a_gap_is() {
 #[test]
 fn a_follower_that_lagged_before_a_restore_has_a_gap_and_a_restore() {
     let server = after_snapshot(4);
-    let (raft, ledger) = (server.raft.to_str().unwrap(), server.dir.path().join("ledger.db"));
+    let raft = server.raft.to_str().unwrap();
+    let ledger = server.dir.path().join("ledger.db");
     let lines = run(&["history", "--since", "6", "--format", "ndjson", raft]).ndjson();
     let brief: Vec<Value> = lines.iter().take(2).map(|line| json!([line["index"], line["kind"]])).collect();
     assert_eq!(brief, [json!([8, "gap"]), json!([9, "restored"])]);

@@ -50,7 +50,8 @@ struct Migrating {
 impl Migrating {
     /// On `raft.db`, with entries 1 to 5 of term 2.
     fn new() -> Self {
-        let (dir, log) = (tempfile::tempdir().unwrap(), Dispatches::new(1000));
+        let dir = tempfile::tempdir().unwrap();
+        let log = Dispatches::new(1000);
         let raft = dir.path().join("raft");
         fs::create_dir(&raft).unwrap();
         let bolt = StandInServer::new(&raft, Backend::Bolt);

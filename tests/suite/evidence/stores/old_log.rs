@@ -23,8 +23,8 @@ fn it_is_replayed_as_0_8_and_says_so() {
 
 #[test]
 fn its_keys_show_its_age_and_outrank_an_old_node() {
-    let (log, dir) =
-        (fs::read_to_string(fixture("servers/stores/very-old-log.ndjson")).unwrap(), tempfile::tempdir().unwrap());
+    let log = fs::read_to_string(fixture("servers/stores/very-old-log.ndjson")).unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let said = |log: &str| {
         let path = dir.path().join("log.ndjson");
         fs::write(&path, log).unwrap();

@@ -47,7 +47,7 @@ fn every_option_has_a_sample() {
     let tables = Tables::read();
     let mut tally = Tally::default();
     for (command, options) in declared_options() {
-        let forms = Vec::from_iter(tables.forms.iter().filter(|form| form.command() == command));
+        let forms: Vec<_> = tables.forms.iter().filter(|form| form.command() == command).collect();
         tally.require(!forms.is_empty(), "add this command to laws/options/forms.txt", &[&command]);
         for option in options {
             let has_sample = forms.iter().all(|form| !tables.samples(form, &option).is_empty());
@@ -138,6 +138,6 @@ impl OptionCase<'_> {
             tried.push(format!("{line}  # exits with {:?}", with.code));
         }
         let complaint = format!("{} changes nothing, and no message names it", self.name());
-        tally.require(false, &complaint, &Vec::from_iter(tried.iter().map(String::as_str)));
+        tally.require(false, &complaint, &tried.iter().map(String::as_str).collect::<Vec<_>>());
     }
 }

@@ -118,7 +118,7 @@ fn written_files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         if content.starts_with(b"SQLite format") {
             let ledger = StoredLedger::open(&path);
             let tables = ledger.tables().into_iter().map(|table| ledger.select(&format!("SELECT * FROM {table}")));
-            content = Value::from_iter(tables).to_string().into_bytes();
+            content = tables.into_iter().collect::<Value>().to_string().into_bytes();
         }
         files.insert(path, content);
     }

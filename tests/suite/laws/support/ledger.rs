@@ -23,12 +23,12 @@ impl StoredLedger {
 
     pub fn select(&self, sql: &str) -> Vec<Value> {
         let mut statement = self.0.prepare(sql).unwrap();
-        let columns = Vec::from_iter(statement.column_names().into_iter().map(str::to_owned));
+        let columns: Vec<_> = statement.column_names().into_iter().map(str::to_owned).collect();
         let mut cursor = statement.query([]).unwrap();
         let mut rows = Vec::new();
         while let Some(row) = cursor.next().unwrap() {
             let cells = columns.iter().enumerate().map(|(at, name)| (name.clone(), cell(row.get_ref_unwrap(at))));
-            rows.push(Value::Object(Map::from_iter(cells)));
+            rows.push(Value::Object(cells.into_iter().collect::<Map<_, _>>()));
         }
         rows
     }

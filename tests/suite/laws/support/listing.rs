@@ -59,7 +59,7 @@ impl Listing {
             Listing::Doctor | Listing::Logs => &[],
         };
         let ids = keys.iter().map(|key| &row[*key]).filter(|id| !text(id).is_empty());
-        let mut jobs = Vec::from_iter(ids.map(|id| job_name(&row["namespace"], id)));
+        let mut jobs: Vec<_> = ids.map(|id| job_name(&row["namespace"], id)).into_iter().collect();
         if self == Listing::Audit && row["cause"]["job"].is_string() {
             jobs.push(job_name(&row["cause"]["namespace"], &row["cause"]["job"]));
         }
@@ -114,8 +114,8 @@ pub fn require_part(trial: &mut Trial<'_>, part: &Rows, whole: &Rows, belongs: &
     if part.refusal.is_some() {
         return;
     }
-    let needed = Vec::from_iter(whole.values.iter().filter(|row| belongs(row) == Belongs::Yes).cloned());
-    let allowed = Vec::from_iter(whole.values.iter().filter(|row| belongs(row) != Belongs::No).cloned());
+    let needed: Vec<_> = whole.values.iter().filter(|row| belongs(row) == Belongs::Yes).cloned().collect();
+    let allowed: Vec<_> = whole.values.iter().filter(|row| belongs(row) != Belongs::No).cloned().collect();
     let lines = [part.line.as_str(), whole.line.as_str()];
     trial.tally.require_within("selected rows are missing", &needed, &part.values, &lines);
     trial.tally.require_within("rows are new or not selected", &part.values, &allowed, &lines);

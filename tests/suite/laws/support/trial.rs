@@ -72,12 +72,12 @@ impl Trial<'_> {
     }
 
     pub fn one<T>(&mut self, cases: impl IntoIterator<Item = T>) -> Option<T> {
-        self.draw(1, Vec::from_iter(cases)).pop()
+        self.draw(1, cases.into_iter().collect::<Vec<_>>()).pop()
     }
 
     /// Draws `count` cases for a sample, and more for an exhaustive run.
     pub fn some<T>(&mut self, count: usize, cases: impl IntoIterator<Item = T>) -> Vec<T> {
-        self.draw(if is_exhaustive() { count * WIDENING } else { count }, Vec::from_iter(cases))
+        self.draw(if is_exhaustive() { count * WIDENING } else { count }, cases.into_iter().collect::<Vec<_>>())
     }
 
     fn draw<T>(&mut self, count: usize, mut cases: Vec<T>) -> Vec<T> {
@@ -93,7 +93,7 @@ impl Trial<'_> {
 
     /// Draws two moments in order. They can be equal.
     pub fn span(&mut self) -> (u64, u64) {
-        let moments = self.draw(2, Vec::from_iter(self.recording.moments()));
+        let moments = self.draw(2, self.recording.moments().into_iter().collect::<Vec<_>>());
         (*moments.iter().min().unwrap(), *moments.iter().max().unwrap())
     }
 }

@@ -55,7 +55,9 @@ impl Log for CutLog {
 /// A replay of the whole log stands in for each snapshot.
 pub fn ledger_of(log: &str, cuts: &[Cut]) -> TestLedger {
     println!("{log}: {cuts:?}");
-    let (ledger, path, types) = (TestLedger::new(), fixture(log), MessageTypes::new());
+    let ledger = TestLedger::new();
+    let path = fixture(log);
+    let types = MessageTypes::new();
     for cut in cuts {
         let mut replay =
             ReplaySource::open(path.as_ref(), ()).unwrap().replay(&ReplayPlan::default(), ()).unwrap().unwrap();
@@ -82,7 +84,8 @@ fn between(dice: &mut Dice, low: u64, high: u64) -> u64 {
 /// Cuts a log into a few copies whose entries overlap.
 fn cut_up(dice: &mut Dice, last: u64) -> Vec<Cut> {
     // The first copy reaches the cluster's ID.
-    let ends = Vec::from_iter((0..4).map(|_| between(dice, 20, last)).chain([last]).collect::<BTreeSet<_>>());
+    let ends: Vec<_> =
+        (0..4).map(|_| between(dice, 20, last)).chain([last]).collect::<BTreeSet<_>>().into_iter().collect();
     let later = ends.windows(2).map(|ends| {
         let first = between(dice, ends[0].saturating_sub(40).max(2), ends[0]);
         Cut { first, base: between(dice, first - 1, ends[1]), last: ends[1] }
@@ -92,7 +95,9 @@ fn cut_up(dice: &mut Dice, last: u64) -> Vec<Cut> {
 
 fn shuffled(dice: &mut Dice, cuts: &[Cut]) -> Vec<Cut> {
     let mut cuts = cuts.to_vec();
-    (1..cuts.len()).for_each(|at| cuts.swap(at, dice.below(at + 1)));
+    for at in 1..cuts.len() {
+        cuts.swap(at, dice.below(at + 1));
+    }
     cuts
 }
 

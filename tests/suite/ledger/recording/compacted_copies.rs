@@ -38,7 +38,7 @@ const WRONG_COUNTS: &str = "SELECT namespace, object, idx, until_idx, cause_idx 
                              WHERE check_name = 'wrong_count' ORDER BY 1, 2, 3";
 
 fn facts(ledger: &TestLedger) -> BTreeSet<String> {
-    FACTS.iter().flat_map(|sql| Vec::from_iter(ledger.query(sql).lines().map(str::to_owned))).collect()
+    FACTS.iter().flat_map(|sql| ledger.query(sql).lines().map(str::to_owned).collect::<Vec<_>>()).collect()
 }
 
 /// The recordings are of this version, and a short copy would leave it to a guess.
@@ -74,10 +74,10 @@ impl CompactedCopy {
 
 /// Adds the facts of all copies together to `recovered`, and returns the number of true facts that they proved alone.
 fn try_law(log: &RecordedLog, truth: &BTreeSet<String>, copies: &[CompactedCopy], recovered: &mut FactTally) -> usize {
-    let folders = Vec::from_iter(copies.iter().map(|copy| copy.cut_from(log)));
+    let folders: Vec<_> = copies.iter().map(|copy| copy.cut_from(log)).collect();
     let ledger = ledger_of(&folders);
     let together = facts(&ledger);
-    let alone = BTreeSet::from_iter(folders.iter().flat_map(|folder| facts(&ledger_of([folder]))));
+    let alone: BTreeSet<_> = folders.iter().flat_map(|folder| facts(&ledger_of([folder]))).collect();
     let proven = &alone & truth;
     assert_eq!(&proven - &together, BTreeSet::new(), "lost with {copies:?}");
     assert_eq!(&together - truth, BTreeSet::new(), "false with {copies:?}");
@@ -127,7 +127,7 @@ fn holds_for_three_copies_in_any_order() {
     ] {
         let log = RecordedLog::open(name);
         let truth = truth(&log, u64::MAX);
-        let snapshots = Vec::from_iter(log.snapshots.range(100..).map(|(index, _)| *index));
+        let snapshots: Vec<_> = log.snapshots.range(100..).map(|(index, _)| *index).collect();
         let mut dice = Dice(seed(SEED));
         let mut proven = 0;
         let mut recovered = FactTally::default();

@@ -78,13 +78,14 @@ struct Cluster {
 
 impl Cluster {
     fn recorded(logs: &[&str]) -> Self {
-        let servers = Vec::from_iter(logs.iter().map(|name| Playback::of(&[name])));
+        let servers: Vec<_> = logs.iter().map(|name| Playback::of(&[name])).collect();
         Cluster { last: servers.iter().map(Playback::last_index).min().unwrap(), servers }
     }
 
     /// Each copy replays from where an earlier one has come. Shuffling them makes gaps that are filled later.
     fn draw_copies(&self, dice: &mut Dice) -> Vec<LogCopy> {
-        let (mut copies, mut covered) = (Vec::new(), 0);
+        let mut copies = Vec::new();
+        let mut covered = 0;
         while covered < self.last {
             let server = dice.below(self.servers.len());
             let base = self.servers[server].snapshot_indexes().into_iter().rfind(|at| *at <= covered).unwrap_or(0);
@@ -110,7 +111,8 @@ impl Cluster {
 
     /// Returns a line for each row that breaks the law.
     fn violations(&self, copies: &[LogCopy], recovered: &mut FactTally) -> Vec<String> {
-        let (ledger, unbroken) = (TestLedger::new(), self.unbroken_ledger());
+        let ledger = TestLedger::new();
+        let unbroken = self.unbroken_ledger();
         let true_counts = rows(&unbroken, COUNTS_BY_ENTRY);
         let mut found = Vec::new();
         for (added, &copy) in copies.iter().enumerate() {
@@ -121,7 +123,8 @@ impl Cluster {
         }
         found.extend(ledger.query(DISPUTED).lines().map(|entry| format!("disputed: {entry}")));
         for sql in SAME.iter().chain(&NO_MORE) {
-            let (ours, theirs) = (rows(&ledger, sql), rows(&unbroken, sql));
+            let ours = rows(&ledger, sql);
+            let theirs = rows(&unbroken, sql);
             found.extend(ours.difference(&theirs).map(|row| format!("extra: {}", row.text)));
             if SAME.contains(sql) {
                 found.extend(theirs.difference(&ours).map(|row| format!("missing: {}", row.text)));
@@ -166,7 +169,7 @@ fn rows(ledger: &TestLedger, sql: &str) -> BTreeSet<Row> {
 /// Returns the ranges between the copies, as [`GAPS`] prints them.
 fn missing_entries(copies: &[LogCopy]) -> String {
     let held = copies.iter().flat_map(|copy| (copy.base + 1).saturating_sub(copy.trailing)..=copy.last);
-    let held = Vec::from_iter(BTreeSet::from_iter(held));
+    let held: Vec<_> = held.into_iter().collect::<BTreeSet<_>>().into_iter().collect();
     let gaps = held.windows(2).filter(|pair| pair[0] + 1 < pair[1]);
     gaps.map(|pair| format!("{}|{}\n", pair[0] + 1, pair[1] - 1)).collect()
 }
@@ -202,7 +205,8 @@ fn answers_across(first: u64, middle: u64, last: u64, sql: &str) -> [String; 2] 
     let snapshots = cluster.servers[0].snapshot_indexes();
     let [first, middle] = [first, middle].map(|at| *snapshots.iter().rfind(|base| **base <= at).unwrap());
     let copy = |base, last| LogCopy { server: 0, base, trailing: 1, last };
-    let (earlier, later) = (copy(first, middle), copy(middle, last));
+    let earlier = copy(first, middle);
+    let later = copy(middle, last);
     [[earlier, later], [later, earlier]].map(|copies| {
         let ledger = TestLedger::new();
         for copy in copies {
@@ -229,7 +233,8 @@ fn problems_that_no_snapshot_shows_go_on_in_the_next_copy() {
 #[test]
 #[ignore = "runs in CI"]
 fn the_copy_that_fills_a_gap_completes_a_restart_across_it() {
-    let (cluster, ledger) = (Cluster::recorded(&SERVERS[..1]), TestLedger::new());
+    let cluster = Cluster::recorded(&SERVERS[..1]);
+    let ledger = TestLedger::new();
     let add = |base, last| {
         cluster.add(&ledger, LogCopy { server: 0, base, trailing: 1, last });
         ledger.query("SELECT text FROM event WHERE job = 'api' AND until_idx NOT NULL")
@@ -241,7 +246,8 @@ fn the_copy_that_fills_a_gap_completes_a_restart_across_it() {
 
 #[test]
 fn a_problem_that_ended_in_a_gap_is_closed_by_the_copy_that_fills_it() {
-    let (cluster, ledger) = (Cluster::recorded(&SERVERS[..1]), TestLedger::new());
+    let cluster = Cluster::recorded(&SERVERS[..1]);
+    let ledger = TestLedger::new();
     for (base, last) in [(306, 370), (433, 450), (329, 440), (433, 460)] {
         cluster.add(&ledger, LogCopy { server: 0, base, trailing: 1, last });
     }
@@ -250,7 +256,8 @@ fn a_problem_that_ended_in_a_gap_is_closed_by_the_copy_that_fills_it() {
 
 /// The job `report` fails at entry 278, and is collected at entry 407. Returns the end of its problem.
 fn end_of_collected_failure(copies: &[(u64, u64, u64)]) -> String {
-    let (cluster, ledger) = (Cluster::recorded(&SERVERS[..1]), TestLedger::new());
+    let cluster = Cluster::recorded(&SERVERS[..1]);
+    let ledger = TestLedger::new();
     for &(base, trailing, last) in copies {
         cluster.add(&ledger, LogCopy { server: 0, base, trailing, last });
     }
@@ -295,7 +302,9 @@ fn a_failure_ends_a_day_after_a_collection_that_was_never_replayed() {
         (&[newer(410), older, newer(412)], "411||\n"),
     ] {
         let ledger = TestLedger::new();
-        copies.iter().for_each(|copy| cluster.add(&ledger, *copy));
+        for copy in copies.iter() {
+            cluster.add(&ledger, *copy);
+        }
         assert_eq!(ledger.query(sql), expected, "{copies:?}");
     }
 }
@@ -315,13 +324,15 @@ fn a_later_gap_does_not_delay_the_end_of_a_collected_failure() {
 
 #[test]
 fn a_job_that_is_gone_after_a_gap_has_the_same_end_in_either_order() {
-    let (earlier, later) = ((386, 1, 390), (409, 1, 412));
+    let earlier = (386, 1, 390);
+    let later = (409, 1, 412);
     assert_eq!([[earlier, later], [later, earlier]].map(|copies| end_of_collected_failure(&copies)), ["409\n"; 2]);
 }
 
 #[test]
 fn an_older_copy_leaves_a_restart_alone_whose_labels_the_ledger_lacks() {
-    let (cluster, ledger) = (Cluster::recorded(&SERVERS[..1]), TestLedger::new());
+    let cluster = Cluster::recorded(&SERVERS[..1]);
+    let ledger = TestLedger::new();
     cluster.add(&ledger, LogCopy { server: 0, base: 0, trailing: 0, last: 185 });
     ledger.query("DELETE FROM restart_write");
     cluster.add(&ledger, LogCopy { server: 0, base: 0, trailing: 0, last: 130 });

@@ -36,7 +36,8 @@ struct Cut {
 
 impl Cut {
     fn record(&self, playback: &Playback) -> TestLedger {
-        let (ledger, (earlier, mut server)) = (TestLedger::new(), server(Backend::Bolt));
+        let ledger = TestLedger::new();
+        let (earlier, mut server) = server(Backend::Bolt);
         playback.install(&mut server, 0, 0, self.last_before);
         let later = || playback.compacted(self.snapshot, self.trailing, self.snapshot + 1);
         let logs = match self.arrival {
@@ -47,7 +48,9 @@ impl Cut {
                 vec![earlier]
             }
         };
-        logs.iter().for_each(|log| _ = ledger.add(&["--allow-incomplete", log.path().to_str().unwrap()]));
+        for log in logs.iter() {
+            ledger.add(&["--allow-incomplete", log.path().to_str().unwrap()]);
+        }
         ledger
     }
 }
@@ -63,7 +66,8 @@ fn time(mark: &Value) -> Timestamp {
 /// Says what is false about the latest start of a problem that the snapshot was the first to show.
 fn mistaken_start(problem: &Value, truth: &[Value]) -> Option<String> {
     let is_same = |real: &&Value| ["namespace", "object", "check", "open"].iter().all(|key| real[key] == problem[key]);
-    let (bound, start) = (&problem["since"], &truth.iter().find(is_same)?["since"]);
+    let bound = &problem["since"];
+    let start = &truth.iter().find(is_same)?["since"];
     let is_late = start["index"].as_u64() > bound["index"].as_u64()
         || (bound["time"].is_string() && start["time"].is_string() && time(start) > time(bound) + REPORT_DELAY);
     is_late.then(|| format!("{}: began by {bound}, but in truth at {start}", problem["text"]))
@@ -79,7 +83,9 @@ fn is_on_probation(problem: &Value, recovered: &Value) -> bool {
 /// Says what is false about a problem that was open when the gap began. `truth` has the problems of the whole log.
 fn mistake(problem: &Value, truth: &[Value]) -> Option<String> {
     let real = truth.iter().find(|real| real["id"] == problem["id"])?;
-    let (until, earliest, end) = (&problem["until"], &problem["earliest_end"], &real["until"]);
+    let until = &problem["until"];
+    let earliest = &problem["earliest_end"];
+    let end = &real["until"];
     let is_true = match (until.is_null(), end.is_null()) {
         (true, true) => true,
         (true, false) if is_on_probation(problem, end) => true,
@@ -102,7 +108,9 @@ fn bounds_contain_the_true_end_and_no_disproved_problem_stays_open() {
         &["incidents/night-2/server.tar.gz", "incidents/night-2/backup.snap"],
         &["incidents/blame/raft.tar.zst", "incidents/blame/backup.snap"],
     ];
-    let (mut dice, mut mistakes, mut bounded) = (Dice(seed(58)), Vec::new(), 0);
+    let mut dice = Dice(seed(58));
+    let mut mistakes = Vec::new();
+    let mut bounded = 0;
     for names in recordings.into_iter().take(if full() { 4 } else { 2 }) {
         let playback = Playback::of(names);
         let mut snapshots = playback.snapshot_indexes();
@@ -111,9 +119,10 @@ fn bounds_contain_the_true_end_and_no_disproved_problem_stays_open() {
             let snapshot = snapshots[dice.below(snapshots.len())];
             let last_before = snapshot - 30 - dice.below(snapshot as usize * 2 / 3) as u64;
             let trailing = if snapshot == playback.last_index() { 1 } else { [0, 20][dice.below(2)] };
-            let (cut, last) =
-                (Cut { last_before, snapshot, trailing, arrival }, playback.last_index().min(snapshot + 1));
-            let (recorded, truth) = (problems(&cut.record(&playback).path, last), problems(&fixture(names[0]), last));
+            let cut = Cut { last_before, snapshot, trailing, arrival };
+            let last = playback.last_index().min(snapshot + 1);
+            let recorded = problems(&cut.record(&playback).path, last);
+            let truth = problems(&fixture(names[0]), last);
             let is_before = |mark: &Value| mark["index"].as_u64().is_some_and(|index| index <= last_before);
             for problem in recorded.iter().filter(|one| one["open"] == true && one["since"]["or_earlier"] == true) {
                 mistakes.extend(mistaken_start(problem, &truth).map(|text| format!("{} {cut:?}: {text}", names[0])));
@@ -143,7 +152,8 @@ fn a_run_between_two_crashes_proves_no_end() {
 /// Another server's ledger shows that `mail` recovered at 11:09:51.
 #[test]
 fn the_time_that_an_older_recorder_gave_the_end_of_a_gap_is_corrected() {
-    let (ledger, packed) = (TestLedger::new(), File::open(fixture("reports/gap-end-time/gap.db.xz")).unwrap());
+    let ledger = TestLedger::new();
+    let packed = File::open(fixture("reports/gap-end-time/gap.db.xz")).unwrap();
     std::io::copy(&mut lzma_rust2::XzReader::new(packed, true), &mut File::create(&ledger.path).unwrap()).unwrap();
     let whole = ledger.portable_answer(3, "doctor --all mail");
     // Just after the gap, `mail` has not yet run for ten minutes.

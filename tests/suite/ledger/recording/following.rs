@@ -83,7 +83,9 @@ impl Scene {
 
     fn grow(&mut self, entries: usize) {
         let mut transaction = Transaction::default();
-        self.history.by_ref().take(entries).for_each(|entry| put(&mut transaction, &entry));
+        for entry in self.history.by_ref().take(entries) {
+            put(&mut transaction, &entry);
+        }
         Db::open(self.log.as_ref()).unwrap().commit(transaction).unwrap();
     }
 
@@ -132,9 +134,12 @@ fn a_recorder_that_is_killed_and_restarted_writes_the_ledger_of_one_run() {
 #[ignore = "slow"]
 fn after_each_commit_the_ledger_has_the_problems_of_the_log() {
     const STEP: usize = 110;
-    let (mut playback, ledger) = (Playback::of(&["night-1/server.tar.gz"]), TestLedger::new());
-    let (whole, (dir, mut server)) = (fixture("night-1/server.tar.gz"), server(Backend::Bolt));
-    let (end, mut compared) = (playback.last_index(), 0);
+    let mut playback = Playback::of(&["night-1/server.tar.gz"]);
+    let ledger = TestLedger::new();
+    let whole = fixture("night-1/server.tar.gz");
+    let (dir, mut server) = server(Backend::Bolt);
+    let end = playback.last_index();
+    let mut compared = 0;
     playback.play(STEP, &mut server, u64::MAX);
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
     command.args(["record", &ledger.path]).arg(dir.path());
@@ -156,7 +161,8 @@ fn after_each_commit_the_ledger_has_the_problems_of_the_log() {
 #[test]
 #[ignore = "slow"]
 fn a_snapshot_that_arrives_while_it_runs_has_its_own_time() {
-    let (playback, ledger) = (Playback::of(&["incidents/collections/raft.tar.xz"]), TestLedger::new());
+    let playback = Playback::of(&["incidents/collections/raft.tar.xz"]);
+    let ledger = TestLedger::new();
     let (dir, mut server) = server(Backend::Bolt);
     playback.install(&mut server, 0, 0, 683);
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
@@ -173,7 +179,8 @@ fn a_snapshot_that_arrives_while_it_runs_has_its_own_time() {
 fn a_recorder_that_runs_into_a_gap_counts_as_a_new_one_does() {
     let playback = Playback::of(&["compacted/parts/busy.tar.xz"]);
     let snapshot = *playback.snapshots.range(1000..).next().unwrap().0;
-    let (stalled, restarted) = (TestLedger::new(), TestLedger::new());
+    let stalled = TestLedger::new();
+    let restarted = TestLedger::new();
     let (dir, mut server) = server(Backend::Bolt);
     let log = dir.path().to_str().unwrap();
     playback.install(&mut server, 0, 0, 20);
@@ -217,7 +224,9 @@ fn entries_that_a_new_leader_overwrites_leave_the_ledger() {
     let recorder = scene.record();
     scene.wait_for(300);
     let mut transaction = Transaction::default();
-    (251..=300_u64).for_each(|index| transaction.delete("logs", &index.to_be_bytes()));
+    for index in 251..=300_u64 {
+        transaction.delete("logs", &index.to_be_bytes());
+    }
     put(&mut transaction, &Entry { index: 250, term: 9, kind: LogType::Noop, data: Vec::new(), appended_at: None });
     Db::open(scene.log.as_ref()).unwrap().commit(transaction).unwrap();
     scene.wait_for(250);
@@ -230,7 +239,8 @@ fn entries_that_a_new_leader_overwrites_leave_the_ledger() {
 fn a_file_that_cannot_grow_gets_a_clear_error_and_loses_nothing() {
     let mut scene = Scene::new();
     scene.ledger.add(&[&scene.log]);
-    let (before, blocks) = (scene.ledger.query(ACTS), fs::metadata(&scene.ledger.path).unwrap().len() / 1024);
+    let before = scene.ledger.query(ACTS);
+    let blocks = fs::metadata(&scene.ledger.path).unwrap().len() / 1024;
     scene.grow(1500);
     let messages = scene.audit(&format!("trap '' XFSZ; ulimit -f {blocks};"), "--quiet").ends_with(2);
     assert!(messages.contains("full disk") && messages.contains("intact"), "{messages}");
@@ -272,7 +282,8 @@ fn a_recorder_whose_files_are_removed_or_replaced_says_so_and_stops() {
         scene.wait_for(300);
         scene.grow(1);
         scene.wait_for(301);
-        let (path, other) = (format!("{}{suffix}", scene.ledger.path), scene.ledger.dir.path().join("other"));
+        let path = format!("{}{suffix}", scene.ledger.path);
+        let other = scene.ledger.dir.path().join("other");
         fs::write(&other, "").unwrap();
         if fate == "removed" { fs::remove_file(&path) } else { fs::rename(other, &path) }.unwrap();
         let messages = recorder.ends_with(2);

@@ -42,7 +42,7 @@ fn only_answers_that_touch_a_gap_exit_with_3() {
         (0, "spec ancient"),
         (2, "history nobody --since 943"),
     ] {
-        let ran = ledger.answer(code, &Vec::from_iter(line.split(' ')));
+        let ran = ledger.answer(code, &line.split(' ').collect::<Vec<_>>());
         assert_eq!(ran.stderr.contains(LACKS), code == 3, "{line}: {}", ran.stderr);
     }
     assert!(ledger.answer(0, &["history", "--allow-incomplete"]).stdout.contains("lacks entries 766 to 942"));
@@ -102,14 +102,17 @@ fn older_schemas_know_their_gaps_and_can_be_filled() {
     let whole = TestLedger::of(&["run-1", "run-2-missed", "run-3", "run-4"]);
     for (schema, gap) in [(7, "766 to 1038"), (8, "766 to 942")] {
         let (dir, path) = released(schema, "run-1-and-4");
-        let (before, ledger) = (fs::read(&path).unwrap(), TestLedger { dir, path });
+        let before = fs::read(&path).unwrap();
+        let ledger = TestLedger { dir, path };
         assert!(
             ledger.answer(3, &["history"]).stderr.contains(gap) && ledger.answer(3, &["info"]).stdout.contains(gap)
         );
         assert!(fs::read(&ledger.path).unwrap() == before);
         ledger.add(&[&copy("run-1")]);
         assert!(ledger.answer(3, &["info"]).stdout.contains(gap));
-        ["run-4", "run-3", "run-2-missed"].iter().for_each(|name| _ = ledger.add(&[&copy(name)]));
+        for name in ["run-4", "run-3", "run-2-missed"].iter() {
+            ledger.add(&[&copy(name)]);
+        }
         assert_eq!(ledger.answer(0, &["history"]).stdout, whole.answer(0, &["history"]).stdout);
     }
     run_to(0, &["info", &released(8, "restore").1]);

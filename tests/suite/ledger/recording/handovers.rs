@@ -16,7 +16,8 @@ use crate::support::synth::write_bolt;
 
 /// Adds a log to a ledger, with a handover after every `entries` entries.
 fn add(ledger: &TestLedger, log: &str, entries: usize) {
-    let (source, types) = (ReplaySource::open(log.as_ref(), ()).unwrap(), MessageTypes::new());
+    let source = ReplaySource::open(log.as_ref(), ()).unwrap();
+    let types = MessageTypes::new();
     let mut replay = source.replay(&ReplayPlan::default(), ()).unwrap().unwrap();
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
@@ -47,12 +48,14 @@ const REVISIONS: &str = "SELECT check_name, namespace, object, since_idx, min(id
 fn assert_handovers_change_nothing(start: impl Fn() -> TestLedger, logs: &[String]) -> TestLedger {
     let [at_once, piecemeal] = [usize::MAX, 3].map(|entries| {
         let ledger = start();
-        logs.iter().for_each(|log| add(&ledger, log, entries));
+        for log in logs.iter() {
+            add(&ledger, log, entries);
+        }
         ledger
     });
     assert_ne!(at_once.query("SELECT count(*) FROM event"), "0\n");
     let queries = every_table(&at_once);
-    piecemeal.assert_like(&at_once, &Vec::from_iter(queries.lines().chain([REVISIONS, super::ACTS])));
+    piecemeal.assert_like(&at_once, &queries.lines().chain([REVISIONS, super::ACTS]).collect::<Vec<_>>());
     piecemeal
 }
 

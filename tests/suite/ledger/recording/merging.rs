@@ -45,7 +45,9 @@ fn shared_entries_link_a_log_whose_only_snapshot_is_another_clusters_backup() {
     let [later, earlier] = [dir.path().to_str().unwrap(), &fixture("servers/three_servers/restore-deleted.tar.xz")];
     let [forwards, backwards] = [[earlier, later], [later, earlier]].map(|logs| {
         let ledger = TestLedger::new();
-        logs.iter().chain(&logs).for_each(|log| _ = ledger.add(&[log]));
+        for log in logs.iter().chain(&logs) {
+            ledger.add(&[log]);
+        }
         ledger
     });
     forwards.assert_like(&backwards, &[ACTS, "SELECT * FROM meta WHERE key GLOB 'cluster*'"]);
@@ -66,7 +68,8 @@ fn another_inferred_version_is_no_upgrade() {
 #[test]
 #[ignore = "slow"]
 fn the_steps_of_a_restart_are_stored_once_and_folded_only_for_their_job() {
-    let (ledger, log) = (TestLedger::new(), fixture("oracles/real-2.0.5/s1"));
+    let ledger = TestLedger::new();
+    let log = fixture("oracles/real-2.0.5/s1");
     for last in ["60", "75", "90", "120", "303"] {
         ledger.add(&["--until", last, &log]);
     }
@@ -83,7 +86,9 @@ fn the_steps_of_a_restart_are_stored_once_and_folded_only_for_their_job() {
 fn a_token_that_only_another_copy_knows_is_named() {
     // The token sends entry 18. A real log up to there is followed by its deletion.
     let accessor = history(&["--by", "9eb97794", &copy("small")])[0]["accessor"].as_str().unwrap().to_owned();
-    let (mut entries, deleted, whole) = (Vec::new(), 19, TestLedger::new());
+    let mut entries = Vec::new();
+    let deleted = 19;
+    let whole = TestLedger::new();
     let mut add = |index, kind, data| entries.push(Entry { index, term: 2, kind, data, appended_at: None });
     let real = raftscope::replay::open(copy("small").as_ref()).unwrap().log;
     real.entries(Index(1)..=Index(18), &mut |record| match record.kind {
@@ -108,7 +113,8 @@ fn a_token_that_only_another_copy_knows_is_named() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_deleted_token_and_a_purged_node_are_found_by_name() {
-    let (ledger, log) = (TestLedger::new(), fixture("history/acts/1.11.3.tar.xz"));
+    let ledger = TestLedger::new();
+    let log = fixture("history/acts/1.11.3.tar.xz");
     ledger.add(&[&log]);
     assert_eq!(history(&["short", &ledger.path]), history(&["short", &log]));
     assert!(ledger.answer(0, &["history", "n1"]).stdout.contains("node n1 purged"));
@@ -120,7 +126,9 @@ fn no_secret_is_in_a_ledger_without_specifications() {
     run_to(0, &["audit", "--exit-zero", "--db", &ledger.path, &fixture("oracles/secrets")]);
     assert_ne!(ledger.query("SELECT count(*) FROM token"), "0\n");
     let file = String::from_utf8_lossy(&fs::read(&ledger.path).unwrap()).into_owned();
-    planted_secrets().iter().for_each(|secret| assert!(!file.contains(secret), "{secret}"));
+    for secret in planted_secrets().iter() {
+        assert!(!file.contains(secret), "{secret}");
+    }
 }
 
 #[test]
@@ -141,7 +149,9 @@ fn the_log_with_the_later_leader_wins_in_either_order() {
         expected.add(&[&winner]);
         for logs in [[&loser, &winner], [&winner, &loser]] {
             let ledger = TestLedger::new();
-            logs.iter().for_each(|log| _ = ledger.add(&[log]));
+            for log in logs.iter() {
+                ledger.add(&[log]);
+            }
             ledger.assert_like(&expected, &["SELECT * FROM entry", ACTS, GAPS, TIMELINE]);
         }
     }
@@ -149,7 +159,8 @@ fn the_log_with_the_later_leader_wins_in_either_order() {
 
 #[test]
 fn a_trigger_that_fails_is_named_and_loses_nothing() {
-    let (ledger, log) = (TestLedger::new(), fixture("oracles/real-2.0.5/s1"));
+    let ledger = TestLedger::new();
+    let log = fixture("oracles/real-2.0.5/s1");
     ledger.add(&["--until", "10", &log]);
     ledger.query("CREATE TRIGGER harmless AFTER INSERT ON entry BEGIN SELECT 1; END");
     ledger.query("CREATE TRIGGER keep_index AFTER INSERT ON event BEGIN INSERT INTO lost VALUES (new.text); END");

@@ -75,7 +75,7 @@ fn filling_a_gap_without_a_state_says_that_counts_are_still_missing() {
 fn the_last_acts_before_a_gap_are_unproven_only_if_it_hides_an_election() {
     let unproven = |ledger: &TestLedger| {
         let history = ledger.answer(3, &["history", "--format=ndjson", "--until=40"]).ndjson();
-        Vec::from_iter(history.iter().filter(|act| act["standing"] == "unproven").map(|act| act["index"].clone()))
+        history.iter().filter(|act| act["standing"] == "unproven").map(|act| act["index"].clone()).collect::<Vec<_>>()
     };
     assert!(unproven(&ledger_without_the_drain()).is_empty());
 

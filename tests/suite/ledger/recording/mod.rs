@@ -109,8 +109,11 @@ impl TestLedger {
     #[track_caller]
     fn assert_like(&self, other: &TestLedger, queries: &[&str]) {
         for sql in queries {
-            let (ours, theirs) = (self.query(sql), other.query(sql));
-            ours.lines().zip(theirs.lines()).for_each(|(ours, theirs)| assert_eq!(ours, theirs, "{sql}"));
+            let ours = self.query(sql);
+            let theirs = other.query(sql);
+            for (ours, theirs) in ours.lines().zip(theirs.lines()) {
+                assert_eq!(ours, theirs, "{sql}");
+            }
             assert_eq!(ours.lines().count(), theirs.lines().count(), "{sql}");
         }
     }

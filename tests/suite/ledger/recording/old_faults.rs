@@ -56,7 +56,7 @@ impl Story {
 
     /// Writes the log beside a ledger, and returns its path.
     pub(super) fn write(self, runs: usize, ledger: &TestLedger) -> String {
-        let mut entries = Vec::from_iter((0..runs).flat_map(|run| self.entries_of_run(run)));
+        let mut entries: Vec<_> = (0..runs).flat_map(|run| self.entries_of_run(run)).collect();
         for (entry, index) in entries.iter_mut().zip(1..) {
             entry["Index"] = json!(index);
             entry["Term"] = json!(2);
@@ -147,7 +147,7 @@ fn assert_same_in_steps(log: &str, rules: &str, step: u64) -> HeardFindings {
     println!("{log} in steps of {step}");
     in_steps.assert_like(&at_once, &[faults, findings, problems]);
     let stored = at_once.query("SELECT idx, kind, coalesce(counter, '-') FROM finding");
-    assert_eq!(heard.rows, BTreeSet::from_iter(stored.lines().map(str::to_owned)));
+    assert_eq!(heard.rows, stored.lines().map(str::to_owned).collect::<BTreeSet<_>>());
     heard
 }
 
@@ -179,7 +179,7 @@ fn a_recorder_stores_the_same_faults_however_often_it_commits() {
         assert_same_in_steps(&fixture(log), rules, 7);
     }
     let histories = cases::random();
-    let logs = BTreeSet::from_iter(recordings::logs(histories.path()));
+    let logs: BTreeSet<_> = recordings::logs(histories.path()).into_iter().collect();
     assert!(!logs.is_empty());
     for (log, step) in sampling::every_nth(10, logs).zip([1, 3, 20].into_iter().cycle()) {
         assert_same_in_steps(log.to_str().unwrap(), RULES, step);

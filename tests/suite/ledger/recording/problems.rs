@@ -16,7 +16,9 @@ const NIGHT: &str = "night-1/server.tar.gz";
 
 fn ledger_of(runs: &[&[&str]]) -> TestLedger {
     let ledger = TestLedger::new();
-    runs.iter().for_each(|args| _ = ledger.add(args));
+    for args in runs.iter() {
+        ledger.add(args);
+    }
     ledger
 }
 
@@ -27,12 +29,16 @@ fn problems(path: &str) -> Vec<Value> {
 #[test]
 #[ignore = "slow"]
 fn a_ledger_that_grew_has_the_problems_of_the_log() {
-    let (ledger, log) = (TestLedger::new(), fixture(NIGHT));
+    let ledger = TestLedger::new();
+    let log = fixture(NIGHT);
     for last in ["240", "330", "-1", "300"] {
         ledger.add(&["--until", last, &log]);
     }
-    let (kept, expected) = (problems(&ledger.path), problems(&log));
-    kept.iter().zip(&expected).for_each(|(kept, expected)| assert_eq!(kept, expected));
+    let kept = problems(&ledger.path);
+    let expected = problems(&log);
+    for (kept, expected) in kept.iter().zip(&expected) {
+        assert_eq!(kept, expected);
+    }
     assert!(kept.len() == expected.len() && kept.len() > 13);
     let payments = |until| run(&["doctor", "--json", "--until", until, &ledger.path]).stdout.contains("payments");
     assert!(!payments("200") && payments("330"));
@@ -45,7 +51,8 @@ fn a_ledger_that_grew_has_the_problems_of_the_log() {
 #[test]
 #[ignore = "slow"]
 fn a_problem_keeps_its_start_and_cause_when_the_log_has_lost_them() {
-    let (log, backup) = (fixture(NIGHT), fixture("night-1/backup.snap"));
+    let log = fixture(NIGHT);
+    let backup = fixture("night-1/backup.snap");
     let [early, late] = [&["--until", "420", &log][..], &[&backup]];
     let whole = TestLedger::of_fixture(&log);
     let payments = "crash_loop|payments|228||206|contractor";
@@ -135,7 +142,8 @@ fn a_gap_does_not_end_failing_runs_in_either_order() {
 
 #[test]
 fn an_outage_that_the_later_copy_shows_to_be_repaired_ends_at_the_gap() {
-    let (playback, ledger) = (Playback::of(&["servers/copies/s1.tar.xz"]), TestLedger::new());
+    let playback = Playback::of(&["servers/copies/s1.tar.xz"]);
+    let ledger = TestLedger::new();
     for (base, last) in [(433, 450), (159, 182)] {
         ledger.add(&[playback.compacted(base, 1, last).path().to_str().unwrap()]);
     }
@@ -145,7 +153,8 @@ fn an_outage_that_the_later_copy_shows_to_be_repaired_ends_at_the_gap() {
 #[test]
 fn only_good_news_in_a_later_copy_ends_a_problem_in_either_order() {
     let playback = Playback::of(&["reports/ends-between-copies/raft.tar.xz"]);
-    let (earlier, later) = (playback.compacted(0, 0, 54), playback.compacted(63, 20, 75));
+    let earlier = playback.compacted(0, 0, 54);
+    let later = playback.compacted(63, 20, 75);
     for copies in [[&earlier, &later], [&later, &earlier]] {
         let ledger = TestLedger::new();
         for copy in copies {

@@ -68,7 +68,8 @@ fn a_time_can_fall_among_the_undone_acts() {
 #[test]
 #[ignore = "slow"]
 fn a_copy_from_before_the_backup_undoes_nothing() {
-    let (old, new) = (rebuild("deletes"), rebuild("records-nothing"));
+    let old = rebuild("deletes");
+    let new = rebuild("records-nothing");
     new.ledger.add(&[&new.raft]);
     let current = "SELECT * FROM entry WHERE idx > 2387";
     let before = new.ledger.query(current);
@@ -83,7 +84,8 @@ fn a_copy_from_before_the_backup_undoes_nothing() {
 fn a_log_that_no_longer_shows_the_restore_loses_no_act() {
     for name in ["deletes", "records-nothing"] {
         let Rebuild { ledger, raft, .. } = rebuild(name);
-        let acts = |history: Value| Vec::from_iter(history.as_array().unwrap().iter().map(|act| act["time"].clone()));
+        let acts =
+            |history: Value| history.as_array().unwrap().iter().map(|act| act["time"].clone()).collect::<Vec<_>>();
         let before = acts(ledger.answer(0, &["history", "--json"]).json());
         let snapshots = fs::read_dir(format!("{raft}/snapshots")).unwrap().map(|entry| entry.unwrap().path());
         fs::remove_dir_all(snapshots.min().unwrap()).unwrap();

@@ -33,7 +33,8 @@ fn diagnosis(ledger: &TestLedger, until: u64) -> Vec<Value> {
 /// Records a log in one run for each stop. Each run gets the most compacted log that still has the state at the stop
 /// before it. `between` is called after each run.
 fn record_with_stops(playback: &Playback, stops: &[u64], dice: &mut Dice, between: impl Fn(&TestLedger)) -> TestLedger {
-    let (mut ledger, mut reached) = (TestLedger::new(), 0);
+    let mut ledger = TestLedger::new();
+    let mut reached = 0;
     for &stop in stops {
         let base = playback.snapshot_indexes().into_iter().rfind(|index| *index <= reached).unwrap_or(0);
         let trailing = [0, 1, 150][dice.below(3)];
@@ -53,7 +54,8 @@ fn record_with_stops(playback: &Playback, stops: &[u64], dice: &mut Dice, betwee
 
 /// Returns ascending entries that end with the last. Some are those of snapshots, where the next replay begins.
 fn random_stops(playback: &Playback, count: usize, dice: &mut Dice) -> Vec<u64> {
-    let (last, snapshots) = (playback.last_index(), playback.snapshot_indexes());
+    let last = playback.last_index();
+    let snapshots = playback.snapshot_indexes();
     let mut stops = BTreeSet::from([last, snapshots[dice.below(snapshots.len())].min(last)]);
     stops.extend((0..count).map(|_| 20 + dice.below(last as usize - 20) as u64));
     stops.into_iter().collect()
@@ -61,8 +63,10 @@ fn random_stops(playback: &Playback, count: usize, dice: &mut Dice) -> Vec<u64> 
 
 #[track_caller]
 fn assert_same(ours: &[Value], theirs: &[Value], context: &str) {
-    let only = |a: &[Value], b: &[Value]| Vec::from_iter(a.iter().filter(|one| !b.contains(one)).map(Value::to_string));
-    let (extra, missing) = (only(ours, theirs), only(theirs, ours));
+    let only =
+        |a: &[Value], b: &[Value]| a.iter().filter(|one| !b.contains(one)).map(Value::to_string).collect::<Vec<_>>();
+    let extra = only(ours, theirs);
+    let missing = only(theirs, ours);
     assert!(
         ours == theirs,
         "{context}\nonly after restarts:\n{}\nonly without:\n{}",
@@ -76,7 +80,8 @@ fn assert_same(ours: &[Value], theirs: &[Value], context: &str) {
 fn restarts_at_any_entries_change_no_problem_and_no_incident() {
     let more = ["night-1/server.tar.gz", "incidents/night-2/server.tar.gz", "incidents/blame/raft.tar.zst"];
     for name in [COLLECTIONS].into_iter().chain(more.into_iter().filter(|_| full())) {
-        let (playback, mut dice) = (Playback::of(&[name]), Dice(seed(56)));
+        let playback = Playback::of(&[name]);
+        let mut dice = Dice(seed(56));
         let last = playback.last_index();
         let unstopped = record_with_stops(&playback, &[last], &mut dice, |_| ());
         assert!(diagnosis(&unstopped, last).len() > 10);
@@ -95,7 +100,8 @@ fn restarts_at_any_entries_change_no_problem_and_no_incident() {
 #[test]
 #[ignore = "slow"]
 fn without_checkpoints_the_errors_keep_their_ids_and_starts_until_their_ends() {
-    let (playback, mut dice) = (Playback::of(&[COLLECTIONS]), Dice(seed(57)));
+    let playback = Playback::of(&[COLLECTIONS]);
+    let mut dice = Dice(seed(57));
     let last = playback.last_index();
     let unstopped = record_with_stops(&playback, &[last], &mut dice, |_| ());
     let stops = random_stops(&playback, 8, &mut dice);
@@ -103,10 +109,10 @@ fn without_checkpoints_the_errors_keep_their_ids_and_starts_until_their_ends() {
     let errors = |ledger, until| {
         let problems = diagnosis(ledger, until).into_iter().filter(|one| one["object"].is_string());
         let open = problems.filter(|one| one["open"] == true && one["severity"] == "error");
-        BTreeSet::from_iter(open.map(|one| format!("{} {} {}", one["object"], one["id"], one["since"])))
+        open.map(|one| format!("{} {} {}", one["object"], one["id"], one["since"])).into_iter().collect::<BTreeSet<_>>()
     };
-    let expected = Vec::from_iter(stops.iter().map(|stop| errors(&unstopped, *stop)));
-    let found = Vec::from_iter(stops.iter().map(|stop| errors(&stopped, *stop)));
+    let expected: Vec<_> = stops.iter().map(|stop| errors(&unstopped, *stop)).collect();
+    let found: Vec<_> = stops.iter().map(|stop| errors(&stopped, *stop)).collect();
     for (at, pair) in stops.windows(2).enumerate() {
         let lasting = &expected[at] & &expected[at + 1];
         let known = &found[at] & &lasting;
@@ -114,7 +120,7 @@ fn without_checkpoints_the_errors_keep_their_ids_and_starts_until_their_ends() {
         assert!(lost.is_empty(), "from entry {} to {}, with stops at {stops:?}: {lost:?}", pair[0], pair[1]);
     }
     let objects =
-        |ledger| Vec::from_iter(errors(ledger, last).iter().map(|line| line.split(' ').next().unwrap().to_owned()));
+        |ledger| errors(ledger, last).iter().map(|line| line.split(' ').next().unwrap().to_owned()).collect::<Vec<_>>();
     assert_eq!(objects(&stopped), objects(&unstopped), "with stops at {stops:?}");
     assert!(objects(&stopped).len() > 10);
 }
@@ -131,7 +137,10 @@ fn errors_go_on_if_the_next_log_has_the_missed_entries_but_no_state_for_them() {
             let problems = diagnosis(ledger, base + 50).into_iter().filter(|one| one["object"].is_string());
             let open = problems.filter(|one| one["open"] == true && one["severity"] == "error");
             let older = open.filter(|one| one["since"]["index"].as_u64() <= Some(stop));
-            BTreeSet::from_iter(older.map(|one| format!("{} {} {}", one["object"], one["id"], one["cause"]["index"])))
+            older
+                .map(|one| format!("{} {} {}", one["object"], one["id"], one["cause"]["index"]))
+                .into_iter()
+                .collect::<BTreeSet<_>>()
         };
         assert_eq!(errors(&stopped), errors(&unstopped), "stopped at entry {stop}");
         assert!(errors(&stopped).len() > 5);
@@ -163,7 +172,7 @@ fn upgraded(case: &str) -> (tempfile::TempDir, String) {
 
 fn open_problems(path: &str) -> String {
     let line = r#".problems[] | "\(.id) \(.object) \(.severity) \(.since.index) \(.cause.by)""#;
-    let mut lines = Vec::from_iter(run(&["doctor", "-r", "--jq", line, path]).stdout.lines().map(str::to_owned));
+    let mut lines: Vec<_> = run(&["doctor", "-r", "--jq", line, path]).stdout.lines().map(str::to_owned).collect();
     lines.sort();
     lines.join("\n")
 }
@@ -205,7 +214,8 @@ fn an_outage_in_the_last_copy_of_a_job_restart_stays_in_either_order() {
 #[test]
 #[ignore = "runs in CI"]
 fn a_job_restart_has_a_lowest_count_only_once_a_copy_has_all_of_it() {
-    let (playback, ledger) = (Playback::of(&["servers/copies/s1.tar.xz"]), TestLedger::new());
+    let playback = Playback::of(&["servers/copies/s1.tar.xz"]);
+    let ledger = TestLedger::new();
     let line_after = |base, last| {
         add(&ledger, playback.compacted(base, 1, last).path());
         ledger.query("SELECT text FROM event WHERE job = 'api' AND verb = 'restarted' AND until_idx NOT NULL")

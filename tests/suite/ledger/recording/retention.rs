@@ -12,7 +12,8 @@ use crate::support::transcript::snapshot;
 #[ignore = "slow"]
 fn answers_within_the_period_stay_the_same() {
     let names = ["run-1", "run-2-missed", "run-3", "run-4"];
-    let (whole, ledger) = (TestLedger::of(&names), TestLedger::new());
+    let whole = TestLedger::of(&names);
+    let ledger = TestLedger::new();
     for name in names {
         assert!(!ledger.add(&["--retention", "20s", &copy(name)]).stderr.contains("gap"));
     }

@@ -29,7 +29,8 @@ fn senders(events: &[Value]) -> Vec<String> {
 
 #[test]
 fn the_log_the_stream_the_ledger_and_the_doctor_name_the_token_of_that_time() {
-    let (log, ledger) = (fixture(WHOLE), TestLedger::new());
+    let log = fixture(WHOLE);
+    let ledger = TestLedger::new();
     ledger.add(&[&log]);
     assert_eq!(senders(&Following::with(&["history", "--follow"], log.as_ref()).terminate()), SENDERS);
     for path in [&log, &ledger.path] {
@@ -41,7 +42,8 @@ fn the_log_the_stream_the_ledger_and_the_doctor_name_the_token_of_that_time() {
 
 #[test]
 fn a_token_that_no_evidence_has_is_unknown_until_another_copy_brings_it() {
-    let (log, ledger) = (fixture(LATER), TestLedger::new());
+    let log = fixture(LATER);
+    let ledger = TestLedger::new();
     let mut expected = SENDERS;
     expected[1] = "after-restore unknown token";
     ledger.add(&[&log]);

@@ -137,7 +137,7 @@ fn it_is_about_the_period_and_the_jobs_that_were_asked_for() {
         ["31 s", "under 1 s", "none", "1"]
     );
 
-    let names = |args: &[&str]| Vec::from_iter(rows(&review(&ledger, args)).into_iter().map(|row| row[0].clone()));
+    let names = |args: &[&str]| rows(&review(&ledger, args)).into_iter().map(|row| row[0].clone()).collect::<Vec<_>>();
     assert_eq!(names(&["search"]), ["prod/search"]);
     assert_eq!(names(&["backup"]), ["prod/backup"]);
     assert_eq!(names(&["--namespace", "ci"]), ["ci/build"]);

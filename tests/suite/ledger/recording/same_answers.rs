@@ -30,7 +30,8 @@ fn assert_same_answers(name: &str) {
     let log = fixture(name);
     let ledger = TestLedger::of_fixture(&log);
     let number = |sql| ledger.query(sql).trim().parse::<usize>().unwrap();
-    let (base, last) = (number("SELECT min(idx) FROM snapshot"), number("SELECT max(idx) FROM entry"));
+    let base = number("SELECT min(idx) FROM snapshot");
+    let last = number("SELECT max(idx) FROM entry");
     // Only these moments and jobs can show a difference that the last entry hides.
     let busy = "SELECT idx, namespace || '/' || object FROM problem
                  WHERE json ->> 'object_kind' = 'job' AND idx > (SELECT min(idx) FROM snapshot)
@@ -45,7 +46,8 @@ fn assert_same_answers(name: &str) {
         } else {
             base + 1 + dice.below(last - base)
         };
-        let (at, since) = (at.min(last).to_string(), (base + 1).to_string());
+        let at = at.min(last).to_string();
+        let since = (base + 1).to_string();
         let answer = |command: &[&str], path: &str| run(&[command, &["--json", "--until", &at, path]].concat());
         let [of_log, of_ledger] = [&log, &ledger.path].map(|path| {
             let doctor = answer(&["doctor", "--all"], path);
@@ -60,7 +62,9 @@ fn assert_same_answers(name: &str) {
         // The log knows no job that is yet to come.
         for (of_log, of_ledger) in lists.filter(|(of_log, _)| !of_log.is_null()) {
             let [of_log, of_ledger] = [of_log, of_ledger].map(|list| list.as_array().unwrap().clone());
-            of_log.iter().zip(&of_ledger).for_each(|(a, b)| assert_eq!(a, b, "{name} at {at}, {job}"));
+            for (a, b) in of_log.iter().zip(&of_ledger) {
+                assert_eq!(a, b, "{name} at {at}, {job}");
+            }
             assert_eq!(of_log.len(), of_ledger.len(), "{name} at {at}, {job}");
         }
     }
@@ -77,11 +81,11 @@ fn assert_same_verdicts(log: &str, dice: &mut Dice) {
         .unwrap();
     let sql = "SELECT group_concat(idx), namespace || '/' || object FROM health WHERE object_kind = 'job' GROUP BY 2";
     let jobs = ledger.query(sql);
-    let mut jobs = Vec::from_iter(jobs.lines().map(|line| line.split_once('|').unwrap()));
+    let mut jobs: Vec<_> = jobs.lines().map(|line| line.split_once('|').unwrap()).collect();
     assert!(!jobs.is_empty(), "{log}");
     for _ in 0..size(3, MOST_JOBS).min(jobs.len()) {
         let (changes, job) = jobs.swap_remove(dice.below(jobs.len()));
-        let changes = Vec::from_iter(changes.split(',').map(|index| index.parse::<usize>().unwrap()));
+        let changes: Vec<_> = changes.split(',').map(|index| index.parse::<usize>().unwrap()).collect();
         let change = changes[dice.below(changes.len())];
         let reach = if dice.below(2) == 0 { 3 } else { usize::MAX };
         let at = (change + dice.below(reach.min(last - change + 1))).to_string();

@@ -66,8 +66,8 @@ impl GrowingLog for SteppedLog {
             None => replay.run_to(next, subscribers)?,
             Some(reached) if reached == next => return Ok(None),
             Some(_) => {
-                let mut all = Vec::from_iter(subscribers.iter_mut().map(|subscriber| Continuing(*subscriber)));
-                replay.run_to(next, &mut Vec::from_iter(all.iter_mut().map(|one| one as &mut dyn Subscriber)))?;
+                let mut all: Vec<_> = subscribers.iter_mut().map(|subscriber| Continuing(*subscriber)).collect();
+                replay.run_to(next, &mut all.iter_mut().map(|one| one as &mut dyn Subscriber).collect::<Vec<_>>())?;
             }
         }
         Ok(Some(Turn::Grew))

@@ -175,7 +175,8 @@ fn no_secret_of_the_secrets_case_is_on_the_page() {
 #[test]
 #[ignore = "runs in CI"]
 fn no_secret_of_the_secrets_case_is_in_any_text() {
-    let (secrets, path) = (planted_secrets(), fixture("oracles/secrets"));
+    let secrets = planted_secrets();
+    let path = fixture("oracles/secrets");
     let mut lines: Vec<Vec<&str>> = vec![vec!["info", "--types"], vec!["info", "--json"], vec!["report", "-o", "-"]];
     for format in ["table", "json", "ndjson", "csv"] {
         for command in ["logs", "state", "audit", "timeline", "restarts"] {
@@ -236,7 +237,8 @@ fn an_unknown_job_is_refused() {
 fn only_an_earlier_page_is_written_over() {
     let dir = tempfile::tempdir().unwrap();
     let file = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
-    let (out, evidence) = (file("report.html"), file("raft.db"));
+    let out = file("report.html");
+    let evidence = file("raft.db");
     fs::copy(fixture("oracles/healthy/raft.db"), &evidence).unwrap();
     run_to(0, &["report", "-o", &out, &evidence]);
     let first = fs::read(&out).unwrap();

@@ -39,12 +39,14 @@ fn text(json: &[u8]) -> String {
 
 fn assert_prints_as_whole_rows(replay: &Replay) {
     for redactor in [Redactor::hiding, Redactor::showing] {
-        let (bodies, mut plain) = (LogBodies::of(&replay.evidence), redactor());
+        let bodies = LogBodies::of(&replay.evidence);
+        let mut plain = redactor();
         let [mut for_json, mut for_cells] = [(); 2].map(|()| TablePrinter::new(&replay.evidence, redactor()));
         for &table in TableName::ALL {
             let rows = rows::all(table, replay.state());
             let columns = ["ID", "StatusDescription", "Meta", "SecretID", "Job", "NoSuchField"];
-            let (mut objects, mut cells) = (Vec::new(), Vec::<Vec<String>>::new());
+            let mut objects = Vec::new();
+            let mut cells = Vec::<Vec<String>>::new();
             let keep_object = |json: &[u8]| {
                 objects.push(text(json));
                 Ok::<_, RowError>(())
@@ -176,7 +178,8 @@ fn an_outline_has_the_fields_that_filters_read() {
 fn a_look_up_finds_what_a_scan_does() {
     let open = || raftscope::replay::open(&cases::fixture("horizontal_hey")).unwrap().log;
     // One has read each page before the look-up, and the other has not.
-    let (scanned, fresh) = (open(), open());
+    let scanned = open();
+    let fresh = open();
     let (first, last) = scanned.bounds().unwrap();
     let mut entries = Vec::new();
     scanned.entries(first..=last, &mut |record| entries.push((record.index, record.data.to_vec()))).unwrap();

@@ -105,7 +105,8 @@ fn rows_are_those_that_nomad_printed() {
     assert!(dumps.len() >= 20, "{} dumps", dumps.len());
     let mut differences = BTreeMap::new();
     for dump in dumps {
-        let (theirs, ours) = (json(&dump.path), ours(&dump));
+        let theirs = json(&dump.path);
+        let ours = ours(&dump);
         for table in theirs.as_object().unwrap().keys() {
             let table = table.as_str();
             assert!(table.parse::<TableName>().is_ok(), "{table} is not known");
@@ -148,7 +149,8 @@ fn no_secret_of_the_secrets_case_is_in_a_row() {
     replay(&*evidence.log, &mut fsm, (Index(0), Term(0)), Index(u64::MAX), &mut (), &mut []).unwrap();
     let bodies = LogBodies::new(&*evidence.log);
     let written = |tables: &[TableName], redactor| whole_state(fsm.state(), &bodies, tables, redactor);
-    let (hidden, shown) = (written(TableName::ALL, Redactor::hiding()), written(TableName::ALL, Redactor::showing()));
+    let hidden = written(TableName::ALL, Redactor::hiding());
+    let shown = written(TableName::ALL, Redactor::showing());
     for list in ["secrets", "secrets_base64", "secret_prefixes"] {
         for secret in expected[list].as_array().unwrap() {
             assert!(!hidden.contains(secret.as_str().unwrap()), "{secret} is shown");

@@ -19,9 +19,9 @@ impl Story {
     }
 
     pub fn set_voters(&mut self, count: u32) -> &mut Self {
-        let addresses = Vec::from_iter((1..=count).map(|number| format!("192.0.2.{number}:4647")));
-        let ids = Vec::from_iter(addresses.iter().map(|address| id_of(address)));
-        let servers = Vec::from_iter(addresses.iter().zip(&ids).map(|(address, id)| (&**address, &**id)));
+        let addresses: Vec<_> = (1..=count).map(|number| format!("192.0.2.{number}:4647")).collect();
+        let ids: Vec<_> = addresses.iter().map(|address| id_of(address)).collect();
+        let servers: Vec<_> = addresses.iter().zip(&ids).map(|(address, id)| (&**address, &**id)).collect();
         self.append(LogType::Configuration, configuration(&servers))
     }
 

@@ -30,7 +30,8 @@ impl Dice {
 
     /// An id in the form of a UUID.
     pub fn id(&mut self) -> String {
-        let (a, b) = (self.next(), self.next());
+        let a = self.next();
+        let b = self.next();
         let hex = format!("{a:016x}{b:016x}");
         format!("{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
     }

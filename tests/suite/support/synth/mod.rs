@@ -70,7 +70,9 @@ pub fn write_entries(path: &Path, layout: Layout, entries: &[Entry], current_ter
     for batch in entries.chunks(BATCH) {
         let mut transaction = Transaction::default();
         transaction.put("conf", b"CurrentTerm", current_term.to_be_bytes().to_vec());
-        batch.iter().for_each(|entry| put(&mut transaction, entry));
+        for entry in batch.iter() {
+            put(&mut transaction, entry);
+        }
         db.commit(transaction)?;
     }
     Ok(())
@@ -106,7 +108,8 @@ pub fn envelope(entry: &Entry) -> Vec<u8> {
     let mut value = Vec::with_capacity(entry.data.len() + 64);
     // 34 bits of seconds below 30 bits of nanoseconds.
     let appended_at = entry.appended_at.map(|time| {
-        let (seconds, nanos) = (time.div_euclid(1_000_000_000) as u64, time.rem_euclid(1_000_000_000) as u64);
+        let seconds = time.div_euclid(1_000_000_000) as u64;
+        let nanos = time.rem_euclid(1_000_000_000) as u64;
         (nanos << 34 | seconds).to_be_bytes()
     });
     Map(&[

@@ -187,7 +187,9 @@ impl Encode for Omitting<'_> {
 impl<T: Encode> Encode for List<'_, T> {
     fn encode(&self, out: &mut Vec<u8>) {
         length(out, self.0.len(), 0x90, 15, [0xdc, 0xdd]);
-        self.0.iter().for_each(|value| value.encode(out));
+        for value in self.0.iter() {
+            value.encode(out);
+        }
     }
 }
 

@@ -51,11 +51,14 @@ impl StandInServer {
 
     /// Overwrites any entries from the first of these. After a gap, a write-ahead log begins anew.
     pub fn append(&mut self, entries: &[Entry]) {
-        let (first, end) = (entries[0].index, entries[entries.len() - 1].index + 1);
+        let first = entries[0].index;
+        let end = entries[entries.len() - 1].index + 1;
         match &mut self.store {
             Store::Bolt(db) => {
                 let mut transaction = deleting(end..self.held.end);
-                entries.iter().for_each(|entry| put(&mut transaction, entry));
+                for entry in entries.iter() {
+                    put(&mut transaction, entry);
+                }
                 db.commit(transaction).unwrap();
             }
             Store::Wal(wal) => {
@@ -104,6 +107,8 @@ impl StandInServer {
 
 fn deleting(indexes: Range<u64>) -> Transaction {
     let mut transaction = Transaction::default();
-    indexes.for_each(|index| transaction.delete("logs", &index.to_be_bytes()));
+    for index in indexes {
+        transaction.delete("logs", &index.to_be_bytes());
+    }
     transaction
 }

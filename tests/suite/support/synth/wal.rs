@@ -105,7 +105,8 @@ impl Wal {
         self.tail = File::options().write(true).create_new(true).open(self.name(segment))?;
         // A server allots the whole segment at once.
         self.tail.set_len(self.limit.next_multiple_of(4096))?;
-        (self.length, self.offsets) = (self.header.len() as u64, Vec::new());
+        self.length = self.header.len() as u64;
+        self.offsets = Vec::new();
         Ok(())
     }
 
@@ -132,7 +133,9 @@ impl Wal {
     /// Writes a batch whose commit does not come, as a server leaves it that dies.
     pub fn tear(&mut self, entries: &[Entry]) -> Result<()> {
         let mut frames = Vec::new();
-        entries.iter().for_each(|entry| push(&mut frames, ENTRY, &payload(entry)));
+        for entry in entries.iter() {
+            push(&mut frames, ENTRY, &payload(entry));
+        }
         self.put(&frames)
     }
 

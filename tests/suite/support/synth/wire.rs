@@ -76,11 +76,11 @@ impl Encode for GoValue<'_> {
         match self.0 {
             Value::Object(fields) if fields.contains_key(TIME_KEY) => Time(fields[TIME_KEY].as_i64()).encode(out),
             Value::Object(fields) => {
-                let mut pairs = Vec::from_iter(fields.iter().map(|(key, value)| (key.as_str(), GoValue(value))));
+                let mut pairs: Vec<_> = fields.iter().map(|(key, value)| (key.as_str(), GoValue(value))).collect();
                 pairs.sort_by_key(|(key, _)| *key);
                 Pairs(pairs).encode(out);
             }
-            Value::Array(items) => List(&Vec::from_iter(items.iter().map(GoValue))).encode(out),
+            Value::Array(items) => List(&items.iter().map(GoValue).collect::<Vec<_>>()).encode(out),
             scalar => scalar.encode(out),
         }
     }

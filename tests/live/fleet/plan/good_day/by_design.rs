@@ -29,7 +29,8 @@ pub fn disconnect(scene: &mut Scene<'_>) {
         jobs.push(job);
     }
     let pinned = add_disconnecting_job(scene, &pool, 2, false);
-    let (attribute, value) = (NODE_NAME.to_owned(), node.clone());
+    let attribute = NODE_NAME.to_owned();
+    let value = node.clone();
     scene.job(&pinned).apply(&Change::Constraint(Constraint { level: Level::Group, attribute, operator: "=", value }));
     jobs.push(pinned);
     for job in &jobs {

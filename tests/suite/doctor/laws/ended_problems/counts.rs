@@ -212,7 +212,7 @@ fn impact_rows(case: &PostMortem) -> Vec<ImpactRow> {
     let table = report.lines().skip_while(|line| !line.starts_with("| Job | Fewest")).skip(2);
     let mut rows = Vec::new();
     for line in table.take_while(|line| line.starts_with('|')) {
-        let cells = Vec::from_iter(line.split('|').map(str::trim));
+        let cells: Vec<_> = line.split('|').map(str::trim).collect();
         // A row without an incident is about a job that somebody stopped.
         if let ["", job, counts, lengths, .., incident, ""] = cells[..]
             && !incident.is_empty()
@@ -228,11 +228,11 @@ fn check_post_mortem(case: &PostMortem, tally: &mut Tally) {
         return;
     }
     let rows = impact_rows(case);
-    for key in BTreeSet::from_iter(case.answer.problems.iter().filter_map(job_key)) {
+    for key in case.answer.problems.iter().filter_map(job_key).collect::<BTreeSet<_>>() {
         let Some(job) = case.facts.jobs.get(&key).filter(|job| job.is_long_running()) else { continue };
         let name = printed_name(&key);
         let subject = Subject::job(&key.namespace, &key.id);
-        let problems = Vec::from_iter(case.answer.problems_of(&subject));
+        let problems: Vec<_> = case.answer.problems_of(&subject).into_iter().collect();
         let judge = JobJudge { case, stretches: stretches(job, &case.facts) };
         for problem in &problems {
             judge.check_shortfall(problem, tally);

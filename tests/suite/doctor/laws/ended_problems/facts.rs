@@ -243,10 +243,18 @@ impl Collector<'_> {
 
     /// Notes what `state` has for each row of `listed`.
     fn note_all(&mut self, listed: &State, state: &State) {
-        listed.jobs().for_each(|job| self.note_job(&job.key, state));
-        listed.allocs().for_each(|alloc| self.note_alloc(alloc, state));
-        listed.nodes().for_each(|node| self.note_node(&node.id, state));
-        listed.rows(TableName::ServiceRegistrations).for_each(|(key, _)| self.note_registration(key, state));
+        for job in listed.jobs() {
+            self.note_job(&job.key, state);
+        }
+        for alloc in listed.allocs() {
+            self.note_alloc(alloc, state);
+        }
+        for node in listed.nodes() {
+            self.note_node(&node.id, state);
+        }
+        for (key, _) in listed.rows(TableName::ServiceRegistrations) {
+            self.note_registration(key, state);
+        }
         self.facts.deployments.extend(listed.deployments().map(|row| (row.id.to_string(), row.indexes.create.0)));
     }
 

@@ -75,7 +75,7 @@ fn check_recovery(case: &PostMortem, problem: &Problem, job: &JobFacts, tally: &
     if !repaired.is_empty() {
         left.retain(|failed| !is_bound_to_closed_node(failed, case, end));
     }
-    let slots = Vec::from_iter(left.iter().map(|failed| format!("{} of version {}", failed.slot, failed.version())));
+    let slots: Vec<_> = left.iter().map(|failed| format!("{} of version {}", failed.slot, failed.version())).collect();
     tally.check(RECOVERED, !working.is_empty() && slots.is_empty(), || {
         case.describe(problem, &format!("at entry {end}, {} allocations work, but none for {slots:?}", working.len()))
     });
@@ -84,12 +84,12 @@ fn check_recovery(case: &PostMortem, problem: &Problem, job: &JobFacts, tally: &
     let last = working.iter().filter_map(|one| case.facts.time(one.since)).fold(0.0, f64::max);
     working.retain(|one| one.since >= act && case.facts.time(one.since).is_none_or(|time| time + TOGETHER >= last));
     let describe = || {
-        let ids = Vec::from_iter(working.iter().map(|one| one.alloc.row.id.to_string()));
+        let ids: Vec<_> = working.iter().map(|one| one.alloc.row.id.to_string()).collect();
         case.describe(problem, &format!("entry {act} gets the credit, but {ids:?} ended the problem at entry {end}"))
     };
     tally.check(ORDER, !working.is_empty(), describe);
     let nodes = case.facts.nodes.iter().filter(|(_, node)| node.0.contains_key(&act));
-    let nodes = Vec::from_iter(nodes.map(|(id, _)| id.clone()));
+    let nodes: Vec<_> = nodes.map(|(id, _)| id.clone()).into_iter().collect();
     if !nodes.is_empty() && problem.causes().all(|cause| cause.through.is_none()) {
         tally.check(NODE, working.iter().any(|one| nodes.contains(&one.alloc.row.node_id.to_string())), describe);
     }

@@ -34,7 +34,8 @@ impl RunState {
     fn at(run: &JobFacts, index: u64) -> Option<Self> {
         let job = run.rows.at(index).filter(|job| !job.stop)?;
         let is_own = |alloc: &&AllocFacts| alloc.row.indexes.create > job.job_modify_index;
-        let last = Vec::from_iter(run.allocs_at(index).filter(is_own).filter(|alloc| alloc.row.next.is_empty()));
+        let last: Vec<_> =
+            run.allocs_at(index).filter(is_own).filter(|alloc| alloc.row.next.is_empty()).into_iter().collect();
         let is_stopping = run.allocs_at(index).any(|alloc| alloc.is_running() && alloc.row.is_server_terminal());
         if is_stopping || last.is_empty() || last.iter().any(|alloc| alloc.row.is_server_terminal()) {
             return None;
@@ -115,7 +116,7 @@ fn check_failing_runs(case: &PostMortem, problem: &Problem, tally: &mut Tally) {
         };
         listed.extend(case.listed.iter().filter(|one| one.name == name).filter(is_failure));
     }
-    let ended = Vec::from_iter(listed.iter().filter(|one| one.has_ended).map(|one| &one.headline));
+    let ended: Vec<_> = listed.iter().filter(|one| one.has_ended).map(|one| &one.headline).collect();
     tally.check(ONCE, ended.is_empty(), || case.describe(problem, &format!("the text also lists {ended:?}")));
     listed.push(parent);
     let both = &acts(&listed, "Cause: ") & &acts(&listed, "What came before: ");

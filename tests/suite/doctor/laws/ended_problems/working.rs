@@ -52,7 +52,7 @@ impl Stretch {
 }
 
 pub fn stretches(job: &JobFacts, facts: &Facts) -> Vec<Stretch> {
-    let mut indexes = BTreeSet::from_iter(job.rows.0.keys().copied());
+    let mut indexes: BTreeSet<_> = job.rows.0.keys().copied().collect();
     for alloc in job.allocs.values() {
         indexes.extend(alloc.0.keys());
         if let Some(node) = facts.nodes.get(&alloc.first().row.node_id.to_string()) {
@@ -66,8 +66,8 @@ pub fn stretches(job: &JobFacts, facts: &Facts) -> Vec<Stretch> {
         };
         let end = indexes.range(index + 1..).next().and_then(|next| facts.time(*next)).unwrap_or(f64::MAX);
         let settled = facts.time(row.indexes.create.0).unwrap_or(start) + FIRST_START;
-        let allocs = Vec::from_iter(job.allocs.values().filter_map(|alloc| AllocBounds::at(alloc, index, facts)));
-        let mut cuts = Vec::from_iter(allocs.iter().map(|alloc| alloc.valid_until).chain([start, settled, end]));
+        let allocs: Vec<_> = job.allocs.values().filter_map(|alloc| AllocBounds::at(alloc, index, facts)).collect();
+        let mut cuts: Vec<_> = allocs.iter().map(|alloc| alloc.valid_until).chain([start, settled, end]).collect();
         cuts.retain(|cut| (start..=end).contains(cut));
         cuts.sort_by(f64::total_cmp);
         cuts.dedup();
@@ -92,7 +92,7 @@ fn count_group(allocs: &[AllocBounds<'_>], group: &str, wanted: Option<i64>, tim
     let possible = own.filter(|alloc| alloc.may_work || time >= alloc.valid_until);
     let capped = |count: usize| wanted.unwrap_or(i64::MAX).min(count as i64);
     WorkingCount {
-        least: capped(BTreeSet::from_iter(sure.map(|alloc| &alloc.now.slot)).len()),
+        least: capped(sure.map(|alloc| &alloc.now.slot).into_iter().collect::<BTreeSet<_>>().len()),
         most: capped(possible.clone().count()),
         most_healthy: capped(possible.filter(|alloc| !alloc.is_unhealthy).count()),
         wanted,

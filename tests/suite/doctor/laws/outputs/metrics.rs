@@ -36,13 +36,13 @@ fn as_labelled(job: &Subject) -> Subject {
 pub fn check(recording: &Recording, ledger: &LedgerTables, tally: &mut Tally) {
     let options = ["doctor", "--format=prometheus", "--metrics-limit=1000000"];
     let measured = counts_by_job(&Metrics::parse(&stdout_of(&options, &recording.path)));
-    let last = BTreeMap::from_iter(ledger.health.iter().map(|row| (as_labelled(&row.job), row.counts)));
-    let stored = BTreeMap::from_iter(last.into_iter().filter_map(|(job, counts)| Some((job, counts?))));
+    let last: BTreeMap<_, _> = ledger.health.iter().map(|row| (as_labelled(&row.job), row.counts)).collect();
+    let stored: BTreeMap<_, _> = last.into_iter().filter_map(|(job, counts)| Some((job, counts?))).collect();
     tally.check(COUNTS, measured == stored, || {
         let is_different = |job: &&Subject| measured.get(job) != stored.get(job);
         let jobs = measured.keys().chain(stored.keys()).filter(is_different);
         let lines = jobs.map(|job| format!("\n{job} has {:?}, and its row {:?}", measured.get(job), stored.get(job)));
-        violation(recording, &String::from_iter(lines))
+        violation(recording, &lines.into_iter().collect::<String>())
     });
     for (job, _) in measured.iter().filter(|(_, counts)| counts.is_down) {
         let own = recording.answer.problems.iter().filter(|problem| as_labelled(&problem.subject) == *job);

@@ -21,7 +21,7 @@ const HOUR: f64 = 3600.0;
 /// Counts how often the job began to want allocations, or another number of them.
 fn starts(job: &Subject, ledger: &LedgerTables) -> usize {
     let own = ledger.health.iter().filter(|row| row.job == *job);
-    let mut wanted = Vec::from_iter(own.map(|row| row.counts.map(|counts| counts.wanted)));
+    let mut wanted: Vec<_> = own.map(|row| row.counts.map(|counts| counts.wanted)).into_iter().collect();
     wanted.dedup();
     wanted.into_iter().flatten().count()
 }
@@ -31,15 +31,16 @@ pub fn check(recording: &Recording, ledger: &LedgerTables, tally: &mut Tally) {
         return;
     }
     let table = rows(section(&ledger.report, "Review of the period"));
-    for job in BTreeSet::from_iter(ledger.health.iter().filter(|row| row.counts.is_some()).map(|row| &row.job)) {
+    for job in ledger.health.iter().filter(|row| row.counts.is_some()).map(|row| &row.job).collect::<BTreeSet<_>>() {
         let Some(row) = table.iter().find(|row| row[0] == name_in_report(job) && row[2] != "unknown") else { continue };
         let unknown = row[1].split_once("unknown for ").map_or(0.0, |(_, length)| seconds_in(length));
-        let (down, precision) = (seconds_in(&row[2]), if seconds_in(&row[2]) < HOUR { 1.0 } else { 60.0 });
-        let problems = Vec::from_iter(recording.answer.problems_of(job));
-        let lines = Vec::from_iter(ledger.shortfalls.iter().filter(|line| line.job == *job));
+        let down = seconds_in(&row[2]);
+        let precision = if seconds_in(&row[2]) < HOUR { 1.0 } else { 60.0 };
+        let problems: Vec<_> = recording.answer.problems_of(job).into_iter().collect();
+        let lines: Vec<_> = ledger.shortfalls.iter().filter(|line| line.job == *job).collect();
         let describe = || {
-            let times = Vec::from_iter(problems.iter().filter_map(|problem| problem.availability));
-            let lines = String::from_iter(lines.iter().map(|line| format!("\n{}: {}", line.first, line.text)));
+            let times: Vec<_> = problems.iter().filter_map(|problem| problem.availability).collect();
+            let lines: String = lines.iter().map(|line| format!("\n{}: {}", line.first, line.text)).collect();
             violation(recording, &format!("{row:?}, but the problems have {times:?}{lines}"))
         };
         // The review covers only the time since the first snapshot, and a problem can have begun before it.

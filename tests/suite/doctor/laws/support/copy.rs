@@ -33,7 +33,7 @@ impl LogCopy {
             fs::remove_file(path.join("raft.db")).unwrap();
             path.push("snapshots");
         } else {
-            server.append(&Vec::from_iter(log.entries.into_values()));
+            server.append(&log.entries.into_values().collect::<Vec<_>>());
         }
         LogCopy { _dir: dir, path, name: format!("{}/{variant}", recording.name), kept: OnceCell::new() }
     }

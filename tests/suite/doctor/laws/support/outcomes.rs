@@ -43,10 +43,14 @@ impl<'l> Outcomes<'l> {
         let mut outcomes = Outcomes(BTreeMap::new());
         for entry in log.entries.values() {
             if let Some(plan) = Packed::request(entry, PLAN) {
-                plan.get("AllocsUpdated").items().iter().for_each(|alloc| outcomes.place(alloc, plan.get("Job")));
+                for alloc in plan.get("AllocsUpdated").items().iter() {
+                    outcomes.place(alloc, plan.get("Job"));
+                }
             }
             if let Some(update) = Packed::request(entry, ALLOC_CLIENT_UPDATE) {
-                update.get("Alloc").items().iter().for_each(|alloc| outcomes.report(alloc, entry.index));
+                for alloc in update.get("Alloc").items().iter() {
+                    outcomes.report(alloc, entry.index);
+                }
             }
         }
         outcomes
@@ -82,13 +86,12 @@ impl<'l> Outcomes<'l> {
 
     /// Returns `None` if no task of the version failed during these entries.
     pub fn refutations(&self, job: &Subject, version: u64, during: Range<u64>) -> Option<Vec<Refutation>> {
-        let failed = Vec::from_iter(
-            self.0.values().filter(|one| one.first_failure.is_some() && during.contains(&one.failed_at)),
-        );
-        let blamed = Vec::from_iter(failed.iter().filter(|one| one.job == *job && one.version == version));
+        let failed: Vec<_> =
+            self.0.values().filter(|one| one.first_failure.is_some() && during.contains(&one.failed_at)).collect();
+        let blamed: Vec<_> = failed.iter().filter(|one| one.job == *job && one.version == version).collect();
         let first = blamed.iter().min_by_key(|one| one.failed_at)?;
-        let alike = Vec::from_iter(failed.iter().filter(|one| one.first_failure == first.first_failure));
-        let group = Vec::from_iter(self.0.values().filter(|one| one.job == *job && one.group == first.group));
+        let alike: Vec<_> = failed.iter().filter(|one| one.first_failure == first.first_failure).collect();
+        let group: Vec<_> = self.0.values().filter(|one| one.job == *job && one.group == first.group).collect();
         let mut refutations = Vec::new();
 
         let earlier = group.iter().filter(|one| one.version < version).max_by_key(|one| one.version);
@@ -99,7 +102,7 @@ impl<'l> Outcomes<'l> {
             refutations.push(Refutation::UndoneInVain);
         }
 
-        let nodes = BTreeSet::from_iter(blamed.iter().map(|one| &one.node));
+        let nodes: BTreeSet<_> = blamed.iter().map(|one| &one.node).collect();
         let mut elsewhere = group.iter().filter(|one| one.version == version && !nodes.contains(&one.node));
         if matches!(first.first_failure, Some(Failure::Driver(_)))
             && elsewhere.any(|one| one.was_healthy && one.first_failure.is_none())

@@ -126,7 +126,11 @@ impl<'a> Packed<'a> {
         visit(field, self);
         match self {
             Packed::Scalar(_) => {}
-            Packed::List(items) => items.iter_mut().for_each(|item| item.walk(field, visit)),
+            Packed::List(items) => {
+                for item in items.iter_mut() {
+                    item.walk(field, visit);
+                }
+            }
             Packed::Map(pairs) => {
                 for (key, value) in pairs {
                     key.walk(field, visit);

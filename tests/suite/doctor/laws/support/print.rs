@@ -26,7 +26,7 @@ fn namespace_of(row: &Value) -> Option<&str> {
 
 impl PrintedBackup {
     pub fn of(backup: &Path) -> Self {
-        let names = Vec::from_iter(TableName::ALL.iter().map(|table| table.name()));
+        let names: Vec<_> = TableName::ALL.iter().map(|table| table.name()).collect();
         let text = stdout_of(&["state", "--json", "--unsafe-show-secrets", "--tables", &names.join(",")], backup);
         let mut tables: Map<String, Value> = serde_json::from_str(&text).unwrap();
         for name in names {
@@ -54,11 +54,12 @@ impl PrintedBackup {
     }
 
     pub fn without(&self, withheld: &Withheld) -> Vec<u8> {
-        let covered = Vec::from_iter(self.namespaces().into_iter().filter(|one| !withheld.namespaces.contains(one)));
+        let covered: Vec<_> = self.namespaces().into_iter().filter(|one| !withheld.namespaces.contains(one)).collect();
         let is_kept = |row: &&Value| namespace_of(row).is_none_or(|one| !withheld.namespaces.contains(one));
-        let (mut tables, mut coverage) = (std::collections::BTreeMap::new(), Vec::new());
+        let mut tables = std::collections::BTreeMap::new();
+        let mut coverage = Vec::new();
         for name in self.tables.keys().filter(|name| !withheld.tables.contains(*name)) {
-            tables.insert(name.as_str(), Vec::from_iter(self.rows(name).iter().filter(is_kept)));
+            tables.insert(name.as_str(), self.rows(name).iter().filter(is_kept).collect::<Vec<_>>());
             let has_namespaces = name.parse::<TableName>().is_ok_and(|table| table.columns().contains("Namespace"));
             if has_namespaces && !withheld.namespaces.is_empty() {
                 coverage.push(json!({"table": name, "rows": "namespaces", "namespaces": covered}));

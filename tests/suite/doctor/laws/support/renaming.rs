@@ -97,11 +97,11 @@ impl Vocabulary {
     /// Names must stay distinct, so at most one becomes the word itself, and the others get the word as a suffix.
     /// Returns `None` if no name can be replaced.
     pub fn renaming(&self, word: &str, dice: &mut Dice) -> Option<Renaming> {
-        let names = Vec::from_iter(self.names.difference(&self.keywords).cloned());
+        let names: Vec<_> = self.names.difference(&self.keywords).cloned().collect();
         if names.is_empty() || self.has_filter {
             return None;
         }
-        let mut new_names = BTreeMap::from_iter(names.iter().map(|name| (name.clone(), format!("{name}-{word}"))));
+        let mut new_names: BTreeMap<_, _> = names.iter().map(|name| (name.clone(), format!("{name}-{word}"))).collect();
         let chosen = dice.pick(&names);
         if !self.names.contains(word) {
             new_names.insert(chosen.clone(), word.to_owned());
@@ -114,11 +114,19 @@ impl Vocabulary {
             "Filter" => self.has_filter |= !value.text().is_empty(),
             "JobID" => self.add_names(value.text().split('/').next().unwrap()),
             "image" => self.add_names(value.text().rsplit('/').next().unwrap()),
-            "Meta" => value.pairs().iter().for_each(|(_, value)| self.add_name(value.text())),
+            "Meta" => {
+                for (_, value) in value.pairs().iter() {
+                    self.add_name(value.text());
+                }
+            }
             "Constraints" if value.get("LTarget").text().starts_with("${meta.") => {
                 self.add_name(value.get("RTarget").text());
             }
-            "EmbeddedTmpl" => TEMPLATE_KEY.captures_iter(value.text()).for_each(|found| self.add_names(&found[1])),
+            "EmbeddedTmpl" => {
+                for found in TEMPLATE_KEY.captures_iter(value.text()) {
+                    self.add_names(&found[1]);
+                }
+            }
             _ if !value.text().contains(|letter: char| letter.is_lowercase()) => {}
             _ if KEYWORD_FIELDS.contains(&field) => {
                 self.keywords.extend(value.text().split(is_separator).map(str::to_owned));
@@ -132,7 +140,9 @@ impl Vocabulary {
     }
 
     fn add_names(&mut self, path: &str) {
-        path.split(is_separator).for_each(|word| self.add_name(word));
+        for word in path.split(is_separator) {
+            self.add_name(word);
+        }
     }
 
     /// The fields of Nomad's structs begin with a capital, and a shorter word occurs in binary data by chance.

@@ -31,9 +31,11 @@ fn task_names(log: &Playback) -> BTreeMap<String, String> {
     let mut siblings = BTreeMap::<String, BTreeSet<String>>::new();
     edited(log, &mut |field, group| {
         if field == "TaskGroups" {
-            let names =
-                Vec::from_iter(group.get("Tasks").items().iter().map(|task| task.get("Name").text().to_owned()));
-            names.iter().for_each(|name| siblings.entry(name.clone()).or_default().extend(names.iter().cloned()));
+            let names: Vec<_> =
+                group.get("Tasks").items().iter().map(|task| task.get("Name").text().to_owned()).collect();
+            for name in names.iter() {
+                siblings.entry(name.clone()).or_default().extend(names.iter().cloned());
+            }
         }
     });
     let mut new_names = BTreeMap::new();

@@ -342,7 +342,9 @@ impl Db {
         } else {
             ids.len() as u16
         };
-        ids.into_iter().for_each(|id| self.layout.order.push_u64(&mut body, id));
+        for id in ids {
+            self.layout.order.push_u64(&mut body, id);
+        }
         body.resize(body.len().max(pages as usize * self.layout.page_size - HEADER), 0);
         self.write_page(id, FREELIST, count, &body)?;
         self.freelist = Some((id, pages));
@@ -374,9 +376,9 @@ impl Db {
         match found {
             Some(last) => {
                 let first = last + 1 - pages;
-                (first..=last).for_each(|id| {
+                for id in first..=last {
                     self.free.remove(&id);
-                });
+                }
                 first
             }
             None => {

@@ -55,7 +55,9 @@ pub(super) fn branch_body(order: Order, children: &[(Vec<u8>, u64)]) -> Vec<u8> 
         position += key.len();
         position -= ELEMENT;
     }
-    children.iter().for_each(|(key, _)| body.extend_from_slice(key));
+    for (key, _) in children.iter() {
+        body.extend_from_slice(key);
+    }
     body
 }
 

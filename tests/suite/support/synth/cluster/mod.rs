@@ -195,8 +195,8 @@ impl Cluster {
                 self.evaluate(&mut job, "deployment-watcher");
             }
             let reason = "alloc is being updated due to job update";
-            let stopped = Vec::from_iter(wave.iter().map(|old| self.stopped(old, reason)));
-            let mut successors = Vec::from_iter(wave.iter().map(|old| self.successor(old)));
+            let stopped: Vec<_> = wave.iter().map(|old| self.stopped(old, reason)).collect();
+            let mut successors: Vec<_> = wave.iter().map(|old| self.successor(old)).collect();
             self.place(&job, &successors, json!({"Deployment": deployment.take(), "AllocsStopped": stopped}));
             for old in wave {
                 self.shut_down(old);
@@ -261,7 +261,7 @@ impl Cluster {
 
     /// Adds the nodes that will die, and returns the services that run on them.
     fn fill_doomed_nodes(&mut self, count: usize) -> Vec<Service> {
-        let doomed = Vec::from_iter((0..count).map(|number| self.join("dead", number)));
+        let doomed: Vec<_> = (0..count).map(|number| self.join("dead", number)).collect();
         let mut services = Vec::new();
         for (number, nodes) in doomed.chunks(DEAD_NODES_OF_JOB).enumerate() {
             let job = self.submit(specs::service(&format!("displaced-{number}"), 1, nodes.len()));

@@ -28,7 +28,9 @@ impl History {
     }
 
     pub(super) fn keep_child(&mut self, parent: usize, mut job: Job, eval: Eval, index: u64) -> u64 {
-        (job.create_index, job.modify_index, job.status) = (index, index, "pending");
+        job.create_index = index;
+        job.modify_index = index;
+        job.status = "pending";
         self.child_number += 1;
         let child = Child {
             parent,
@@ -68,7 +70,8 @@ impl History {
     }
 
     pub(super) fn place(&mut self, number: u64) {
-        let (id, node) = (self.dice.id(), self.node());
+        let id = self.dice.id();
+        let node = self.node();
         let now = self.now;
         let Some(child) = self.children.get_mut(&number) else { return };
         let eval = child.eval.id.clone();
@@ -86,7 +89,8 @@ impl History {
     pub(super) fn start(&mut self, number: u64) {
         let now = self.now;
         let Some(child) = self.children.get_mut(&number) else { return };
-        (child.started, child.runs) = (now, true);
+        child.started = now;
+        child.runs = true;
         self.see(number, "running");
         let length = 2 + self.dice.below(60) as i64;
         self.order(length * SECOND, Event::End(number));

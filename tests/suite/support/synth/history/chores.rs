@@ -62,7 +62,8 @@ impl History {
     fn touch_child(&mut self) {
         let Some(number) = self.running_child() else { return };
         let mut job = self.children[&number].job.clone();
-        (job.status, job.submitted) = ("", self.now);
+        job.status = "";
+        job.submitted = self.now;
         // A dispatch's token would make this one a dispatch that was sent twice.
         job.idempotency_token = String::new();
         let mut eval = self.eval(&job, "job-register");

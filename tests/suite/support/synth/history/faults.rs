@@ -137,9 +137,10 @@ impl History {
         self.fault = None;
         let job = &self.parents[parent].job;
         let by_collector = self.varied && self.dice.below(2) == 0;
-        let purge = match by_collector {
-            true => requests::collect_jobs(&[(job.namespace.clone(), job.id.clone())]),
-            false => requests::deregister(job, true, None, self.now),
+        let purge = if by_collector {
+            requests::collect_jobs(&[(job.namespace.clone(), job.id.clone())])
+        } else {
+            requests::deregister(job, true, None, self.now)
         };
         let purge = self.command(purge);
         self.planted_at(purge, parent);
@@ -155,9 +156,13 @@ impl History {
     /// A purged parent is submitted anew.
     pub(super) fn register_again(&mut self, parent: usize) {
         let mut job = self.parents[parent].job.clone();
-        (job.create_index, job.modify_index, job.submitted, job.version) = (0, 0, self.now, 0);
+        job.create_index = 0;
+        job.modify_index = 0;
+        job.submitted = self.now;
+        job.version = 0;
         let index = self.command(requests::register(&job, None, false));
-        (job.create_index, job.modify_index) = (index, index);
+        job.create_index = index;
+        job.modify_index = index;
         self.parents[parent].job = job;
         self.parents[parent].gone = false;
     }
@@ -177,7 +182,8 @@ impl History {
         self.planted_at(index, parent);
         self.command(requests::eval_complete(&eval, &job.group, 0, index, self.now));
         if let Some(child) = self.children.get_mut(&number) {
-            (job.modify_index, job.version) = (index, job.version + 1);
+            job.modify_index = index;
+            job.version = job.version + 1;
             child.job = job;
             child.evals.push(eval.id);
         }

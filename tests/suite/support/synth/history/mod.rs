@@ -214,8 +214,12 @@ impl History {
             written: VecDeque::new(),
         };
         history.bootstrap();
-        (0..plot.parents).for_each(|number| history.add_parent(number));
-        (0..plot.services).for_each(|number| history.add_service(number));
+        for number in 0..plot.parents {
+            history.add_parent(number);
+        }
+        for number in 0..plot.services {
+            history.add_service(number);
+        }
         history.order(60 * SECOND, Event::Collect);
         history.order(900 * SECOND, Event::Elect);
         if plot.varied {
@@ -279,7 +283,8 @@ impl History {
         let namespace = if number.is_multiple_of(2) { "default" } else { "prod" };
         let mut job = self.job(sort, namespace, id, "work");
         let index = self.command(requests::register(&job, None, false));
-        (job.create_index, job.modify_index) = (index, index);
+        job.create_index = index;
+        job.modify_index = index;
         self.parents.push(Parent { job, children: 0, gone: false });
         self.order((1 + number as i64) * SECOND, Event::Launch(number));
     }
@@ -355,7 +360,9 @@ impl History {
 
     fn collect(&mut self) {
         self.order(60 * SECOND, Event::Collect);
-        let (mut jobs, mut evals, mut allocs) = (Vec::new(), Vec::new(), Vec::new());
+        let mut jobs = Vec::new();
+        let mut evals = Vec::new();
+        let mut allocs = Vec::new();
         while self.ended.front().is_some_and(|ended| ended.at + 60 * SECOND < self.now) {
             let Some(ended) = self.ended.pop_front() else { break };
             jobs.push((ended.namespace, ended.id));

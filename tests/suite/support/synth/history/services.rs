@@ -47,7 +47,8 @@ impl History {
     }
 
     pub(super) fn service_alloc(&mut self, number: usize, place: usize, deployment: &str) -> Alloc {
-        let (id, node) = (self.dice.id(), self.node());
+        let id = self.dice.id();
+        let node = self.node();
         let eval = self.services[number].eval.id.clone();
         Alloc { id, place, eval, deployment: deployment.into(), node, created: self.now }
     }
@@ -61,7 +62,9 @@ impl History {
         let up: Vec<_> = service.allocs.iter().map(|alloc| client_update(alloc, &group, "running", now, now)).collect();
         let down = service.replaced.iter().map(|alloc| client_update(alloc, &group, "complete", before, now));
         let seen: Vec<_> = up.into_iter().chain(down).collect();
-        seen.into_iter().for_each(|update| self.tell(update));
+        for update in seen {
+            self.tell(update);
+        }
         self.order(2 * SECOND, Event::Healthy(number));
     }
 
@@ -74,7 +77,9 @@ impl History {
             .iter()
             .map(|alloc| client_update(alloc, &service.job.group, "running", service.started, self.now))
             .collect();
-        seen.into_iter().for_each(|update| self.tell(ClientUpdate { healthy: true, ..update }));
+        for update in seen {
+            self.tell(ClientUpdate { healthy: true, ..update });
+        }
         self.order(SECOND, Event::Watch(number));
     }
 

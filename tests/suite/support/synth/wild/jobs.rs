@@ -41,7 +41,8 @@ impl Wild {
         });
         self.command(4, &request);
         let job = &mut self.jobs[place];
-        (job.modified, job.version) = (index, job.version + 1);
+        job.modified = index;
+        job.version = job.version + 1;
         if job.created == 0 {
             job.created = index;
         }
@@ -86,10 +87,12 @@ impl Wild {
         let parent = self.jobs[*self.dice.pick(&parents)].clone();
         let time = 1_770_090_000 + 30 * (self.index + self.dice.below(3));
         let dispatched = parent.parameterized && !parent.dispatched;
-        let id = match dispatched {
-            true => format!("{}/dispatch-{time}-{:08x}", parent.id, self.dice.next() as u32),
-            false if self.dice.once_in(30) => format!("{}/periodic-soon", parent.id),
-            false => format!("{}/periodic-{time}", parent.id),
+        let id = if dispatched {
+            format!("{}/dispatch-{time}-{:08x}", parent.id, self.dice.next() as u32)
+        } else if self.dice.once_in(30) {
+            format!("{}/periodic-soon", parent.id)
+        } else {
+            format!("{}/periodic-{time}", parent.id)
         };
         let mut child = Job {
             parent: parent.id.clone(),
@@ -167,7 +170,8 @@ impl Wild {
     /// An evaluation of a job, by its place.
     pub(super) fn new_eval(&mut self, place: usize, status: &str) -> usize {
         let job = &self.jobs[place];
-        let (namespace, mut job_id) = (job.namespace.clone(), job.id.clone());
+        let namespace = job.namespace.clone();
+        let mut job_id = job.id.clone();
         if self.dice.once_in(30) {
             job_id = job_id.to_uppercase();
         }

@@ -205,10 +205,7 @@ impl Wild {
     }
 
     fn any_node(&mut self) -> String {
-        match self.nodes.is_empty() {
-            true => self.dice.id(),
-            false => self.dice.pick(&self.nodes).clone(),
-        }
+        if self.nodes.is_empty() { self.dice.id() } else { self.dice.pick(&self.nodes).clone() }
     }
 
     /// A namespace that a request names.
