@@ -110,8 +110,8 @@ pub(crate) enum Action {
     Node(NodeTarget, NodeAction),
     Object(ClusterObject, ObjectAction),
     Refused(RefusedRequest),
-    Summary(JobKey, ActSummary),
     /// The act sums up several entries, such as those of a job restart.
+    Summary(JobKey, ActSummary),
     /// Only the sentence of the act is known, as in the ledger of an earlier release.
     Released(ReleasedEvent),
 }
