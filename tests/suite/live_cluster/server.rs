@@ -133,7 +133,7 @@ impl PlayedCluster {
         output
     }
 
-    pub fn run(&self, code: i32, line: &str) -> Output {
+    pub fn run_line(&self, code: i32, line: &str) -> Output {
         self.run_with(&[], line).expect_code(code)
     }
 }

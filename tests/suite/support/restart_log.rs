@@ -196,7 +196,7 @@ impl RestartLog {
     }
 
     /// An allocation is asked to move by an evaluation of that trigger.
-    pub fn ask(&mut self, i: usize, trigger: &str) -> u64 {
+    pub fn request_move(&mut self, i: usize, trigger: &str) -> u64 {
         let eval = self.eval(&uuid(0xe1, i), trigger, "pending");
         let mut allocs = serde_json::Map::new();
         allocs

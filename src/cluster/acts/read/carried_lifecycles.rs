@@ -2,7 +2,7 @@
 //! Only what the request carries is known, together with what `InferredState` remembers of earlier requests.
 
 use super::requests::Request;
-use super::{ActReader, lives, task_steps};
+use super::{ActReader, lifecycles, task_steps};
 use crate::cluster::acts::senders::Sender;
 use crate::cluster::acts::{Action, AllocAction, Effect, EvalAction, JobPart};
 use crate::cluster::acts::{Scope, placement};

@@ -25,7 +25,7 @@ pub(super) struct PlacedAlloc {
 
 impl Story {
     /// Submits a job, and lets one allocation of it work on `ash` for a minute. Its deployment, if any, succeeds.
-    pub fn run(&mut self, job: &JobSpec) -> Alloc {
+    pub fn start_job(&mut self, job: &JobSpec) -> Alloc {
         self.run_on(job, "ash")
     }
 

@@ -63,7 +63,7 @@ impl Story {
     }
 
     /// Runs raftscope on the log so far.
-    pub fn ask(&self, arguments: &[&str]) -> Output {
+    pub fn answer_to(&self, arguments: &[&str]) -> Output {
         let folder = tempfile::tempdir().unwrap();
         let log = folder.path().join("raft.db");
         write_entries(&log, Layout::default(), &self.entries, self.term).unwrap();
