@@ -49,7 +49,7 @@ fn without_surroundings(text: &str) -> String {
     // A dot that stands apart is the current directory.
     let text = if text.ends_with(" .") { text } else { text.trim_end_matches(['"', '`', '(', ')', ',', ';', '.']) };
     let words = text.split_whitespace().skip_while(|word| QUALIFIERS.contains(&word.to_lowercase().as_str()));
-    words.into_iter().collect::<Vec<_>>().join(" ").trim_end_matches(" or earlier").to_owned()
+    words.collect::<Vec<_>>().join(" ").trim_end_matches(" or earlier").to_owned()
 }
 
 /// Reads `entry 46` or `index 46`. A time or a term can stand beside it, but the index is more exact.
