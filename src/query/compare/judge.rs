@@ -1,4 +1,5 @@
-//! What follows from a comparison of all entries: the verdict, who is ahead, what is committed and what is refuted.
+//! Derives the result from a comparison of all entries: the verdict, the most up-to-date server, the entries that are
+//! proven to be committed, and those that are refuted. A server's number is its position among the given logs.
 
 use std::collections::BTreeSet;
 use std::num::NonZero;
@@ -16,33 +17,37 @@ use crate::evidence::window::StoreKind;
 use crate::types::{Index, Term};
 
 pub fn judge(mut tally: ComparisonTally<'_>) -> Comparison {
-    let parts = clusters(&tally);
-    // Servers of two clusters hold distinctive entries at the same index: all of them differ.
-    let mut across = tally.pairs.iter().filter(|pair| parts.get(pair.servers.0) != parts.get(pair.servers.1));
-    let foreign = across.any(|pair| pair.distinctive > 0 || pair.separation.is_some());
+    let cluster_of = clusters(&tally);
+    // Servers of two clusters count as different if they hold commands at the same index, or are proven to be separate.
+    let mut across = tally.pairs.iter().filter(|pair| cluster_of.get(pair.servers.0) != cluster_of.get(pair.servers.1));
+    let are_different_clusters = across.any(|pair| pair.distinctive > 0 || pair.separation.is_some());
     let separated = tally.pairs.iter().filter_map(|pair| Some((pair.servers, pair.separation.as_ref()?)));
     let separation = separation::difference(&tally.servers, &separated.collect::<Vec<_>>());
-    let (committed, proof) = if foreign { Default::default() } else { committed(&tally) };
-    if foreign {
-        let strangers = strangers(&tally, &parts);
+    let (committed, proof) = if are_different_clusters { Default::default() } else { committed(&tally) };
+    if are_different_clusters {
+        let foreign_clusters = foreign_clusters(&tally, &cluster_of);
         let has_same_groups = |proven: &Difference| {
-            proven.groups.iter().map(|group| &group.members).eq(strangers.groups.iter().map(|group| &group.members))
+            proven
+                .groups
+                .iter()
+                .map(|group| &group.members)
+                .eq(foreign_clusters.groups.iter().map(|group| &group.members))
         };
         let detail =
-            separation.filter(has_same_groups).map_or_else(|| strangers.detail.clone(), |proven| proven.detail);
-        tally.differences = vec![Difference { detail, ..strangers }];
+            separation.filter(has_same_groups).map_or_else(|| foreign_clusters.detail.clone(), |proven| proven.detail);
+        tally.differences = vec![Difference { detail, ..foreign_clusters }];
         tally.left_out = 0;
     } else if let Some(separation) = separation {
-        let place = tally.differences.partition_point(|other| other.first_index < separation.first_index);
-        tally.differences.insert(place, separation);
+        let position = tally.differences.partition_point(|other| other.first_index < separation.first_index);
+        tally.differences.insert(position, separation);
     }
     for difference in &mut tally.differences {
-        settle(difference, &tally.servers, proof.as_ref());
+        mark_sides(difference, &tally.servers, proof.as_ref());
     }
     let servers = summaries(&tally.servers);
-    let alone = servers.iter().any(|server| server.shared_entries == 0);
-    let broken = servers.iter().any(|s| !s.damage.is_empty() || s.missing.iter().any(|m| m.why == Why::Hole));
-    let verdict = if foreign {
+    let has_unshared_log = servers.iter().any(|server| server.shared_entries == 0);
+    let has_damage = servers.iter().any(|s| !s.damage.is_empty() || s.missing.iter().any(|m| m.why == Why::Hole));
+    let verdict = if are_different_clusters {
         ComparisonVerdict::DifferentClusters
     } else if tally.left_out > 0 || tally.differences.iter().any(|difference| difference.kind.counts()) {
         ComparisonVerdict::Differ
@@ -54,7 +59,7 @@ pub fn judge(mut tally: ComparisonTally<'_>) -> Comparison {
     Comparison {
         schema_version: 1,
         verdict,
-        complete: !alone && !broken,
+        complete: !has_unshared_log && !has_damage,
         servers,
         shared: tally.shared,
         most_up_to_date: newest(&tally.servers),
@@ -80,58 +85,59 @@ impl Configuration {
 
     /// Returns the configuration if `logs` logs can be counted as its servers to find a majority. Otherwise returns the
     /// reason why they cannot.
-    pub(super) fn voting(known: Option<Self>, logs: usize) -> Result<Self, String> {
-        let known =
-            known.filter(|known| known.voters > 0).ok_or("the evidence does not show which servers are voters")?;
-        match known.servers.len() {
+    pub(super) fn voting(configuration: Option<Self>, logs: usize) -> Result<Self, String> {
+        let configuration = configuration
+            .filter(|configuration| configuration.voters > 0)
+            .ok_or("the evidence does not show which servers are voters")?;
+        match configuration.servers.len() {
             all if logs > all => Err(format!(
                 "you gave {logs} logs for {}, so some are copies or come from another time",
                 counted(all, "server")
             )),
-            _ => Ok(known),
+            _ => Ok(configuration),
         }
     }
 
-    /// How many logs must hold an entry for a majority to have it. A path does not say which server it is, so some of the
-    /// holders may be without a vote.
+    /// Returns the number of logs that must hold an entry for a majority to have it. A path does not identify its
+    /// server, so some of the logs may come from non-voters.
     pub(super) fn quorum(&self) -> usize {
         self.majority + self.servers.len() - self.voters
     }
 }
 
-/// By server, the lowest number of those known to be of the same cluster: their configurations name one
-/// server, or they share distinctive entries.
+/// Returns the cluster of each server, as the lowest server number in that cluster. Two servers are in one cluster if
+/// their configurations have a server in common, or if their logs share enough commands.
 fn clusters(tally: &ComparisonTally<'_>) -> Vec<usize> {
     let ids = |n: usize| -> BTreeSet<&str> {
         let configuration = tally.servers.get(n).and_then(|server| server.configuration.as_ref());
         configuration.iter().flat_map(|c| &c.servers).map(|server| server.id.as_str()).collect()
     };
-    let mut parts: Vec<usize> = (0..tally.servers.len()).collect();
+    let mut cluster_of: Vec<usize> = (0..tally.servers.len()).collect();
     for pair in &tally.pairs {
         let (a, b) = pair.servers;
         let x = ids(a);
         let y = ids(b);
-        // Any two clusters of a version may begin with the same few commands, so where the servers are known
-        // and others, the logs must be the same for the most part.
+        // Any two clusters of one version may begin with the same few commands. So if both configurations are known,
+        // at least half of the commands must be equal.
         let enough = if x.is_empty() || y.is_empty() { 1 } else { pair.distinctive.div_ceil(2).max(1) };
         let is_one_cluster = match &pair.separation {
             Some(separation) if separation.lasts() => false,
             Some(separation) if separation.has_ended() => true,
             _ => pair.equal >= enough || !x.is_disjoint(&y),
         };
-        if is_one_cluster && let (Some(&x), Some(&y)) = (parts.get(a), parts.get(b)) {
-            for part in parts.iter_mut().filter(|part| **part == x.max(y)) {
+        if is_one_cluster && let (Some(&x), Some(&y)) = (cluster_of.get(a), cluster_of.get(b)) {
+            for part in cluster_of.iter_mut().filter(|part| **part == x.max(y)) {
                 *part = x.min(y);
             }
         }
     }
-    parts
+    cluster_of
 }
 
-fn strangers(tally: &ComparisonTally<'_>, parts: &[usize]) -> Difference {
-    let heads: BTreeSet<usize> = parts.iter().copied().collect();
+fn foreign_clusters(tally: &ComparisonTally<'_>, cluster_of: &[usize]) -> Difference {
+    let heads: BTreeSet<usize> = cluster_of.iter().copied().collect();
     let groups = heads.into_iter().map(|head| {
-        let members = (0..parts.len()).filter(|n| parts.get(*n) == Some(&head)).collect();
+        let members = (0..cluster_of.len()).filter(|n| cluster_of.get(*n) == Some(&head)).collect();
         let position = tally.servers.get(head).and_then(|server| server.position);
         Holders::of(&tally.servers, members, position.map_or(Term(0), |(term, _)| term))
     });
@@ -145,24 +151,25 @@ fn strangers(tally: &ComparisonTally<'_>, parts: &[usize]) -> Difference {
 }
 
 impl Holders {
-    /// Servers that hold the same, by their numbers.
+    /// Groups the servers with these numbers, which hold the same entry.
     pub(super) fn of(servers: &[ComparedServer<'_>], members: Vec<usize>, term: Term) -> Self {
         let servers = members.iter().filter_map(|n| Some(servers.get(*n)?.given.name.clone())).collect();
         Holders { servers, members, term, ..Holders::default() }
     }
 }
 
-/// How far entries are proven to be committed, and by which entry if a majority proves it (docs/nomad/storage.md 7, 3 and 4).
+/// Finds out how far entries are proven to be committed. If a majority is the proof, this also returns the entry that
+/// it holds (docs/nomad/storage.md 7, 3 and 4).
 fn committed(tally: &ComparisonTally<'_>) -> (CommitSummary, Option<HeldEntry>) {
     let snapshot = tally.servers.iter().map(|server| server.applied).max().unwrap_or_default();
     let proof = proof(tally);
-    let by_majority = proof.as_ref().ok().map(|held| held.index).filter(|index| *index >= snapshot);
+    let by_majority = proof.as_ref().ok().map(|entry| entry.index).filter(|index| *index >= snapshot);
     let by_snapshot = (snapshot > Index(0)).then_some(CommitProof::Snapshot);
     let by_entries = tally.servers.iter().map(|server| server.proven).max().unwrap_or_default();
     let committed = CommitSummary {
         proven_to: by_majority.unwrap_or(if by_snapshot.is_some() { snapshot } else { by_entries }),
         by: by_majority.map(|_| CommitProof::Majority).or(by_snapshot),
-        majority_to: tally.held.as_ref().map(|held| held.index),
+        majority_to: tally.on_majority.as_ref().map(|entry| entry.index),
         detail: proof.as_ref().err().cloned(),
     };
     (committed, proof.ok())
@@ -171,33 +178,34 @@ fn committed(tally: &ComparisonTally<'_>) -> (CommitSummary, Option<HeldEntry>) 
 /// The last entry that a majority proves to be committed, or why it proves none.
 fn proof(tally: &ComparisonTally<'_>) -> Result<HeldEntry, String> {
     let Configuration { voters, majority, servers, .. } = tally.voters.as_ref().map_err(String::clone)?;
-    let Some(HeldEntry { index, term, .. }) = &tally.held else {
+    let Some(HeldEntry { index, term, .. }) = &tally.on_majority else {
         let voters = counted(voters, "voter");
         return Err(format!("the logs show no entry on a majority, which is {majority} of {voters}"));
     };
-    // Whoever was elected later had the vote of one of any majority, which remembers that term.
+    // Any later leader needed a vote from one of this majority, and that server remembers the later term.
     let seen = |n: &usize| tally.servers.get(*n).and_then(|server| server.given.evidence.window.stable.current_term);
-    let nobody_later = |held: &HeldEntry| held.members.iter().all(|n| seen(n).is_some_and(|term| term <= held.term));
+    let nobody_later = |entry: &HeldEntry| entry.members.iter().all(|n| seen(n).is_some_and(|term| term <= entry.term));
     let all_here = tally.servers.iter().filter(|server| server.votes).count() == servers.len();
     let rival = if all_here {
         "a server without it has a later term and may win an election"
     } else {
         "a server whose log you did not give may have been elected later"
     };
-    let proof = tally.safe.clone().filter(|held| all_here || nobody_later(held));
+    let proof = tally.safe.clone().filter(|entry| all_here || nobody_later(entry));
     proof.ok_or_else(|| format!("a majority holds entry {index} of term {term}, but {rival}"))
 }
 
-/// Says of each side of a divergence whether it is proven or refuted.
-fn settle(difference: &mut Difference, servers: &[ComparedServer<'_>], proof: Option<&HeldEntry>) {
+/// Marks each side of a divergence as proven, refuted or unknown.
+fn mark_sides(difference: &mut Difference, servers: &[ComparedServer<'_>], proof: Option<&HeldEntry>) {
     if difference.kind != DifferenceKind::Divergence {
         return;
     }
     let first = difference.first_index;
     let proves = |n: &usize| {
         let Some(server) = servers.get(*n) else { return false };
-        let held = proof.is_some_and(|held| held.index >= first && held.members.contains(n));
-        !server.holes.iter().any(|hole| hole.0 > first) && (server.applied.max(server.proven) >= first || held)
+        let is_in_majority = proof.is_some_and(|entry| entry.index >= first && entry.members.contains(n));
+        let has_later_hole = server.holes.iter().any(|(hole_start, _)| *hole_start > first);
+        !has_later_hole && (server.applied.max(server.proven) >= first || is_in_majority)
     };
     let proven: Vec<bool> = difference.groups.iter().map(|group| group.members.iter().any(proves)).collect();
     let settled = proven.iter().filter(|proven| **proven).count() == 1;
@@ -234,16 +242,22 @@ fn summaries(servers: &[ComparedServer<'_>]) -> Vec<ServerSummary> {
     servers.iter().map(summary).collect()
 }
 
-/// What a server lacks of all that anybody has.
+/// Lists the indexes from `first` to `last` that a server lacks.
 fn missing(server: &ComparedServer<'_>, (first, last): (Index, Index)) -> Vec<Missing> {
     let run = |first_index, last_index, why| Missing { first_index, last_index, why };
-    // Without a log, a server goes on after its snapshot.
-    let own = server.given.evidence.log.bounds().unwrap_or((server.applied.next(), server.applied));
-    let compacted = (own.0 > first).then(|| run(first, own.0.prev().min(last), Why::Compacted));
-    // A restore skips an index, whether or not its snapshot was copied.
-    let is_covered = |last: Index| server.applied >= last || server.given.evidence.restored_at(last);
-    let why = |last: Index| if is_covered(last) { Why::Snapshot } else { Why::Hole };
-    let holes = server.holes.iter().map(|(first, last)| run(*first, *last, why(*last)));
-    let behind = (own.1 < last).then(|| run(own.1.next().max(first), last, Why::Behind));
-    compacted.into_iter().chain(holes).chain(behind).collect()
+    // A server without a log continues after its snapshot.
+    let (log_first, log_last) = server.given.evidence.log.bounds().unwrap_or((server.applied.next(), server.applied));
+    let mut runs = Vec::new();
+    if log_first > first {
+        runs.push(run(first, log_first.prev().min(last), Why::Compacted));
+    }
+    for &(hole_first, hole_last) in &server.holes {
+        // A restore skips an index, whether or not its snapshot was copied.
+        let is_covered = server.applied >= hole_last || server.given.evidence.restored_at(hole_last);
+        runs.push(run(hole_first, hole_last, if is_covered { Why::Snapshot } else { Why::Hole }));
+    }
+    if log_last < last {
+        runs.push(run(log_last.next().max(first), last, Why::Behind));
+    }
+    runs
 }

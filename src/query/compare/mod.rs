@@ -24,14 +24,17 @@ pub use states::compare_states;
 
 /// Compares the logs of two or more servers.
 ///
-/// Each raft.db or write-ahead log is taken for another server of the cluster.
+/// Each raft.db or write-ahead log is assumed to come from a different server of the cluster.
 pub fn compare(given: &[ServerLog]) -> Result<Comparison, EvidenceError> {
-    let (servers, prints): (Vec<_>, Vec<_>) =
-        given.iter().map(server::ComparedServer::read).collect::<Result<_, _>>()?;
-    let mut tally = tally::ComparisonTally::new(servers, &prints);
-    let mut columns: Vec<_> = prints.into_iter().map(|prints| prints.into_iter().peekable()).collect();
-    while let Some(index) = columns.iter_mut().filter_map(|column| Some(column.peek()?.0)).min() {
-        let row: Vec<_> = columns.iter_mut().map(|column| Some(column.next_if(|(at, _)| *at == index)?.1)).collect();
+    let (servers, logs): (Vec<_>, Vec<_>) = given.iter().map(server::ComparedServer::read).collect::<Result<_, _>>()?;
+    let mut tally = tally::ComparisonTally::new(servers, &logs);
+    // Walk all logs in step. A row has what each server holds at the lowest index that is still unread.
+    let mut logs: Vec<_> = logs.into_iter().map(|log| log.into_iter().peekable()).collect();
+    while let Some(index) = logs.iter_mut().filter_map(|log| log.peek().map(|(index, _)| *index)).min() {
+        let row: Vec<_> = logs
+            .iter_mut()
+            .map(|log| log.next_if(|(at, _)| *at == index).map(|(_, fingerprint)| fingerprint))
+            .collect();
         tally.row(index, &row);
     }
     Ok(judge::judge(tally))

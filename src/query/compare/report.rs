@@ -1,4 +1,4 @@
-//! What a comparison comes to, in the shape of `docs/schema/compare.schema.json`.
+//! Defines the result of a comparison of servers, in the shape of `docs/schema/compare.schema.json`.
 
 use std::num::NonZero;
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use crate::types::{Index, Term};
 #[serde(rename_all = "snake_case")]
 pub enum ComparisonVerdict {
     Same,
-    /// They part, an entry differs, or they would load different states.
+    /// The logs diverge, an entry differs, or the servers would load different states.
     Differ,
-    /// They share indexes and nothing else.
+    /// The logs have indexes in common, but come from different clusters.
     DifferentClusters,
     NotComparable,
 }
@@ -24,43 +24,45 @@ pub enum ComparisonVerdict {
 pub struct Comparison {
     pub schema_version: u32,
     pub verdict: ComparisonVerdict,
-    /// False where something could hide in a part that cannot be read or that is not shared.
+    /// False if a difference could hide in a part that is damaged, or that no other server has.
     pub complete: bool,
     pub servers: Vec<ServerSummary>,
-    /// What at least two of them hold; absent when that is nothing.
+    /// The indexes that at least two servers hold. This is `None` if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shared: Option<Shared>,
-    /// Who would win an election.
+    /// The servers that would win an election.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub most_up_to_date: Option<Newest>,
     /// The cluster as the most up-to-date server knows it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub configuration: Option<Configuration>,
     pub committed: CommitSummary,
-    /// Where they differ, in order of index, each told once.
+    /// The differences in order of index. Each is listed once.
     pub differences: Vec<Difference>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub differences_left_out: Option<NonZero<u64>>,
 }
 
 impl Comparison {
-    /// True where only states differ.
+    /// Returns true if the logs are the same, even if the states differ.
     pub fn logs_agree(&self) -> bool {
         let is_of_log = |d: &Difference| d.kind.counts() && d.kind != DifferenceKind::State;
         self.differences_left_out.is_none() && !self.differences.iter().any(is_of_log)
     }
 
-    /// The last entry of one server's log, by its place among those given, that is proven to be committed
-    /// (docs/nomad/storage.md 7, 4).
+    /// Returns the last entry of one server's log that is proven to be committed (docs/nomad/storage.md 7, 4). `server`
+    /// is the position of the log among those given.
     pub fn proven_of(&self, server: usize) -> Index {
-        let shares = self.servers.get(server).is_some_and(|own| own.shared_entries > 0);
+        if self.servers.get(server).is_none_or(|summary| summary.shared_entries == 0) {
+            return Index::default();
+        }
         let is_open = |difference: &&Difference| {
             let group = difference.groups.iter().find(|group| group.members.contains(&server));
             difference.kind == DifferenceKind::Divergence
                 && group.is_some_and(|g| g.standing == Some(Standing::Unknown))
         };
         let open = self.differences.iter().filter(is_open).map(|difference| difference.first_index.prev());
-        open.chain([self.committed.proven_to]).min().filter(|_| shares).unwrap_or_default()
+        open.fold(self.committed.proven_to, Index::min)
     }
 }
 
@@ -72,7 +74,7 @@ pub struct ServerSummary {
     pub first_index: Option<Index>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_index: Option<Index>,
-    /// The term of its last entry, or of its newest snapshot where that reaches further.
+    /// The term of the last entry, or of the newest snapshot if that reaches further.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_term: Option<Term>,
     pub entries: u64,
@@ -99,12 +101,12 @@ pub struct Missing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Why {
-    /// Its log begins later: removed after a snapshot, or never sent.
+    /// The log begins later, because the entries were removed after a snapshot or were never sent.
     Compacted,
     Behind,
-    /// A snapshot that it was sent stands for them; what lies before may be stale (docs/nomad/storage.md 7, 2).
+    /// The server received a snapshot instead. Its earlier entries may be stale (docs/nomad/storage.md 7, 2).
     Snapshot,
-    /// Nothing stands for them.
+    /// No snapshot covers the missing entries.
     Hole,
 }
 
@@ -113,12 +115,13 @@ pub struct Shared {
     pub first_index: Index,
     pub last_index: Index,
     pub entries: u64,
-    /// At how many all that hold one hold the same.
+    /// The number of indexes at which all servers that have an entry agree.
     pub equal: u64,
+    /// The number of indexes that every server holds.
     pub on_all: u64,
 }
 
-/// The highest last term, and under equals the highest last index.
+/// The servers with the highest last term and, among those, the highest last index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Newest {
     pub servers: Vec<Arc<str>>,
@@ -128,7 +131,7 @@ pub struct Newest {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Configuration {
-    /// The entry that names them; 0 where it is not known.
+    /// The entry that lists the servers, or 0 if it is unknown.
     pub index: Index,
     pub voters: usize,
     pub majority: usize,
@@ -138,7 +141,7 @@ pub struct Configuration {
 /// How far entries are known to be committed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct CommitSummary {
-    /// The last entry that is proven; 0 when none is. All before it are.
+    /// All entries up to this one are proven to be committed. It is 0 if none is.
     pub proven_to: Index,
     /// This is `None` if nothing is proven, or if the proof is a later entry of the same log.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -153,7 +156,7 @@ pub struct CommitSummary {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CommitProof {
-    /// A majority holds it and nobody can be elected who does not.
+    /// A majority holds the entry, and no server without it can be elected.
     Majority,
     Snapshot,
 }
@@ -161,7 +164,7 @@ pub enum CommitProof {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DifferenceKind {
-    /// From here on other terms: all but one tail are, or will be, superseded. No damage.
+    /// The logs have different terms from this index on. This is not damage: raft will overwrite all tails but one.
     Divergence,
     /// Two entries have the same index and term but a different type or payload, which raft rules out.
     Corruption,
@@ -176,7 +179,7 @@ pub enum DifferenceKind {
 }
 
 impl DifferenceKind {
-    /// True where the servers count as different for it.
+    /// Returns true if such a difference makes the servers count as different.
     pub fn counts(self) -> bool {
         self != DifferenceKind::Bootstrap
     }
@@ -187,12 +190,12 @@ pub struct Difference {
     pub kind: DifferenceKind,
     pub first_index: Index,
     pub last_index: Index,
-    /// Who holds what at the first.
+    /// The servers, grouped by the entry that they hold at the first index.
     pub groups: Vec<Holders>,
     pub detail: String,
 }
 
-/// Servers that hold the same.
+/// A group of servers that hold the same entry.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Holders {
     pub servers: Vec<Arc<str>>,
@@ -206,7 +209,7 @@ pub struct Holders {
     pub bytes: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sha256: Option<String>,
-    /// Of a divergence: what became of their tail.
+    /// For a divergence, this says whether the tail of these servers is committed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub standing: Option<Standing>,
 }

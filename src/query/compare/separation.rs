@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::server::{ClusterId, ComparedServer, Print};
+use super::server::{ClusterId, ComparedServer, Fingerprint};
 use super::{Difference, DifferenceKind, Holders};
 use crate::cluster::acts::short;
 use crate::cluster::words::times;
@@ -16,7 +16,11 @@ use crate::evidence::configuration::Server;
 use crate::types::{Index, Term};
 
 /// A server with its entries.
-pub type Side<'s> = (&'s ComparedServer<'s>, &'s BTreeMap<Index, Print>);
+#[derive(Clone, Copy)]
+pub struct Side<'s> {
+    pub server: &'s ComparedServer<'s>,
+    pub entries: &'s BTreeMap<Index, Fingerprint>,
+}
 
 /// The evidence that two servers were not always of one cluster, and the entries that this explains.
 pub struct Separation {
@@ -30,7 +34,7 @@ pub struct Separation {
 /// Each variant has one value for each of the two servers.
 enum SeparationProof {
     ClusterIds([ClusterId; 2]),
-    /// The servers in entry 1, of which none is in both lists.
+    /// The servers that entry 1 lists. No server is in both lists.
     Bootstraps([Vec<Server>; 2]),
     /// Two leaders wrote different entries under one index and term, at these times.
     Leaders {
@@ -41,14 +45,14 @@ enum SeparationProof {
 }
 
 /// What two servers hold at one index.
-type SharedEntry<'p> = (Index, &'p Print, &'p Print);
+type SharedEntry<'p> = (Index, &'p Fingerprint, &'p Fingerprint);
 
 impl Separation {
-    /// `None` unless the evidence proves a separation that left a trace in the logs or the cluster IDs.
+    /// Returns `None` unless the evidence proves a separation that left a trace in the logs or the cluster IDs.
     pub fn between(a: Side<'_>, b: Side<'_>) -> Option<Self> {
-        let shared = || a.1.iter().filter_map(|(index, print)| Some((*index, print, b.1.get(index)?)));
+        let shared = || a.entries.iter().filter_map(|(index, entry)| Some((*index, entry, b.entries.get(index)?)));
         let rivals: Vec<SharedEntry<'_>> = shared().filter(|(_, x, y)| rival_times(x, y).is_some()).collect();
-        let proof = cluster_ids(a, b).or_else(|| bootstraps(a.0, b.0)).or_else(|| leaders(&rivals))?;
+        let proof = cluster_ids(a, b).or_else(|| bootstraps(a.server, b.server)).or_else(|| leaders(&rivals))?;
         let first = match proof {
             SeparationProof::Leaders { index, .. } => index,
             _ => Index(2),
@@ -84,14 +88,14 @@ impl Separation {
 
     /// The evidence about the first or the second server, worded to follow its name.
     fn evidence(&self, is_first: bool) -> String {
-        fn own<T>([first, second]: &[T; 2], is_first: bool) -> &T {
+        fn pick<T>([first, second]: &[T; 2], is_first: bool) -> &T {
             if is_first { first } else { second }
         }
         match &self.proof {
             SeparationProof::ClusterIds(ids) => {
-                let ClusterId { id, index, is_in_snapshot } = own(ids, is_first);
-                let place = if *is_in_snapshot { "the snapshot at entry" } else { "entry" };
-                format!("has the cluster ID {id}, from {place} {index}")
+                let ClusterId { id, index, is_in_snapshot } = pick(ids, is_first);
+                let source = if *is_in_snapshot { "the snapshot at entry" } else { "entry" };
+                format!("has the cluster ID {id}, from {source} {index}")
             }
             SeparationProof::Bootstraps(servers) => {
                 let name = |server: &Server| {
@@ -101,56 +105,63 @@ impl Separation {
                         format!("{} (ID {})", server.address, short(&server.id))
                     }
                 };
-                let names: Vec<String> = own(servers, is_first).iter().map(name).collect();
+                let names: Vec<String> = pick(servers, is_first).iter().map(name).collect();
                 format!("was bootstrapped with {} in entry 1", names.join(", "))
             }
             SeparationProof::Leaders { index, term, times } => {
-                let time = times::rfc3339(*own(times, is_first), Some(3));
+                let time = times::rfc3339(*pick(times, is_first), Some(3));
                 format!("has an entry {index} of term {term} that its leader wrote at {time}")
             }
         }
     }
 }
 
-/// Different cluster IDs, unless a restore, an uncommitted entry or a damaged byte can account for them.
+/// Proves a separation by different cluster IDs, unless a restore, an uncommitted entry or a damaged byte explains
+/// them.
 fn cluster_ids(a: Side<'_>, b: Side<'_>) -> Option<SeparationProof> {
-    let x = a.0.cluster_id.as_ref()?;
-    let y = b.0.cluster_id.as_ref()?;
+    let x = a.server.cluster_id.as_ref()?;
+    let y = b.server.cluster_id.as_ref()?;
+    // One damaged byte changes only one character.
     if x.id.chars().zip(y.id.chars()).filter(|(x, y)| x != y).count() < 2 {
         return None;
     }
     // A restore replaces the ID, and leaves a hole. Logs that overlap show every hole between the two IDs.
     let older = x.index.min(y.index);
     let newer = x.index.max(y.index);
-    let has_hole = a.0.holes.iter().chain(&b.0.holes).any(|(first, last)| *last > older && *first <= newer);
-    let overlap = a.1.iter().any(|(index, print)| b.1.get(index).is_some_and(|other| other.term == print.term));
+    let has_hole = a.server.holes.iter().chain(&b.server.holes).any(|(first, last)| *last > older && *first <= newer);
+    let overlap =
+        a.entries.iter().any(|(index, entry)| b.entries.get(index).is_some_and(|other| other.term == entry.term));
     if (x.is_in_snapshot || y.is_in_snapshot) && (has_hole || !overlap) {
         return None;
     }
     let can_be_of_one_cluster = |id: &ClusterId| {
-        let Some((x, y)) = a.1.get(&id.index).zip(b.1.get(&id.index)).filter(|_| !id.is_in_snapshot) else {
+        if id.is_in_snapshot {
             return false;
-        };
+        }
+        let (Some(x), Some(y)) = (a.entries.get(&id.index), b.entries.get(&id.index)) else { return false };
         x.term != y.term || x.content.as_ref().zip(y.content.as_ref()).is_some_and(|(x, y)| x.was_appended_with(y))
     };
-    let is_doubtful = (can_be_of_one_cluster(x) || can_be_of_one_cluster(y)) && bootstraps(a.0, b.0).is_none();
+    let is_doubtful =
+        (can_be_of_one_cluster(x) || can_be_of_one_cluster(y)) && bootstraps(a.server, b.server).is_none();
     (!is_doubtful).then(|| SeparationProof::ClusterIds([x.clone(), y.clone()]))
 }
 
+/// Proves a separation by bootstrap configurations that have no server in common.
 fn bootstraps(a: &ComparedServer<'_>, b: &ComparedServer<'_>) -> Option<SeparationProof> {
     let is_shared = a.bootstrap.iter().any(|server| b.bootstrap.iter().any(|other| other.id == server.id));
     let are_disjoint = !a.bootstrap.is_empty() && !b.bootstrap.is_empty() && !is_shared;
     are_disjoint.then(|| SeparationProof::Bootstraps([a.bootstrap.clone(), b.bootstrap.clone()]))
 }
 
-/// Damage could change both the time and the payload of one entry, so this takes at least two entries.
+/// Proves a separation by entries that two leaders wrote under one index and term. Damage could change both the time
+/// and the payload of one entry, so the proof needs at least two entries.
 fn leaders(rivals: &[SharedEntry<'_>]) -> Option<SeparationProof> {
     let [(index, x, y), _, ..] = rivals else { return None };
     Some(SeparationProof::Leaders { index: *index, term: x.term, times: rival_times(x, y)? })
 }
 
 /// The times of two entries that have the same term, but neither the same payload nor the same time.
-fn rival_times(x: &Print, y: &Print) -> Option<[Timestamp; 2]> {
+fn rival_times(x: &Fingerprint, y: &Fingerprint) -> Option<[Timestamp; 2]> {
     let times = [x.appended_at()?, y.appended_at()?];
     (x.term == y.term && !x.is_same(y) && times[0] != times[1]).then_some(times)
 }
@@ -158,7 +169,8 @@ fn rival_times(x: &Print, y: &Print) -> Option<[Timestamp; 2]> {
 /// A separation, with the positions of its two servers among those given.
 pub type SeparatedPair<'s> = ((usize, usize), &'s Separation);
 
-/// Sums up the separations of all pairs as one difference, whose groups are the clusters. `None` without any.
+/// Sums up the separations of all pairs as one difference, whose groups are the clusters. Returns `None` if there are
+/// none.
 pub fn difference(servers: &[ComparedServer<'_>], pairs: &[SeparatedPair<'_>]) -> Option<Difference> {
     let are_apart = |a: usize, b: usize| pairs.iter().any(|(pair, _)| *pair == (a.min(b), a.max(b)));
     let mut clusters: Vec<Vec<usize>> = Vec::new();

@@ -1,4 +1,4 @@
-//! One server: its evidence, and its log as far as it is compared.
+//! Reads the evidence of one server, and reduces each entry of its log to a fingerprint that can be compared.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -34,18 +34,18 @@ pub struct ServerLog {
 }
 
 impl ServerLog {
-    /// The snapshots whose description can be believed.
+    /// Returns the snapshots whose metadata has no problems.
     fn snapshots(&self) -> impl Iterator<Item = &SnapshotInfo> {
         self.evidence.snapshots.iter().map(|snapshot| snapshot.info()).filter(|info| info.problems.is_empty())
     }
 
-    /// The newest of them.
+    /// Returns the newest snapshot whose metadata has no problems.
     pub(super) fn snapshot(&self) -> Option<&SnapshotInfo> {
         self.snapshots().max_by_key(|info| info.index)
     }
 
-    /// Where the server stands in an election: the term and index of its last entry, or of its newest
-    /// snapshot where that reaches further (docs/nomad/storage.md 7, 4).
+    /// Returns what decides an election: the term and index of the server's last entry, or of its newest snapshot if
+    /// that reaches further (docs/nomad/storage.md 7, 4).
     pub fn position(&self) -> Option<(Term, Index)> {
         let log = last_entry_of(&*self.evidence.log);
         let snapshot = self.snapshot().map(|info| (info.index, info.term));
@@ -84,33 +84,39 @@ impl ClusterId {
     }
 }
 
-/// An entry as far as it is compared.
+/// The parts of an entry that are compared.
 #[derive(Clone, Debug)]
-pub struct Print {
+pub struct Fingerprint {
     pub term: Term,
-    /// `None` where only a snapshot tells the term of the index.
+    /// This is `None` if the entry is missing, and only a snapshot shows its term.
     pub content: Option<Content>,
 }
 
-impl Print {
+impl Fingerprint {
     /// The time by the leader's clock, which it sends along with the entry. Entries before Nomad 1.3 have none.
     pub fn appended_at(&self) -> Option<Timestamp> {
         self.content.as_ref()?.appended_at
     }
 
     /// True if the terms are equal, and so are the payloads as far as they are known.
-    pub fn is_same(&self, other: &Print) -> bool {
+    pub fn is_same(&self, other: &Fingerprint) -> bool {
         self.term == other.term && self.content.as_ref().zip(other.content.as_ref()).is_none_or(|(a, b)| a.is_same(b))
     }
 
     /// True if one leader sent this entry to both servers, as opposed to two leaders that happened to write the same.
-    pub fn is_copy_of(&self, other: &Print) -> bool {
+    pub fn is_copy_of(&self, other: &Fingerprint) -> bool {
         let Some((a, b)) = self.content.as_ref().zip(other.content.as_ref()) else { return false };
         let is_distinctive = || {
             let is_default = a.message.is_some_and(|message| DEFAULT_SETTINGS.contains(&message));
             a.bytes > 0 && a.sha256.is_some() && b.sha256.is_some() && !is_default
         };
-        self.is_same(other) && a.appended_at.zip(b.appended_at).map_or_else(is_distinctive, |(a, b)| a == b)
+        if !self.is_same(other) {
+            return false;
+        }
+        match (a.appended_at, b.appended_at) {
+            (Some(time), Some(other_time)) => time == other_time,
+            _ => is_distinctive(),
+        }
     }
 }
 
@@ -120,15 +126,15 @@ pub struct Content {
     /// The number of a command's message type, without the ignore flag.
     message: Option<u8>,
     pub bytes: usize,
-    /// Of the payload; `None` where the store does not keep it as the server wrote it.
+    /// The hash of the payload. It is `None` if the store does not keep the payload as the server wrote it.
     pub sha256: Option<[u8; 32]>,
     appended_at: Option<Timestamp>,
 }
 
 impl Content {
     fn of(record: &Record<'_>, store: StoreKind) -> Self {
-        let message = record.data.first().map(|kind| kind & 0x7f).filter(|_| record.kind == LogType::Command);
-        // The JSON of `raft logs` has lost what is no text, so its payload is one that we made.
+        let message = if record.kind == LogType::Command { record.data.first().map(|kind| kind & 0x7f) } else { None };
+        // The JSON of `raft logs` has lost all bytes that are not text, so raftscope had to rebuild its payload.
         let sha256 = (store != StoreKind::Json).then(|| Sha256::digest(record.data).into());
         Content { kind: record.kind, message, bytes: record.data.len(), sha256, appended_at: record.appended_at }
     }
@@ -138,8 +144,8 @@ impl Content {
         self.appended_at.is_some() && self.appended_at == other.appended_at
     }
 
-    /// True where two entries carry the same, as far as both can be compared. raft's envelope is not looked
-    /// at: a follower writes its own (docs/nomad/storage.md 3.1).
+    /// Returns true if two entries have the same payload, as far as it is known. raft's envelope is ignored, because a
+    /// follower writes its own (docs/nomad/storage.md 3.1).
     pub fn is_same(&self, other: &Content) -> bool {
         self.kind == other.kind
             && match (self.sha256, other.sha256) {
@@ -154,39 +160,40 @@ pub struct ComparedServer<'g> {
     pub given: &'g ServerLog,
     /// See [`ServerLog::position`].
     pub position: Option<(Term, Index)>,
-    /// The last entry of which it is known that the server had applied it.
+    /// The last entry that the server is known to have applied.
     pub applied: Index,
     /// The last entry that a later one in the same log shows to be committed.
     pub proven: Index,
-    /// False for a parcel of its state or what a tool printed of its log: they do not show all that it holds.
+    /// True if the log counts towards a majority. Only raft's own stores show everything that a server holds.
     pub votes: bool,
     pub entries: u64,
     /// How many indexes of its log or snapshots another server has too.
     pub shared: u64,
-    /// Indexes that are missing between two that are there, first and last.
+    /// The first and the last index of each gap between two entries.
     pub holes: Vec<(Index, Index)>,
-    /// The one in force (docs/nomad/storage.md 7, 6).
+    /// The raft configuration in force (docs/nomad/storage.md 7, 6).
     pub configuration: Option<Configuration>,
     /// The servers that entry 1 names. It is empty if the log lacks that entry.
     pub bootstrap: Vec<Server>,
     /// The first ID that the server had, if its log reaches back that far, or else the ID in its newest snapshot.
     pub cluster_id: Option<ClusterId>,
-    /// Damaged places, a sentence each.
+    /// One sentence for each damaged part of the log.
     pub damage: Vec<String>,
 }
 
 impl<'g> ComparedServer<'g> {
-    /// The server, and what it holds by index.
-    pub fn read(given: &'g ServerLog) -> Result<(Self, BTreeMap<Index, Print>), EvidenceError> {
+    /// Returns the server, and the fingerprints of its entries by index.
+    pub fn read(given: &'g ServerLog) -> Result<(Self, BTreeMap<Index, Fingerprint>), EvidenceError> {
         let log = &given.evidence.log;
         let store = given.evidence.window.store;
         let snapshot = given.snapshot();
-        // A snapshot tells the term of its last entry (docs/nomad/storage.md 6.1); the entry itself, put later, tells more.
+        // A snapshot shows the term of its last entry (docs/nomad/storage.md 6.1). The entry itself replaces that
+        // below.
         let terms = given.snapshots().filter(|info| info.term > Term(0));
-        let mut prints: BTreeMap<Index, Print> =
-            terms.map(|info| (info.index, Print { term: info.term, content: None })).collect();
+        let mut fingerprints: BTreeMap<Index, Fingerprint> =
+            terms.map(|info| (info.index, Fingerprint { term: info.term, content: None })).collect();
         let mut entries = 0;
-        let mut last = None;
+        let mut last: Option<Index> = None;
         let mut holes = Vec::new();
         let mut damage = Vec::new();
         // The newest configuration after the last hole.
@@ -194,13 +201,16 @@ impl<'g> ComparedServer<'g> {
         let mut bootstrap = Vec::new();
         let mut cluster_id = None;
         if let Some((first, end)) = log.bounds() {
-            log.scan(first..=Index(u64::MAX), &mut |met| {
-                match met {
+            log.scan(first..=Index(u64::MAX), &mut |scanned| {
+                match scanned {
                     Scanned::Entry(record) => {
-                        if let Some(last) = last.replace(record.index).filter(|last| record.index > last.next()) {
+                        if let Some(last) = last
+                            && record.index > last.next()
+                        {
                             holes.push((last.next(), record.index.prev()));
                             logged = None;
                         }
+                        last = Some(record.index);
                         if let Some(servers) = servers::set_by(&record) {
                             if record.index == Index(1) {
                                 bootstrap.clone_from(&servers);
@@ -214,11 +224,11 @@ impl<'g> ComparedServer<'g> {
                         {
                             cluster_id = ClusterId::set_by(&record);
                         }
-                        prints.insert(record.index, Print { term: record.term, content: Some(content) });
+                        fingerprints.insert(record.index, Fingerprint { term: record.term, content: Some(content) });
                     }
-                    // A gap between two entries is a hole, and seen there.
-                    Scanned::Damaged(found) if found.kind == DamageKind::Gap && last < Some(end) => {}
-                    Scanned::Damaged(found) => damage.push(found.detail),
+                    // A gap between two entries is recorded as a hole when the later entry is read.
+                    Scanned::Damaged(gap) if gap.kind == DamageKind::Gap && last.is_none_or(|last| last < end) => {}
+                    Scanned::Damaged(damaged) => damage.push(damaged.detail),
                 }
                 ControlFlow::Continue(())
             })?;
@@ -226,8 +236,8 @@ impl<'g> ComparedServer<'g> {
         if cluster_id.is_none() {
             cluster_id = given.cluster_id_in_snapshot()?;
         }
-        let kept = snapshot.filter(|info| !info.servers.is_empty());
-        let kept = kept.map(|info| (info.configuration_index, info.servers.clone()));
+        let stored = snapshot.filter(|info| !info.servers.is_empty());
+        let stored = stored.map(|info| (info.configuration_index, info.servers.clone()));
         let server = ComparedServer {
             given,
             position: given.position(),
@@ -237,11 +247,11 @@ impl<'g> ComparedServer<'g> {
             entries,
             shared: 0,
             holes,
-            configuration: logged.into_iter().chain(kept).max_by_key(|(index, _)| *index).map(Configuration::new),
+            configuration: logged.into_iter().chain(stored).max_by_key(|(index, _)| *index).map(Configuration::new),
             bootstrap,
             cluster_id,
             damage,
         };
-        Ok((server, prints))
+        Ok((server, fingerprints))
     }
 }

@@ -1,5 +1,8 @@
-//! The states that servers load at their next start: their newest snapshot, then their log. Servers with the same log can
-//! load different ones: an upgrade changes what an old entry does, and a snapshot keeps what it had done.
+//! Compares the states that servers load at their next start: their newest snapshot, and then their log.
+//!
+//! Servers with the same log can load different states. An upgrade can change what an old entry does, while a snapshot
+//! keeps the result from before the upgrade. So each server is replayed to a common index, under each version of Nomad
+//! that fits the evidence. The version that leaves the fewest differences is reported.
 
 use std::cell::{OnceCell, RefCell};
 use std::cmp::Reverse;
@@ -28,23 +31,23 @@ use crate::rows::{self, LogBodies, RowId, StateRow};
 use crate::types::{Index, JobKey, Version};
 
 /// The maximum number of differing fields that are described for one job.
-const TOLD: usize = 3;
+const MAX_FIELDS_SHOWN: usize = 3;
 
 const COMPARED: [TableName; 5] =
     [TableName::Jobs, TableName::JobSummaries, TableName::Evals, TableName::Allocs, TableName::Deployments];
 
 /// A server that can load the state at the common index.
-struct Starter<'g> {
+struct StartingServer<'g> {
     number: usize,
     log: &'g ServerLog,
     base: Base,
     holdings: Holdings,
     snapshots: RefCell<SnapshotCache>,
     /// Says which of the compared tables are not whole, once the state has been loaded.
-    lack: OnceCell<String>,
+    missing_tables: OnceCell<String>,
 }
 
-/// What differs in a job: a field, and its text on either side.
+/// The fields in which a job differs, each with its name and its text on both servers.
 type JobFields = Vec<(String, [String; 2])>;
 
 /// Adds the jobs in which the states differ to the comparison. By default, the servers start with the Nomad that
@@ -63,63 +66,67 @@ pub fn compare_states(
     let (separations, differences): (Vec<&Difference>, Vec<&Difference>) =
         comparison.differences.iter().partition(|difference| difference.kind == DifferenceKind::DifferentClusters);
     let clusters: Vec<Holders> = separations.iter().flat_map(|separation| separation.groups.clone()).collect();
-    let apart = differences.iter().filter(|d| d.kind.counts()).map(|d| d.first_index.prev()).min();
-    let (at, starters) = starters(given, apart, &mut notes)?;
-    let Some((first, others)) = starters.split_first() else { return Ok(()) };
+    let last_common = differences.iter().filter(|d| d.kind.counts()).map(|d| d.first_index.prev()).min();
+    let (at, starting_servers) = starting_servers(given, last_common, &mut notes)?;
+    let Some((first, others)) = starting_servers.split_first() else { return Ok(()) };
     // Servers that replay identical entries from the beginning reach the same state, so they need no comparison.
-    let cluster = |server: &Starter<'_>| clusters.iter().position(|cluster| cluster.members.contains(&server.number));
-    let was_separate = |other: &Starter<'_>| cluster(other) != cluster(first);
+    let cluster =
+        |server: &StartingServer<'_>| clusters.iter().position(|cluster| cluster.members.contains(&server.number));
+    let was_separate = |other: &StartingServer<'_>| cluster(other) != cluster(first);
     let others: Vec<_> = others.iter().filter(|other| other.base != Base::Empty || was_separate(other)).collect();
     if others.is_empty() {
         return Ok(());
     }
-    for server in &starters {
+    for server in &starting_servers {
         redactor.learn_variables(|variables| variables.learn_log(&*server.log.evidence.log, Index(1)..=at));
     }
     let candidates = match rules {
         Some(rules) => vec![rules],
-        None => current_rules(&starters)?,
+        None => current_rules(&starting_servers)?,
     };
     // A difference is only real if no version that fits the evidence avoids it.
     let mut closest: Option<(Rules, Vec<BTreeMap<JobKey, JobFields>>)> = None;
-    let size = |found: &[BTreeMap<JobKey, JobFields>]| found.iter().map(BTreeMap::len).sum::<usize>();
+    let size = |differing_jobs: &[BTreeMap<JobKey, JobFields>]| differing_jobs.iter().map(BTreeMap::len).sum::<usize>();
     for rules in candidates {
-        let mine = first.load(at, &rules, &mut [])?;
-        let mut found = Vec::new();
+        let first_state = first.load(at, &rules, &mut [])?;
+        let mut differing_jobs = Vec::new();
         for other in &others {
-            let theirs = other.load(at, &rules, &mut [])?;
-            first.note_coverage(&mine);
-            other.note_coverage(&theirs);
+            let other_state = other.load(at, &rules, &mut [])?;
+            first.note_coverage(&first_state);
+            other.note_coverage(&other_state);
             let is_whole = first.damage().is_none() && other.damage().is_none();
-            found.push(if is_whole {
-                differing([(first, &mine), (other, &theirs)], redactor)?
+            differing_jobs.push(if is_whole {
+                differing([(first, &first_state), (other, &other_state)], redactor)?
             } else {
                 BTreeMap::new()
             });
         }
-        let count = size(&found);
-        if let Some((other, _)) = closest.as_ref().filter(|_| count == 0) {
+        let count = size(&differing_jobs);
+        if count == 0
+            && let Some((other, _)) = &closest
+        {
             let agree = rules.version;
             let differ = other.version;
             notes.note(format!("the states agree under Nomad {agree}, but would differ under {differ}; see --rules"));
         }
         if closest.as_ref().is_none_or(|(_, fewest)| count < size(fewest)) {
-            closest = Some((rules, found));
+            closest = Some((rules, differing_jobs));
         }
         if count == 0 {
             break;
         }
     }
-    for server in &starters {
+    for server in &starting_servers {
         if let (Some(damage), Some(summary)) = (server.damage(), comparison.servers.get_mut(server.number)) {
             summary.damage.push(damage);
             comparison.complete = false;
         }
     }
-    let Some((rules, found)) = closest else { return Ok(()) };
-    let unshared = if clusters.is_empty() { UnsharedJobs::default() } else { UnsharedJobs::of(&starters, at, &rules)? };
-    comparison.differences.extend(unshared.differences(&starters, given.len(), at));
-    for (other, mut jobs) in others.into_iter().zip(found).filter(|(_, jobs)| !jobs.is_empty()) {
+    let Some((rules, differing_jobs)) = closest else { return Ok(()) };
+    let unshared =
+        if clusters.is_empty() { UnsharedJobs::default() } else { UnsharedJobs::of(&starting_servers, at, &rules)? };
+    comparison.differences.extend(unshared.differences(&starting_servers, given.len(), at));
+    for (other, mut jobs) in others.into_iter().zip(differing_jobs).filter(|(_, jobs)| !jobs.is_empty()) {
         jobs.retain(|job, _| !unshared.0.contains_key(job));
         let why = if was_separate(other) {
             StateCause::Separation
@@ -135,49 +142,51 @@ pub fn compare_states(
 }
 
 /// The rules that fit the end of the most up-to-date log, the likeliest first.
-fn current_rules(servers: &[Starter<'_>]) -> Result<Vec<Rules>, Error> {
+fn current_rules(servers: &[StartingServer<'_>]) -> Result<Vec<Rules>, Error> {
     let newest = servers.iter().max_by_key(|server| (server.log.position(), Reverse(server.base)));
     let Some(server) = newest else { return Ok(Vec::new()) };
     let chosen = choose(&server.log.evidence, &server.holdings, &MessageTypes::new())?;
     Ok(chosen.stretches.last().into_iter().flat_map(VersionStretch::alternatives).map(Rules::for_version).collect())
 }
 
-/// The last index at which states can be compared, and the servers that reach it, the oldest base first. `apart` is the
-/// last entry before the logs differ.
-fn starters<'g>(
+/// Returns the last index at which states can be compared, and the servers that reach it, the oldest base first.
+/// `last_common` is the last entry before the logs differ.
+fn starting_servers<'g>(
     given: &'g [ServerLog],
-    apart: Option<Index>,
+    last_common: Option<Index>,
     mut notes: impl Notes,
-) -> Result<(Index, Vec<Starter<'g>>), Error> {
-    let mut held: Vec<(usize, &ServerLog, Holdings)> = Vec::new();
+) -> Result<(Index, Vec<StartingServer<'g>>), Error> {
+    let mut servers: Vec<(usize, &ServerLog, Holdings)> = Vec::new();
     for (number, log) in given.iter().enumerate().filter(|(_, log)| log.evidence.window.store != StoreKind::Json) {
-        held.push((number, log, start::holdings(&log.evidence, ())?));
+        servers.push((number, log, start::holdings(&log.evidence, ())?));
     }
-    let newest = held.iter().filter_map(|(.., held)| held.snapshots.last()).max().copied().unwrap_or_default();
-    let ends = held.iter().filter_map(|(.., held)| held.last()).filter(|last| *last >= newest);
-    let at = ends.chain(apart).min().unwrap_or_default();
-    let mut starters = Vec::new();
-    for (number, log, held) in held {
-        let newest = held.snapshots.last().is_none_or(|snapshot| *snapshot <= at);
-        match held.newest_for(at).filter(|_| newest) {
-            Some(base) => starters.push(Starter {
+    let newest_snapshot =
+        servers.iter().filter_map(|(.., holdings)| holdings.snapshots.last()).max().copied().unwrap_or_default();
+    let ends = servers.iter().filter_map(|(.., holdings)| holdings.last()).filter(|last| *last >= newest_snapshot);
+    let at = ends.chain(last_common).min().unwrap_or_default();
+    let mut starting_servers = Vec::new();
+    for (number, log, holdings) in servers {
+        let has_later_snapshot = holdings.snapshots.last().is_some_and(|snapshot| *snapshot > at);
+        let base = if has_later_snapshot { None } else { holdings.newest_for(at) };
+        match base {
+            Some(base) => starting_servers.push(StartingServer {
                 number,
                 log,
                 base,
-                holdings: held,
+                holdings,
                 snapshots: RefCell::default(),
-                lack: OnceCell::new(),
+                missing_tables: OnceCell::new(),
             }),
             None => {
                 notes.note(format!("{}: the state that it would load cannot be compared with the others", log.name));
             }
         }
     }
-    starters.sort_by_key(|server| server.base.index());
-    Ok((at, starters))
+    starting_servers.sort_by_key(|server| server.base.index());
+    Ok((at, starting_servers))
 }
 
-impl Starter<'_> {
+impl StartingServer<'_> {
     fn holders(&self) -> Holders {
         let term = self.log.position().map(|(term, _)| term).unwrap_or_default();
         Holders { servers: vec![self.log.name.clone()], members: vec![self.number], term, ..Holders::default() }
@@ -191,22 +200,22 @@ impl Starter<'_> {
         Ok(fsm.into_state())
     }
 
-    /// Why the state that was loaded lacks rows.
+    /// Returns the reason why the loaded state lacks rows, if it does.
     fn damage(&self) -> Option<String> {
-        self.snapshots.borrow().damage().next().or(self.lack.get()).cloned()
+        self.snapshots.borrow().damage().next().or(self.missing_tables.get()).cloned()
     }
 
-    /// Rows that a printed state lacks would look like differences.
+    /// Notes the tables that a printed state lacks, because their missing rows would look like differences.
     fn note_coverage(&self, state: &State) {
-        if let Some(lack) = state.coverage().and_then(|coverage| tables_in_words(coverage, &COMPARED)) {
-            self.lack.get_or_init(|| lack);
+        if let Some(missing_tables) = state.coverage().and_then(|coverage| tables_in_words(coverage, &COMPARED)) {
+            self.missing_tables.get_or_init(|| missing_tables);
         }
     }
 }
 
-/// The jobs that differ, each with its fields that do.
+/// Returns the jobs that differ between two states, each with its differing fields.
 fn differing(
-    sides: [(&Starter<'_>, &State); 2],
+    sides: [(&StartingServer<'_>, &State); 2],
     redactor: &mut Redactor,
 ) -> Result<BTreeMap<JobKey, JobFields>, Error> {
     let bodies = sides.map(|(server, _)| LogBodies::of(&server.log.evidence));
@@ -214,17 +223,17 @@ fn differing(
     for (state, bodies) in states.iter().zip(&bodies) {
         redactor.learn_variables(|variables| variables.learn_state(state, bodies));
     }
-    let mut found: BTreeMap<JobKey, JobFields> = BTreeMap::new();
+    let mut differing_jobs: BTreeMap<JobKey, JobFields> = BTreeMap::new();
     for table in [TableName::Jobs, TableName::JobSummaries] {
         let rows: [BTreeMap<RowId, StateRow>; 2] = states.map(|state| rows::all(table, state).into_iter().collect());
         for id in rows.iter().flat_map(BTreeMap::keys).collect::<BTreeSet<_>>() {
             let built = |side: usize| rows[side].get(id).map(|row| row.build(&bodies[side])).transpose();
-            for line in ChangeLine::of(id, built(0)?, built(1)?, redactor).iter().filter(|line| tells(line)) {
+            for line in ChangeLine::of(id, built(0)?, built(1)?, redactor).iter().filter(|line| is_significant(line)) {
                 let name = if line.field.is_empty() { table.name().to_owned() } else { line.field_text() };
                 let text =
                     |json: &Option<RawJson>, text: String| if json.is_none() { "not there".into() } else { text };
                 let texts = [text(&line.before, line.before_text()), text(&line.after, line.after_text())];
-                found.entry(id.key.clone()).or_default().push((name, texts));
+                differing_jobs.entry(id.key.clone()).or_default().push((name, texts));
             }
         }
     }
@@ -232,13 +241,14 @@ fn differing(
     for row in statuses.iter().flat_map(BTreeMap::keys).collect::<BTreeSet<_>>() {
         let [a, b] = statuses.each_ref().map(|rows| rows.get(row).cloned().unwrap_or_else(|| "not there".into()));
         if a != b {
-            found.entry(row.0.clone()).or_default().push((row.1.clone(), [a, b]));
+            let (job, name) = row;
+            differing_jobs.entry(job.clone()).or_default().push((name.clone(), [a, b]));
         }
     }
-    Ok(found)
+    Ok(differing_jobs)
 }
 
-/// The statuses of what belongs to each job.
+/// Returns the status of each evaluation, allocation and deployment, by its job and its name.
 fn statuses(state: &State) -> BTreeMap<(JobKey, String), String> {
     let evals = state.evals().map(|row| ((row.job.clone(), format!("evaluation {}", row.id)), row.status.to_string()));
     let allocs = state.allocs().map(|row| {
@@ -252,9 +262,9 @@ fn statuses(state: &State) -> BTreeMap<(JobKey, String), String> {
     evals.chain(allocs).chain(deployments).collect()
 }
 
-/// False for a difference that snapshots make by themselves: indexes, empty values that became null, and a count that no
-/// replay knows (docs/nomad/state-rows.md 7.2, 9).
-fn tells(line: &ChangeLine) -> bool {
+/// False for a difference that snapshots make by themselves: indexes, empty values that became null, and a count that
+/// no replay knows (docs/nomad/state-rows.md 7.2, 9).
+fn is_significant(line: &ChangeLine) -> bool {
     let sides = [&line.before, &line.after].map(|json| json.as_ref().map_or(&b"null"[..], |json| &json.0));
     let is_nothing = |json: &[u8]| matches!(json, b"null" | b"[]" | b"{}" | b"\"\"" | b"0" | b"false");
     let is_unknown = line.field.ends_with("/Queued") && sides.contains(&&b"null"[..]);
@@ -266,8 +276,8 @@ fn tells(line: &ChangeLine) -> bool {
 struct UnsharedJobs(BTreeMap<JobKey, BTreeSet<usize>>);
 
 impl UnsharedJobs {
-    fn of(servers: &[Starter<'_>], at: Index, rules: &Rules) -> Result<Self, Error> {
-        let whole: Vec<&Starter<'_>> = servers.iter().filter(|server| server.damage().is_none()).collect();
+    fn of(servers: &[StartingServer<'_>], at: Index, rules: &Rules) -> Result<Self, Error> {
+        let whole: Vec<&StartingServer<'_>> = servers.iter().filter(|server| server.damage().is_none()).collect();
         let mut jobs: BTreeMap<JobKey, BTreeSet<usize>> = BTreeMap::new();
         for server in &whole {
             for job in server.load(at, rules, &mut [])?.jobs() {
@@ -280,7 +290,7 @@ impl UnsharedJobs {
 
     /// Makes one difference for each set of servers that has jobs of its own. `given` also counts the servers whose
     /// state cannot be loaded.
-    fn differences(&self, servers: &[Starter<'_>], given: usize, at: Index) -> Vec<Difference> {
+    fn differences(&self, servers: &[StartingServer<'_>], given: usize, at: Index) -> Vec<Difference> {
         let loaded = servers.iter().filter(|server| server.damage().is_none()).count();
         let among = if loaded < given { "of the servers whose state is known, " } else { "" };
         let mut by_owners: BTreeMap<&BTreeSet<usize>, Vec<String>> = BTreeMap::new();
@@ -289,7 +299,7 @@ impl UnsharedJobs {
         }
         let difference = |(owners, jobs): (&BTreeSet<usize>, Vec<String>)| {
             let owners = owners.iter().filter_map(|number| servers.iter().find(|server| server.number == *number));
-            let groups: Vec<Holders> = owners.map(Starter::holders).collect();
+            let groups: Vec<Holders> = owners.map(StartingServer::holders).collect();
             let names: Vec<&str> = groups.iter().flat_map(|group| &group.servers).map(|name| &**name).collect();
             let has = if names.len() == 1 { "has" } else { "have" };
             let noun = if jobs.len() == 1 { "job" } else { "jobs" };
@@ -314,15 +324,16 @@ struct Upgrade {
     /// The version whose rules lead to the snapshot.
     from: Version,
     snapshot: Index,
-    /// For each job the first entry that the two versions treat differently.
+    /// The entry since which the two versions have treated each job differently.
     entries: BTreeMap<JobKey, EntryRef>,
 }
 
 impl Upgrade {
-    /// Replays the log of `replayed` up to the snapshot of `kept`, as each older version that can have taken it.
+    /// Replays the log of `replayed` up to the snapshot of `kept`, under each older version that can have taken that
+    /// snapshot. Returns the first version under which the jobs no longer differ.
     fn between<'j>(
-        replayed: &Starter<'_>,
-        kept: &Starter<'_>,
+        replayed: &StartingServer<'_>,
+        kept: &StartingServer<'_>,
         rules: &Rules,
         jobs: impl Iterator<Item = &'j JobKey>,
     ) -> Result<Option<Self>, Error> {
@@ -331,30 +342,38 @@ impl Upgrade {
         if replayed.base.index() >= snapshot {
             return Ok(None);
         }
-        let mut now = JobTrace { jobs: &jobs, steps: Vec::new() };
-        replayed.load(snapshot, rules, &mut [&mut now])?;
-        let theirs = kept.load(snapshot, rules, &mut [])?;
+        let mut new_trace = JobTrace { jobs: &jobs, steps: Vec::new() };
+        replayed.load(snapshot, rules, &mut [&mut new_trace])?;
+        let snapshot_state = kept.load(snapshot, rules, &mut [])?;
         for from in possible_at(&replayed.log.evidence, snapshot)?.into_iter().filter(|from| *from < rules.version) {
-            let mut then = JobTrace { jobs: &jobs, steps: Vec::new() };
-            let state = replayed.load(snapshot, &Rules::for_version(from), &mut [&mut then])?;
-            let left = differing([(replayed, &state), (kept, &theirs)], &mut Redactor::showing())?;
+            let mut old_trace = JobTrace { jobs: &jobs, steps: Vec::new() };
+            let state = replayed.load(snapshot, &Rules::for_version(from), &mut [&mut old_trace])?;
+            let left = differing([(replayed, &state), (kept, &snapshot_state)], &mut Redactor::showing())?;
             if left.keys().any(|job| jobs.contains(job)) {
                 continue;
             }
-            let entries = jobs.iter().filter_map(|job| Some(((*job).clone(), parted(&now, &then, job)?)));
+            let entries = jobs
+                .iter()
+                .filter_map(|job| Some(((*job).clone(), first_lasting_difference(&new_trace, &old_trace, job)?)));
             return Ok(Some(Upgrade { from, snapshot, entries: entries.collect() }));
         }
         Ok(None)
     }
 }
 
-/// What entries made of some jobs.
+/// Records the form of some jobs after each entry that touches them.
 struct JobTrace<'j> {
     jobs: &'j BTreeSet<&'j JobKey>,
-    steps: Vec<(EntryRef, JobKey, JobForm)>,
+    steps: Vec<JobStep>,
 }
 
-/// The version and place of a job's specification, and its status and counts.
+struct JobStep {
+    entry: EntryRef,
+    job: JobKey,
+    form: JobForm,
+}
+
+/// The version and origin of a job's specification, and its status and counts.
 type JobForm = (Option<(u64, Origin)>, Option<JobView>);
 
 impl Subscriber for JobTrace<'_> {
@@ -366,33 +385,39 @@ impl Subscriber for JobTrace<'_> {
             let summary = entry.state.summary(key);
             let view = JobView::of(job.map(|job| &**job), summary.map(|summary| &**summary));
             let form = (job.map(|job| (job.version, job.origin)), view);
-            self.steps.push((EntryRef::of(entry.record, &MessageTypes::new()), (*key).clone(), form));
+            self.steps.push(JobStep {
+                entry: EntryRef::of(entry.record, &MessageTypes::new()),
+                job: (*key).clone(),
+                form,
+            });
         }
     }
 }
 
-/// The entry since which two replays differ in a job without a break.
-fn parted(a: &JobTrace<'_>, b: &JobTrace<'_>, job: &JobKey) -> Option<EntryRef> {
+/// Returns the entry since which two replays have differed in a job without interruption.
+fn first_lasting_difference(a: &JobTrace<'_>, b: &JobTrace<'_>, job: &JobKey) -> Option<EntryRef> {
     let steps =
         [a, b].into_iter().enumerate().flat_map(|(side, trace)| trace.steps.iter().map(move |step| (side, step)));
-    let mut steps: Vec<_> = steps.filter(|(_, step)| step.1 == *job).collect();
-    steps.sort_by_key(|(_, step)| step.0.index);
+    let mut steps: Vec<_> = steps.filter(|(_, step)| step.job == *job).collect();
+    steps.sort_by_key(|(_, step)| step.entry.index);
     let mut forms = [None, None];
     let mut since = None;
-    for of_entry in steps.chunk_by(|(_, a), (_, b)| a.0.index == b.0.index) {
-        for (side, (at, _, form)) in of_entry {
-            if let Some(now) = forms.get_mut(*side) {
-                *now = Some(form);
+    for of_entry in steps.chunk_by(|(_, a), (_, b)| a.entry.index == b.entry.index) {
+        for (side, step) in of_entry {
+            if let Some(form) = forms.get_mut(*side) {
+                *form = Some(&step.form);
             }
-            since = since.or(Some(at));
+            since = since.or(Some(&step.entry));
         }
-        since = since.filter(|_| forms[0] != forms[1]);
+        if forms[0] == forms[1] {
+            since = None;
+        }
     }
     since.cloned()
 }
 
 fn difference(
-    servers: [&Starter<'_>; 2],
+    servers: [&StartingServer<'_>; 2],
     at: Index,
     job: &JobKey,
     fields: &JobFields,
@@ -400,10 +425,12 @@ fn difference(
     why: &StateCause,
 ) -> Difference {
     let [a, b] = servers.map(|server| &server.log.name);
-    let told =
-        fields.iter().take(TOLD).map(|(field, [on_a, on_b])| format!("{field} is {on_a} on {a} and {on_b} on {b}"));
-    let mut detail = format!("job {job}: {}", told.collect::<Vec<_>>().join(", "));
-    if let Some(more @ 1..) = fields.len().checked_sub(TOLD) {
+    let shown = fields
+        .iter()
+        .take(MAX_FIELDS_SHOWN)
+        .map(|(field, [on_a, on_b])| format!("{field} is {on_a} on {a} and {on_b} on {b}"));
+    let mut detail = format!("job {job}: {}", shown.collect::<Vec<_>>().join(", "));
+    if let Some(more @ 1..) = fields.len().checked_sub(MAX_FIELDS_SHOWN) {
         detail.push_str(&format!(", and {more} more"));
     }
     let mut first_index = at;
@@ -435,7 +462,7 @@ fn difference(
         kind: DifferenceKind::State,
         first_index,
         last_index: at,
-        groups: servers.map(Starter::holders).into(),
+        groups: servers.map(StartingServer::holders).into(),
         detail,
     }
 }

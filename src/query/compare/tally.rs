@@ -1,27 +1,28 @@
-//! Gathers what each index shows.
+//! Compares the logs of several servers index by index, and keeps the counts and differences that `judge.rs` needs.
+//! A server's number is its position among the given logs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::separation::Separation;
-use super::server::{ComparedServer, Content, Print};
+use super::separation::{Separation, Side};
+use super::server::{ComparedServer, Content, Fingerprint};
 use super::{Configuration, Difference, DifferenceKind, Holders, Shared};
 use crate::evidence::LogType;
 use crate::types::{Index, Term};
 
 /// More differences than this are counted and not listed.
-const MOST_LISTED: usize = 1000;
+const MAX_LISTED: usize = 1000;
 
-/// What two servers have in common; the lower number comes first.
+/// What two servers have in common. The server with the lower number comes first.
 pub struct Pair {
     pub servers: (usize, usize),
-    /// Commands and configurations above entry 1 that both hold, by index.
+    /// The number of indexes after 1 at which both servers hold a command or a configuration.
     pub distinctive: u64,
     /// How many of the entries counted in `distinctive` are equal on both servers.
     pub equal: u64,
     /// Set if the servers were not always of one cluster.
     pub separation: Option<Separation>,
-    /// Since when they are apart, and the place of that divergence in the list.
-    parted: Option<(Index, usize)>,
+    /// While the logs diverge, this has the index at which that began and the position of its [`Difference`].
+    divergence: Option<(Index, usize)>,
 }
 
 impl Pair {
@@ -31,7 +32,7 @@ impl Pair {
     }
 }
 
-/// An entry that some servers hold, by their numbers.
+/// An entry, with the numbers of the servers that hold it.
 #[derive(Clone, Debug)]
 pub struct HeldEntry {
     pub index: Index,
@@ -41,7 +42,7 @@ pub struct HeldEntry {
 
 pub struct ComparisonTally<'g> {
     pub servers: Vec<ComparedServer<'g>>,
-    /// That of the most up-to-date server.
+    /// The configuration of the most up-to-date server.
     pub configuration: Option<Configuration>,
     /// The configuration that is used to count majorities, or the reason why none can be counted.
     pub voters: Result<Configuration, String>,
@@ -50,18 +51,18 @@ pub struct ComparisonTally<'g> {
     pub differences: Vec<Difference>,
     pub left_out: u64,
     /// The last entry that a majority holds.
-    pub held: Option<HeldEntry>,
-    /// The last of those that nobody without them can supersede, as far as the given servers go.
+    pub on_majority: Option<HeldEntry>,
+    /// The last entry that a majority holds and that none of the given servers can supersede.
     pub safe: Option<HeldEntry>,
 }
 
 impl<'g> ComparisonTally<'g> {
-    pub fn new(servers: Vec<ComparedServer<'g>>, prints: &[BTreeMap<Index, Print>]) -> Self {
+    pub fn new(servers: Vec<ComparedServer<'g>>, logs: &[BTreeMap<Index, Fingerprint>]) -> Self {
         let pairs = (0..servers.len()).flat_map(|a| (a + 1..servers.len()).map(move |b| (a, b)));
-        let side = |n: usize| servers.get(n).zip(prints.get(n));
+        let side = |n: usize| Some(Side { server: servers.get(n)?, entries: logs.get(n)? });
         let pair = |(a, b): (usize, usize)| {
             let separation = side(a).zip(side(b)).and_then(|(a, b)| Separation::between(a, b));
-            Pair { servers: (a, b), distinctive: 0, equal: 0, separation, parted: None }
+            Pair { servers: (a, b), distinctive: 0, equal: 0, separation, divergence: None }
         };
         let leader = servers.iter().max_by_key(|server| server.position);
         let configuration = leader.and_then(|server| server.configuration.clone());
@@ -73,20 +74,20 @@ impl<'g> ComparisonTally<'g> {
             shared: None,
             differences: Vec::new(),
             left_out: 0,
-            held: None,
+            on_majority: None,
             safe: None,
         }
     }
 
     /// Takes what each server holds at an index.
-    pub fn row(&mut self, index: Index, row: &[Option<Print>]) {
+    pub fn row(&mut self, index: Index, row: &[Option<Fingerprint>]) {
         let groups = groups(row);
-        self.hold(index, &groups);
+        self.note_majority(index, &groups);
         let holders = row.iter().flatten().count();
         if holders < 2 {
             return;
         }
-        for (server, _) in self.servers.iter_mut().zip(row).filter(|(_, print)| print.is_some()) {
+        for (server, _) in self.servers.iter_mut().zip(row).filter(|(_, fingerprint)| fingerprint.is_some()) {
             server.shared += 1;
         }
         let shared = self.shared.get_or_insert(Shared { first_index: index, ..Shared::default() });
@@ -98,37 +99,37 @@ impl<'g> ComparisonTally<'g> {
         self.find_corruption(index, &groups);
     }
 
-    /// Notes whether a majority holds the same.
-    fn hold(&mut self, index: Index, groups: &[Same<'_>]) {
+    /// Notes whether a majority of the voters hold the same entry at this index.
+    fn note_majority(&mut self, index: Index, groups: &[EntryGroup<'_>]) {
         for group in groups {
             // A term with two contents is damaged on one side or the other.
             if groups.iter().any(|other| other.term == group.term && other.members != group.members) {
                 continue;
             }
-            let (own, others): (Vec<_>, Vec<_>) =
+            let (holders, others): (Vec<_>, Vec<_>) =
                 self.servers.iter().enumerate().partition(|(n, _)| group.members.contains(n));
-            let members: Vec<usize> = own.iter().filter(|(_, server)| server.votes).map(|(n, _)| *n).collect();
+            let members: Vec<usize> = holders.iter().filter(|(_, server)| server.votes).map(|(n, _)| *n).collect();
             if self.voters.as_ref().is_ok_and(|voters| members.len() >= voters.quorum()) {
-                let held = HeldEntry { index, term: group.term, members };
+                let entry = HeldEntry { index, term: group.term, members };
                 let is_rival = |server: &ComparedServer<'_>| {
                     server.applied < index && server.position.is_some_and(|(last, _)| last > group.term)
                 };
                 if !others.iter().any(|(_, server)| is_rival(server)) {
-                    self.safe = Some(held.clone());
+                    self.safe = Some(entry.clone());
                 }
-                self.held = Some(held);
+                self.on_majority = Some(entry);
             }
         }
     }
 
-    /// Notes what pairs have in common, where they part, and where they meet again although they must not.
-    fn compare_pairs(&mut self, index: Index, row: &[Option<Print>], groups: &[Same<'_>]) {
-        let mut is_parting = false;
-        let mut meeting = Vec::new();
+    /// Notes what each pair of logs has in common, where it diverges, and where it agrees again against raft's rules.
+    fn compare_pairs(&mut self, index: Index, row: &[Option<Fingerprint>], groups: &[EntryGroup<'_>]) {
+        let mut has_diverged = false;
+        let mut converging = Vec::new();
         for pair in &mut self.pairs {
             let (a, b) = pair.servers;
             let (Some(Some(left)), Some(Some(right))) = (row.get(a), row.get(b)) else { continue };
-            // A new leader's empty entry says nothing about whose it is, and neither does the bootstrap.
+            // Neither a new leader's empty entry nor the bootstrap entry shows which cluster a log is from.
             let distinctive = |c: &Content| c.bytes > 0 && matches!(c.kind, LogType::Command | LogType::Configuration);
             if let (Some(x), Some(y)) = (&left.content, &right.content)
                 && (index > Index(1) && distinctive(x) && distinctive(y))
@@ -136,39 +137,40 @@ impl<'g> ComparisonTally<'g> {
                 pair.distinctive += 1;
                 pair.equal += u64::from(left.term == right.term && x.is_same(y));
             }
-            match pair.parted {
+            match pair.divergence {
                 _ if pair.is_separate_at(index) => {}
                 None if left.term != right.term => {
-                    pair.parted = Some((index, self.differences.len()));
-                    is_parting = true;
+                    pair.divergence = Some((index, self.differences.len()));
+                    has_diverged = true;
                 }
-                Some((_, place)) if left.term != right.term => {
-                    if let Some(known) = self.differences.get_mut(place) {
-                        known.last_index = index;
+                Some((_, position)) if left.term != right.term => {
+                    if let Some(difference) = self.differences.get_mut(position) {
+                        difference.last_index = index;
                     }
                 }
                 Some((since, _)) => {
-                    // What lies before a hole may be stale and proves nothing (docs/nomad/storage.md 7, 2).
+                    // Entries before a hole may be stale and prove nothing (docs/nomad/storage.md 7, 2).
                     let has_hole = |n| {
                         let server: Option<&ComparedServer<'_>> = self.servers.get(n);
                         server.is_some_and(|s| s.holes.iter().any(|(_, last)| (since..index).contains(last)))
                     };
                     if !has_hole(a) && !has_hole(b) {
-                        meeting.extend([a, b]);
+                        converging.extend([a, b]);
                     }
-                    pair.parted = None;
+                    pair.divergence = None;
                 }
                 None => {}
             }
         }
-        if is_parting {
-            let terms: Vec<String> = groups.iter().map(|g| format!("term {} on {}", g.term, self.list(g))).collect();
+        if has_diverged {
+            let terms: Vec<String> =
+                groups.iter().map(|g| format!("term {} on {}", g.term, self.server_names(g))).collect();
             let detail = format!("the logs diverge at index {index}: {}", terms.join("; "));
             self.add(DifferenceKind::Divergence, index, groups, detail);
         }
-        if !meeting.is_empty() {
-            let together: Vec<Same<'_>> =
-                groups.iter().filter(|g| g.members.iter().any(|m| meeting.contains(m))).cloned().collect();
+        if !converging.is_empty() {
+            let together: Vec<EntryGroup<'_>> =
+                groups.iter().filter(|g| g.members.iter().any(|m| converging.contains(m))).cloned().collect();
             let detail = format!(
                 "index {index} has the same term again after the logs diverged, which raft rules out within one \
                  cluster: either an earlier entry was altered, or the servers ran as separate clusters"
@@ -177,25 +179,26 @@ impl<'g> ComparisonTally<'g> {
         }
     }
 
-    /// Notes entries of one term that do not carry the same.
-    fn find_corruption(&mut self, index: Index, groups: &[Same<'_>]) {
+    /// Notes entries that have the same term but different contents.
+    fn find_corruption(&mut self, index: Index, groups: &[EntryGroup<'_>]) {
         for term in groups.iter().map(|group| group.term).collect::<BTreeSet<_>>() {
-            let same_term: Vec<Same<'_>> = groups.iter().filter(|group| group.term == term).cloned().collect();
-            let conflicts = |a: &Same<'_>, b: &Same<'_>| a.members != b.members && !self.are_separate(a, b, index);
-            let has_conflict = |group: &&Same<'_>| same_term.iter().any(|other| conflicts(group, other));
-            let same_term: Vec<Same<'_>> = same_term.iter().filter(has_conflict).cloned().collect();
+            let same_term: Vec<EntryGroup<'_>> = groups.iter().filter(|group| group.term == term).cloned().collect();
+            let conflicts =
+                |a: &EntryGroup<'_>, b: &EntryGroup<'_>| a.members != b.members && !self.are_separate(a, b, index);
+            let has_conflict = |group: &&EntryGroup<'_>| same_term.iter().any(|other| conflicts(group, other));
+            let same_term: Vec<EntryGroup<'_>> = same_term.iter().filter(has_conflict).cloned().collect();
             if same_term.len() < 2 {
                 continue;
             }
-            let is_configuration = |same: &Same<'_>| {
-                same.content.is_some_and(|c| matches!(c.kind, LogType::Configuration | LogType::AddPeerDeprecated))
+            let is_configuration = |group: &EntryGroup<'_>| {
+                group.content.is_some_and(|c| matches!(c.kind, LogType::Configuration | LogType::AddPeerDeprecated))
             };
             if index == Index(1) && same_term.iter().all(is_configuration) {
                 let detail = "each server writes its own entry 1, the bootstrap configuration, so it may differ";
                 self.add(DifferenceKind::Bootstrap, index, &same_term, detail.into());
             } else {
-                let who: Vec<String> = same_term.iter().map(|g| self.list(g)).collect();
-                let contents: Vec<&Content> = same_term.iter().filter_map(|same| same.content).collect();
+                let who: Vec<String> = same_term.iter().map(|g| self.server_names(g)).collect();
+                let contents: Vec<&Content> = same_term.iter().filter_map(|group| group.content).collect();
                 let reason = match contents.split_first() {
                     Some((first, others)) if others.iter().all(|other| first.was_appended_with(other)) => {
                         "although one leader wrote it: one of the copies is corrupted"
@@ -212,26 +215,26 @@ impl<'g> ComparisonTally<'g> {
     }
 
     /// True if some holders of the two entries were in separate clusters at this index.
-    fn are_separate(&self, x: &Same<'_>, y: &Same<'_>, index: Index) -> bool {
+    fn are_separate(&self, x: &EntryGroup<'_>, y: &EntryGroup<'_>, index: Index) -> bool {
         let spans = |a: &usize, b: &usize| x.members.contains(a) && y.members.contains(b);
         let mut separate = self.pairs.iter().filter(|pair| pair.is_separate_at(index)).map(|pair| &pair.servers);
         separate.any(|(a, b)| spans(a, b) || spans(b, a))
     }
 
-    fn list(&self, same: &Same<'_>) -> String {
-        Holders::of(&self.servers, same.members.clone(), same.term).servers.join(", ")
+    fn server_names(&self, group: &EntryGroup<'_>) -> String {
+        Holders::of(&self.servers, group.members.clone(), group.term).servers.join(", ")
     }
 
-    fn add(&mut self, kind: DifferenceKind, index: Index, groups: &[Same<'_>], detail: String) {
-        if self.differences.len() >= MOST_LISTED {
+    fn add(&mut self, kind: DifferenceKind, index: Index, groups: &[EntryGroup<'_>], detail: String) {
+        if self.differences.len() >= MAX_LISTED {
             self.left_out += 1;
             return;
         }
-        let groups = groups.iter().map(|same| Holders {
-            log_type: same.content.map(|c| c.kind.name()),
-            bytes: same.content.filter(|c| c.sha256.is_some()).map(|c| c.bytes),
-            sha256: same.content.and_then(|c| c.sha256).map(|sum| sum.iter().map(|b| format!("{b:02x}")).collect()),
-            ..Holders::of(&self.servers, same.members.clone(), same.term)
+        let groups = groups.iter().map(|group| Holders {
+            log_type: group.content.map(|c| c.kind.name()),
+            bytes: group.content.filter(|c| c.sha256.is_some()).map(|c| c.bytes),
+            sha256: group.content.and_then(|c| c.sha256).map(|sum| sum.iter().map(|b| format!("{b:02x}")).collect()),
+            ..Holders::of(&self.servers, group.members.clone(), group.term)
         });
         let groups = groups.collect();
         self.differences.push(Difference { kind, first_index: index, last_index: index, groups, detail });
@@ -240,35 +243,35 @@ impl<'g> ComparisonTally<'g> {
 
 /// Servers that hold the same entry at one index.
 #[derive(Clone, Debug)]
-struct Same<'p> {
+struct EntryGroup<'p> {
     term: Term,
     content: Option<&'p Content>,
     members: Vec<usize>,
 }
 
-/// Puts servers together that hold the same. What tells most of itself comes first, so that an entry of
-/// which only the term or type is known joins the first that it can be.
-fn groups(row: &[Option<Print>]) -> Vec<Same<'_>> {
-    let mut ordered: Vec<(usize, &Print)> =
+/// Groups the servers that hold the same entry. Fully known entries are placed first, so that an entry of which only
+/// the term or type is known joins the first group that it fits.
+fn groups(row: &[Option<Fingerprint>]) -> Vec<EntryGroup<'_>> {
+    let mut ordered: Vec<(usize, &Fingerprint)> =
         row.iter().enumerate().filter_map(|(n, p)| Some((n, p.as_ref()?))).collect();
-    ordered.sort_by_key(|(_, print)| match &print.content {
+    ordered.sort_by_key(|(_, fingerprint)| match &fingerprint.content {
         Some(content) if content.sha256.is_some() => 0,
         Some(_) => 1,
         None => 2,
     });
-    let mut groups: Vec<Same<'_>> = Vec::new();
-    for (n, print) in ordered {
-        let content = print.content.as_ref();
-        let fits = |same: &&mut Same<'_>| {
-            same.term == print.term && same.content.zip(content).is_none_or(|(a, b)| a.is_same(b))
+    let mut groups: Vec<EntryGroup<'_>> = Vec::new();
+    for (n, fingerprint) in ordered {
+        let content = fingerprint.content.as_ref();
+        let fits = |group: &&mut EntryGroup<'_>| {
+            group.term == fingerprint.term && group.content.zip(content).is_none_or(|(a, b)| a.is_same(b))
         };
         match groups.iter_mut().find(fits) {
-            Some(same) => same.members.push(n),
-            None => groups.push(Same { term: print.term, content, members: vec![n] }),
+            Some(group) => group.members.push(n),
+            None => groups.push(EntryGroup { term: fingerprint.term, content, members: vec![n] }),
         }
     }
-    for same in &mut groups {
-        same.members.sort();
+    for group in &mut groups {
+        group.members.sort();
     }
     groups.sort_by(|a, b| a.members.cmp(&b.members));
     groups
