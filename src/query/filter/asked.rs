@@ -1,4 +1,5 @@
-//! What a name before PATH, `--namespace` and `--by` add to a filter, and which acts pass one.
+//! Adds the conditions that come from a name before PATH, `--namespace` and `--by` to a filter, and matches acts
+//! against it. The *subject* of a filter is the job, node or other object that the name before PATH refers to.
 
 use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value};
 use crate::cluster::acts::{Act, Action, Subject, TargetKind};
@@ -12,7 +13,7 @@ impl Filter {
         self.conditions.push(Condition::new(Key::Namespace, false, vec![Value::Text(vec![namespace.to_owned()])]));
     }
 
-    /// Only a token can be looked up.
+    /// Selects the rows of one sender. Only a token can be looked up, so only a token has to exist in the evidence.
     #[doc(hidden)]
     pub fn require_sender(&mut self, name: &str, is_token: bool) {
         let name = name.strip_prefix("token:").unwrap_or(name);
@@ -20,7 +21,7 @@ impl Filter {
         self.conditions.push(Condition { must_exist: is_token, ..condition });
     }
 
-    /// For a command that can say something about a token, a volume or the like.
+    /// Allows a token, a volume or a similar object as the subject.
     #[doc(hidden)]
     pub fn take_objects(&mut self) {
         self.takes_objects = true;
@@ -74,14 +75,15 @@ impl Filter {
         Some(rest)
     }
 
-    /// False if the filter asks about a node, a sender or another object that need not have anything to do with a count.
+    /// False if the filter asks about a node, a sender or another object that need not have anything to do with a
+    /// count.
     pub(crate) fn expects_counts(&self) -> bool {
         let mut positive = self.conditions.iter().filter(|condition| !condition.negated);
         matches!(self.subject(), None | Some(Subject::Job(_)))
             && !positive.any(|condition| condition.key.is_id() || condition.key == Key::By)
     }
 
-    /// Whether it lets through every row of the job, node or object that it names.
+    /// Returns true if the filter lets through every row of the job, node or object that it names.
     #[doc(hidden)]
     pub fn has_only_names(&self) -> bool {
         self.conditions
@@ -161,10 +163,10 @@ impl Filter {
         let target = act.target();
         let mut facts = Facts::of(act.at.index, act.at.term, kind);
         let related = act.related.iter().map(|other| (other.kind, &*other.namespace, &*other.id));
-        let own = (target.kind, &*target.namespace, &*target.object);
+        let main_target = (target.kind, &*target.namespace, &*target.object);
         // A shortfall names the node whose drain caused it.
         let drained = matches!(act.action, Action::Summary(..)).then_some((TargetKind::Node, "", &*target.object));
-        for (kind, namespace, id) in related.chain([own]).chain(drained).filter(|(.., id)| !id.is_empty()) {
+        for (kind, namespace, id) in related.chain([main_target]).chain(drained).filter(|(.., id)| !id.is_empty()) {
             match kind {
                 TargetKind::Allocation => facts.allocs.push(id.into()),
                 TargetKind::Evaluation => facts.evals.push(id.into()),
@@ -182,13 +184,14 @@ impl Filter {
     }
 }
 
-/// An empty `id` leaves only the namespace. `owner` is the job that the act is listed under, which for an act on a child
-/// is its real parent.
+/// An empty `id` leaves only the namespace. `owner` is the job that the act is listed under, which for an act on a
+/// child is its real parent.
 fn job_fact<'a>(namespace: &'a str, id: &'a str, owner: &'a str) -> JobFact<'a> {
-    let job = Some(id).filter(|id| !id.is_empty());
+    if id.is_empty() {
+        return JobFact { namespace: Some(namespace.into()), ..JobFact::default() };
+    }
     let parent = if ChildId::is_child_of(id, owner) { owner } else { ChildId::parent_of(id).unwrap_or_default() };
-    let parent = job.and(Some(parent.into()));
-    JobFact { namespace: Some(namespace.into()), job: job.map(Into::into), parent, status: None }
+    JobFact { namespace: Some(namespace.into()), job: Some(id.into()), parent: Some(parent.into()), status: None }
 }
 
 pub(super) fn is_about(facts: &Facts<'_>, subject: &Subject) -> bool {

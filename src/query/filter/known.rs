@@ -1,11 +1,14 @@
-//! Whether the things that a filter names exist: a typo must not look like a clean result.
+//! Checks that the jobs, IDs and senders that a filter names exist, so that a typo does not look like a clean result.
+//!
+//! The check scans the log and then the snapshots, and strikes each value off a list when it appears. On the way, it
+//! learns the IDs of the named nodes and the secrets of the named tokens, which matching needs later.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use super::parse::list_advice;
-use super::senders::{KnownSecret, identity_name};
+use super::senders::{KnownSecret, TOKEN_BOOTSTRAP, TOKEN_UPSERT, identity_name};
 use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value, carried};
 use crate::cluster::acts::{decode, senders};
 use crate::cluster::coverage::of_unknown_name;
@@ -31,27 +34,44 @@ type SenderToken = [String; 3];
 const TOKEN_FIELDS: [&str; 3] = ["AccessorID", "Name", "SecretID"];
 
 /// A token without a name goes by its accessor.
-fn is_meant(value: &Value, [accessor, name, _]: &SenderToken) -> bool {
+fn names_token(value: &Value, [accessor, name, _]: &SenderToken) -> bool {
     value.fits_sender(if name.is_empty() { accessor } else { name }, Some(accessor))
 }
 
-/// What a filter wants and nothing had so far.
-struct Sought<'f> {
+/// A value of the filter that has not appeared in the evidence so far.
+struct UnseenValue<'f> {
     condition: &'f Condition,
     value: &'f Value,
-    /// What the evidence has instead.
-    others: BTreeSet<String>,
+    /// The values that have appeared instead, for a hint.
+    alternatives: BTreeSet<String>,
 }
 
-impl Sought<'_> {
+impl UnseenValue<'_> {
     /// `limit` says what the evidence cannot show, and follows "not found".
-    fn complaint(&self, limit: &str) -> String {
+    fn error_message(&self, limit: &str) -> String {
         let typed = self.value.typed().unwrap_or_default();
         let hint = match list_advice(&typed) {
             Some(advice) => format!("; {advice}"),
-            None => suggest::hint(&typed, self.others.iter().map(String::as_str)),
+            None => suggest::hint(&typed, self.alternatives.iter().map(String::as_str)),
         };
         format!("--filter {}={typed}: not found{limit}{hint}", self.condition.key.name())
+    }
+
+    /// Returns the error for a value that has appeared nowhere. It mentions what incomplete evidence cannot show.
+    fn error(&self, evidence: &Evidence) -> Result<Error, Error> {
+        if let Some(coverage) = restored_coverage(evidence)? {
+            let table = match self.condition.key {
+                Key::Alloc => TableName::Allocs,
+                Key::Eval => TableName::Evals,
+                Key::Deployment => TableName::Deployments,
+                Key::Node => TableName::Nodes,
+                Key::By => TableName::AclTokens,
+                _ => TableName::Jobs,
+            };
+            return Ok(of_unknown_name(self.error_message(""), &[table], &coverage));
+        }
+        let limit = if evidence.log.bounds().is_none() { crate::cluster::words::BACKUP_LACKS_THE_PAST } else { "" };
+        Ok(Error::Usage(self.error_message(limit)))
     }
 
     fn is_still_missing<'t>(&mut self, texts: impl IntoIterator<Item = &'t str>) -> bool {
@@ -59,8 +79,8 @@ impl Sought<'_> {
             if self.condition.key.fits(self.value, text) {
                 return false;
             }
-            if !self.others.contains(text) {
-                self.others.insert(text.to_owned());
+            if !self.alternatives.contains(text) {
+                self.alternatives.insert(text.to_owned());
             }
         }
         true
@@ -76,7 +96,7 @@ impl Sought<'_> {
 
 impl Filter {
     /// Refuses a job, namespace, ID or sender that appears nowhere in the evidence, and learns the tokens of senders.
-    /// To be called before [`Filter::matches`].
+    /// Call this before [`Filter::matches`].
     pub fn check(&self, evidence: &Evidence) -> Result<(), Error> {
         let snapshots = evidence.snapshots.iter().map(|snapshot| (snapshot.info().index, snapshot.info().term));
         if let Some((index, term)) = snapshots.chain(last_entry_of(&*evidence.log)).max() {
@@ -90,6 +110,7 @@ impl Filter {
                 _ => None,
             })
             .collect();
+        // A name with whitespace around it is first taken literally. If the evidence lacks that name, it is trimmed.
         if !padded.is_empty() {
             for is_exact in &padded {
                 is_exact.set(true);
@@ -108,24 +129,27 @@ impl Filter {
     pub(crate) fn check_stored(&self, jobs: Vec<JobFact<'_>>, index: Index, term: Term) -> Result<(), Error> {
         self.check_numbers(index, term)?;
         let facts = Facts { jobs, ..Facts::of(index, term, EntryType::Snapshot) };
-        let mut sought = self.sought();
-        sought.retain_mut(|sought| sought.is_missing_in(&facts));
-        sought.first().map_or(Ok(()), |missing| Err(Error::Usage(missing.complaint(""))))
+        let mut unseen = self.unseen();
+        unseen.retain_mut(|unseen| unseen.is_missing_in(&facts));
+        match unseen.first() {
+            Some(missing) => Err(Error::Usage(missing.error_message(""))),
+            None => Ok(()),
+        }
     }
 
-    fn sought(&self) -> Vec<Sought<'_>> {
+    fn unseen(&self) -> Vec<UnseenValue<'_>> {
         // A valid status that no job has is no mistake.
         let named = self.conditions.iter().filter(|c| c.must_exist && c.key.needs_body() && c.key != Key::Status);
         named
             .flat_map(|condition| condition.values.iter().map(move |value| (condition, value)))
             .filter(|(condition, value)| !value.fits("") || condition.key != Key::Parent && !value.is_pattern())
             .filter(|(condition, value)| condition.key != Key::By || !value.fits_tokenless_sender())
-            .map(|(condition, value)| Sought { condition, value, others: BTreeSet::new() })
+            .map(|(condition, value)| UnseenValue { condition, value, alternatives: BTreeSet::new() })
             .collect()
     }
 
     fn check_names(&self, evidence: &Evidence) -> Result<(), Error> {
-        let mut sought = self.sought();
+        let mut unseen = self.unseen();
         let mut tokens = Vec::new();
         self.token_secrets.borrow_mut().clear();
         // The log has every entry before this one. A token that none of them creates cannot have sent any of them.
@@ -133,84 +157,82 @@ impl Filter {
         let needs_tokens = self.conditions.iter().any(|condition| condition.key == Key::By);
         let mut nodes = BTreeSet::new();
         let needs_nodes = !self.node_names().is_empty();
-        let is_done = |sought: &[Sought<'_>]| sought.is_empty() && !needs_tokens && !needs_nodes;
-        if let Some((first, last)) = evidence.log.bounds().filter(|_| !is_done(&sought)) {
+        let is_done = |unseen: &[UnseenValue<'_>]| unseen.is_empty() && !needs_tokens && !needs_nodes;
+        if let Some((first, last)) = evidence.log.bounds()
+            && !is_done(&unseen)
+        {
             evidence.log.scan(first..=last, &mut |scanned| {
                 if let Scanned::Entry(record) = scanned {
                     if record.index == first_missing {
                         first_missing = first_missing.next();
                     }
-                    let facts = carried::facts(&record).0;
-                    sought.retain_mut(|sought| sought.is_missing_in(&facts));
+                    let (facts, _) = carried::facts(&record);
+                    unseen.retain_mut(|unseen| unseen.is_missing_in(&facts));
                     if needs_tokens && facts.sender.is_some() {
                         let name = identity_name(&record);
-                        sought
-                            .retain_mut(|sought| sought.condition.key != Key::By || sought.is_still_missing([&*name]));
+                        unseen
+                            .retain_mut(|unseen| unseen.condition.key != Key::By || unseen.is_still_missing([&*name]));
                     }
-                    if needs_nodes && !facts.nodes.is_empty() {
-                        nodes.extend(registered_node(&record));
+                    if needs_nodes
+                        && !facts.nodes.is_empty()
+                        && let Some(node) = registered_node(&record)
+                    {
+                        nodes.insert(node);
                     }
-                    // Upserts and the bootstrap of ACL tokens.
-                    if needs_tokens && matches!(facts.kind, EntryType::Command(21 | 23)) {
+                    if needs_tokens && matches!(facts.kind, TOKEN_UPSERT | TOKEN_BOOTSTRAP) {
                         for token in tokens_of(&record) {
                             self.learn_secret(&token, record.index.min(first_missing));
                             tokens.push(token);
                         }
                     }
                 }
-                if is_done(&sought) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+                if is_done(&unseen) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             })?;
         }
         for snapshot in &evidence.snapshots {
-            if is_done(&sought) || !snapshot.is_usable() {
+            if is_done(&unseen) || !snapshot.is_usable() {
                 continue;
             }
             let rules = Rules::for_version(Version::NEWEST);
             let (fsm, _) = start::at(evidence, Base::Snapshot(snapshot.info().index), &rules, ())?;
             let facts = facts_of(fsm.state());
-            sought.retain_mut(|sought| sought.is_missing_in(&facts));
+            unseen.retain_mut(|unseen| unseen.is_missing_in(&facts));
             let bodies = LogBodies::of(evidence);
-            for (id, node) in rows::all(TableName::Nodes, fsm.state()).iter().filter(|_| needs_nodes) {
-                nodes.insert((id.key.id.to_string(), node.build(&bodies)?.text("Name").to_owned()));
+            if needs_nodes {
+                for (id, node) in &rows::all(TableName::Nodes, fsm.state()) {
+                    nodes.insert((id.key.id.to_string(), node.build(&bodies)?.text("Name").to_owned()));
+                }
             }
-            for (_, token) in rows::all(TableName::AclTokens, fsm.state()).iter().filter(|_| needs_tokens) {
-                let row = token.build(&bodies)?;
-                let token = TOKEN_FIELDS.map(|field| row.text(field).to_owned());
-                self.learn_secret(&token, snapshot.info().index.min(first_missing));
-                tokens.push(token);
+            if needs_tokens {
+                for (_, token) in &rows::all(TableName::AclTokens, fsm.state()) {
+                    let row = token.build(&bodies)?;
+                    let token = TOKEN_FIELDS.map(|field| row.text(field).to_owned());
+                    self.learn_secret(&token, snapshot.info().index.min(first_missing));
+                    tokens.push(token);
+                }
             }
         }
         for (id, name) in &nodes {
             self.learn_node(id, name);
         }
         let names: Vec<String> = nodes.iter().map(|(_, name)| name.to_ascii_lowercase()).collect();
-        sought.retain_mut(|sought| {
-            sought.condition.key != Key::Node || sought.is_still_missing(names.iter().map(String::as_str))
+        unseen.retain_mut(|unseen| {
+            unseen.condition.key != Key::Node || unseen.is_still_missing(names.iter().map(String::as_str))
         });
         for condition in self.sender_conditions() {
-            let meant = tokens.iter().filter(|token| condition.values.iter().any(|value| is_meant(value, token)));
-            condition.learned.replace(meant.map(|[.., secret]| secret.clone()).collect());
+            let named = tokens.iter().filter(|token| condition.values.iter().any(|value| names_token(value, token)));
+            condition.learned.replace(named.map(|[.., secret]| secret.clone()).collect());
         }
-        for Sought { others, .. } in sought.iter_mut().filter(|sought| sought.condition.key == Key::By) {
-            others.extend(tokens.iter().flat_map(|[accessor, name, _]| [accessor, name]).cloned());
+        for UnseenValue { alternatives, .. } in unseen.iter_mut().filter(|unseen| unseen.condition.key == Key::By) {
+            alternatives.extend(tokens.iter().flat_map(|[accessor, name, _]| [accessor, name]).cloned());
         }
-        sought.retain(|sought| {
-            sought.condition.key != Key::By || !tokens.iter().any(|token| is_meant(sought.value, token))
+        unseen.retain(|unseen| {
+            unseen.condition.key != Key::By || !tokens.iter().any(|token| names_token(unseen.value, token))
         });
-        let Some(missing) = sought.first() else { return Ok(()) };
-        if let Some(coverage) = restored_coverage(evidence)? {
-            let table = match missing.condition.key {
-                Key::Alloc => TableName::Allocs,
-                Key::Eval => TableName::Evals,
-                Key::Deployment => TableName::Deployments,
-                Key::Node => TableName::Nodes,
-                Key::By => TableName::AclTokens,
-                _ => TableName::Jobs,
-            };
-            return Err(of_unknown_name(missing.complaint(""), &[table], &coverage));
+        match unseen.first() {
+            Some(missing) => Err(missing.error(evidence)?),
+            None => Ok(()),
         }
-        let limit = if evidence.log.bounds().is_none() { crate::cluster::words::BACKUP_LACKS_THE_PAST } else { "" };
-        Err(Error::Usage(missing.complaint(limit)))
     }
 
     fn learn_secret(&self, [.., secret]: &SenderToken, since: Index) {
@@ -261,7 +283,7 @@ pub(super) fn tokens_of(record: &Record<'_>) -> Vec<SenderToken> {
     tokens.iter().chain(&token).map(|t| [&t.accessor, &t.name, &t.secret].map(ToString::to_string)).collect()
 }
 
-/// Everything that a state has, as if one entry carried it.
+/// Returns the facts of everything in a state, as if one entry carried it all.
 fn facts_of(state: &State) -> Facts<'_> {
     let mut facts = Facts::of(Index(0), Term(0), EntryType::Snapshot);
     facts.jobs =
@@ -286,15 +308,21 @@ fn facts_of(state: &State) -> Facts<'_> {
     facts.nodes = state.nodes().map(|row| row.id.to_string().into()).collect();
     facts.deployments = state.deployments().map(|row| row.id.to_string().into()).collect();
     // A row can name an object that garbage collection has removed.
-    let spelled = |id: &Id| Some(Cow::Owned(id.to_string())).filter(|text: &Cow<'_, str>| !text.is_empty());
     for alloc in state.allocs() {
-        facts.evals.extend(spelled(&alloc.eval_id));
-        facts.nodes.extend(spelled(&alloc.node_id));
-        facts.deployments.extend(spelled(&alloc.deployment_id));
+        add_id(&mut facts.evals, &alloc.eval_id);
+        add_id(&mut facts.nodes, &alloc.node_id);
+        add_id(&mut facts.deployments, &alloc.deployment_id);
     }
     for eval in state.evals() {
-        facts.nodes.extend(spelled(&eval.node_id));
-        facts.deployments.extend(spelled(&eval.deployment_id));
+        add_id(&mut facts.nodes, &eval.node_id);
+        add_id(&mut facts.deployments, &eval.deployment_id);
     }
     facts
+}
+
+fn add_id(ids: &mut Vec<Cow<'_, str>>, id: &Id) {
+    let text = id.to_string();
+    if !text.is_empty() {
+        ids.push(text.into());
+    }
 }

@@ -97,8 +97,11 @@ impl Key {
 
     fn fits_job(self, value: &Value, job: &JobFact<'_>) -> bool {
         let Some(text) = self.of_job(job) else { return false };
-        let namespace = Key::Namespace.of_job(job).filter(|_| matches!(self, Key::Job | Key::Parent));
-        value.fits(text) || namespace.is_some_and(|namespace| value.fits_in_namespace(text, namespace))
+        if value.fits(text) {
+            return true;
+        }
+        matches!(self, Key::Job | Key::Parent)
+            && Key::Namespace.of_job(job).is_some_and(|namespace| value.fits_in_namespace(text, namespace))
     }
 
     fn is_id(self) -> bool {
@@ -113,7 +116,7 @@ impl Key {
         self.identifies_job() || self == Key::Status
     }
 
-    /// True where the entry's index, term and type do not decide.
+    /// Returns true if the index, term and type of an entry are not enough to check this key.
     fn needs_body(self) -> bool {
         !matches!(self, Key::Type | Key::Term | Key::Index)
     }
@@ -121,7 +124,7 @@ impl Key {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Value {
-    /// The text between the stars; one piece has to fit exactly.
+    /// The pieces of text between the wildcards (`*`). A value without a wildcard must match exactly.
     Text(Vec<String>),
     /// A name with whitespace around it. It fits with and without that whitespace, unless it `is_exact`.
     Padded {
@@ -130,7 +133,7 @@ enum Value {
         is_exact: Cell<bool>,
     },
     Type(EntryType),
-    /// Both ends belong to it.
+    /// A range of indexes or terms, including both ends.
     Numbers(u64, u64),
     /// The last N indexes of the log.
     Last(u64),
@@ -168,14 +171,14 @@ impl Value {
         self.pieces().is_some_and(|pieces| pieces.len() > 1)
     }
 
-    /// True for the beginning of an ID.
+    /// Returns true if the value is a prefix of this ID.
     fn begins(&self, id: &str) -> bool {
         let Some([prefix]) = self.pieces() else { return false };
         !prefix.is_empty() && id.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
     }
 
-    /// The first and the last index in a log that ends at `last`.
-    fn ends(&self, last: Index) -> (u64, u64) {
+    /// Returns the first and the last number that match, in a log that ends at `last`.
+    fn bounds(&self, last: Index) -> (u64, u64) {
         match *self {
             Value::Numbers(from, to) => (from, to),
             Value::Last(n) if n > 0 => (last.0.saturating_sub(n).saturating_add(1), last.0),
@@ -204,7 +207,7 @@ struct Condition {
     values: Vec<Value>,
     /// The secrets of the tokens that `by` names, or the IDs of the nodes that `node` names, once they were looked up.
     learned: RefCell<BTreeSet<String>>,
-    /// A value that the evidence lacks is a mistake.
+    /// True if it is an error for the evidence to lack one of the values.
     must_exist: bool,
 }
 
@@ -221,7 +224,7 @@ impl Condition {
         self.values.iter().any(|value| self.key.fits_job(value, job))
     }
 
-    fn any(&self, text: &str) -> bool {
+    fn matches_text(&self, text: &str) -> bool {
         let learned = self.learned.borrow();
         let is_learned =
             if self.key == Key::Node { learned.contains(&text.to_ascii_lowercase()) } else { learned.contains(text) };
@@ -231,7 +234,7 @@ impl Condition {
     fn is_in(&self, facts: &Facts<'_>) -> bool {
         let is_sender = |secret: &str| self.key == Key::By && self.learned.borrow().contains(secret);
         facts.sender.as_deref().is_some_and(is_sender)
-            || self.key.of_row(facts).iter().any(|text| self.any(text))
+            || self.key.of_row(facts).iter().any(|text| self.matches_text(text))
             || facts.jobs.iter().any(|job| self.holds_for(job))
     }
 }
@@ -240,7 +243,7 @@ impl Condition {
 #[derive(Clone, Debug, Default)]
 pub struct Filter {
     conditions: Vec<Condition>,
-    /// What the name before PATH means, once it was looked up.
+    /// The object that the name before PATH refers to, once it has been looked up.
     subject: OnceCell<Subject>,
     /// The subject can be a token, a volume or the like.
     takes_objects: bool,
@@ -255,7 +258,7 @@ impl Filter {
         self.conditions.is_empty() && self.subject().is_none()
     }
 
-    /// True when index, term and type do not decide alone: the row's other facts are looked at.
+    /// Returns true if the filter needs more facts than the index, term and type of an entry.
     pub fn needs_body(&self) -> bool {
         self.subject().is_some() || self.conditions.iter().any(|condition| condition.key.needs_body())
     }
@@ -287,19 +290,22 @@ impl Filter {
         let Some(indexes) = self.conditions.iter().find(|c| c.key == Key::Index && !c.negated) else {
             return (first, last);
         };
-        let ends = indexes.values.iter().map(|value| value.ends(last));
-        let (from, to) = ends.fold((u64::MAX, 0), |(from, to), (a, b)| (from.min(a), to.max(b)));
+        let bounds = indexes.values.iter().map(|value| value.bounds(last));
+        let (from, to) = bounds.fold((u64::MAX, 0), |(from, to), (a, b)| (from.min(a), to.max(b)));
         (first.max(Index(from)), last.min(Index(to)))
     }
 
-    /// The check that needs no body: false where no row of this entry can match. `last` is the
-    /// last index of the log, from which `~N` counts.
+    /// Checks only the index, term and type, and returns false if no row of this entry can match. `last` is the last
+    /// index of the log, from which `~N` counts.
     pub fn may_match(&self, index: Index, term: Term, kind: EntryType, last: Index) -> bool {
         self.conditions.iter().filter(|condition| !condition.key.needs_body()).all(|condition| {
             let number = if condition.key == Key::Term { term.0 } else { index.0 };
             let holds = |value: &Value| match value {
                 Value::Type(wanted) => *wanted == kind,
-                numbers => (numbers.ends(last).0..=numbers.ends(last).1).contains(&number),
+                numbers => {
+                    let (from, to) = numbers.bounds(last);
+                    (from..=to).contains(&number)
+                }
             };
             condition.values.iter().any(holds) != condition.negated
         })

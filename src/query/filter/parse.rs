@@ -1,4 +1,4 @@
-//! `KEY=VALUE` and `KEY!=VALUE`, read and checked.
+//! Parses and checks the arguments of `--filter`, which have the form `KEY=VALUE` or `KEY!=VALUE`.
 
 use std::cell::Cell;
 
@@ -12,7 +12,7 @@ use crate::replay::range::parse_number;
 use crate::types::suggest;
 
 impl Filter {
-    /// The filter of all `KEY=VALUE` and `KEY!=VALUE` arguments. An error says what to type instead.
+    /// Builds one filter from all `KEY=VALUE` and `KEY!=VALUE` arguments. An error says what to type instead.
     pub fn parse<'s>(arguments: impl IntoIterator<Item = &'s str>, types: &MessageTypes) -> Result<Self, String> {
         let mut filter = Filter::default();
         for given in arguments {
@@ -27,7 +27,7 @@ impl Filter {
     }
 }
 
-/// Whose status the rows of a command have.
+/// The kind of object whose status the rows of a command show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StatusOwner {
     Job,
@@ -56,6 +56,7 @@ pub(super) fn list_advice(text: &str) -> Option<&'static str> {
     text.contains(',').then_some("a comma does not separate conditions, so repeat --filter for each one")
 }
 
+/// Parses one argument into its key, whether it is negated, and its values.
 fn condition(given: &str, types: &MessageTypes) -> Result<(Key, bool, Vec<Value>), String> {
     let Some((name, value)) = given.split_once('=') else {
         return Err("there is no `=`; write KEY=VALUE or KEY!=VALUE, as in parent=report".into());
@@ -96,7 +97,7 @@ fn pieces(value: &str) -> Vec<String> {
     value.split('*').map(str::to_owned).collect()
 }
 
-/// `5`, `5..9`, `5..`, `..9`, `~10`.
+/// Parses an index or a range, such as `5`, `5..9`, `5..`, `..9` or `~10`.
 fn indexes(value: &str) -> Result<Value, String> {
     let bad = || format!("`{value}` is no index or range; write 5, 5..9, 5.., ..9 or ~10 (the last ten)");
     let number = |text: &str| parse_number(text).ok_or_else(bad);
@@ -107,7 +108,7 @@ fn indexes(value: &str) -> Result<Value, String> {
         let n = number(value)?;
         return Ok(Value::Numbers(n, n));
     };
-    // Ranges contain both ends; `5..=9` is how some would stress that.
+    // A range includes both ends, so `5..=9` means the same as `5..9`.
     let to = to.strip_prefix('=').unwrap_or(to);
     if from.is_empty() && to.is_empty() {
         return Err(bad());
@@ -140,9 +141,9 @@ fn type_values(value: &str, types: &MessageTypes) -> Result<Vec<Value>, String> 
     let raft = LogType::NAMED.into_iter().filter(is_raft).map(|(raft, _)| EntryType::Raft(raft));
     // `find` and `audit` show a restored snapshot as "restore".
     let snapshot = (fits("snapshot") || value.eq_ignore_ascii_case("restore")).then_some(EntryType::Snapshot);
-    let found: Vec<_> = commands.map(EntryType::Command).chain(raft).chain(snapshot).map(Value::Type).collect();
-    if !found.is_empty() {
-        return Ok(found);
+    let values: Vec<_> = commands.map(EntryType::Command).chain(raft).chain(snapshot).map(Value::Type).collect();
+    if !values.is_empty() {
+        return Ok(values);
     }
     if is_pattern {
         return Err(format!("no type is named like `{value}`; `*` stands for any run of characters, as in Job*"));

@@ -50,5 +50,5 @@ pub(crate) fn is_table_of_jobs(table: TableName) -> bool {
 
 /// True if the row belongs to this job or to one of its children.
 pub(crate) fn belongs_to(table: TableName, row: &Row, job: &JobKey, state: &State) -> bool {
-    job_fact(table, row, state).is_some_and(|own| asked::is_job_or_child(&own, job))
+    job_fact(table, row, state).is_some_and(|fact| asked::is_job_or_child(&fact, job))
 }

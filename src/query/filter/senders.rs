@@ -12,13 +12,14 @@ use crate::cluster::acts::senders::{Sender, Senders, is_internal, token};
 use crate::evidence::Record;
 use crate::types::Index;
 
-const TOKEN_UPSERT: EntryType = EntryType::Command(21);
+pub(super) const TOKEN_UPSERT: EntryType = EntryType::Command(21);
+pub(super) const TOKEN_BOOTSTRAP: EntryType = EntryType::Command(23);
 
 /// The secret of an ACL token, as the evidence spells it.
 #[derive(Clone, Debug)]
 pub(super) struct KnownSecret {
     pub secret: String,
-    /// An earlier entry that carries the secret was sent by an unknown token.
+    /// The first entry at which the token can have existed. Earlier entries with the secret count as `unknown token`.
     pub since: Index,
 }
 
@@ -37,7 +38,8 @@ pub(super) fn identity_name(record: &Record<'_>) -> String {
     Senders::default().name(record.data)
 }
 
-/// Returns the secret of the token that a login creates. The leader writes that entry, but it counts as the token's own.
+/// Returns the secret of the token that a login creates. The leader writes that entry, but it counts as the token's
+/// own.
 fn secret_of_login(record: &Record<'_>) -> Option<String> {
     let is_login = carried::entry_type(record) == TOKEN_UPSERT
         && !is_internal(record.data)
@@ -67,7 +69,7 @@ impl Filter {
                 return Some(known.secret.clone().into());
             }
         }
-        // Only a decoded entry tells a server from a client, and decoding is slow.
+        // Only a decoded entry shows whether a server or a client sent it, and decoding is slow.
         let mut values = self.sender_conditions().flat_map(|condition| &condition.values);
         if !values.any(Value::fits_tokenless_sender) {
             return Some(self.shown_sender(&identity_name(record), ""));
@@ -79,14 +81,14 @@ impl Filter {
     /// an accessor.
     #[doc(hidden)]
     pub fn shown_sender(&self, name: &str, accessor: &str) -> Cow<'static, str> {
-        let accessor = Some(accessor).filter(|accessor| !accessor.is_empty());
+        let accessor = if accessor.is_empty() { None } else { Some(accessor) };
         if !name.is_empty() {
             self.learn_sender(name, accessor);
         }
         accessor.unwrap_or(name).to_owned().into()
     }
 
-    /// Lets `by` match a row whose sender is the accessor, or without one the name, in place of a secret.
+    /// Lets `by` match the rows of this sender. Such rows have its accessor, or else its name, in place of a secret.
     pub(crate) fn learn_sender(&self, name: &str, accessor: Option<&str>) {
         for condition in self.sender_conditions() {
             if condition.values.iter().any(|value| value.fits_sender(name, accessor)) {

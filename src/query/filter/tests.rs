@@ -1,3 +1,5 @@
+//! Tests how filters are parsed, and which rows they match.
+
 use super::*;
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::LogType;
@@ -59,7 +61,7 @@ fn job_keys_must_hold_for_one_and_the_same_job() {
 }
 
 #[test]
-fn unequal_means_that_no_value_is_equal() {
+fn negated_condition_rejects_any_equal_value() {
     let row = register(vec![job("default", "a", "", ""), job("default", "b", "", "")]);
     assert!(!passes(&["job!=a"], &row));
     assert!(!passes(&["job!=c", "job!=b"], &row));
@@ -71,7 +73,7 @@ fn unequal_means_that_no_value_is_equal() {
 }
 
 #[test]
-fn indexes_are_numbers_ranges_and_the_last_so_many() {
+fn index_is_a_number_a_range_or_the_last_entries() {
     let at = |argument: &str| -> Vec<u64> {
         let filter = parsed(&[argument]);
         let hit = |i: &u64| filter.may_match(Index(*i), Term(1), EntryType::Command(4), Index(20));
@@ -91,7 +93,7 @@ fn indexes_are_numbers_ranges_and_the_last_so_many() {
 }
 
 #[test]
-fn types_are_names_with_or_without_their_ending_numbers_or_rafts_own() {
+fn type_is_a_name_a_number_or_a_raft_log_type() {
     let kind = |argument: &str, kind| parsed(&[argument]).may_match(Index(1), Term(1), kind, Index(1));
     for argument in ["type=JobRegister", "type=JobRegisterRequestType", "type=4", "type=JobReg*", "type=*"] {
         assert!(kind(argument, EntryType::Command(4)), "{argument}");
@@ -107,7 +109,7 @@ fn types_are_names_with_or_without_their_ending_numbers_or_rafts_own() {
 }
 
 #[test]
-fn the_beginning_of_an_id_is_enough_but_not_that_of_a_job() {
+fn ids_match_by_prefix_but_jobs_do_not() {
     let row = Facts { allocs: vec!["34b015a4-1c5b".into()], ..register(vec![job("default", "web", "", "")]) };
     assert!(passes(&["alloc=34b015a4"], &row) && passes(&["alloc=*1c5b"], &row));
     assert!(!passes(&["alloc=1c5b"], &row) && !passes(&["alloc="], &row) && !passes(&["alloc!=34b0"], &row));
@@ -123,7 +125,7 @@ fn a_body_is_needed_only_where_index_term_and_type_do_not_decide() {
 }
 
 #[test]
-fn what_is_no_filter_is_told_what_to_type() {
+fn invalid_filter_gets_advice() {
     assert_eq!(refused("parnet=x"), "--filter parnet=x: there is no key `parnet`; did you mean `parent`?");
     assert!(refused("type=JobRegistr").contains("`JobRegister`"));
     assert!(refused("type=200").contains("from 0 to 127"));

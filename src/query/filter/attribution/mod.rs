@@ -23,6 +23,9 @@ use foldhash::HashSet;
 use super::{EntryType, Facts, JobFact, carried};
 use crate::cluster::acts::decode;
 use crate::entry::message::Message;
+use crate::entry::message_type::numbers::{
+    CLIENT_UPDATE, EVAL_DELETE, EVAL_UPDATE, JOB_DEREGISTER, JOB_REGISTER, NODE_STATUS, PLAN,
+};
 use crate::evidence::msgpack::DecodeError;
 use crate::evidence::{Evidence, EvidenceError, Record};
 use crate::fsm::outcome::RowChange;
@@ -36,6 +39,23 @@ use survey::JobSurvey;
 
 /// The owners of at least this many deleted rows are remembered. The limit bounds the memory of `--follow`.
 const REMEMBERED_ROWS: usize = 100_000;
+
+// These are the numbers of the message types that only the attribution needs (docs/nomad/fsm.md 1).
+const ALLOC_UPDATE: u8 = 8;
+const RECONCILE_SUMMARIES: u8 = 10;
+const DEPLOYMENT_STATUS: u8 = 14;
+const DEPLOYMENT_PROMOTE: u8 = 15;
+const DEPLOYMENT_ALLOC_HEALTH: u8 = 16;
+const DEPLOYMENT_DELETE: u8 = 17;
+const JOB_BATCH_DEREGISTER: u8 = 26;
+const DESIRED_TRANSITION: u8 = 27;
+const CSI_VOLUME_DEREGISTER: u8 = 36;
+const CSI_VOLUME_CLAIM: u8 = 37;
+const SERVICE_UPSERT: u8 = 47;
+const SERVICE_DELETE_BY_ID: u8 = 48;
+const SERVICE_DELETE_BY_NODE: u8 = 49;
+const HOST_VOLUME_DELETE: u8 = 76;
+const VOLUME_CLAIM_DELETE: u8 = 77;
 
 /// An entry with the jobs that it belongs to.
 pub struct AttributedEntry<'a> {
@@ -78,7 +98,7 @@ impl Attribution {
         }
     }
 
-    /// Also prepares for the entries that have no state. The replay must be at its base.
+    /// Creates an attribution that also covers the entries without a state. The replay must be at its base.
     pub fn of_whole_log(replay: &Replay) -> Result<Self, EvidenceError> {
         Ok(Attribution { survey: JobSurvey::of(replay)?, ..Attribution::new(replay.evidence.clone()) })
     }
@@ -137,22 +157,22 @@ impl Attribution {
             }
         }
         let are_targets_known = jobs.add_targets(record);
-        let is_complete = are_targets_known && !jobs.lack_owner_of(&orphans);
+        let is_complete = are_targets_known && !jobs.may_lack_owner_of(&orphans);
         AttributedEntry { facts: jobs.facts, named_jobs, is_complete, error }
     }
 
-    fn memories(&self) -> impl Iterator<Item = &Owners> {
+    fn owner_maps(&self) -> impl Iterator<Item = &Owners> {
         [&self.recent, &self.older, &self.survey.owners].into_iter()
     }
 
     fn owner<'s>(&'s self, row: &OwnedRow, state: Option<&'s State>) -> Option<&'s JobKey> {
-        state.and_then(|state| row.owner_in(state)).or_else(|| self.memories().find_map(|owners| owners.owner(row)))
+        state.and_then(|state| row.owner_in(state)).or_else(|| self.owner_maps().find_map(|owners| owners.owner(row)))
     }
 
     /// Returns the ID of a job's parent, or empty text if it has none.
     fn parent<'s>(&'s self, job: &'s JobKey, state: Option<&'s State>) -> &'s str {
         let stored = state.and_then(|state| state.job(job)).map(|row| &*row.parent_id);
-        let remembered = || self.memories().find_map(|owners| owners.parent(job));
+        let remembered = || self.owner_maps().find_map(|owners| owners.parent(job));
         stored.or_else(remembered).or_else(|| ChildId::parent_of(&job.id)).unwrap_or_default()
     }
 }
@@ -316,13 +336,15 @@ impl<'a, 's> FoundJobs<'a, 's> {
     }
 
     /// True if one of these rows, whose owners are unknown, can belong to a job that was not found.
-    fn lack_owner_of(&self, orphans: &[OwnedRow]) -> bool {
+    fn may_lack_owner_of(&self, orphans: &[OwnedRow]) -> bool {
         match self.facts.kind {
             // Plans, updates of a deployment and service registrations are about one job. A plan that preempts
             // allocations also carries an evaluation for each of their jobs.
-            EntryType::Command(13..=16 | 47) => !orphans.is_empty() && self.keys.is_empty(),
+            EntryType::Command(
+                PLAN | DEPLOYMENT_STATUS | DEPLOYMENT_PROMOTE | DEPLOYMENT_ALLOC_HEALTH | SERVICE_UPSERT,
+            ) => !orphans.is_empty() && self.keys.is_empty(),
             // Garbage collections list the rows of many jobs.
-            EntryType::Command(7 | 17) => !orphans.is_empty(),
+            EntryType::Command(EVAL_DELETE | DEPLOYMENT_DELETE) => !orphans.is_empty(),
             // Elsewhere, evaluations and deployments are named only by rows of the same job.
             _ => orphans.iter().any(|row| matches!(row, OwnedRow::Alloc(_))),
         }
@@ -331,10 +353,39 @@ impl<'a, 's> FoundJobs<'a, 's> {
 
 /// True for the types that write jobs, evaluations or allocations (docs/nomad/fsm.md 1).
 fn can_change_job_status(kind: EntryType) -> bool {
-    matches!(kind, EntryType::Command(4..=9 | 13..=16 | 26 | 27))
+    matches!(
+        kind,
+        EntryType::Command(
+            JOB_REGISTER
+                | JOB_DEREGISTER
+                | JOB_BATCH_DEREGISTER
+                | EVAL_UPDATE
+                | EVAL_DELETE
+                | ALLOC_UPDATE
+                | CLIENT_UPDATE
+                | DESIRED_TRANSITION
+                | PLAN
+                | DEPLOYMENT_STATUS
+                | DEPLOYMENT_PROMOTE
+                | DEPLOYMENT_ALLOC_HEALTH
+        )
+    )
 }
 
 /// True for the types that [`FoundJobs::add_targets`] has an arm for. Decoding the others would waste time.
 fn has_hidden_targets(kind: EntryType) -> bool {
-    matches!(kind, EntryType::Command(2 | 7 | 10 | 36 | 37 | 48 | 49 | 76 | 77))
+    matches!(
+        kind,
+        EntryType::Command(
+            NODE_STATUS
+                | EVAL_DELETE
+                | RECONCILE_SUMMARIES
+                | CSI_VOLUME_DEREGISTER
+                | CSI_VOLUME_CLAIM
+                | SERVICE_DELETE_BY_ID
+                | SERVICE_DELETE_BY_NODE
+                | HOST_VOLUME_DELETE
+                | VOLUME_CLAIM_DELETE
+        )
+    )
 }

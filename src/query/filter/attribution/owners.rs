@@ -1,4 +1,4 @@
-//! Remembers which job an allocation, evaluation or deployment belongs to, where no state can be asked.
+//! Remembers which job owns an allocation, evaluation or deployment, for the entries whose state lacks that row.
 
 use std::sync::Arc;
 
@@ -43,7 +43,7 @@ impl OwnedRow {
 #[derive(Default)]
 pub(super) struct Owners {
     jobs: HashMap<OwnedRow, JobKey>,
-    /// Has only the jobs whose ID does not show their parent.
+    /// The parent of each job whose ID does not show its parent.
     parents: HashMap<JobKey, Arc<str>>,
 }
 
@@ -60,7 +60,8 @@ impl Owners {
         self.parents.get(job).map(|parent| &**parent)
     }
 
-    /// Adds the owners that only `older` knows. A job can change its parent, so this skips the jobs of the `newer` state.
+    /// Adds the owners that only `older` knows. A job can change its parent, so this skips the jobs of the `newer`
+    /// state.
     pub fn add_older(&mut self, older: Owners, newer: &State) {
         for (row, job) in older.jobs {
             self.jobs.entry(row).or_insert(job);
@@ -131,8 +132,11 @@ impl Owners {
                 | Message::DeploymentAllocHealth(_)
                 | Message::ServiceUpsert(_),
             ) => {
+                // All rows of such a request belong to one job, if it names only one.
                 let mut jobs = facts.jobs.iter().filter_map(key_of);
-                if let Some(job) = jobs.next().filter(|first| jobs.all(|other| other == *first)) {
+                if let Some(job) = jobs.next()
+                    && jobs.all(|other| other == job)
+                {
                     for row in OwnedRow::all_in(facts) {
                         self.add(row, &job);
                     }

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::survey::JOB_REGISTER;
 use crate::cluster::acts::{Subject, decode};
 use crate::entry::body::job::JobRegister;
 use crate::entry::message::Message;
+use crate::entry::message_type::numbers::JOB_REGISTER;
 use crate::evidence::{EvidenceError, Record};
 use crate::fsm::state::State;
-use crate::query::filter::{Filter, JobFact, Key, carried};
+use crate::query::filter::{EntryType, Filter, JobFact, Key, carried};
 use crate::replay::Replay;
 use crate::types::{ChildId, Index, JobKey};
 
@@ -22,7 +22,7 @@ pub struct JobRoster {
 }
 
 impl JobRoster {
-    /// The replay must be at its base.
+    /// Lists the jobs of a whole log. The replay must be at its base.
     pub fn of(replay: &Replay) -> Result<Self, EvidenceError> {
         let mut roster = JobRoster::default();
         roster.add_snapshots(replay)?;
@@ -50,7 +50,7 @@ impl JobRoster {
 
     #[doc(hidden)]
     pub fn add_entry(&mut self, record: &Record<'_>) {
-        if carried::entry_type(record) == JOB_REGISTER
+        if carried::entry_type(record) == EntryType::Command(JOB_REGISTER)
             && let Some(Message::JobRegister(request)) = decode(record)
         {
             self.add_registration(&request);
@@ -76,7 +76,7 @@ impl JobRoster {
     }
 }
 
-/// True if the filter has a JOB or `parent=`.
+/// Returns true if the filter has a job as its subject (the argument JOB), or has `parent=`.
 pub fn can_select_parents(filter: &Filter) -> bool {
     matches!(filter.subject(), Some(Subject::Job(_))) || has_parent_key(filter)
 }

@@ -1,11 +1,13 @@
-//! Gathers what the snapshots and the other entries show about entries that have no state.
+//! Surveys the snapshots and the whole log, to find the jobs of entries that have no state to be applied to.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::RangeInclusive;
 
 use super::owners::{OwnedRow, Owners, key_of, service_alloc};
+use super::{SERVICE_DELETE_BY_ID, SERVICE_DELETE_BY_NODE, SERVICE_UPSERT};
 use crate::cluster::acts::decode;
 use crate::entry::message::Message;
+use crate::entry::message_type::numbers::{CLIENT_UPDATE, JOB_REGISTER, NODE_STATUS, PLAN};
 use crate::evidence::{Evidence, EvidenceError, Record};
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
@@ -14,9 +16,6 @@ use crate::query::filter::{EntryType, carried};
 use crate::replay::rules::Chosen;
 use crate::replay::{Rebased, Replay};
 use crate::types::{Index, JobKey};
-
-pub(super) const JOB_REGISTER: EntryType = EntryType::Command(4);
-const PLAN: EntryType = EntryType::Command(13);
 
 #[derive(Default)]
 pub(super) struct JobSurvey {
@@ -99,7 +98,7 @@ impl JobSurvey {
         }
     }
 
-    /// Misses services that were registered before the log begins.
+    /// Returns the jobs whose services an entry removed. It misses services that were registered before the log begins.
     pub fn jobs_losing_services(&self, index: Index) -> impl Iterator<Item = &JobKey> {
         self.service_losses.get(&index).into_iter().flatten()
     }
@@ -122,20 +121,24 @@ impl JobSurvey {
     }
 
     fn add_entry(&mut self, record: &Record<'_>) {
-        let facts = carried::facts(record).0;
+        let (facts, _) = carried::facts(record);
         // An entry that names no job cannot show an owner, except for a plan, whose evaluation does.
-        if !facts.jobs.is_empty() || facts.kind == PLAN {
+        if !facts.jobs.is_empty() || facts.kind == EntryType::Command(PLAN) {
             self.owners.add_entry(record, &facts);
         }
         for job in facts.jobs.iter().filter_map(key_of) {
             // A job that is first named by anything but its registration is older than the log.
-            let is_older = facts.kind != JOB_REGISTER && !self.lifetimes.contains_key(&job);
+            let is_older = facts.kind != EntryType::Command(JOB_REGISTER) && !self.lifetimes.contains_key(&job);
             let first = if is_older { Index(0) } else { record.index };
             self.add_lifetime(job, first..=record.index);
         }
-        // Only node statuses, client updates and service requests bear on services.
-        if matches!(facts.kind, EntryType::Command(2 | 9 | 47..=49))
-            && let Some(message) = decode(record)
+        // Only node statuses, client updates and service requests affect services.
+        if matches!(
+            facts.kind,
+            EntryType::Command(
+                NODE_STATUS | CLIENT_UPDATE | SERVICE_UPSERT | SERVICE_DELETE_BY_ID | SERVICE_DELETE_BY_NODE
+            )
+        ) && let Some(message) = decode(record)
         {
             self.track_services(record.index, &message);
         }
