@@ -1,5 +1,5 @@
-//! Why an allocation or evaluation exists, and what ended it: from the request to the evaluation, the plan and the
-//! allocation.
+//! Traces why an allocation or evaluation exists, and what ended it. The chain of causes leads from a request to an
+//! evaluation, and from there to a plan and an allocation.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -21,34 +21,35 @@ const JOB_TRIGGERS: [&str; 4] = ["job-register", "job-deregister", "job-scaling"
 #[derive(Clone, Debug, Default)]
 pub struct Chain {
     job: String,
-    /// The ID of the allocation or evaluation.
+    /// The ID of the allocation or evaluation to explain.
     traced: String,
-    /// The evaluations that placed or stopped it. Their removal explains nothing, so it is left out.
+    /// The evaluations that placed or stopped the allocation. Their removal explains nothing, so it is left out.
     evals: BTreeSet<String>,
-    /// Allocations that the same plans stopped or placed.
+    /// The allocations that the same plans stopped or placed, and the volumes that the allocation claimed.
     neighbours: BTreeSet<String>,
     /// The entries with the plans, the evaluations, and whatever caused those.
-    moments: BTreeSet<Index>,
+    entries: BTreeSet<Index>,
 }
 
 impl Chain {
+    /// Returns true if the event is part of the chain.
     pub fn takes(&self, event: &Event) -> bool {
         // The launch or dispatch of a run is an event of its parent, with the run as its object.
         let is_of_job = event.job == self.job || event.object == self.job;
         let is_cause = event.job.is_empty() || (event.scope < Scope::Object && is_of_job);
-        let is_there = is_cause || self.neighbours.contains(&event.object);
+        let is_related = is_cause || self.neighbours.contains(&event.object);
         let is_traced = !self.traced.is_empty() && event.object == self.traced;
         let is_removal = [kind::COLLECTED, kind::DELETED].contains(&&*event.kind);
         is_traced
             || (self.evals.contains(&event.object) && !is_removal)
-            || (is_there && self.moments.contains(&event.index))
+            || (is_related && self.entries.contains(&event.index))
     }
 }
 
 /// Learns during a replay which evaluations changed which allocations, and what caused them.
 #[derive(Debug, Default)]
 pub struct ChainTracer {
-    /// The job of each evaluation, and the entries that explain it.
+    /// The job of each evaluation, with the entry that created the evaluation and the entry that caused it.
     evals: HashMap<Id, (String, [Index; 2])>,
     plans: Vec<PlannedAlloc>,
     /// The last change of each node.
@@ -66,7 +67,7 @@ struct PlannedAlloc {
     at: Index,
     eval: Id,
     alloc: Id,
-    /// The allocation that it replaces; empty unless the plan places it.
+    /// The allocation that this one replaces. It is empty unless the plan places this one.
     previous: Id,
 }
 
@@ -76,21 +77,21 @@ impl ChainTracer {
         let mut evals = BTreeSet::from([id]);
         for plan in self.plans.iter().filter(|plan| [&plan.eval, &plan.alloc, &plan.previous].contains(&id)) {
             evals.insert(&plan.eval);
-            chain.moments.insert(plan.at);
+            chain.entries.insert(plan.at);
             chain.neighbours.extend([plan.alloc.to_string(), plan.previous.to_string()]);
         }
         for (eval, (job, causes)) in evals.into_iter().filter_map(|eval| self.evals.get_key_value(eval)) {
             chain.job.clone_from(job);
             chain.evals.insert(eval.to_string());
-            chain.moments.extend(causes);
+            chain.entries.extend(causes);
         }
         if let Some((job, at)) = self.purges.get(id) {
             chain.job = job.id.to_string();
-            chain.moments.insert(*at);
+            chain.entries.insert(*at);
         }
         for (volume, at) in self.claims.get(id).into_iter().flatten() {
             chain.neighbours.insert(volume.clone());
-            chain.moments.insert(*at);
+            chain.entries.insert(*at);
         }
         chain
     }
@@ -106,6 +107,7 @@ impl ChainTracer {
         }
     }
 
+    /// Returns the earlier entry that caused a new evaluation: a change of its job or of a node.
     fn cause(&self, eval: &Eval, entry: &Replayed<'_>) -> Option<Index> {
         match eval.triggered_by.as_str() {
             // Old servers write the evaluation after the job.
@@ -125,13 +127,18 @@ impl Subscriber for ChainTracer {
     }
 
     fn unreplayed(&mut self, record: &Record<'_>) {
-        let (at, Some(message)) = (record.index, decode(record)) else { return };
+        let at = record.index;
+        let Some(message) = decode(record) else { return };
         self.note_claims(&message, at);
         match &message {
             Message::JobRegister(register) => {
-                self.jobs.extend(register.job.iter().map(|job| (JobKey::canonical(&job.namespace, &job.id), at)));
+                if let Some(job) = &register.job {
+                    self.jobs.insert(JobKey::canonical(&job.namespace, &job.id), at);
+                }
             }
-            Message::JobDeregister(stop) => _ = self.jobs.insert(JobKey::canonical(&stop.namespace, &stop.job_id), at),
+            Message::JobDeregister(stop) => {
+                self.jobs.insert(JobKey::canonical(&stop.namespace, &stop.job_id), at);
+            }
             Message::NodeRegister(_) | Message::NodeUpdateStatus(_) | Message::NodeUpdateDrain(_) => {
                 self.nodes.extend(carried::facts(record).0.nodes.iter().map(|id| (Id::new(id), at)));
             }
@@ -161,11 +168,11 @@ impl Subscriber for ChainTracer {
         if let Some(Ok(message)) = entry.message {
             self.note_claims(message, at);
         }
-        let nodes = entry.step.changes.iter().filter_map(|change| match change {
-            RowChange::Node { id, .. } => Some((id.clone(), at)),
-            _ => None,
-        });
-        self.nodes.extend(nodes);
+        for change in &entry.step.changes {
+            if let RowChange::Node { id, .. } = change {
+                self.nodes.insert(id.clone(), at);
+            }
+        }
         for eval in entry.net.evals.iter().filter(|row| row.before.is_none()).filter_map(|row| row.after) {
             let causes = [at, self.cause(eval, &entry).unwrap_or(at)];
             self.evals.insert(eval.id.clone(), (eval.job.id.to_string(), causes));
@@ -181,7 +188,7 @@ impl Subscriber for ChainTracer {
                 let previous = match row.before {
                     None => after.previous.clone(),
                     Some(before) if before.desired_status != after.desired_status => Id::new(""),
-                    // Updated in place, or only told that its replacement was.
+                    // The plan only updated the allocation in place, or linked it to its replacement.
                     Some(_) => return None,
                 };
                 Some(PlannedAlloc { at, eval: eval.clone(), alloc: row.key.clone(), previous })

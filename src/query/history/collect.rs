@@ -25,7 +25,7 @@ use crate::rows::Bodies;
 use crate::types::{Index, Term};
 
 pub struct ActHistory<'b> {
-    /// In order of index, until somebody takes them.
+    /// The acts that have not been taken yet, in order of index.
     pub acts: Vec<Act>,
     /// The operations among all acts, listed or not. This is `None` unless somebody sets it before the replay runs.
     pub operations: Option<OperationList>,
@@ -34,7 +34,7 @@ pub struct ActHistory<'b> {
     subject: Option<Subject>,
     /// Keeps only the requests that were refused with this error.
     error: Option<ErrorText>,
-    /// How well each of them fits it.
+    /// How well each refused request fits `error`, by its entry.
     error_fits: HashMap<Index, ErrorFit>,
     pub(super) folding: Folding,
     /// Where the replay ends.
@@ -43,7 +43,7 @@ pub struct ActHistory<'b> {
     pub(super) shortfalls: Shortfalls<'b>,
     pub(super) causes: Causes,
     pub(super) announced: Announced,
-    /// Only for a ledger.
+    /// This is set only when a ledger is recorded.
     pub(crate) revisions: Option<SummaryRevisions>,
 }
 
@@ -53,10 +53,9 @@ impl<'b> ActHistory<'b> {
         if reader.scope >= Scope::Job {
             shortfalls.record(None, bodies);
         }
-        let (acts, restarts, causes, announced) = Default::default();
         let horizon = Horizon::Log;
         ActHistory {
-            acts,
+            acts: Vec::new(),
             operations: None,
             reader,
             subject: None,
@@ -64,22 +63,23 @@ impl<'b> ActHistory<'b> {
             error_fits: HashMap::new(),
             folding: Folding::Restarts,
             horizon,
-            restarts,
+            restarts: Collector::default(),
             shortfalls,
-            causes,
-            announced,
+            causes: Causes::default(),
+            announced: Announced::default(),
             revisions: None,
         }
     }
 
-    /// For every entry in the log of `replay`, which has not run yet. Acts beyond `scope` are left out.
+    /// Creates a history of every entry in the log of `replay`, which has not run yet. Acts beyond `scope` are left
+    /// out.
     pub fn of_log(replay: &Replay, bodies: &'b dyn Bodies, scope: Scope) -> Self {
         let mut history = ActHistory::around(ActReader::of_log(replay, bodies, scope), bodies);
         history.collect();
         history
     }
 
-    /// The same for somebody's question, with what the snapshot shows of the time before the log.
+    /// Creates the history that answers a question. It includes what the snapshot shows of the time before the log.
     pub fn answering(wanted: &Wanted, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         ActHistory::answering_with(wanted, replay, bodies, SecretValues::Hidden)
     }
@@ -99,13 +99,15 @@ impl<'b> ActHistory<'b> {
         history
     }
 
-    /// For a ledger, which has the histories of jobs, nodes, volumes and settings, and the revisions of restarts and shortfalls.
+    /// Creates the history for a ledger. It covers jobs, nodes, volumes and settings, and keeps the revisions of
+    /// restarts and shortfalls.
     pub(crate) fn recording(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         let history = ActHistory::with_older_acts(None, replay, bodies, Scope::Job, SecretValues::Hidden);
         ActHistory { revisions: Some(SummaryRevisions::default()), ..history }
     }
 
-    /// Returns the queue from which the history takes its shortfalls. A doctor that hears each entry first must fill it.
+    /// Returns the queue from which the history takes its shortfalls. A doctor must fill it, and so must receive each
+    /// entry before the history does.
     pub(crate) fn share_shortfalls(&mut self) -> ShortfallQueue {
         self.shortfalls.share()
     }
@@ -125,7 +127,8 @@ impl<'b> ActHistory<'b> {
         history
     }
 
-    /// Only the requests that were refused with the error `text`: some of its words, or the line that a server logged.
+    /// Creates a history of the requests that were refused with an error. `text` is a part of that error, or the line
+    /// that a server logged.
     pub fn of_error(text: &str, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         let history = ActHistory::of_log(replay, bodies, Scope::Cluster);
         ActHistory { error: Some(ErrorText::new(text)), acts: Vec::new(), ..history }
@@ -142,12 +145,12 @@ impl<'b> ActHistory<'b> {
         &self.reader.senders.namesakes
     }
 
-    /// That of the last entry, or of the latest before it that has one.
+    /// Returns the time of the latest entry that has one.
     pub fn time(&self) -> Option<EntryTime> {
         self.reader.time
     }
 
-    /// All acts that wait, in order, with job restarts and shortfalls if they are wanted.
+    /// Takes all collected acts, in order, with job restarts and shortfalls if they are wanted.
     pub fn finish(&mut self) -> Vec<Act> {
         let summaries = self.summaries();
         let mut acts = std::mem::take(&mut self.acts);
@@ -188,7 +191,9 @@ impl<'b> ActHistory<'b> {
                 Some(text) => {
                     let known = split(data).and_then(|command| known_type(command.kind));
                     let fit = text.fit(&act, known.map_or("", |known| known.name));
-                    self.error_fits.extend(fit.map(|fit| (act.index(), fit)));
+                    if let Some(fit) = fit {
+                        self.error_fits.insert(act.index(), fit);
+                    }
                     fit.is_some()
                 }
                 None => {
@@ -202,7 +207,8 @@ impl<'b> ActHistory<'b> {
     }
 }
 
-/// Services come and go with most allocations, so they are too many.
+/// Returns true for an act on a node or on an object other than a service. Services come and go with most allocations,
+/// so there are too many to record.
 fn is_of_node_or_setting(act: &Act) -> bool {
     match &act.action {
         Action::Object(object, _) => object.kind != ObjectKind::Service,
@@ -244,7 +250,9 @@ impl Subscriber for ActHistory<'_> {
     fn restore(&mut self, restored: Rebased<'_>) {
         self.restarts.restore(restored);
         self.shortfalls.load(restored.state, restored.index);
-        if let Some(subject) = self.subject.as_ref().filter(|_| restored.before.jobs().next().is_none()) {
+        if let Some(subject) = &self.subject
+            && restored.before.jobs().next().is_none()
+        {
             self.reader.before_rebuild(restored, subject);
         }
         self.reader.restore(restored);

@@ -9,9 +9,9 @@ use crate::cluster::words::kind;
 #[derive(Clone, Debug)]
 pub(crate) struct ErrorText {
     words: ErrorWords,
-    /// Without case and punctuation.
+    /// The error without case and punctuation.
     plain: String,
-    /// It is from a log line, so its last word is not cut off.
+    /// True if the error was quoted in a log line, so that its last word is not cut off.
     is_whole: bool,
     /// What failed according to the log line, as in `CSIVolumeDeregister failed`.
     operation: Vec<String>,
@@ -19,7 +19,7 @@ pub(crate) struct ErrorText {
     job: Option<String>,
 }
 
-/// A greater one is better.
+/// How well a pasted error fits a refused request. A greater value is a better fit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ErrorFit {
     similarity: Similarity,
@@ -28,11 +28,11 @@ pub(crate) struct ErrorFit {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Similarity {
-    /// About the same object, and partly in the same words.
+    /// The errors are about the same object, and share some words.
     Similar,
     /// The text begins or ends inside a word of the error.
     CutOff,
-    /// The same words in the same order, or all significant ones in any order.
+    /// The errors have the same words in the same order, or all significant words in any order.
     Same,
 }
 
@@ -55,14 +55,18 @@ impl ErrorText {
         }
     }
 
-    /// `None` unless the act is a request that can have ended with this error. `message_type` is the name of its
-    /// entry's type, or empty.
+    /// Returns `None` unless the act is a request that can have ended with this error. `message_type` is the name of
+    /// the type of the act's entry, or empty.
     pub fn fit(&self, act: &Act, message_type: &str) -> Option<ErrorFit> {
         let target = act.target();
         let error = match &act.action {
             Action::Refused(RefusedRequest { error, job, .. }) => {
-                let is_other_job = job.as_ref().zip(self.job.as_ref()).is_some_and(|(own, job)| *own.id != **job);
-                Some(&**error).filter(|_| !is_other_job)?
+                if let (Some(refused_job), Some(logged_job)) = (job, &self.job)
+                    && *refused_job.id != **logged_job
+                {
+                    return None;
+                }
+                &**error
             }
             Action::Released(event) if event.kind == kind::REFUSED => event.error(),
             _ => return None,
@@ -78,29 +82,31 @@ impl ErrorText {
         // raftscope can add an ID in brackets, and a program can wrap the server's error in its own words.
         let servers = ErrorWords::of(error.rsplit_once(" (").map_or(error, |(servers, _)| servers));
         let line = format!("request refused: {error}");
-        let own = ErrorWords::of(error);
+        let error_words = ErrorWords::of(error);
         let operation = is_same_operation.then_some(&*self.operation);
-        if ErrorWords::of(&line).quotes(&self.words) || self.words.quotes(&servers) || own.rewords(&self.words, subject)
+        if ErrorWords::of(&line).quotes(&self.words)
+            || self.words.quotes(&servers)
+            || error_words.rewords(&self.words, subject)
         {
             Some(Similarity::Same)
         } else if !self.is_whole && !self.plain.is_empty() && plain_words(&line).contains(&self.plain) {
             Some(Similarity::CutOff)
         } else {
-            own.resembles(&self.words, subject, operation).then_some(Similarity::Similar)
+            error_words.resembles(&self.words, subject, operation).then_some(Similarity::Similar)
         }
     }
 }
 
-/// The error in a log line that has it without quotes, or in `Unexpected response code: 500 (…)`.
+/// Extracts the error from a log line that has it without quotes, or from `Unexpected response code: 500 (…)`.
 fn unwrapped(text: &str) -> &str {
     let response = || Some(text.split_once("response code: ")?.1.split_once('(')?.1);
     text.split_once("error=").map(|(_, error)| error).or_else(response).unwrap_or(text)
 }
 
 /// Keeps the acts with the best fit.
-pub(crate) fn best_fitting(found: Vec<(ErrorFit, Act)>) -> Vec<Act> {
-    let best = found.iter().map(|(fit, _)| *fit).max();
-    found.into_iter().filter(|(fit, _)| Some(*fit) == best).map(|(_, act)| act).collect()
+pub(crate) fn best_fitting(acts: Vec<(ErrorFit, Act)>) -> Vec<Act> {
+    let best = acts.iter().map(|(fit, _)| *fit).max();
+    acts.into_iter().filter(|(fit, _)| Some(*fit) == best).map(|(_, act)| act).collect()
 }
 
 #[cfg(test)]

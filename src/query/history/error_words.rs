@@ -1,6 +1,6 @@
-//! The words of an error, and whether two errors say the same with them.
+//! Splits an error message into words, and decides whether two messages say the same thing.
 
-/// Words that do not tell one error from another.
+/// These words do not distinguish one error from another.
 const FILLERS: &str =
     "a an and are as at be been by error errors failed for has have in is it its occurred of on rpc the to was";
 
@@ -22,18 +22,18 @@ const SYNONYMS: [(&str, &str); 14] = [
     ("exist", "exists"),
 ];
 
-/// An error that lacks one of these is another error.
+/// Two errors are not similar if the pasted one has one of these words and the other lacks it.
 const DECISIVE: [&str; 5] = ["no", "not", "cannot", "missing", "host"];
 
 const SHORT_ID: usize = 8;
 
 #[derive(Clone, Debug)]
 pub(super) struct ErrorWords {
-    /// In lower case and in order. A name such as `orders-data` is one word.
+    /// All words, in lower case and in order. A name such as `orders-data` is one word.
     all: Vec<String>,
-    /// The same without fillers, and with one word for all synonyms.
+    /// The words without fillers, and with each synonym replaced.
     significant: Vec<String>,
-    /// Those in quotes, and the parts of `shop/web`.
+    /// The words in quotes, and the parts of a name such as `shop/web`.
     names: Vec<String>,
 }
 
@@ -41,8 +41,8 @@ impl ErrorWords {
     pub fn of(text: &str) -> Self {
         let all = words(text);
         let mut line = format!(" {} ", all.join(" "));
-        for (theirs, ours) in SYNONYMS {
-            line = line.replace(&format!(" {theirs} "), &format!(" {ours} "));
+        for (phrase, replacement) in SYNONYMS {
+            line = line.replace(&format!(" {phrase} "), &format!(" {replacement} "));
         }
         let is_filler = |word: &str| FILLERS.split(' ').any(|filler| filler == word);
         let significant = line.split_whitespace().filter(|word| !is_filler(word)).map(str::to_owned).collect();
@@ -50,27 +50,28 @@ impl ErrorWords {
         ErrorWords { all, significant, names: names.flat_map(words).collect() }
     }
 
-    /// Whether it has all words of `other` in a row.
+    /// Returns true if this error contains all words of `other` in sequence.
     pub fn quotes(&self, other: &ErrorWords) -> bool {
-        has_in_a_row(&self.all, &other.all)
+        contains_sequence(&self.all, &other.all)
     }
 
-    /// Whether it has all significant words of `other`: in a row once names are left out, or in any order if they are
-    /// most of its own.
+    /// Returns true if this error has all significant words of `other`. They must either be in sequence once names are
+    /// left out, or make up three quarters of this error's significant words.
     pub fn rewords(&self, other: &ErrorWords, subject: &str) -> bool {
         let subject = words(subject);
         let is_name = |word: &String| self.is_name(word) || other.is_name(word) || subject.contains(word);
-        let [own, others] = [self, other].map(|error| {
+        let [self_words, other_words] = [self, other].map(|error| {
             error.significant.iter().filter(|word| !is_name(word) && *word != "default").cloned().collect::<Vec<_>>()
         });
         let shared = self.significant.iter().filter(|word| other.has(word)).count();
-        others.len() >= 2
+        other_words.len() >= 2
             && other.significant.iter().all(|word| self.has(word))
-            && (has_in_a_row(&own, &others) || 4 * shared >= 3 * self.significant.len())
+            && (contains_sequence(&self_words, &other_words) || 4 * shared >= 3 * self.significant.len())
     }
 
-    /// Whether `other` names the same subject, no name that this error lacks, and enough of its other words.
-    /// `operation` is that of a log line which agrees with the request, and lowers the bar.
+    /// Returns true if `other` names the same subject, has no name that this error lacks, and shares enough other
+    /// words. `operation` is given if a log line names the operation of the request. Fewer shared words are enough
+    /// then.
     pub fn resembles(&self, other: &ErrorWords, subject: &str, operation: Option<&[String]>) -> bool {
         let subject = words(subject);
         let (names, rest): (Vec<_>, Vec<_>) =
@@ -88,7 +89,9 @@ impl ErrorWords {
     }
 
     fn has(&self, word: &str) -> bool {
-        self.significant.iter().any(|own| own == word || is_short_id(own, word) || is_short_id(word, own))
+        self.significant
+            .iter()
+            .any(|candidate| candidate == word || is_short_id(candidate, word) || is_short_id(word, candidate))
     }
 
     fn is_name(&self, word: &String) -> bool {
@@ -100,7 +103,7 @@ fn is_short_id(short: &str, id: &str) -> bool {
     short.len() == SHORT_ID && short.chars().all(|c| c.is_ascii_hexdigit()) && id.starts_with(short)
 }
 
-fn has_in_a_row(all: &[String], part: &[String]) -> bool {
+fn contains_sequence(all: &[String], part: &[String]) -> bool {
     !part.is_empty() && all.windows(part.len()).any(|window| window == part)
 }
 
@@ -110,7 +113,7 @@ fn words(text: &str) -> Vec<String> {
     words.filter(|word| !word.is_empty()).collect()
 }
 
-/// Without case and any punctuation.
+/// Returns the text in lower case and without punctuation.
 pub(super) fn plain_words(text: &str) -> String {
     let words = text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
     words.collect::<Vec<_>>().join(" ").to_lowercase()

@@ -1,4 +1,4 @@
-//! The IDs of streamed acts.
+//! Gives each streamed event an ID that is the same on every server and in every run.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use crate::cluster::words::Event;
 use crate::types::{Index, Term};
 
-/// Names an event alike on every server and in every run: `1609-3-9f2c41ab77d0`.
+/// The index and term of an event's entry, and a hash of its object, as in `1609-3-9f2c41ab77d0`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EventId {
     pub index: Index,
@@ -21,27 +21,29 @@ pub struct EventId {
 const DIGEST_BYTES: usize = 6;
 
 impl EventId {
-    /// The IDs of events that include all of each entry's, up to some scope.
+    /// Returns the ID of each event. `events` must have all events of their entries, up to some scope.
     ///
     /// Kind, text and sender can depend on the state that a replay started from, so only the object counts.
     pub fn of_all(events: &[Event]) -> Vec<EventId> {
         let mut counts: HashMap<(Index, String), u64> = HashMap::new();
-        let id = |event: &Event| {
-            let object = match event.object.as_str() {
-                _ if event.kind.starts_with("shortfall") => {
-                    format!("{}\0{}\0{}", event.kind, event.namespace, event.job)
-                }
-                "" => format!("{}\0{}", event.namespace, event.job),
-                object => object.to_owned(),
+        let mut ids = Vec::with_capacity(events.len());
+        for event in events {
+            let object = if event.kind.starts_with("shortfall") {
+                format!("{}\0{}\0{}", event.kind, event.namespace, event.job)
+            } else if event.object.is_empty() {
+                format!("{}\0{}", event.namespace, event.job)
+            } else {
+                event.object.clone()
             };
             let name = format!("{}\0{object}", event.scope as u8);
+            // The events of one entry that are about the same object are numbered.
             let count = counts.entry((event.index, name.clone())).or_default();
             *count += 1;
             let digest = Sha256::digest(format!("{name}\0{count}"));
             let digest = digest.iter().take(DIGEST_BYTES).fold(0, |digest, byte| digest << 8 | u64::from(*byte));
-            EventId { index: event.index, term: event.term, digest }
-        };
-        events.iter().map(id).collect()
+            ids.push(EventId { index: event.index, term: event.term, digest });
+        }
+        ids
     }
 }
 
@@ -63,7 +65,10 @@ impl FromStr for EventId {
     fn from_str(text: &str) -> Result<Self, String> {
         let parse = || {
             let [index, term, digest] = text.split('-').collect::<Vec<_>>()[..] else { return None };
-            let digest = u64::from_str_radix(digest, 16).ok().filter(|_| digest.len() == 2 * DIGEST_BYTES)?;
+            if digest.len() != 2 * DIGEST_BYTES {
+                return None;
+            }
+            let digest = u64::from_str_radix(digest, 16).ok()?;
             Some(EventId { index: Index(index.parse().ok()?), term: Term(term.parse().ok()?), digest })
         };
         parse().ok_or_else(|| format!("invalid event ID {text:?}"))

@@ -32,7 +32,7 @@ impl JobFocus {
     pub fn of(key: &JobKey, state: &State, bodies: &LogBodies<'_>) -> Option<Self> {
         let job = state.job(key)?;
         if let Some(blocked) = state.evals_of(key).find(|eval| eval.status() == EvalStatus::Blocked) {
-            // The evaluation that gave up is the one that a request began.
+            // Prefer the earlier evaluation that failed to place the job, because a request began that one.
             let earlier = state
                 .evals_of(key)
                 .filter(|eval| eval.status() == EvalStatus::Complete && eval.indexes.create < blocked.indexes.create);
@@ -51,7 +51,9 @@ impl JobFocus {
             let last = last_placed.entry(slot).or_insert(alloc.indexes.create);
             *last = alloc.indexes.create.max(*last);
         }
-        let ranked = candidates.iter().map(|one| (one.relevance(job, last_placed[&one.slot], state), one.alloc));
+        let ranked = candidates
+            .iter()
+            .map(|candidate| (candidate.relevance(job, last_placed[&candidate.slot], state), candidate.alloc));
         let (relevance, alloc) = ranked
             .max_by_key(|&(relevance, alloc)| (relevance, alloc.indexes.modify, alloc.indexes.create, &alloc.id))?;
         let role = match relevance {

@@ -19,12 +19,12 @@ use crate::cluster::words::{self, Event, RepeatCount};
 use crate::fsm::id::Id;
 
 /// Fewer repeats keep their own lines, with their times and indexes.
-const FEWEST: usize = 3;
+const MIN_REPEATS: usize = 3;
 
 /// With other lines between them, repeats are folded only if each comes this soon after the one before it.
 const LONGEST_PAUSE: SignedDuration = SignedDuration::from_secs(60);
 
-/// An act that stands for its repeats.
+/// An act, with the count of its repeats if they are folded into it.
 pub struct Folded {
     pub act: Act,
     repeats: Option<RepeatCount>,
@@ -55,7 +55,7 @@ struct SeriesObject<'a>(&'a Act);
 impl SeriesObject<'_> {
     fn key(&self) -> (TargetKind, [String; 3]) {
         let Target { kind, namespace, job, object, .. } = self.0.target();
-        // Each try to place a job is another evaluation, and so is each answer to a request.
+        // Each attempt to place a job is another evaluation, and so is each answer to a request.
         let (kind, object) = match self.0 {
             act if is_failed_placement(act) => (TargetKind::Job, String::new()),
             act if is_answer(act) => (kind, String::new()),
@@ -81,7 +81,7 @@ impl Hash for SeriesObject<'_> {
 
 /// Each series of repeats becomes one line, in the place of the first. Any other act on the same object ends a series.
 ///
-/// What clients say about tasks is folded over all allocations of a job instead, however long the pauses are. Such a
+/// Clients' reports about tasks are folded over all allocations of a job instead, however long the pauses are. Such a
 /// series ends with an act that a person sent about the job, or with a line that is too detailed for the job's history.
 ///
 /// After that, `routines.rs` joins the lines that keep returning.
@@ -91,7 +91,7 @@ pub fn fold(mut acts: Vec<Act>) -> impl Iterator<Item = Folded> {
     let patterns = ActPatterns::new(&acts);
     let mut all_series = Vec::new();
     for series in find_series(&acts, &patterns) {
-        if series.len() >= FEWEST {
+        if series.len() >= MIN_REPEATS {
             all_series.push(series);
         } else {
             all_series.extend(series.into_iter().map(|line| vec![line]));
@@ -110,6 +110,7 @@ pub fn fold(mut acts: Vec<Act>) -> impl Iterator<Item = Folded> {
         is_repeat[line] = false;
     }
     acts.into_iter().enumerate().filter(move |(line, _)| !is_repeat[*line]).map(move |(line, mut act)| {
+        // The repeats took different times, so a folded line shows no duration.
         let repeats = counts.remove(&line);
         if repeats.is_some()
             && let Action::Alloc(_, AllocAction::Ended { nanos, .. })
@@ -121,21 +122,23 @@ pub fn fold(mut acts: Vec<Act>) -> impl Iterator<Item = Folded> {
     })
 }
 
+/// Sorts the acts into series by the rules of [`fold`]. Every act is in exactly one series.
 fn find_series(acts: &[Act], patterns: &ActPatterns<'_>) -> Vec<RepeatSeries> {
     let mut all_series: Vec<RepeatSeries> = Vec::new();
-    let mut latest: HashMap<SeriesObject<'_>, usize> = HashMap::new();
-    let mut of_tasks: HashMap<[String; 2], HashMap<u64, usize>> = HashMap::new();
+    // Both maps hold positions in `all_series`. Task reports are listed by their job and then by their pattern.
+    let mut latest_series: HashMap<SeriesObject<'_>, usize> = HashMap::new();
+    let mut report_series: HashMap<[String; 2], HashMap<u64, usize>> = HashMap::new();
     let mut line_after_answer = None;
     for (line, act) in acts.iter().enumerate() {
         if act.is_gap() {
-            latest.clear();
-            of_tasks.clear();
+            latest_series.clear();
+            report_series.clear();
         }
         let Target { namespace, job, .. } = act.target();
         let job_key = [namespace, job];
         if is_common_report(act) {
             let report = patterns.at(line);
-            let at = *of_tasks.entry(job_key).or_default().entry(report).or_insert(all_series.len());
+            let at = *report_series.entry(job_key).or_default().entry(report).or_insert(all_series.len());
             match all_series.get_mut(at) {
                 Some(series) => series.push(line),
                 None => all_series.push(vec![line]),
@@ -143,22 +146,22 @@ fn find_series(acts: &[Act], patterns: &ActPatterns<'_>) -> Vec<RepeatSeries> {
             continue;
         }
         if act.listed_in() != Scope::Job {
-            of_tasks.remove(&job_key);
+            report_series.remove(&job_key);
         }
-        let at = latest.entry(SeriesObject(act)).or_insert(all_series.len());
+        let at = latest_series.entry(SeriesObject(act)).or_insert(all_series.len());
         // Requests and their answers take turns, so neither interrupts a series of the other.
         let is_answered = is_answer(act) || line_after_answer == Some(line);
         if is_answer(act) {
             line_after_answer = Some(line + 1);
         }
-        let goes_on = |series: &&mut RepeatSeries| {
+        let continues = |series: &&mut RepeatSeries| {
             series.last().is_some_and(|&before| {
                 let last = &acts[before];
                 repeats(act, last)
                     && (line - before <= 1 + usize::from(is_answered) || is_within(LONGEST_PAUSE, act, last))
             })
         };
-        match all_series.get_mut(*at).filter(goes_on) {
+        match all_series.get_mut(*at).filter(continues) {
             Some(series) => series.push(line),
             None => {
                 *at = all_series.len();
@@ -231,8 +234,12 @@ fn remove_restated_failures(acts: &mut Vec<Act>) {
             _ => {}
         }
     }
-    let mut lines = 0..;
-    acts.retain(|_| lines.next().is_some_and(|line| !restated.contains(&line)));
+    let mut line = 0;
+    acts.retain(|_| {
+        let is_restated = restated.contains(&line);
+        line += 1;
+        !is_restated
+    });
 }
 
 fn repeats(act: &Act, last: &Act) -> bool {

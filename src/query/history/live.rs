@@ -1,4 +1,5 @@
-//! A history that never ends: it hands out its acts again and again, and forgets what no later entry can change.
+//! Supports a history of a followed log. Such a history hands out its acts repeatedly, and forgets what no later entry
+//! can change. A *stretch* is a restart or a shortfall, and it is *settled* once it can no longer change.
 
 use std::collections::{HashMap, HashSet};
 
@@ -16,11 +17,11 @@ use crate::types::{Index, JobKey};
 pub(crate) struct DrainedStretches {
     /// Restarts and shortfalls that have become final.
     pub settled: Vec<SummedUp>,
-    /// All others, which later entries can still change.
+    /// The restarts and shortfalls that later entries can still change.
     pub open: Vec<SummedUp>,
 }
 
-/// What [`ActHistory::news`] has said of stretches.
+/// The restarts that [`ActHistory::news`] has already returned.
 #[derive(Default)]
 pub(super) struct Announced {
     /// The ID and last entry of each restart.
@@ -28,7 +29,7 @@ pub(super) struct Announced {
 }
 
 impl ActHistory<'_> {
-    /// For a store that can replace what it has saved. `state` is that of the replay.
+    /// Returns the stretches for a store that can replace what it has saved. `state` is the state of the replay.
     pub(crate) fn drain_stretches(&mut self, state: &State) -> DrainedStretches {
         let mut open = self.stretches();
         let mut settled = Vec::new();
@@ -43,8 +44,8 @@ impl ActHistory<'_> {
         DrainedStretches { settled, open }
     }
 
-    /// For a stream: the acts since the last call, in order. A shortfall has one where it begins and one where it
-    /// ends; a job restart has one after those of its allocations.
+    /// Returns the acts since the last call, in order, for a stream. A shortfall has one act where it begins and one
+    /// where it ends. A job restart has one act, after the acts of its allocations.
     pub fn news(&mut self, state: &State) -> Vec<Act> {
         let mut acts = std::mem::take(&mut self.acts);
         if self.reader.scope >= Scope::Job {
@@ -64,11 +65,12 @@ impl ActHistory<'_> {
         acts
     }
 
+    /// Returns false if it is too early to look for settled stretches again.
     fn forget_settled(&mut self, state: &State) -> bool {
         if !self.restarts.forget_settled(state) {
             return false;
         }
-        // A line says how the deployment that caused it ended, and a job restart stands for the lines within it.
+        // A line says how the deployment that caused it ended, and a job restart replaces the lines within it.
         // A client that returns can correct the lines since its loss.
         let restarted: HashSet<_> = self.restarts.restarted_jobs().collect();
         let is_unsettled = |job: &JobKey| {

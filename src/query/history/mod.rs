@@ -1,4 +1,4 @@
-//! Who did what, and when.
+//! Finds out who did what in a cluster, and when.
 //!
 //! [`History`] subscribes to a replay and has one [`Event`] for each thing that people, tools, servers or clients did.
 //! [`subject`] finds what a person means by `web` or `34b015a4`, and [`Wanted`] chooses the events for a question.
@@ -29,7 +29,7 @@ pub mod subject;
 mod wanted;
 pub mod why;
 
-/// Who sent an entry: the owner of the ACL token or the workload identity that it carries.
+/// Finds who sent an entry: the owner of the ACL token or the workload identity that it carries.
 pub mod senders {
     pub use crate::cluster::acts::senders::{Namesakes, Senders, TokenOwner, token};
 }

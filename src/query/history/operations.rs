@@ -1,4 +1,5 @@
-//! The operations of a history, and the line that stands for each.
+//! Lists the operations of a history, and builds the line that sums up each. An operation is a series of related acts,
+//! such as the replacement of many nodes or many dispatches of one job.
 
 use std::ops::RangeInclusive;
 
@@ -34,10 +35,10 @@ impl OperationList {
         self.finder.of(index)
     }
 
-    /// The operation that the act is part of. The other acts of its entry, such as its effects, are not.
+    /// Returns the operation that a request is part of. The other acts of its entry, such as its effects, have none.
     pub(crate) fn of(&self, act: &Act) -> Option<&Operation> {
         let is_request = matches!(act.action, Action::Job(..) | Action::Node(..)) && act.sender != Sender::Server;
-        self.of_entry(act.index()).filter(|_| is_request && act.validity <= ActValidity::Unproven)
+        if is_request && act.validity <= ActValidity::Unproven { self.of_entry(act.index()) } else { None }
     }
 
     /// The index of the first act of the operation that the act is part of.
@@ -59,7 +60,9 @@ impl OperationList {
 
     /// One line for each operation that overlaps the entries, in order of index.
     pub fn lines(&self, entries: &RangeInclusive<Index>, namesakes: &Namesakes) -> Vec<Event> {
-        let listed = self.all().filter(|one| one.first.index <= *entries.end() && one.last.index >= *entries.start());
+        let listed = self
+            .all()
+            .filter(|operation| operation.first.index <= *entries.end() && operation.last.index >= *entries.start());
         listed.map(|operation| self.line(operation, namesakes)).collect()
     }
 
@@ -93,7 +96,8 @@ impl OperationList {
         operation.summary(self.finder.first_objects(operation), namesakes)
     }
 
-    /// What follows the text of an act that is part of an operation. `is_repeated` leaves out what the operation was.
+    /// Returns the remark that follows the text of an act in an operation. If `is_repeated`, it does not describe the
+    /// operation again.
     pub fn remark(&self, act: &Act, is_repeated: bool, namesakes: &Namesakes) -> Option<String> {
         Some(self.of(act)?.remark(is_repeated, namesakes))
     }

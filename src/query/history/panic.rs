@@ -14,8 +14,8 @@ use crate::types::{Index, Term};
 /// How Go begins to print a payload.
 const OPENING: &str = "[]byte{";
 
-/// Fewer bytes from the middle of an entry are taken for something else.
-const FEWEST_BYTES: usize = 3;
+/// A shorter list of bytes is not taken for a part of an entry.
+const MIN_BYTES: usize = 3;
 
 /// What a panic, or a part of one, shows of its entry.
 pub enum PanicClue {
@@ -40,7 +40,7 @@ pub struct PanicCandidate {
 }
 
 impl PanicClue {
-    /// `None` if the text is not from a panic.
+    /// Returns `None` if the text is not from a panic.
     pub fn read(text: &str) -> Option<Self> {
         let printed = text.split_once(OPENING).map(|(_, rest)| byte_list(rest));
         match printed {
@@ -49,10 +49,13 @@ impl PanicClue {
             _ => {}
         }
         // A part can begin in the middle of a number.
-        let list = text.find("0x").and_then(|at| text.split_at_checked(at));
-        let list = list.filter(|(before, _)| !before.contains('(')).map(|(_, list)| byte_list(list).0);
-        if let Some(bytes) = list.filter(|bytes| bytes.len() >= FEWEST_BYTES) {
-            return Some(PanicClue::Part(bytes));
+        if let Some((before, list)) = text.find("0x").and_then(|at| text.split_at_checked(at))
+            && !before.contains('(')
+        {
+            let (bytes, _) = byte_list(list);
+            if bytes.len() >= MIN_BYTES {
+                return Some(PanicClue::Part(bytes));
+            }
         }
         let calls: Vec<_> = text.split("nomadFSM).").skip(1).map(arguments).collect();
         let is_panic = text.contains("panic: ") || text.contains("failed to apply request") || printed.is_some();
@@ -73,17 +76,20 @@ impl PanicClue {
         calls.iter().any(fits)
     }
 
-    /// In order of index.
+    /// Returns the entries that fit the panic, in order of index.
     pub fn candidates(&self, log: &dyn Log, types: &MessageTypes) -> Result<Vec<PanicCandidate>, Error> {
-        let mut found = Vec::new();
+        let mut candidates = Vec::new();
         log.entries(Index(1)..=Index(u64::MAX), &mut |record| {
             let Record { index, term, kind, data, appended_at: time } = record;
-            if let Some(command) = split(data).filter(|_| kind == LogType::Command && self.fits(index, data)) {
+            if kind == LogType::Command
+                && let Some(command) = split(data)
+                && self.fits(index, data)
+            {
                 let entry = types.name(command.kind).into_owned();
-                found.push(PanicCandidate { index, term, time, entry, bytes: data.len() });
+                candidates.push(PanicCandidate { index, term, time, entry, bytes: data.len() });
             }
         })?;
-        Ok(found)
+        Ok(candidates)
     }
 
     fn fits(&self, index: Index, data: &[u8]) -> bool {
@@ -96,7 +102,7 @@ impl PanicClue {
     }
 }
 
-/// Reads `0x4b, 0x87, …` up to the first thing that is not a byte. True if a brace closes the list.
+/// Reads `0x4b, 0x87, …` up to the first thing that is not a byte. Also returns whether a brace closes the list.
 fn byte_list(text: &str) -> (Vec<u8>, bool) {
     // A terminal can wrap the line anywhere.
     let text: String = text.split_whitespace().collect();

@@ -1,7 +1,8 @@
 //! Joins the parts of a job restart or a shortfall that different replays have seen.
 //!
-//! A part has the lowest count only from its first batch to its last, and no part counts the time between two parts. So a
-//! joined restart says how many allocations ran at least only if one replay has seen all of it.
+//! A *stretch* is a restart or a shortfall. A part knows the lowest number of running allocations only from its first
+//! batch to its last, and no part covers the time between two parts. So a joined restart has a lowest count (`least`)
+//! only if one replay has seen all of it. Otherwise it has only the lowest count of its parts (`least_in_parts`).
 
 use super::SummedUp;
 use crate::cluster::acts::{
@@ -27,7 +28,7 @@ impl SummedUp {
         }
     }
 
-    /// A stretch that begins with the entry that ends another does not overlap it.
+    /// Returns true if two stretches overlap. A stretch that begins with the entry that ends another does not.
     pub fn overlaps(&self, other: &SummedUp) -> bool {
         let first = self.act.index();
         let other_first = other.act.index();
@@ -42,15 +43,15 @@ impl SummedUp {
     /// Two restarts of a job can run at once, one in place and one by replacement. Only `nomad-restart` mixes the two.
     fn is_same_kind(&self, other: &SummedUp) -> bool {
         match self.restart().zip(other.restart()) {
-            Some((own, other)) => {
-                own.replaced.is_some() == other.replaced.is_some() || (own.is_driven && other.is_driven)
+            Some((restart, other)) => {
+                restart.replaced.is_some() == other.replaced.is_some() || (restart.is_driven && other.is_driven)
             }
             None => Event::from(&self.act).kind == Event::from(&other.act).kind,
         }
     }
 
-    /// Returns true if this is a restart, and its line stands for a shortfall that began during it. If only parts of the
-    /// restart were seen, it does not stand for a shortfall that is worse than those parts.
+    /// Returns true if this is a restart, and its line replaces that of a shortfall that began during it. If only parts
+    /// of the restart were seen, it does not replace a shortfall that is worse than those parts.
     pub fn covers_shortfall(&self, other: &SummedUp) -> bool {
         let Some(restart) = self.restart() else { return false };
         let Action::Summary(_, ActSummary::Shortfall(shortfall)) = &other.act.action else { return false };
@@ -75,11 +76,11 @@ impl SummedUp {
             return true;
         }
         // A replay that has missed the write before a batch takes the batch for a restart without `nomad-restart`.
-        let goes_on = first.may_go_on()
+        let is_continuation = first.may_go_on()
             && !second.is_driven
             && second.steps.iter().all(|step| !first.has_restarted(&step.object))
             && nanos_between(&earlier.act, &later.act).is_some_and(|time| time / PATIENCE < first.steps.len() as i64);
-        self.is_same_kind(other) && (goes_on || later.act.index() <= earlier.last)
+        self.is_same_kind(other) && (is_continuation || later.act.index() <= earlier.last)
     }
 
     /// Takes the start from the part that begins first, and the end from the part that ends last.
@@ -110,12 +111,13 @@ impl SummedUp {
     }
 }
 
-fn in_order<'s>(one: &'s SummedUp, other: &'s SummedUp) -> (&'s SummedUp, &'s SummedUp) {
+/// Returns the earlier part first. If both begin at one entry, a part that has seen its real start is the earlier.
+fn in_order<'s>(a: &'s SummedUp, b: &'s SummedUp) -> (&'s SummedUp, &'s SummedUp) {
     let start = |part: &SummedUp| {
         let is_partial = matches!(&part.act.action, Action::Summary(_, ActSummary::Shortfall(line)) if line.is_partial);
         (part.act.index(), is_partial)
     };
-    if start(one) <= start(other) { (one, other) } else { (other, one) }
+    if start(a) <= start(b) { (a, b) } else { (b, a) }
 }
 
 fn nanos_between(earlier: &Act, later: &Act) -> Option<i64> {
@@ -127,7 +129,7 @@ impl RestartSummary {
         self.status == Some(status.to_string())
     }
 
-    /// A failed run of `nomad-restart` can be resumed.
+    /// Returns true if the restart can continue. Even a failed run of `nomad-restart` can be resumed.
     pub fn may_go_on(&self) -> bool {
         match self.status.as_deref().map(RestartStatus::of) {
             Some(RestartStatus::Failed) => self.is_driven,
@@ -197,7 +199,7 @@ impl RestartSummary {
         is_lowest
     }
 
-    /// `delay` is the time between the starts of the two parts, in nanoseconds.
+    /// Takes the duration and status from a later part. `delay` is the time between the two starts, in nanoseconds.
     fn take_ending(&mut self, later: &RestartSummary, delay: Option<i64>) {
         if let Some((RecordWrites { entries, .. }, later)) = self.record.as_mut().zip(later.record.as_ref()) {
             entries.extend(later.entries.iter().filter(|entry| !entries.contains(entry)).collect::<Vec<_>>());
@@ -238,6 +240,7 @@ impl ShortfallSummary {
     }
 }
 
+/// Returns true if a smaller share of the wanted allocations runs in `count` than in `other`.
 fn is_worse(count: RunningCount, other: RunningCount) -> bool {
     count.running.saturating_mul(other.wanted) < other.running.saturating_mul(count.wanted)
 }

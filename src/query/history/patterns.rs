@@ -1,4 +1,5 @@
-//! What the repeats of an act have in common, and in what they can differ.
+//! Computes the pattern of an act, which all its repeats have in common. The functions named `blank…` erase the details
+//! in which repeats can differ.
 
 use std::cell::OnceCell;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -34,7 +35,7 @@ impl<'a> ActPatterns<'a> {
     }
 }
 
-/// The allocation, run or the like that an act names, and in whose place a repeat can name another.
+/// The allocation, run or similar object that an act names. A repeat of the act can name a different one.
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct ActInstance {
     pub kind: InstanceKind,

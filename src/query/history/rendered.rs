@@ -1,4 +1,4 @@
-//! A history of events, which are the rendered form of acts.
+//! Provides a history as events, which are acts rendered as text.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::types::{Index, Term};
 /// Says what each entry of a replay did. The events wait in `events`, in order of index.
 pub struct History<'b> {
     pub events: Vec<Event>,
-    /// That of the last entry, or of the latest before it that has one.
+    /// The time of the latest entry that has one.
     pub time: Option<EntryTime>,
     source: ActHistory<'b>,
 }
@@ -26,45 +26,47 @@ pub struct History<'b> {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Stretch {
     pub event: Event,
-    /// Its last entry so far.
+    /// The last entry of the stretch so far.
     pub last: Index,
 }
 
 /// The result of [`History::drain`].
 #[derive(Debug, Default)]
 pub struct Drained {
-    /// Those since the last call.
+    /// The events since the last call.
     pub acts: Vec<Event>,
     /// Restarts and shortfalls that have become final.
     pub settled: Vec<Stretch>,
-    /// All others, which later entries can still change.
+    /// The restarts and shortfalls that later entries can still change.
     pub open: Vec<Stretch>,
 }
 
 impl<'b> History<'b> {
-    /// For the entries after the base. `bodies` are those of the replayed log. Events beyond `scope` are left out.
+    /// Creates a history of the entries after the base. `bodies` must come from the replayed log. Events beyond `scope`
+    /// are left out.
     pub fn new(bodies: &'b dyn Bodies, scope: Scope) -> Self {
         History::of(ActHistory::around(ActReader::new(bodies, scope), bodies))
     }
 
-    /// For every entry in the log of `replay`, which has not run yet.
+    /// Creates a history of every entry in the log of `replay`, which has not run yet.
     pub fn of_log(replay: &Replay, bodies: &'b dyn Bodies, scope: Scope) -> Self {
         History::of(ActHistory::of_log(replay, bodies, scope))
     }
 
-    /// The same for somebody's question, with what the snapshot shows of the time before the log.
+    /// Creates the history that answers a question. It includes what the snapshot shows of the time before the log.
     pub fn answering(wanted: &Wanted, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         History::of(ActHistory::answering(wanted, replay, bodies))
     }
 
-    /// Only the requests that were refused with the error `text`: some of its words, or the line that a server logged.
+    /// Creates a history of the requests that were refused with an error. `text` is a part of that error, or the line
+    /// that a server logged.
     pub fn of_error(text: &str, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         History::of(ActHistory::of_error(text, replay, bodies))
     }
 
     fn of(source: ActHistory<'b>) -> Self {
         let mut history = History { events: Vec::new(), time: None, source };
-        history.hear(|_| {});
+        history.forward(|_| {});
         history
     }
 
@@ -73,15 +75,15 @@ impl<'b> History<'b> {
         self.source.namesakes()
     }
 
-    /// All events that wait, in order, with job restarts and shortfalls if they are wanted. A restart stands for the stops
-    /// and restarts of single allocations that it consists of.
+    /// Takes all collected events, in order, with job restarts and shortfalls if they are wanted. A job restart
+    /// replaces the stops and restarts of single allocations that it consists of.
     pub fn finish(&mut self) -> Vec<Event> {
         let summaries = self.source.summaries();
         self.events.retain(|event| !summaries.has_step(event.scope, event.index, &event.object));
         self.take_with(&summaries.acts)
     }
 
-    /// For a store that can replace what it has saved. `state` is that of the replay.
+    /// Takes the events for a store that can replace what it has saved. `state` is the state of the replay.
     pub fn drain(&mut self, state: &State) -> Drained {
         let stretches = self.source.drain_stretches(state);
         let stretch = |SummedUp { act, last }: SummedUp| Stretch { event: Event::from(&act), last };
@@ -89,8 +91,8 @@ impl<'b> History<'b> {
         Drained { acts: std::mem::take(&mut self.events), settled, open }
     }
 
-    /// For a stream: the events since the last call, in order. A shortfall has one where it begins and one where it
-    /// ends; a job restart has one after those of its allocations.
+    /// Takes the events since the last call, in order, for a stream. A shortfall has one event where it begins and one
+    /// where it ends. A job restart has one event, after the events of its allocations.
     pub fn news(&mut self, state: &State) -> Vec<Event> {
         let news = self.source.news(state);
         self.take_with(&news)
@@ -103,8 +105,9 @@ impl<'b> History<'b> {
         events
     }
 
-    fn hear(&mut self, tell: impl FnOnce(&mut ActHistory<'b>)) {
-        tell(&mut self.source);
+    /// Applies an update to the history of acts, and renders the new acts as events.
+    fn forward(&mut self, update: impl FnOnce(&mut ActHistory<'b>)) {
+        update(&mut self.source);
         self.time = self.source.time();
         self.events.extend(self.source.acts.drain(..).map(|act| Event::from(&act)));
     }
@@ -120,22 +123,22 @@ impl Subscriber for History<'_> {
     }
 
     fn unreplayed(&mut self, record: &Record<'_>) {
-        self.hear(|source| source.unreplayed(record));
+        self.forward(|source| source.unreplayed(record));
     }
 
     fn base(&mut self, state: &State, index: Index, term: Term) {
-        self.hear(|source| source.base(state, index, term));
+        self.forward(|source| source.base(state, index, term));
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
-        self.hear(|source| source.rebase(rebased));
+        self.forward(|source| source.rebase(rebased));
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
-        self.hear(|source| source.restore(restored));
+        self.forward(|source| source.restore(restored));
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
-        self.hear(|source| source.entry(entry));
+        self.forward(|source| source.entry(entry));
     }
 }

@@ -25,6 +25,7 @@ struct CurrentSummary {
     act: Act,
     /// The first entry of the restart or shortfall. The act can be earlier, as that of a drain is.
     first: Index,
+    /// The entry since which the summary has been the same.
     known: Index,
 }
 
@@ -70,10 +71,11 @@ impl JobSummaries {
 
 #[derive(Default)]
 pub(crate) struct SummaryRevisions {
-    /// Until somebody takes them.
+    /// The revisions that have been superseded and not yet taken.
     pub superseded: Vec<SummaryRevision>,
     current: HashMap<JobKey, JobSummaries>,
-    /// A slow start becomes a shortfall when the log's time has passed so many unix nanoseconds.
+    /// The time, in Unix nanoseconds, at which each job must be revised because a slow start may have become a
+    /// shortfall.
     due: BTreeSet<(i128, JobKey)>,
     /// Jobs with a restart whose ending can change with time.
     restarting: BTreeSet<JobKey>,
@@ -108,7 +110,7 @@ impl SummaryRevisions {
         }
     }
 
-    /// `history` has heard the entry.
+    /// Revises the jobs that an entry can have affected. `history` must already have received the entry.
     pub fn entry(&mut self, entry: &Replayed<'_>, history: &mut ActHistory<'_>) {
         let net = entry.net;
         let now = history.restarts.now();
@@ -131,7 +133,9 @@ impl SummaryRevisions {
         if let Some(time) = now.time {
             self.due.extend(jobs.iter().map(|job| (i128::from(time) + TIME_TO_START.as_nanos(), job.clone())));
             while self.due.first().is_some_and(|(due, _)| *due < time.into()) {
-                jobs.extend(self.due.pop_first().map(|(_, job)| job));
+                if let Some((_, job)) = self.due.pop_first() {
+                    jobs.insert(job);
+                }
             }
         }
         jobs.append(&mut self.restarting);
@@ -149,8 +153,8 @@ impl SummaryRevisions {
         if recent.restarts.iter().any(|restart| restart.goes_on() || restart.status == RestartStatus::unknown()) {
             self.restarting.insert(job.clone());
         }
-        let found = |first, act| CurrentSummary { act, first, known: at };
-        let restarts = recent.restarts.iter().map(|restart| found(restart.first, history.restarted(restart)));
+        let new_summary = |first, act| CurrentSummary { act, first, known: at };
+        let restarts = recent.restarts.iter().map(|restart| new_summary(restart.first, history.restarted(restart)));
         let mut outdated = current.restarts.replace(recent.since, restarts.collect());
         // A restart hides the shortfalls within it, so those come and go with it.
         let changed_restarts = outdated.iter().map(|old| old.first).chain(recent.restarts.iter().map(|new| new.first));
@@ -159,7 +163,7 @@ impl SummaryRevisions {
 
         let mut lines = history.shortfalls.lines_since(&job, since);
         lines.retain(|line| !current.cover.covers(line.from.index));
-        let shortfalls = lines.iter().map(|line| found(line.from.index, history.summed_up(&job, line).act));
+        let shortfalls = lines.iter().map(|line| new_summary(line.from.index, history.summed_up(&job, line).act));
         outdated.extend(current.shortfalls.replace(since, shortfalls.collect()));
         current.shortfalls_since = history.shortfalls.first_changeable(&job);
 

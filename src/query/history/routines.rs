@@ -14,7 +14,7 @@ use crate::cluster::acts::{Act, Action, ClusterAction, Scope, Target};
 use crate::types::ChildId;
 
 /// An act is routine if it happens this often. Fewer lines are easy to read, and each has its time.
-const FEWEST_ROUNDS: usize = 8;
+const MIN_ROUNDS: usize = 8;
 
 /// Details of several allocations or evaluations that follow each other this closely count as one round.
 const ONE_ROUND: SignedDuration = SignedDuration::from_secs(10);
@@ -65,15 +65,18 @@ impl FoldedRoutines {
         self.series.extend(others.filter(|line| line.series.len() > 1).map(|line| line.series.clone()));
         let last_act = period.iter().filter_map(|line| line.series.last().copied()).max();
         for series in frequent.into_values() {
-            if series.last().copied() == last_act && Some(series[0]) != last_line {
-                self.closing.extend(last_act);
+            if let Some(last_act) = last_act
+                && series.last() == Some(&last_act)
+                && Some(series[0]) != last_line
+            {
+                self.closing.push(last_act);
             }
             self.series.push(series);
         }
     }
 }
 
-/// Anything can have changed in a gap or by a restore.
+/// Returns true for a gap or a restore, which can have changed anything.
 fn ends_every_period(act: &Act) -> bool {
     act.is_gap() || matches!(act.action, Action::Cluster(ClusterAction::Restored { .. }))
 }
@@ -97,7 +100,7 @@ fn frequent_patterns(lines: &[TableLine], acts: &[Act]) -> HashMap<u64, RepeatSe
     patterns.retain(|_, series| {
         series.sort_unstable();
         let rounds = 1 + series.windows(2).filter(|pair| !is_same_round(&acts[pair[1]], &acts[pair[0]])).count();
-        rounds >= FEWEST_ROUNDS
+        rounds >= MIN_ROUNDS
     });
     patterns
 }

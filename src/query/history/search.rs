@@ -22,7 +22,8 @@ use crate::replay::Replay;
 use crate::rows::{self, Bodies, LogBodies};
 use crate::types::{ChildId, Index, JobKey, suggest};
 
-/// How well a subject fits the text, the best first.
+/// How well a subject fits the text, the best first. The variants with `Object` are for volumes, variables and the
+/// like, which rank below jobs, nodes and tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fit {
     Whole,
@@ -37,9 +38,9 @@ pub(crate) struct Search<'t> {
     text: &'t str,
     /// `None` searches all namespaces.
     namespace: Option<&'t str>,
-    found: BTreeMap<Fit, BTreeSet<Subject>>,
+    matches: BTreeMap<Fit, BTreeSet<Subject>>,
     is_for_sender: bool,
-    /// For the hint.
+    /// All names that were seen, from which a hint for a typo is chosen.
     names: BTreeSet<String>,
     /// True if the evidence has no entries, only a state.
     is_backup: bool,
@@ -56,7 +57,7 @@ impl<'t> Search<'t> {
         Search {
             text,
             namespace,
-            found: BTreeMap::new(),
+            matches: BTreeMap::new(),
             is_for_sender: false,
             names: BTreeSet::new(),
             is_backup: false,
@@ -86,9 +87,9 @@ impl<'t> Search<'t> {
         Ok(self)
     }
 
-    /// Whether the act adds a match, or a name for the hint.
+    /// Searches an act, and returns true if it adds a match or a name for the hint.
     pub fn learns_from(&mut self, act: &Act) -> bool {
-        let size = |search: &Self| search.names.len() + search.found.values().map(BTreeSet::len).sum::<usize>();
+        let size = |search: &Self| search.names.len() + search.matches.values().map(BTreeSet::len).sum::<usize>();
         let before = size(self);
         self.act(act);
         size(self) > before
@@ -116,7 +117,7 @@ impl<'t> Search<'t> {
             }
         })?;
         for index in holdings.snapshots.iter().filter(|index| **index < replay.base.index()) {
-            if self.found.keys().all(|fit| *fit > Fit::WholeObject) {
+            if self.matches.keys().all(|fit| *fit > Fit::WholeObject) {
                 self.state(replay.again(Some(*index))?.0.state(), &bodies)?;
             }
         }
@@ -132,7 +133,7 @@ impl<'t> Search<'t> {
     }
 
     fn wholly_named_jobs(&self) -> impl Iterator<Item = &JobKey> {
-        let whole = self.found.get(&Fit::Whole).into_iter().flatten();
+        let whole = self.matches.get(&Fit::Whole).into_iter().flatten();
         whole.filter_map(|subject| if let Subject::Job(job) = subject { Some(job) } else { None })
     }
 
@@ -172,7 +173,7 @@ impl<'t> Search<'t> {
     }
 
     fn entry(&mut self, record: &Record<'_>, bodies: &LogBodies<'_>) {
-        let facts = carried::facts(record).0;
+        let (facts, _) = carried::facts(record);
         for JobFact { namespace, job, .. } in &facts.jobs {
             self.job(namespace.as_deref().unwrap_or_default(), job.as_deref().unwrap_or_default());
         }
@@ -187,7 +188,10 @@ impl<'t> Search<'t> {
         }
         // Most entries carry an evaluation and none of the following, so they are not decoded again.
         let is_job = facts.kind == EntryType::Command(JOB_REGISTER);
-        let Some(message) = (facts.evals.is_empty() || is_job).then(|| decode(record)).flatten() else { return };
+        if !facts.evals.is_empty() && !is_job {
+            return;
+        }
+        let Some(message) = decode(record) else { return };
         if let Message::JobRegister(register) = &message {
             self.roster.add_registration(register);
             let tasks = register.job.iter().flat_map(|job| &job.groups).flat_map(|group| &group.csi_tasks.0);
@@ -235,14 +239,15 @@ impl<'t> Search<'t> {
         }
     }
 
-    /// Whether the text is `name`, with or without its namespace and the `prefix` of its kind.
+    /// Returns true if the text is `name`, with or without its namespace and the `prefix` of its kind.
     fn is_named(&self, prefix: &str, namespace: &str, name: &str) -> bool {
-        let is =
+        let is_name =
             |text: &str| text == name || text.strip_prefix(namespace).and_then(|t| t.strip_prefix('/')) == Some(name);
-        is(self.text) || self.text.strip_prefix(prefix).and_then(|rest| rest.strip_prefix(':')).is_some_and(is)
+        is_name(self.text)
+            || self.text.strip_prefix(prefix).and_then(|rest| rest.strip_prefix(':')).is_some_and(is_name)
     }
 
-    /// IDs are hexadecimal, so their case does not matter.
+    /// Checks whether the text is an ID or its prefix. IDs are hexadecimal, so their case does not matter.
     fn id_fit(&self, id: &str) -> Option<Fit> {
         let begins = !id.is_empty() && id.get(..self.text.len())?.eq_ignore_ascii_case(self.text);
         begins.then_some(if id.len() == self.text.len() { Fit::Whole } else { Fit::Beginning })
@@ -309,7 +314,7 @@ impl<'t> Search<'t> {
 
     fn add(&mut self, fit: Option<Fit>, subject: impl FnOnce() -> Subject) {
         if let Some(fit) = fit {
-            self.found.entry(fit).or_default().insert(subject());
+            self.matches.entry(fit).or_default().insert(subject());
         }
     }
 
@@ -320,16 +325,16 @@ impl<'t> Search<'t> {
     }
 
     pub fn has_match(&self) -> bool {
-        !self.found.is_empty()
+        !self.matches.is_empty()
     }
 
     pub fn has_whole_match(&self) -> bool {
-        self.found.contains_key(&Fit::Whole)
+        self.matches.contains_key(&Fit::Whole)
     }
 
     /// The accessor of an ACL token, the name that several tokens share, or the workload identities of a job.
     pub fn sender(&self) -> Result<String, Error> {
-        // Only the prefix asks for a job: a mistyped token must not pass for one.
+        // Only the prefix `job:` selects a job, so that a mistyped token is not taken for one.
         let is_job = self.text.starts_with("job:");
         match self.best(|subject| matches!((subject, is_job), (Subject::Token(..), _) | (Subject::Job(_), true)))? {
             Subject::Token(accessor, name) => Ok(if accessor.is_empty() { name } else { accessor }),
@@ -357,14 +362,14 @@ impl<'t> Search<'t> {
         }
     }
 
-    /// The one subject that fits best, among those that `is_wanted`.
+    /// Returns the wanted subject that fits best. It fails if there is none, or if several fit equally well.
     pub fn best(&self, is_wanted: impl Fn(&Subject) -> bool) -> Result<Subject, Error> {
-        let wanted = self.found.values().map(|found| found.iter().filter(|s| is_wanted(s)).collect::<Vec<_>>());
-        let mut found = wanted.into_iter().find(|found| !found.is_empty()).unwrap_or_default();
-        found.dedup_by(|a, b| is_renamed(a, b));
+        let wanted = self.matches.values().map(|matches| matches.iter().filter(|s| is_wanted(s)).collect::<Vec<_>>());
+        let mut matches = wanted.into_iter().find(|matches| !matches.is_empty()).unwrap_or_default();
+        matches.dedup_by(|a, b| is_renamed(a, b));
         let text = self.text;
         let is_namesake = |s: &&Subject| matches!(s, Subject::Token(_, name) if self.is_named("token", "", name));
-        match found.as_slice() {
+        match matches.as_slice() {
             [] => {
                 let hint = suggest::hint(text, self.names.iter().map(String::as_str).filter(|name| *name != text));
                 if let Some(coverage) = &self.coverage {
@@ -373,27 +378,27 @@ impl<'t> Search<'t> {
                 }
                 let (evidence, limit) =
                     if self.is_backup { ("this backup", BACKUP_LACKS_THE_PAST) } else { ("this log", "") };
-                let place = self.namespace.map_or(evidence.to_owned(), |namespace| format!("namespace {namespace}"));
+                let searched = self.namespace.map_or(evidence.to_owned(), |namespace| format!("namespace {namespace}"));
                 let path = self.path.as_ref().map(|path| format!("{path}: ")).unwrap_or_default();
-                Err(Error::Usage(format!("{path}nothing in {place} has the name or ID `{text}`{limit}{hint}")))
+                Err(Error::Usage(format!("{path}nothing in {searched} has the name or ID `{text}`{limit}{hint}")))
             }
             [only] => Ok((*only).clone()),
-            [Subject::Token(_, name), ..] if found.iter().all(is_namesake) => {
+            [Subject::Token(_, name), ..] if matches.iter().all(is_namesake) => {
                 Ok(Subject::Token(String::new(), name.clone()))
             }
-            _ if self.names_several_jobs() && found.iter().all(|subject| matches!(subject, Subject::Job(_))) => {
+            _ if self.names_several_jobs() && matches.iter().all(|subject| matches!(subject, Subject::Job(_))) => {
                 let names = first_few(&self.wholly_named_jobs().map(unambiguous_name).collect::<Vec<_>>());
                 Err(Error::Usage(format!("several jobs have the name `{text}`; give one of {names}")))
             }
             _ => {
-                let names: Vec<String> = found.iter().map(ToString::to_string).collect();
+                let names: Vec<String> = matches.iter().map(ToString::to_string).collect();
                 Err(Error::Usage(format!("`{text}` can be {}; write more of it", first_few(&names))))
             }
         }
     }
 }
 
-/// Whether two subjects are one thing under two names.
+/// Returns true if two subjects are one object under two names.
 fn is_renamed(a: &Subject, b: &Subject) -> bool {
     match (a, b) {
         (Subject::Node(a, _), Subject::Node(b, _)) => a == b,

@@ -1,4 +1,5 @@
-//! The shortfalls of services, as the record of health reports them, joined into the lines of a history.
+//! Joins the shortfalls that the health record reports into the lines of a history. A shortfall is a time in which a
+//! service had fewer working allocations than it wanted. Shortfalls of one kind that follow closely share a line.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +16,8 @@ use crate::replay::clock::EntryTime;
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
 
-/// A job's last shortfalls stay apart up to this number, so that a late report can replace them.
-const MOST_RECENT: usize = 32;
+/// This many of a job's last shortfalls are kept separate, so that a late report can replace them.
+const MAX_RECENT: usize = 32;
 
 /// One shortfall, or several of one kind that followed each other closely.
 #[derive(Clone, Debug)]
@@ -27,7 +28,7 @@ pub(super) struct ShortfallLine {
     pub fewest: WorkingCount,
     /// The job had another count for a part of the time.
     pub has_varied: bool,
-    /// It can have begun before `from`.
+    /// True if the shortfall can have begun before `from`.
     pub is_partial: bool,
     pub loss: Option<Loss>,
     pub times: usize,
@@ -43,8 +44,9 @@ pub(super) struct ShortfallEdge {
 
 #[derive(Default)]
 struct JobLines {
+    /// The joined lines, which no late report can replace.
     settled: Vec<ShortfallLine>,
-    /// The shortfalls that have ended since, one on each line.
+    /// The shortfalls that have ended after the settled ones, one on each line.
     recent: Vec<ShortfallLine>,
     current: Option<ShortfallLine>,
 }
@@ -52,10 +54,10 @@ struct JobLines {
 #[derive(Default)]
 pub(super) struct Shortfalls<'b> {
     /// `None` if the history lists no shortfalls, or if a doctor's record fills the queue.
-    own: Option<Box<OwnRecord<'b>>>,
+    health: Option<Box<HealthSource<'b>>>,
     pub queue: ShortfallQueue,
     jobs: BTreeMap<JobKey, JobLines>,
-    /// The edges since somebody last took them.
+    /// The beginnings and ends of shortfalls that have not been taken yet.
     pub edges: Vec<ShortfallEdge>,
     /// The last entry, with the last time that any entry had.
     now: Stamp,
@@ -65,7 +67,7 @@ pub(super) struct Shortfalls<'b> {
     terms: BTreeMap<Index, Term>,
 }
 
-struct OwnRecord<'b> {
+struct HealthSource<'b> {
     record: HealthRecord,
     stored: StoredValues<'b>,
 }
@@ -84,7 +86,7 @@ impl ShortfallLine {
     fn listed(&self, now: Stamp) -> Option<Self> {
         let from = mark(self.from);
         let end = mark(self.until.unwrap_or(now));
-        let is_notable = self.loss.is_some() || end.elapsed(from) > Some(TIME_TO_START);
+        let is_notable = self.loss.is_some() || end.elapsed(from).is_some_and(|length| length > TIME_TO_START);
         is_notable.then(|| ShortfallLine { lasted: end.since(from).map(|nanos| nanos.max(0)), ..self.clone() })
     }
 
@@ -96,7 +98,10 @@ impl ShortfallLine {
     }
 
     fn append_to(self, lines: &mut Vec<ShortfallLine>) {
-        let Some(last) = lines.last_mut().filter(|last| last.is_continued_by(&self)) else { return lines.push(self) };
+        let Some(last) = lines.last_mut().filter(|last| last.is_continued_by(&self)) else {
+            lines.push(self);
+            return;
+        };
         let is_unbroken = last.until == Some(self.from);
         last.has_varied |=
             self.has_varied || !is_unbroken || !self.fewest.capacity().is_same_known_count(last.fewest.capacity());
@@ -120,29 +125,31 @@ impl JobLines {
         if line.until.is_none() {
             self.current = Some(line);
         } else {
-            self.recent.extend(line.listed(now));
-            self.settle(self.recent.len().saturating_sub(MOST_RECENT));
+            if let Some(line) = line.listed(now) {
+                self.recent.push(line);
+            }
+            self.settle(self.recent.len().saturating_sub(MAX_RECENT));
         }
     }
 }
 
 impl<'b> Shortfalls<'b> {
-    /// Gives the history a record of its own.
+    /// Creates a health record that fills the queue.
     pub fn record(&mut self, only_job: Option<JobKey>, bodies: &'b dyn Bodies) {
         let record = HealthRecord::new(only_job, Some(self.queue.clone()));
-        self.own = Some(Box::new(OwnRecord { record, stored: StoredValues::new(bodies) }));
+        self.health = Some(Box::new(HealthSource { record, stored: StoredValues::new(bodies) }));
     }
 
-    /// Leaves the queue to a doctor that hears each entry first.
+    /// Drops the health record and returns the queue. A doctor, which receives each entry first, must fill it instead.
     pub fn share(&mut self) -> ShortfallQueue {
-        self.own = None;
+        self.health = None;
         self.queue.clone()
     }
 
     /// A snapshot does not show when a shortfall began, so only the shortfalls that it ends are taken from it.
     pub fn load(&mut self, state: &State, index: Index) {
-        if let Some(own) = &mut self.own {
-            own.record.load(state, &own.stored, Mark { index, ..mark(self.now) });
+        if let Some(health) = &mut self.health {
+            health.record.load(state, &health.stored, Mark { index, ..mark(self.now) });
         }
         self.loaded = index;
         self.take_queue(false);
@@ -154,8 +161,8 @@ impl<'b> Shortfalls<'b> {
         if self.terms.last_key_value().is_none_or(|(_, term)| *term != self.now.term) {
             self.terms.insert(self.now.index, self.now.term);
         }
-        if let Some(own) = &mut self.own {
-            own.record.entry(entry, mark(self.now), &own.stored);
+        if let Some(health) = &mut self.health {
+            health.record.entry(entry, mark(self.now), &health.stored);
         }
         self.take_queue(true);
     }
@@ -174,12 +181,12 @@ impl<'b> Shortfalls<'b> {
     }
 
     fn note(&mut self, job: &JobKey, shortfall: Shortfall, accepts_new: bool) {
-        let known = self.jobs.get_mut(job).and_then(|lines| lines.current.take());
-        let is_new = known.is_none();
+        let current = self.jobs.get_mut(job).and_then(|lines| lines.current.take());
+        let is_new = current.is_none();
         if is_new && (!accepts_new || shortfall.from.index != self.now.index) {
             return;
         }
-        let from = known.map_or(self.now, |known| known.from);
+        let from = current.map_or(self.now, |current| current.from);
         let until = shortfall.until.map(|_| self.now);
         let line = ShortfallLine::of(shortfall, from, until);
         if is_new || until.is_some() {
@@ -189,7 +196,9 @@ impl<'b> Shortfalls<'b> {
     }
 
     fn add_edge(&mut self, job: &JobKey, line: &ShortfallLine) {
-        self.edges.extend(line.listed(self.now).map(|line| ShortfallEdge { job: job.clone(), line }));
+        if let Some(line) = line.listed(self.now) {
+            self.edges.push(ShortfallEdge { job: job.clone(), line });
+        }
     }
 
     /// Replaces the shortfalls that went on after the entry `from`. A stream cannot take back what it has printed, so
@@ -206,20 +215,21 @@ impl<'b> Shortfalls<'b> {
         // A shortfall appears once for each of its changes, and the last has all its facts.
         shortfalls.reverse();
         shortfalls.dedup_by(|earlier, later| earlier.from == later.from && earlier.until.is_none());
-        shortfalls.retain(|one| {
-            let is_first_part = (first_removed..from).contains(&one.from.index);
-            (is_first_part || is_replaced(one.until.map(|until| until.index)))
-                && one.from.index > self.loaded
-                && one.from.index >= settled
+        shortfalls.retain(|shortfall| {
+            let is_first_part = (first_removed..from).contains(&shortfall.from.index);
+            (is_first_part || is_replaced(shortfall.until.map(|until| until.index)))
+                && shortfall.from.index > self.loaded
+                && shortfall.from.index >= settled
         });
-        let stamps = |one: &Shortfall| (self.stamp(one.from), one.until.map(|until| self.stamp(until)));
+        let stamps =
+            |shortfall: &Shortfall| (self.stamp(shortfall.from), shortfall.until.map(|until| self.stamp(until)));
         let now = self.now;
         let new: Vec<_> = shortfalls
             .into_iter()
             .rev()
-            .map(|one| {
-                let (from, until) = stamps(&one);
-                ShortfallLine::of(one, from, until)
+            .map(|shortfall| {
+                let (from, until) = stamps(&shortfall);
+                ShortfallLine::of(shortfall, from, until)
             })
             .collect();
         // A correction can also join a line to the one before it.

@@ -1,4 +1,5 @@
-//! What only a stretch of the log shows of a job: restarts, and other times in which too few allocations ran.
+//! Builds the acts that sum up several entries: job restarts, and shortfalls, in which too few allocations ran. Both
+//! are called *stretches*. This file also finds the cause of each, and the single acts that a restart replaces.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -23,18 +24,18 @@ use crate::types::{Index, JobKey};
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct SummedUp {
     pub act: Act,
-    /// Its last entry so far.
+    /// The last entry of the stretch so far.
     pub last: Index,
 }
 
-/// Which acts a history leaves out, because a restart stands for them.
+/// Selects the acts that a history leaves out, because the line of a restart sums them up.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Folding {
     Nothing,
-    /// In the history of a job: the stops and restarts of single allocations.
+    /// The history of a job leaves out the stops and restarts of single allocations.
     Restarts,
-    /// In the history of the cluster: those of runs of `nomad-restart`, and the writes of their variables. A run that the
-    /// history does not list, because of its sender or its first entry, stands for nothing.
+    /// The history of the cluster leaves out the stops, restarts and variable writes of runs of `nomad-restart`. They
+    /// stay if the history does not list their run, because of its sender or its first entry.
     Runs {
         by: Option<String>,
         since: Index,
@@ -42,7 +43,7 @@ pub(crate) enum Folding {
 }
 
 impl Folding {
-    /// For a history that lists the entries from `since`.
+    /// Chooses the folding for a history that lists the entries from `since`.
     pub fn of(wanted: &Wanted, since: Index) -> Self {
         match &wanted.subject {
             Some(Subject::Job(_)) => Folding::Restarts,
@@ -92,6 +93,7 @@ impl Summaries {
         Summaries { steps: acts.iter().flat_map(|act| folding.steps(act)).collect(), acts }
     }
 
+    /// Returns true if one of the restarts sums up this act.
     pub fn stand_for(&self, act: &Act) -> bool {
         !self.steps.is_empty() && self.has_step(act.scope(), act.at.index, &act.target().object)
     }
@@ -108,10 +110,10 @@ pub(super) struct Causes {
     drains: HashMap<Id, Vec<SentAt>>,
     /// The requested stops and restarts of each allocation, in order.
     interruptions: HashMap<Id, Vec<Stamp>>,
-    /// `nomad-restart` writes a variable before each batch.
+    /// The senders of variable writes. `nomad-restart` writes a variable before each batch.
     variable_writers: RunSenders,
     /// The deployments of each job, by the entry that created them.
-    rollouts: HashMap<JobKey, BTreeMap<Index, Rollout>>,
+    deployment_spans: HashMap<JobKey, BTreeMap<Index, DeploymentSpan>>,
 }
 
 struct SentAt {
@@ -119,7 +121,7 @@ struct SentAt {
     sender: Sender,
 }
 
-struct Rollout {
+struct DeploymentSpan {
     id: Id,
     version: u64,
     first: Index,
@@ -128,7 +130,7 @@ struct Rollout {
     has_failed: bool,
 }
 
-impl Rollout {
+impl DeploymentSpan {
     fn covers(&self, at: Index) -> bool {
         self.first <= at && self.last.is_none_or(|last| at <= last)
     }
@@ -151,16 +153,16 @@ impl Causes {
     }
 
     pub fn deployment(&mut self, deployment: &Deployment) {
-        let rollouts = self.rollouts.entry(deployment.job.clone()).or_default();
-        if rollouts.get(&deployment.indexes.create).is_none_or(|rollout| rollout.last.is_none()) {
-            let rollout = Rollout {
+        let spans = self.deployment_spans.entry(deployment.job.clone()).or_default();
+        if spans.get(&deployment.indexes.create).is_none_or(|span| span.last.is_none()) {
+            let span = DeploymentSpan {
                 id: deployment.id.clone(),
                 version: deployment.job_version,
                 first: deployment.indexes.create,
                 last: deployment.is_terminal().then_some(deployment.indexes.modify),
                 has_failed: deployment.status == "failed",
             };
-            rollouts.insert(rollout.first, rollout);
+            spans.insert(span.first, span);
         }
     }
 
@@ -178,24 +180,24 @@ impl Causes {
             }
             is_cause || state.node(node).is_some()
         });
-        self.rollouts.retain(|job, rollouts| {
-            rollouts.retain(|_, rollout| {
+        self.deployment_spans.retain(|job, spans| {
+            spans.retain(|_, span| {
                 let explains =
-                    |(of, shortfall): &(JobKey, ShortfallLine)| of == job && rollout.covers(shortfall.from.index);
-                state.deployment(&rollout.id).is_some() || shortfalls.iter().any(explains)
+                    |(of, shortfall): &(JobKey, ShortfallLine)| of == job && span.covers(shortfall.from.index);
+                state.deployment(&span.id).is_some() || shortfalls.iter().any(explains)
             });
-            !rollouts.is_empty()
+            !spans.is_empty()
         });
     }
 
-    fn rollout(&self, job: &JobKey, at: Index) -> Option<&Rollout> {
-        self.rollouts.get(job)?.range(..=at).map(|(_, rollout)| rollout).rfind(|rollout| rollout.covers(at))
+    fn deployment_span(&self, job: &JobKey, at: Index) -> Option<&DeploymentSpan> {
+        self.deployment_spans.get(job)?.range(..=at).map(|(_, span)| span).rfind(|span| span.covers(at))
     }
 
     /// The stops and restarts of one allocation that belong to a job restart.
     fn steps<'c>(&'c self, restart: &'c Restart, member: &Member) -> impl Iterator<Item = &'c Stamp> + use<'c> {
         let all = self.interruptions.get(&member.alloc).map_or(&[][..], Vec::as_slice);
-        // The entries of the early design list an allocation only after its restart.
+        // An entry of the early restart design lists an allocation only after its restart.
         let entries = match restart.kind {
             RestartKind::Entry => restart.first..=restart.last,
             _ => member.asked.index..=member.back.map_or(restart.last, |back| back.index).max(member.asked.index),
@@ -242,7 +244,7 @@ impl ActHistory<'_> {
         self.reader.scope >= Scope::Job || matches!(self.folding, Folding::Runs { .. })
     }
 
-    /// Whether [`ActHistory::finish`] can still put a summary before the waiting acts, or in their place.
+    /// Returns true if [`ActHistory::finish`] can still put a summary before the collected acts, or in their place.
     pub fn may_revise(&self) -> bool {
         self.reader.scope >= Scope::Job || self.has_summaries() && self.restarts.has_runs()
     }
@@ -300,7 +302,7 @@ impl ActHistory<'_> {
         edges.into_iter().map(act).collect()
     }
 
-    /// A restart as an act of its last step.
+    /// Returns the act of a restart, placed at its last step instead of its first.
     pub(super) fn restart_ended(&self, restart: &Restart) -> Act {
         let steps = members(restart).flat_map(|member| [Some(member.asked), member.planned, member.down, member.back]);
         let steps = steps.flatten().chain(restart.recorded.iter().map(|recorded| recorded.at));
@@ -321,8 +323,8 @@ impl ActHistory<'_> {
                     None => act(at, Sender::Unnamed, cause),
                 };
             }
-            LossKind::Update => match self.causes.rollout(job, at.index) {
-                Some(&Rollout { version, has_failed, .. }) => {
+            LossKind::Update => match self.causes.deployment_span(job, at.index) {
+                Some(&DeploymentSpan { version, has_failed, .. }) => {
                     let has_failed = has_failed && outcome != ShortfallOutcome::Began;
                     (Sender::Server, ShortfallCause::Deployment { version, has_failed })
                 }
@@ -353,7 +355,7 @@ impl ActHistory<'_> {
             nanos: restart.finished.and(restart.duration),
             least: least.as_ref().map(|least| RunningCount { running: least.value.running, wanted: least.value.count }),
             least_in_parts: None,
-            group: least.filter(|_| restart.groups.len() > 1).map(|least| least.group.to_string()),
+            group: if restart.groups.len() > 1 { least.map(|least| least.group.to_string()) } else { None },
             status: (restart.status != RestartStatus::unknown()).then(|| restart.status.to_string()),
             is_driven: !restart.driver.entries.is_empty(),
             steps: steps.collect(),
@@ -363,7 +365,7 @@ impl ActHistory<'_> {
                 .map(|path| RecordWrites { path: path.to_string(), entries: self.restarts.run_entries(restart) }),
             changes: changes.into_iter().map(|(_, change)| change).collect(),
         };
-        // The times of its allocations are by the clients' clocks, so that of its first entry is better.
+        // The times of allocations come from the clients' clocks, so prefer the time of the restart's first entry.
         let mut steps = members(restart).flat_map(|member| self.causes.steps(restart, member));
         let at = steps.find(|at| at.index == restart.first).copied().unwrap_or_else(|| {
             let asked = members(restart).map(|member| member.asked).min_by_key(|at| at.index).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! WHAT: whatever a person has at hand, and what it names in this log.
+//! Resolves a name, or the prefix of an ID, to an object in a log or a ledger.
 
 use super::Event;
 use super::search::Search;
@@ -39,9 +39,9 @@ pub enum Haystack<'h> {
     Ledger(&'h [Event]),
 }
 
-/// What `text` names: a job (`web`, `prod/web`), or anything else by its name or ID. An ID, and the name of a job, may
-/// be shortened if nothing has the whole name. Jobs, nodes and tokens go before other objects of the same name, which
-/// a prefix selects: `service:web`.
+/// Resolves `text` to a job (`web`, `prod/web`), or to any other object by its name or ID. An ID or the name of a job
+/// may be shortened if nothing has the whole name. Jobs, nodes and tokens take precedence over other objects of the
+/// same name, which a prefix such as `service:web` selects.
 pub fn find(text: &str, namespace: Option<&str>, haystack: Haystack<'_>) -> Result<Subject, Error> {
     Search::through(haystack, text, namespace)?.best(|_| true)
 }
@@ -56,7 +56,7 @@ pub fn find_job(text: &str, namespace: Option<&str>, haystack: Haystack<'_>) -> 
     Search::through(haystack, text, namespace)?.job_key()
 }
 
-/// The answer of [`find_job`], with the jobs that the search has passed.
+/// The result of [`find_job`], with the jobs that the search has seen.
 #[doc(hidden)]
 pub struct JobLookup {
     pub job: Result<JobKey, Error>,

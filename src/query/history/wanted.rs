@@ -1,4 +1,4 @@
-//! Which acts answer a question.
+//! Selects the acts of a history that answer a user's question.
 
 use crate::cluster::acts::object::ClusterObject;
 use crate::cluster::acts::senders::Sender;
@@ -8,15 +8,15 @@ use crate::types::{ChildId, JobKey};
 
 pub type EventTest = Box<dyn Fn(&Event) -> bool>;
 
-/// Which events a person asked for; by default what people did to the cluster.
+/// The events that a user asked for. The default selects what people did to the cluster.
 #[derive(Default)]
 pub struct Wanted {
     pub subject: Option<Subject>,
-    /// `server`, `client`, or what [`find_token`](super::subject::find_token) returns.
+    /// The sender: `server`, `client`, or what [`find_token`](super::subject::find_token) returns.
     pub by: Option<String>,
-    /// Also what servers and clients do by themselves.
+    /// True to include what servers and clients do by themselves.
     pub all: bool,
-    /// Decides in place of all others.
+    /// If this test is set, it overrides all other fields.
     pub only: Option<EventTest>,
 }
 
@@ -31,7 +31,10 @@ impl Wanted {
     }
 
     pub fn takes(&self, event: &Event) -> bool {
-        self.only.as_ref().map_or_else(|| self.takes_act(&Act::of_event(event.clone())), |only| only(event))
+        match &self.only {
+            Some(only) => only(event),
+            None => self.takes_act(&Act::of_event(event.clone())),
+        }
     }
 
     #[doc(hidden)]

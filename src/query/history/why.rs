@@ -1,4 +1,4 @@
-//! One entry explained: what happened, who sent it, what it carried, which rows it changed.
+//! Explains one entry: what happened, who sent it, what it carried, and which rows it changed.
 
 use std::borrow::Cow;
 
@@ -29,7 +29,7 @@ use crate::types::{Index, Term};
 /// The outcome of an entry that had no state to be applied to.
 pub(crate) const UNKNOWN_OUTCOME: &str = "unknown";
 
-/// Keeps one entry and what it did.
+/// Subscribes to a replay, and captures one entry and its effects.
 pub struct EntryProbe<'b> {
     at: Index,
     reader: ActReader<'b>,
@@ -58,11 +58,11 @@ pub struct AppliedEntry {
 #[derive(Clone, Debug, Serialize)]
 #[doc(hidden)]
 pub struct EntrySender {
-    /// As in `history`.
+    /// The sender's name, as `history` shows it.
     pub by: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub accessor: String,
-    /// With the accessor if another token has the same name.
+    /// The name, followed by the accessor if another token has the same name.
     #[serde(skip)]
     distinct: String,
 }
@@ -89,12 +89,12 @@ impl EntrySender {
 }
 
 impl<'b> EntryProbe<'b> {
-    /// For an entry after the base.
+    /// Creates a probe for an entry after the base.
     pub fn new(at: Index, bodies: &'b dyn Bodies) -> Self {
         EntryProbe { at, reader: ActReader::new(bodies, Scope::Cluster), reconstructed_moves: Vec::new(), entry: None }
     }
 
-    /// For any entry in the log of `replay`, which has not run yet.
+    /// Creates a probe for any entry in the log of `replay`, which has not run yet.
     pub fn in_log(at: Index, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         let mut reconstructed_moves = Vec::new();
         if (at <= replay.base.index() || !replay.holdings.holes.is_empty())
@@ -118,14 +118,14 @@ impl<'b> EntryProbe<'b> {
         std::mem::take(&mut self.reader.variables)
     }
 
-    /// Earlier entries only supply names and context.
-    fn approach(&mut self, index: Index) {
+    /// Reads only the wanted entry in full detail. The other entries just provide names and context.
+    fn prepare_for(&mut self, index: Index) {
         self.reader.acts.clear();
         self.reader.scope = if index == self.at { Scope::Object } else { Scope::Cluster };
     }
 
-    /// The entry that the reader has just read, without what a state would add.
-    fn kept(&mut self, record: &Record<'_>) -> AppliedEntry {
+    /// Captures the entry that the reader has just read, without the effects that only a state shows.
+    fn capture(&mut self, record: &Record<'_>) -> AppliedEntry {
         let Record { index, term, kind, data, .. } = *record;
         let events: Vec<_> = self.reader.acts.iter().filter(|act| act.at.index == index).map(Event::from).collect();
         AppliedEntry {
@@ -151,10 +151,10 @@ impl Subscriber for EntryProbe<'_> {
     }
 
     fn unreplayed(&mut self, record: &Record<'_>) {
-        self.approach(record.index);
+        self.prepare_for(record.index);
         self.reader.unreplayed(record);
         if record.index == self.at {
-            self.entry = Some(self.kept(record));
+            self.entry = Some(self.capture(record));
         }
     }
 
@@ -169,7 +169,7 @@ impl Subscriber for EntryProbe<'_> {
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
-        self.approach(entry.record.index);
+        self.prepare_for(entry.record.index);
         self.reader.entry(entry);
         if entry.record.index == self.at {
             let is_skipped = self.reader.is_skipped(self.at);
@@ -179,14 +179,14 @@ impl Subscriber for EntryProbe<'_> {
                 doubt: entry.doubt().map(ToString::to_string),
                 touched: rows::touched(TableName::ALL, entry.step, entry.state),
                 moves: entry.step.moves.clone(),
-                ..self.kept(entry.record)
+                ..self.capture(entry.record)
             });
         }
     }
 }
 
-/// What happened with one entry, without those before it. `senders` know the tokens so far. The events of the entry's
-/// own sender come first.
+/// Returns the events of one entry, without reading earlier entries. `senders` must know the tokens so far. The events
+/// of the entry's own sender come first.
 pub fn events<'b>(entry: Replayed<'_>, bodies: &'b dyn Bodies, senders: &mut Senders<'b>) -> Vec<Event> {
     let mut reader = ActReader::new(bodies, Scope::Object);
     let placed_on = entry.net.allocs.iter().filter_map(|row| Some(row.after?.node_id.clone()));
@@ -204,7 +204,7 @@ pub fn events<'b>(entry: Replayed<'_>, bodies: &'b dyn Bodies, senders: &mut Sen
     reader.acts.iter().map(Event::from).collect()
 }
 
-/// An entry explained, its secrets hidden. Serialized it is the document of `docs/schema/why.schema.json`.
+/// The explanation of an entry, with its secrets hidden. Its JSON follows `docs/schema/why.schema.json`.
 #[derive(Debug, Serialize)]
 pub struct Explanation<'e> {
     schema_version: u32,
@@ -309,7 +309,8 @@ fn secrets_of_reported_jobs(entry: &AppliedEntry, bodies: &dyn Bodies) -> Result
 }
 
 impl<'e> Explanation<'e> {
-    /// Explains an entry that the replay has just come to; `altered` lists what is no evidence in it.
+    /// Explains an entry that the replay has just reached. `altered` lists the parts that do not come from the
+    /// evidence.
     pub fn new(
         entry: &'e AppliedEntry,
         bodies: &dyn Bodies,
@@ -330,15 +331,15 @@ impl<'e> Explanation<'e> {
             changes.extend(ChangeLine::of(id, before, after, redactor));
         }
         let record = Record { index, term, kind, data, appended_at: None };
-        let facts = carried::facts(&record).0;
+        let (facts, _) = carried::facts(&record);
         Ok(Explanation {
             schema_version: 1,
             index,
             term,
             log_type: kind.name(),
-            entry: match data.first().filter(|_| kind == LogType::Command) {
-                Some(byte) => types.name(byte & 0x7f).into_owned(),
-                None => kind.name(),
+            entry: match (kind, data.first()) {
+                (LogType::Command, Some(byte)) => types.name(byte & 0x7f).into_owned(),
+                _ => kind.name(),
             },
             time: entry.time,
             what: entry.events.iter().map(|event| redactor.without_variables(&event.sentence())).collect(),
@@ -364,10 +365,11 @@ impl<'e> Explanation<'e> {
         })
     }
 
-    /// All but the changed rows, in sentences: first what happened, then who sent it, and what it did to counts.
+    /// Returns sentences that say what happened, who sent the entry, and how it changed counts. They do not include
+    /// the changed rows.
     pub fn lines(&self) -> Vec<String> {
         const SHOWN: usize = 8;
-        let detail = self.detail.iter().map(|detail| format!(": {detail}")).collect::<String>();
+        let detail = self.detail.map(|detail| format!(": {detail}")).unwrap_or_default();
         let mut lines: Vec<String> = self.what.iter().take(SHOWN).cloned().collect();
         match self.what.len() {
             0 if self.outcome == UNKNOWN_OUTCOME || self.doubt.is_some() => {}
@@ -375,7 +377,7 @@ impl<'e> Explanation<'e> {
             n if n > SHOWN => lines.push(format!("and {} more", n - SHOWN)),
             _ => {}
         }
-        let time = self.time.iter().map(|at| format!("{}, ", TimeStyle::Full.of(at.time))).collect::<String>();
+        let time = self.time.map(|at| format!("{}, ", TimeStyle::Full.of(at.time))).unwrap_or_default();
         let by = &self.sender.distinct;
         let by = if by.is_empty() { String::new() } else { format!(", sent by {by}") };
         lines.push(format!("{time}{}: {}{by}", entry_and_term(self.index, self.term), short(&self.entry)));
@@ -404,22 +406,25 @@ impl<'e> Explanation<'e> {
     }
 }
 
-/// What an entry says of one job in several places, as a register and its evaluation do, taken together.
+/// Merges the facts about each job. An entry can name one job several times, as a register and its evaluation do.
 fn merged(jobs: Vec<JobFact<'_>>) -> Vec<JobFact<'_>> {
     let mut merged: Vec<JobFact<'_>> = Vec::new();
     for job in jobs {
-        let same = |known: &&mut JobFact<'_>| {
-            let space = |fact: &JobFact<'_>| fact.namespace.as_deref().filter(|n| !n.is_empty()).map(str::to_owned);
-            known.job == job.job && (space(known) == space(&job) || space(known).is_none() || space(&job).is_none())
-        };
-        match merged.iter_mut().find(same) {
-            Some(known) => {
-                known.namespace = known.namespace.take().filter(|n| !n.is_empty()).or(job.namespace);
-                known.parent = known.parent.take().or(job.parent);
-                known.status = known.status.take().or(job.status);
+        match merged.iter_mut().find(|earlier| is_same_job(earlier, &job)) {
+            Some(earlier) => {
+                earlier.namespace = earlier.namespace.take().filter(|n| !n.is_empty()).or(job.namespace);
+                earlier.parent = earlier.parent.take().or(job.parent);
+                earlier.status = earlier.status.take().or(job.status);
             }
             None => merged.push(job),
         }
     }
     merged
+}
+
+/// Returns true if two facts can be about one job. A missing or empty namespace matches any other.
+fn is_same_job(a: &JobFact<'_>, b: &JobFact<'_>) -> bool {
+    let a_namespace = a.namespace.as_deref().unwrap_or_default();
+    let b_namespace = b.namespace.as_deref().unwrap_or_default();
+    a.job == b.job && (a_namespace == b_namespace || a_namespace.is_empty() || b_namespace.is_empty())
 }
