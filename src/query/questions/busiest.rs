@@ -1,4 +1,4 @@
-//! What fills a log: the jobs, nodes and triggers with the most bytes or evaluations.
+//! Finds out what fills a log: the jobs, nodes and triggers with the most bytes or evaluations.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -26,7 +26,7 @@ use crate::types::{ChildId, Index};
 /// The number of names of each kind that are listed for their bytes, and again for their evaluations.
 const LISTED: usize = 5;
 
-/// A job with its children, a node, or the reason for an evaluation.
+/// The kind and the name of a job with its children, a node, or the trigger of an evaluation.
 type BusyKey<'a> = (&'static str, Cow<'a, str>);
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -35,9 +35,9 @@ pub struct BusyName {
     pub kind: &'static str,
     pub name: String,
     pub evaluations: u64,
-    /// The size of all entries that name it, or one of its allocations.
+    /// The size of all entries that mention this name. For a job, that includes entries about its allocations.
     pub bytes: u64,
-    /// Nine tenths of its entries come later.
+    /// The entry at which most of the activity began. Nine tenths of the entries with this name come later.
     pub since: Index,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<Timestamp>,
@@ -48,7 +48,7 @@ pub struct BusyName {
 #[derive(Debug, Default)]
 pub struct BusyTally {
     names: BTreeMap<BusyKey<'static>, BusyName>,
-    /// The IDs of all evaluations: each is written several times.
+    /// The IDs of all evaluations so far. Each evaluation is written several times, but must count only once.
     evals: HashSet<String>,
     /// The job of each allocation. A client's report has only the allocation's ID.
     owners: HashMap<Id, Cow<'static, str>>,
@@ -70,7 +70,7 @@ impl BusyTally {
     }
 
     fn learn_owner(&mut self, alloc: &AllocBody<'_>) {
-        self.owners.insert(Id::new(&alloc.id), family(&alloc.namespace, &alloc.job_id));
+        self.owners.insert(Id::new(&alloc.id), root_job_name(&alloc.namespace, &alloc.job_id));
     }
 
     fn follow_allocs(&mut self, record: &Record<'_>) {
@@ -93,31 +93,36 @@ impl BusyTally {
     }
 
     pub fn entry(&mut self, record: &Record<'_>) {
-        let mut named: BTreeMap<BusyKey<'_>, u64> = BTreeMap::new();
-        // Requests that delete evaluations have a list of IDs there.
+        // This has every name that the entry mentions, with the number of its new evaluations.
+        let mut new_evals: BTreeMap<BusyKey<'_>, u64> = BTreeMap::new();
+        // A request that deletes evaluations has only IDs under the same key, so it fails to decode and carries none.
         let carried = split(record.data).and_then(|command| CarriedEvals::read(&mut Reader::new(command.body)).ok());
         let carried = carried.unwrap_or_default();
         for eval in carried.eval.iter().chain(&carried.evals).chain(&carried.preemptions) {
             let is_new = self.evals.insert(eval.id.to_string());
-            let keys = [("job", family(&eval.namespace, &eval.job_id)), ("node", eval.node_id.clone())];
-            for key in keys.into_iter().chain([("trigger", eval.triggered_by.clone())]) {
-                *named.entry(key).or_default() += u64::from(is_new);
+            let keys = [
+                ("job", root_job_name(&eval.namespace, &eval.job_id)),
+                ("node", eval.node_id.clone()),
+                ("trigger", eval.triggered_by.clone()),
+            ];
+            for key in keys {
+                *new_evals.entry(key).or_default() += u64::from(is_new);
             }
         }
-        let facts = carried::facts(record).0;
+        let (facts, _) = carried::facts(record);
         for job in &facts.jobs {
             let namespace = job.namespace.as_deref();
             let id = job.job.as_deref();
-            named.entry(("job", family(namespace.unwrap_or_default(), id.unwrap_or_default()))).or_default();
+            new_evals.entry(("job", root_job_name(namespace.unwrap_or_default(), id.unwrap_or_default()))).or_default();
         }
         self.follow_allocs(record);
         for job in facts.allocs.iter().filter_map(|id| self.owners.get(&Id::new(id))) {
-            named.entry(("job", job.clone())).or_default();
+            new_evals.entry(("job", job.clone())).or_default();
         }
         for node in facts.nodes {
-            named.entry(("node", node)).or_default();
+            new_evals.entry(("node", node)).or_default();
         }
-        for ((kind, name), evaluations) in named.into_iter().filter(|((_, name), _)| !name.is_empty()) {
+        for ((kind, name), evaluations) in new_evals.into_iter().filter(|((_, name), _)| !name.is_empty()) {
             let busy = self.names.entry((kind, name.into_owned().into())).or_default();
             busy.evaluations += evaluations;
             busy.bytes += record.data.len() as u64;
@@ -146,8 +151,8 @@ impl BusyTally {
     }
 }
 
-/// A job's name, with its children under that of their parent.
-fn family(namespace: &str, job: &str) -> Cow<'static, str> {
+/// Returns the name under which a job is counted. A child counts as its topmost parent.
+fn root_job_name(namespace: &str, job: &str) -> Cow<'static, str> {
     let parent = ChildId::root(job);
     match namespace {
         _ if job.is_empty() => "".into(),

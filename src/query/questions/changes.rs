@@ -1,4 +1,4 @@
-//! Changes of rows, field by field, for people and as JSON.
+//! Describes the changes of rows field by field, as text and as JSON.
 
 use serde::ser::Error;
 use serde::{Serialize, Serializer};
@@ -10,7 +10,7 @@ use crate::fsm::table::TableName;
 use crate::rows::delta::{FieldChange, changes};
 use crate::rows::{Row, RowId};
 
-/// JSON that was written before.
+/// A value that is already serialized as JSON.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RawJson(pub Vec<u8>);
 
@@ -27,7 +27,7 @@ pub struct ChangeLine {
     pub id: RowId,
     /// `created`, `changed` or `deleted`.
     pub change: &'static str,
-    /// A JSON pointer into the row; empty for the whole row.
+    /// A JSON pointer into the row. It is empty if the whole row was created or deleted.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub field: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -37,12 +37,12 @@ pub struct ChangeLine {
 }
 
 impl ChangeLine {
-    /// The lines for a row before and after: one for a row that came or went, else one for each field.
+    /// Returns one line for a row that was created or deleted, and otherwise one line for each changed field.
     pub fn of(id: &RowId, before: Option<Row>, after: Option<Row>, redactor: &mut Redactor) -> Vec<Self> {
         ChangeLine::of_fields(id, before, after, |_| true, redactor)
     }
 
-    /// Returns the lines of [`ChangeLine::of`], but only those fields that `is_wanted`.
+    /// Returns the lines of [`ChangeLine::of`], but only for the fields that `is_wanted` accepts.
     pub(crate) fn of_fields(
         id: &RowId,
         before: Option<Row>,
@@ -51,7 +51,8 @@ impl ChangeLine {
         redactor: &mut Redactor,
     ) -> Vec<Self> {
         let secrecy = id.table.secrecy();
-        redactor.enter_record(Row::secrets_of(before.iter().zip(&after).flat_map(<[_; 2]>::from), secrecy));
+        let both_rows = before.iter().zip(&after).flat_map(|(before, after)| [before, after]);
+        redactor.enter_record(Row::secrets_of(both_rows, secrecy));
         let line = |change, field| ChangeLine { id: id.clone(), change, field, before: None, after: None };
         let mut json = |row: &Row, secrecy| {
             let mut json = Vec::new();
@@ -74,7 +75,7 @@ impl ChangeLine {
         lines
     }
 
-    /// Only the index of a row or a table changed.
+    /// Returns true if only the index of a row or a table changed.
     pub fn is_index_only(&self) -> bool {
         let field = self.field.rsplit('/').next().unwrap_or_default();
         self.id.table == TableName::Indexes
@@ -82,7 +83,7 @@ impl ChangeLine {
                 && matches!(field, "ModifyIndex" | "AllocModifyIndex" | "LastAllocUpdateIndex"))
     }
 
-    /// `Children.Running`.
+    /// Returns the field with dots, as in `Children.Running`.
     pub fn field_text(&self) -> String {
         self.field.trim_start_matches('/').replace('/', ".")
     }
@@ -95,14 +96,14 @@ impl ChangeLine {
         self.text(self.after.as_ref())
     }
 
-    /// TableName, row, change, field, before and after.
+    /// Returns the cells of a table: the table's name, the row, the change, the field, and its old and new value.
     pub fn texts(&self) -> [String; 6] {
         let table = self.id.table.name().to_owned();
         let row = self.id.to_string();
         [table, row, self.change.to_owned(), self.field_text(), self.before_text(), self.after_text()]
     }
 
-    /// A value: strings without quotes, a whole row as its status.
+    /// Formats a value. A string loses its quotes, and a whole row is shown as its status.
     fn text(&self, json: Option<&RawJson>) -> String {
         let Some(RawJson(json)) = json else { return String::new() };
         match serde_json::from_slice(json) {

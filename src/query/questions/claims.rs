@@ -1,4 +1,5 @@
-//! Who holds each volume. Nomad's rows name only the allocations of a CSI volume, and nothing of a host volume.
+//! Finds the allocations that hold each volume. Nomad's row of a CSI volume has only the IDs of its allocations, and
+//! the row of a host volume has no holders at all, so the rest comes from other rows and from the log.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -41,7 +42,7 @@ pub struct HeldVolume {
     /// Empty if the allocation is deleted.
     #[serde(rename = "JobID")]
     pub job_id: String,
-    /// Its client status, or `deleted`. It is empty if partial evidence lacks the allocation.
+    /// The allocation's client status, or `deleted`. It is empty if partial evidence lacks the allocation.
     pub alloc_status: String,
     #[serde(rename = "NodeID")]
     pub node_id: String,
@@ -59,6 +60,7 @@ struct ClaimNote {
     state: ClaimState,
 }
 
+/// The notes by volume and allocation.
 type ClaimNotes = HashMap<(RowKey, Id), ClaimNote>;
 
 /// The holders of the wanted CSI and host volumes, in the state that `replay` has reached.
@@ -79,15 +81,17 @@ pub fn held_volumes(replay: &Replay, is_wanted: impl Fn(TableName, &RowKey) -> b
     }
     let mut held = Vec::new();
     for (key, volume, origin) in volumes {
-        origin.into_iter().try_for_each(|origin| note_stored(key, origin, &bodies, &mut notes))?;
+        if let Some(origin) = origin {
+            note_stored(key, origin, &bodies, &mut notes)?;
+        }
         for alloc in holders(volume) {
             let note = notes.get(&(key.clone(), alloc.clone()));
             let mut row = holder(TableName::CsiVolumes, key, alloc, note.map(|note| &note.node), state, &bodies)?;
-            row.mode = match (volume.write_allocs.contains(alloc), volume.read_allocs.contains(alloc)) {
-                (true, _) => "write",
-                (_, true) => "read",
-                _ => "",
-            };
+            if volume.write_allocs.contains(alloc) {
+                row.mode = "write";
+            } else if volume.read_allocs.contains(alloc) {
+                row.mode = "read";
+            }
             if volume.past_claims.contains(alloc) {
                 // The state machine begins to release the claim of an ended allocation without a request.
                 let noted = note.map(|note| note.state).filter(|state| *state != ClaimState::Taken);
@@ -113,14 +117,17 @@ fn host_volume_users(state: &State, is_wanted: impl Fn(&RowKey) -> bool) -> Vec<
     let rows = state.rows(TableName::HostVolumes).filter(|(key, _)| is_wanted(key));
     let volumes: HashMap<_, _> =
         rows.filter_map(|(key, row)| row.host_volume().map(|volume| ((&volume.node_id, &volume.name), key))).collect();
+    if volumes.is_empty() {
+        return Vec::new();
+    }
     let sticky = state.rows(TableName::TaskGroupHostVolumeClaims).filter_map(|(_, row)| row.volume_claim());
     let claimants: HashMap<_, _> =
         sticky.map(|claim| ((&claim.volume_id, &claim.job_id, &claim.task_group), &claim.alloc_id)).collect();
     let mut users = BTreeSet::new();
-    for alloc in state.allocs().filter(|alloc| !volumes.is_empty() && !alloc.is_terminal()) {
+    for alloc in state.allocs().filter(|alloc| !alloc.is_terminal()) {
         let groups = alloc.job.iter().flat_map(|job| &job.groups).filter(|group| group.name == alloc.task_group);
-        let asked = groups.flat_map(|group| &group.host_volumes);
-        for volume in asked.filter_map(|asked| volumes.get(&(&alloc.node_id, &asked.source)).copied()) {
+        let requested = groups.flat_map(|group| &group.host_volumes);
+        for volume in requested.filter_map(|requested| volumes.get(&(&alloc.node_id, &requested.source)).copied()) {
             users.insert((volume, &alloc.id));
             if let Some(claimant) = claimants.get(&(&volume.id, &alloc.job_key.id, &alloc.task_group)) {
                 users.insert((volume, *claimant));
@@ -130,7 +137,7 @@ fn host_volume_users(state: &State, is_wanted: impl Fn(&RowKey) -> bool) -> Vec<
     users.into_iter().collect()
 }
 
-/// Without a mode, and with a claim that is taken.
+/// Builds the row for one holder of a volume. It has no mode yet, and its claim counts as taken.
 fn holder(
     table: TableName,
     key: &RowKey,
@@ -198,7 +205,7 @@ fn note_stored(key: &RowKey, origin: Origin, bodies: &dyn Bodies, notes: &mut Cl
     });
     for (alloc, claim) in taken.into_iter().chain(past) {
         let key = (key.clone(), Id::new(&alloc));
-        if notes.get(&key).is_none_or(|known| known.at <= at) {
+        if notes.get(&key).is_none_or(|earlier| earlier.at <= at) {
             notes.insert(key, note(&claim, &body.bytes, at));
         }
     }

@@ -1,4 +1,4 @@
-//! What fills a snapshot: its tables and its largest jobs.
+//! Finds out what fills a snapshot: its tables and its largest jobs.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -13,10 +13,9 @@ use crate::evidence::msgpack::Reader;
 use crate::evidence::snapshot::Snapshot;
 use crate::types::{ChildId, Index, JobKey};
 
-/// How many jobs are listed.
-const LISTED: usize = 10;
+const MAX_JOBS: usize = 10;
 
-/// Record types from 0 up (docs/nomad/fsm.md 5), named as `nomad operator snapshot inspect` names them.
+/// The names of the record types from 0 up (docs/nomad/fsm.md 5), as `nomad operator snapshot inspect` prints them.
 const TABLES: [&str; 32] = [
     "Node",
     "Job",
@@ -56,10 +55,10 @@ const EVAL: u8 = 3;
 pub(super) const ALLOC: u8 = 4;
 const PERIODIC_LAUNCH: u8 = 6;
 const JOB_VERSION: u8 = 9;
-/// Nomad Enterprise uses the numbers after it.
+/// Nomad Enterprise uses the record types after this one.
 const NAMESPACE: u8 = 64;
 
-/// Sizes are those of the uncompressed state.
+/// The tables and largest jobs of a snapshot. All sizes are those of the uncompressed state.
 #[derive(Debug, Serialize)]
 pub struct SnapshotContents {
     pub index: Index,
@@ -67,9 +66,9 @@ pub struct SnapshotContents {
     pub complete: bool,
     pub records: u64,
     pub bytes: u64,
-    /// Largest first.
+    /// The tables, largest first.
     pub tables: Vec<TableSize>,
-    /// The largest ones, in order.
+    /// The largest jobs, largest first.
     pub jobs: Vec<JobSize>,
     /// How many smaller jobs are not listed.
     pub more_jobs: usize,
@@ -101,8 +100,8 @@ impl SnapshotContents {
         let mut tables: BTreeMap<u8, TableSize> = BTreeMap::new();
         let mut jobs: BTreeMap<JobKey, JobSize> = BTreeMap::new();
         let damage = snapshot.records(&mut |record| {
-            // Nomad counts the type byte too.
             let number = record.kind;
+            // Nomad counts the type byte too.
             let bytes = record.value.len() as u64 + 1;
             let table = tables.entry(number).or_default();
             table.records += 1;
@@ -130,8 +129,8 @@ impl SnapshotContents {
             .map(|(key, size)| JobSize { namespace: key.namespace.to_string(), job: key.id.to_string(), ..size })
             .collect();
         jobs.sort_by_key(|job| Reverse(job.bytes));
-        let more_jobs = jobs.len().saturating_sub(LISTED);
-        jobs.truncate(LISTED);
+        let more_jobs = jobs.len().saturating_sub(MAX_JOBS);
+        jobs.truncate(MAX_JOBS);
         Ok(SnapshotContents {
             index: snapshot.info().index,
             complete: damage.is_none(),

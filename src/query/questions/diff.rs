@@ -1,4 +1,5 @@
-//! What changed in the state between two moments or two backups, as JSON Patch (RFC 6902) on what `state --jq .` prints.
+//! Compares the states at two moments, or of two backups. The result is a JSON Patch (RFC 6902) for the document that
+//! `state --jq .` prints.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -23,22 +24,24 @@ pub struct PatchOperation {
     after: Option<RawJson>,
     #[serde(rename = "was", skip_serializing_if = "Option::is_none")]
     before: Option<RawJson>,
-    /// `None` if a whole table comes or goes, which has no rows at that moment.
+    /// This is `None` if an empty table is added or removed.
     #[serde(flatten)]
     row: Option<RowId>,
 }
 
-/// A change of a row at this place of its table, or a table that comes (`true`) or goes.
+/// One difference between two states.
 pub enum StateChange {
+    /// A change of the row at this position in its table.
     Row(usize, ChangeLine),
+    /// A table that is added (`true`) or removed (`false`).
     Table(TableName, bool),
 }
 
 impl From<StateChange> for PatchOperation {
     fn from(change: StateChange) -> Self {
         let empty = |is_there: bool| is_there.then(|| RawJson(b"[]".to_vec()));
-        let (table, place, before, after, row) = match change {
-            StateChange::Table(table, comes) => (table, String::new(), empty(!comes), empty(comes), None),
+        let (table, pointer, before, after, row) = match change {
+            StateChange::Table(table, is_added) => (table, String::new(), empty(!is_added), empty(is_added), None),
             StateChange::Row(at, ChangeLine { id, field, before, after, .. }) => {
                 (id.table, format!("/{at}{field}"), before, after, Some(id))
             }
@@ -50,12 +53,13 @@ impl From<StateChange> for PatchOperation {
         };
         let mut path = String::new();
         push_key(&mut path, table.name());
-        PatchOperation { op, path: path + &place, after, before, row }
+        PatchOperation { op, path: path + &pointer, after, before, row }
     }
 }
 
-/// The changes that, applied one after the other to the document of the first state, make that of the second. In each
-/// table, rows are removed from the end, added from the front, then changed: so each place is right when its turn comes.
+/// Returns the changes that turn the document of the first state into that of the second, if applied in order. In each
+/// table, rows are first removed from the end, then added from the front, and then changed. This keeps every position
+/// valid when its change is applied.
 pub fn changes(
     before: &[TableRows],
     after: &[TableRows],
@@ -73,7 +77,7 @@ pub struct DiffSide<'s> {
     pub bodies: &'s dyn Bodies,
 }
 
-/// Like [`changes`], for the states of two pieces of evidence.
+/// Returns the changes as [`changes`] does, but for states that come from different evidence.
 pub fn between(
     before: DiffSide<'_>,
     after: DiffSide<'_>,
@@ -85,12 +89,12 @@ pub fn between(
 
 /// A value that raftscope has hidden in a printed state is unknown, so it is not a change.
 fn is_known(change: &FieldChange<'_>) -> bool {
-    let values = change.before.zip(change.after).map(<[&Row; 2]>::from);
+    let (Some(before), Some(after)) = (change.before, change.after) else { return true };
     // A row has bytes, such as a payload, in Base64.
     let is_hidden = |text: &str| {
         holds_marker(text) || STANDARD.decode(text).is_ok_and(|bytes| holds_marker(&String::from_utf8_lossy(&bytes)))
     };
-    !values.into_iter().flatten().filter_map(Row::as_text).any(is_hidden)
+    ![before, after].into_iter().filter_map(Row::as_text).any(is_hidden)
 }
 
 fn compare(
@@ -100,37 +104,43 @@ fn compare(
     is_wanted: fn(&FieldChange<'_>) -> bool,
     redactor: &mut Redactor,
 ) -> Result<Vec<StateChange>, RowError> {
-    let mut found = Vec::new();
-    let mut row =
-        |found: &mut Vec<_>, at, before: Option<&KeyedRow>, after: Option<&KeyedRow>| -> Result<(), RowError> {
+    let mut changes = Vec::new();
+    let mut add_row =
+        |changes: &mut Vec<_>, at, before: Option<&KeyedRow>, after: Option<&KeyedRow>| -> Result<(), RowError> {
             let Some((id, _)) = after.or(before) else { return Ok(()) };
-            let [before, after] =
-                [(before, from), (after, to)].map(|(row, side)| row.map(|(_, row)| row.build(side.bodies)).transpose());
+            let before = before.map(|(_, row)| row.build(from.bodies)).transpose();
+            let after = after.map(|(_, row)| row.build(to.bodies)).transpose();
             let lines = ChangeLine::of_fields(id, before?, after?, is_wanted, redactor);
-            found.extend(lines.into_iter().map(|line| StateChange::Row(at, line)));
+            changes.extend(lines.into_iter().map(|line| StateChange::Row(at, line)));
             Ok(())
         };
-    let same = |rows: &[KeyedRow], (id, _): &KeyedRow| rows.binary_search_by(|(other, _)| other.cmp(id)).ok();
     for ((table, old), (_, new)) in from.tables.iter().zip(to.tables) {
-        // Our own tables are not in the document while they have no rows.
+        // raftscope's own tables are not in the document while they have no rows.
         let is_optional = table.printed() != Printed::Always;
-        for (at, gone) in old.iter().enumerate().rev().filter(|(_, row)| same(new, row).is_none()) {
-            row(&mut found, at, Some(gone), None)?;
+        for (at, removed) in old.iter().enumerate().rev().filter(|(_, row)| counterpart(new, row).is_none()) {
+            add_row(&mut changes, at, Some(removed), None)?;
         }
         if is_optional && old.is_empty() && !new.is_empty() {
-            found.push(StateChange::Table(*table, true));
+            changes.push(StateChange::Table(*table, true));
         }
-        for (at, made) in new.iter().enumerate().filter(|(_, row)| same(old, row).is_none()) {
-            row(&mut found, at, None, Some(made))?;
+        for (at, added) in new.iter().enumerate().filter(|(_, row)| counterpart(old, row).is_none()) {
+            add_row(&mut changes, at, None, Some(added))?;
         }
         if is_optional && new.is_empty() && !old.is_empty() {
-            found.push(StateChange::Table(*table, false));
+            changes.push(StateChange::Table(*table, false));
         }
-        for (at, now) in new.iter().enumerate() {
-            if let Some(then) = same(old, now).and_then(|at| old.get(at)).filter(|then| may_differ(then, now)) {
-                row(&mut found, at, Some(then), Some(now))?;
+        for (at, new_row) in new.iter().enumerate() {
+            if let Some(old_row) = counterpart(old, new_row)
+                && may_differ(old_row, new_row)
+            {
+                add_row(&mut changes, at, Some(old_row), Some(new_row))?;
             }
         }
     }
-    Ok(found)
+    Ok(changes)
+}
+
+/// Finds the row with the same ID in a sorted table.
+fn counterpart<'r>(rows: &'r [KeyedRow], (id, _): &KeyedRow) -> Option<&'r KeyedRow> {
+    rows.get(rows.binary_search_by(|(other, _)| other.cmp(id)).ok()?)
 }

@@ -29,15 +29,16 @@ impl ClusterChange {
     pub fn find_all(evidence: &Evidence) -> Result<Vec<Self>, EvidenceError> {
         let mut changes = Vec::new();
         // Snapshots without a log store need not come from one server.
-        if evidence.window.store == StoreKind::Snapshot || own_snapshots(evidence).count() < 2 {
+        if evidence.window.store == StoreKind::Snapshot || server_snapshots(evidence).count() < 2 {
             return Ok(changes);
         }
-        let found: Vec<_> = own_snapshots(evidence).filter_map(|one| Some((one, one.cluster_id()?))).collect();
-        if found.iter().zip(found.iter().skip(1)).all(|((_, older), (_, newer))| older == newer) {
+        let with_ids: Vec<_> =
+            server_snapshots(evidence).filter_map(|snapshot| Some((snapshot, snapshot.cluster_id()?))).collect();
+        if with_ids.iter().zip(with_ids.iter().skip(1)).all(|((_, older), (_, newer))| older == newer) {
             return Ok(changes);
         }
         // A damaged byte can change an ID too.
-        let intact = found.into_iter().filter(|(snapshot, _)| snapshot.is_usable());
+        let intact = with_ids.into_iter().filter(|(snapshot, _)| snapshot.is_usable());
         let clusters: Vec<_> =
             intact.map(|(snapshot, id)| SnapshotCluster { index: snapshot.info().index, id }).collect();
         for (older, newer) in clusters.iter().zip(clusters.iter().skip(1)) {
@@ -73,7 +74,8 @@ impl fmt::Display for ClusterChange {
     }
 }
 
-fn own_snapshots(evidence: &Evidence) -> impl DoubleEndedIterator<Item = &Snapshot> {
+/// Returns the server's own snapshots, without backups and without those whose metadata has problems.
+fn server_snapshots(evidence: &Evidence) -> impl DoubleEndedIterator<Item = &Snapshot> {
     evidence
         .snapshots
         .iter()
@@ -133,31 +135,32 @@ impl fmt::Display for UnlistedServer {
 }
 
 fn as_uuid(text: &str) -> Option<Id> {
-    Some(Id::new(&text.to_ascii_lowercase())).filter(|id| matches!(id, Id::Uuid(_)))
+    let id = Id::new(&text.to_ascii_lowercase());
+    matches!(id, Id::Uuid(_)).then_some(id)
 }
 
 /// Returns the configuration in force (docs/nomad/storage.md 7, 6), or `None` if a missing entry can have changed it.
 fn newest_configuration(evidence: &Evidence) -> Result<Option<KnownServers>, EvidenceError> {
-    let snapshot = own_snapshots(evidence).next_back().map(Snapshot::info);
+    let snapshot = server_snapshots(evidence).next_back().map(Snapshot::info);
     let mut expected = snapshot.map_or(Index(1), |info| info.index.next());
-    let mut known = snapshot.map(|info| KnownServers {
+    let mut in_force = snapshot.map(|info| KnownServers {
         index: info.configuration_index,
         newest: true,
         servers: info.servers.clone(),
     });
     evidence.log.scan(expected..=Index(u64::MAX), &mut |scanned| {
         let Scanned::Entry(record) = scanned else {
-            known = None;
+            in_force = None;
             return ControlFlow::Continue(());
         };
         if record.kind == LogType::Configuration {
             let servers = configuration::servers(record.data).ok();
-            known = servers.map(|servers| KnownServers { index: record.index, newest: true, servers });
+            in_force = servers.map(|servers| KnownServers { index: record.index, newest: true, servers });
         } else if record.index != expected {
-            known = None;
+            in_force = None;
         }
         expected = record.index.next();
         ControlFlow::Continue(())
     })?;
-    Ok(known.filter(|known| !known.servers.is_empty()))
+    Ok(in_force.filter(|in_force| !in_force.servers.is_empty()))
 }

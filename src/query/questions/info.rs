@@ -1,4 +1,5 @@
-//! What evidence is this: what one pass over a log counts, who wrote it, and of which indexes the state can be had.
+//! Describes the evidence for `info`: what its log contains, which Nomad wrote it, and at which indexes a state is
+//! known.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,6 +8,7 @@ use serde::Serialize;
 use crate::cluster::acts::servers;
 use crate::entry::body::restart;
 use crate::entry::json::check_body;
+use crate::entry::message_type::numbers::JOB_REGISTER;
 use crate::entry::message_type::{MessageTypes, is_enterprise_command};
 use crate::entry::writer::{self, WriterRelease};
 use crate::evidence::bolt::facts::{BoltFacts, Stable};
@@ -22,10 +24,8 @@ use crate::replay::rules::{self, Chosen, RulesFrom, VersionStretch};
 use crate::replay::snapshots::SnapshotCache;
 use crate::types::{Index, Term, Version};
 
-/// How many of the largest, and of the undecodable entries are kept.
-const LISTED: usize = 10;
-
-const REGISTER: u8 = 4;
+/// The number of largest entries, and of undecodable entries, that are listed.
+const MAX_LISTED: usize = 10;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct TypeCount {
@@ -38,7 +38,7 @@ pub struct TypeCount {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     enterprise: bool,
     entries: u64,
-    /// Of the payloads.
+    /// The total size of the payloads.
     bytes: u64,
     largest: u64,
     first_index: Index,
@@ -46,13 +46,28 @@ pub struct TypeCount {
 }
 
 impl TypeCount {
+    /// Starts the count of a type at its first entry.
+    fn new(record: &Record<'_>, name: String, number: Option<u8>, names: &MessageTypes) -> Self {
+        TypeCount {
+            kind: record.kind,
+            name,
+            number,
+            enterprise: is_enterprise_entry(record, names),
+            entries: 0,
+            bytes: 0,
+            largest: 0,
+            first_index: record.index,
+            last_index: record.index,
+        }
+    }
+
     pub fn label(&self) -> String {
         type_label(&self.name, self.enterprise)
     }
 }
 
-/// Whether an entry is a message of Nomad Enterprise. Private builds use the same numbers, so this is false for a type
-/// that the user has named and for a job restart.
+/// Returns true if an entry is a message of Nomad Enterprise. Private builds use the same numbers, so this is false for
+/// a type that the user has named and for a job restart.
 pub fn is_enterprise_entry(record: &Record<'_>, names: &MessageTypes) -> bool {
     is_enterprise_command(record)
         && crate::entry::split(record.data).is_some_and(|command| names.name(command.kind) == command.kind.to_string())
@@ -71,7 +86,7 @@ pub struct LargeEntry {
     bytes: u64,
 }
 
-/// A term and the time of its first entry that has one.
+/// A term, with the earliest time that one of its entries shows.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct DatedTerm {
     #[serde(flatten)]
@@ -80,7 +95,7 @@ pub struct DatedTerm {
     pub time: Option<EntryTime>,
 }
 
-/// What one pass over a log counts.
+/// The counts and findings of one pass over a log.
 #[derive(Debug, Default)]
 pub struct LogTally {
     times: BTreeMap<Term, EntryTime>,
@@ -88,13 +103,13 @@ pub struct LogTally {
     entries: u64,
     bytes: u64,
     types: Vec<TypeCount>,
-    /// Largest first.
+    /// The largest entries, largest first.
     largest: Vec<LargeEntry>,
-    /// The last register that shows its writer.
+    /// The last job registration that shows which Nomad wrote it.
     register: Option<(LogWriter, Term)>,
-    /// The entry of the newest message type, and the release that brought the type.
+    /// The first entry of the newest message type, and the release that introduced the type.
     newest_type: Option<(Index, Term, Version)>,
-    /// How many bodies cannot be decoded, and the first of them.
+    /// The number of bodies that cannot be decoded. `undecodable_first` lists the first few.
     undecodable: u64,
     undecodable_first: Vec<Index>,
     /// Message types of which a body has exactly the shape of a job restart.
@@ -116,9 +131,10 @@ impl LogTally {
         !self.damage.is_empty() || self.undecodable > 0
     }
 
-    /// Counts one entry. A number that `names` gives to another table says nothing about the writer.
+    /// Counts one entry. A type number that `names` maps differently from Nomad says nothing about the writer's
+    /// version.
     pub fn entry(&mut self, record: &Record<'_>, names: &MessageTypes) {
-        let number = record.data.first().filter(|_| record.kind == LogType::Command).map(|byte| byte & 0x7f);
+        let number = if record.kind == LogType::Command { record.data.first().map(|byte| byte & 0x7f) } else { None };
         let name = || match (record.kind, number) {
             (LogType::Command, Some(number)) => names.name(number).into_owned(),
             (LogType::Command, None) => "empty command".to_owned(),
@@ -134,40 +150,27 @@ impl LogTally {
         }
         self.entries += 1;
         self.bytes += bytes;
-        let known = self.types.iter().position(|count| (count.kind, count.number) == (record.kind, number));
-        let known = known.unwrap_or_else(|| {
-            let name = name();
-            let first_index = record.index;
-            let last_index = record.index;
-            let (entries, bytes, largest) = Default::default();
-            let kind = record.kind;
-            let enterprise = is_enterprise_entry(record, names);
-            self.types.push(TypeCount {
-                kind,
-                name,
-                number,
-                enterprise,
-                entries,
-                bytes,
-                largest,
-                first_index,
-                last_index,
-            });
-            self.types.len() - 1
-        });
-        let Some(count) = self.types.get_mut(known) else { return };
+        let type_position =
+            match self.types.iter().position(|count| count.kind == record.kind && count.number == number) {
+                Some(position) => position,
+                None => {
+                    self.types.push(TypeCount::new(record, name(), number, names));
+                    self.types.len() - 1
+                }
+            };
+        let Some(count) = self.types.get_mut(type_position) else { return };
         count.entries += 1;
         count.bytes += bytes;
         count.largest = count.largest.max(bytes);
         count.last_index = record.index;
-        let place = self.largest.partition_point(|large| large.bytes >= bytes);
-        if place < LISTED {
-            self.largest.insert(place, LargeEntry { index: record.index, term: record.term, entry: name(), bytes });
-            self.largest.truncate(LISTED);
+        let position = self.largest.partition_point(|large| large.bytes >= bytes);
+        if position < MAX_LISTED {
+            self.largest.insert(position, LargeEntry { index: record.index, term: record.term, entry: name(), bytes });
+            self.largest.truncate(MAX_LISTED);
         }
         if check_body(record.kind, record.data).is_err() {
             self.undecodable += 1;
-            if self.undecodable_first.len() < LISTED {
+            if self.undecodable_first.len() < MAX_LISTED {
                 self.undecodable_first.push(record.index);
             }
             return;
@@ -175,16 +178,16 @@ impl LogTally {
         let Some(number) = number else { return };
         let body = record.data.get(1..).unwrap_or_default();
         if restart::is_its_shape(body) {
-            // Its number says nothing about the version: no release gave it one.
+            // No release has a number for job restarts, so this number says nothing about the version.
             self.restarts.insert(number);
             return;
         }
         if let Some(since) = names.since(number)
-            && self.newest_type.is_none_or(|(.., known)| known < since)
+            && self.newest_type.is_none_or(|(.., newest)| newest < since)
         {
             self.newest_type = Some((record.index, record.term, since));
         }
-        if number == REGISTER
+        if number == JOB_REGISTER
             && let Some(release) = writer::of_register(body)
         {
             self.register = Some((LogWriter { release, index: record.index }, record.term));
@@ -199,7 +202,7 @@ impl LogTally {
         if holdings.last().is_some() {
             let chosen = rules::choose(evidence, &holdings, names)?;
             for index in holdings.snapshots {
-                // A fitting checksum does not show that the records can be decoded.
+                // A correct checksum does not show that the records can be decoded.
                 let mut cache = SnapshotCache::default();
                 cache.state(evidence, Base::Snapshot(index), &chosen.rules_at(index))?;
                 self.damage.extend(cache.damage().cloned().map(Damage::somewhere));
@@ -210,15 +213,19 @@ impl LogTally {
                 let data = evidence.log.data(register.index)?.unwrap_or_default();
                 register.release = data.get(1..).and_then(writer::of_abridged_register).unwrap_or_default();
             }
-            self.chosen = Some(chosen).filter(|chosen| chosen.from != RulesFrom::Default);
+            self.chosen = (chosen.from != RulesFrom::Default).then_some(chosen);
         }
         self.skipped.extend(self.damage.extract_if(.., |gap| evidence.is_restore(gap)));
         let ends = self.skipped.iter().chain(&self.damage).filter_map(|gap| gap.last);
         self.restores.extend(ends.filter(|last| evidence.restored_at(*last)));
         // A restore right before the first entry leaves no gap.
-        self.restores.extend(evidence.window.first_index.map(Index::prev).filter(|index| evidence.restored_at(*index)));
+        if let Some(index) = evidence.window.first_index.map(Index::prev)
+            && evidence.restored_at(index)
+        {
+            self.restores.insert(index);
+        }
         if let Some(info) = usable().rfind(|info| !info.servers.is_empty())
-            && self.servers.as_ref().is_none_or(|known| known.index <= info.index && known.servers != info.servers)
+            && self.servers.as_ref().is_none_or(|logged| logged.index <= info.index && logged.servers != info.servers)
         {
             let servers = info.servers.clone();
             self.servers = Some(KnownServers { index: info.configuration_index, newest: true, servers });
@@ -233,13 +240,13 @@ impl LogTally {
         Holdings { bounds: log.bounds(), holes, snapshots: snapshots.into_iter().collect() }
     }
 
-    /// The newer of two signs: the keys of the last register, and the newest type in the log.
+    /// Infers which Nomad wrote the log, from the keys of the last job registration and from the newest message type.
     fn writer(&self) -> Option<LogWriter> {
         let (index, type_term, since) = self.newest_type?;
         let at_least = Some(since);
         let allows_type = |writer: &LogWriter| writer.release.before.is_none_or(|before| since < before);
         Some(match self.register {
-            Some((writer, _)) if writer.release.at_least >= at_least => writer,
+            Some((writer, _)) if writer.release.at_least.is_some_and(|version| version >= since) => writer,
             // The server can have been upgraded between a register and a type that first appears in a later term.
             Some((writer, term)) if term >= type_term && allows_type(&writer) => {
                 LogWriter { release: WriterRelease { at_least, ..writer.release }, ..writer }
@@ -250,12 +257,12 @@ impl LogTally {
     }
 }
 
-/// The Nomad that wrote the newest register; see [`crate::entry::writer`].
+/// The Nomad that wrote the newest job registration; see [`crate::entry::writer`].
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct LogWriter {
     #[serde(flatten)]
     pub release: WriterRelease,
-    /// The entry that shows it.
+    /// The entry that shows the release.
     pub index: Index,
 }
 
@@ -266,10 +273,10 @@ pub struct IndexRun {
     pub last: Index,
 }
 
-/// What `--salvage` carves: entries that are no part of the log.
+/// The counts of the entries that `--salvage` recovers, which are not part of the log.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct SalvageCount {
-    /// Bytes of a page, from a meta page or made out from the pages themselves; absent for a write-ahead log.
+    /// The size of a page in bytes, from a meta page or inferred from other pages. A write-ahead log has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub page_size: Option<u32>,
     pub entries: u64,
@@ -277,16 +284,16 @@ pub struct SalvageCount {
     pub first_index: Option<Index>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_index: Option<Index>,
-    /// The log has another term at their index.
+    /// The number of entries at whose index the log has another term.
     pub superseded: u64,
-    /// The log has other content of the same term at their index.
+    /// The number of entries at whose index the log has the same term, but other content.
     pub other_content: u64,
-    /// The log has nothing at their index.
+    /// The number of entries at whose index the log has nothing.
     pub not_in_log: u64,
 }
 
 impl SalvageCount {
-    /// Counts an entry; entries come in order of index.
+    /// Counts an entry. The entries must come in order of index.
     pub fn add(&mut self, carved: &Carved<'_>) {
         self.entries += 1;
         self.first_index.get_or_insert(carved.record.index);
@@ -304,7 +311,7 @@ pub struct SnapshotCheck {
     pub path: String,
     pub index: Index,
     pub term: Term,
-    /// Bytes of its state.
+    /// The size of the snapshot's state in bytes.
     pub size: u64,
     /// `good`, `none` if there is no checksum, or `bad`.
     pub checksum: &'static str,
@@ -320,17 +327,20 @@ impl SnapshotCheck {
             Integrity::NoChecksum => ("none", None),
             Integrity::Bad(why) => ("bad", Some(why.clone())),
         };
-        let path = info.path.clone();
-        let index = info.index;
-        let term = info.term;
-        let size = info.size;
-        SnapshotCheck { path, index, term, size, checksum, problem }
+        SnapshotCheck {
+            path: info.path.clone(),
+            index: info.index,
+            term: info.term,
+            size: info.size,
+            checksum,
+            problem,
+        }
     }
 }
 
 #[derive(Debug, Serialize)]
 pub struct ReplayReach {
-    /// Where the longest replay starts; absent if there is no state to start from.
+    /// The start of the longest replay. It is `None` if there is no state to start from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub base: Option<ReplayStart>,
     pub states: Vec<IndexRun>,
@@ -345,13 +355,13 @@ pub struct ReplayStart {
 
 impl ReplayReach {
     fn of(log: &dyn Log, tally: &LogTally, snapshots: &[SnapshotCheck]) -> Self {
-        let held = tally.holdings(log, snapshots.iter().filter(|s| s.checksum != "bad").map(|s| s.index).collect());
+        let holdings = tally.holdings(log, snapshots.iter().filter(|s| s.checksum != "bad").map(|s| s.index).collect());
         ReplayReach {
             base: tally
                 .base
-                .or_else(|| held.oldest())
+                .or_else(|| holdings.oldest())
                 .map(|base| ReplayStart { kind: base.name(), index: base.index() }),
-            states: held.reachable().into_iter().map(|(first, last)| IndexRun { first, last }).collect(),
+            states: holdings.reachable().into_iter().map(|(first, last)| IndexRun { first, last }).collect(),
         }
     }
 }
@@ -362,14 +372,14 @@ pub struct EvidenceInfo<'a> {
     schema_version: u32,
     pub path: &'a str,
     pub store: StoreKind,
-    /// Bytes of the files.
+    /// The size of the files in bytes.
     pub size: Option<u64>,
     pub first_index: Option<Index>,
     pub last_index: Option<Index>,
     pub entries: u64,
-    /// Bytes of their payloads.
+    /// The total size of the payloads.
     bytes: u64,
-    /// The whole log was read, as it always is.
+    /// This is always true, because the whole log is read.
     complete: bool,
     /// The time of the last entry that has one.
     #[serde(flatten)]
@@ -392,15 +402,15 @@ pub struct EvidenceInfo<'a> {
     pub chosen: Option<&'a Chosen>,
     pub stable: &'a Stable,
     bolt: Option<&'a BoltFacts>,
-    /// Those beside the log, by index.
+    /// The snapshots beside the log, in order of index.
     pub snapshots: Vec<SnapshotCheck>,
     pub window: ReplayReach,
     pub salvaged: Option<SalvageCount>,
-    /// Most bytes first.
+    /// The counts of each entry type, most bytes first.
     pub types: Option<Vec<TypeCount>>,
     pub largest: Option<&'a [LargeEntry]>,
     pub busiest: Option<Vec<BusyName>>,
-    /// Of the newest usable snapshot.
+    /// The contents of the newest usable snapshot.
     pub contents: Option<SnapshotContents>,
     /// Options that would show more of this log.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -416,8 +426,13 @@ impl<'a> EvidenceInfo<'a> {
         types: bool,
         names: &MessageTypes,
     ) -> Self {
-        // What is lost after the last entry has no end that is known.
-        let gap = |d: &Damage| Some(IndexRun { first: d.first?, last: d.last? }).filter(|_| d.kind == DamageKind::Gap);
+        // Damage after the last entry has no known end, so it is not listed as a gap.
+        let gap = |damage: &Damage| {
+            if damage.kind != DamageKind::Gap {
+                return None;
+            }
+            Some(IndexRun { first: damage.first?, last: damage.last? })
+        };
         let time_of = |span: &TermSpan| tally.times.get(&span.term).copied();
         let counts = || {
             let mut counts = tally.types.clone();

@@ -1,5 +1,5 @@
-//! Where two replays of one log part: the first entry after which their states differ, and each row that differs at the
-//! end, with the entry since which it does.
+//! Finds where two replays of one log diverge. It reports the first entry after which their states differ, and each row
+//! that differs at the end, with the entry since which it has differed.
 
 use std::collections::BTreeMap;
 
@@ -16,14 +16,15 @@ use crate::rows::{self, Bodies, ChangedRow, KeyedRow, LogBodies, RowError, RowId
 use crate::types::{Index, Term};
 
 /// The maximum number of entries by which one replay leads the other, so that memory does not grow with the log.
-const STRETCH: u64 = 10_000;
+const MAX_LEAD: u64 = 10_000;
 
-/// A row without its CreateIndex, which can differ too.
+/// The table, key and version of a row. It leaves out the CreateIndex, which can differ between the replays too.
 type RowName = (TableName, RowKey, u64);
 
+/// A row that differs between the two replays.
 #[derive(Debug)]
 pub struct RowApart {
-    /// The entry since which it does.
+    /// The entry since which the row has differed.
     since: EntryRef,
     /// The row in each replay.
     rows: [Option<KeyedRow>; 2],
@@ -35,9 +36,9 @@ pub struct FieldApart {
     #[serde(flatten)]
     pub id: RowId,
     pub since: EntryRef,
-    /// A JSON pointer into the row; empty for the whole row.
+    /// A JSON pointer into the row. It is empty if only one replay has the row.
     pub field: String,
-    /// `None` if the first replay does not have it.
+    /// The value in the first replay, or `None` if it has none. `b` is the value in the second replay.
     pub a: Option<RawJson>,
     pub b: Option<RawJson>,
     /// This difference, described as a change from `a` to `b`.
@@ -45,9 +46,10 @@ pub struct FieldApart {
     pub line: ChangeLine,
 }
 
+/// The differences between two replays.
 #[derive(Default)]
 pub struct Parting {
-    /// The first entry after which they differ.
+    /// The first entry after which the states differ.
     pub first: Option<EntryRef>,
     rows: BTreeMap<RowName, RowApart>,
 }
@@ -71,19 +73,19 @@ impl Parting {
         let bodies = LogBodies::of(&evidence);
         let last = replays[0].range.1;
         let mut to = replays.iter().map(|replay| replay.reached.index).min().unwrap_or_default();
-        // What a server has before its first entry is not compared.
+        // The empty state before the first entry is not compared.
         let mut with_base = to > Index(0);
         loop {
-            to = Index(to.0.saturating_add(STRETCH)).min(last);
+            to = Index(to.0.saturating_add(MAX_LEAD)).min(last);
             let mut changed = Vec::new();
             for (side, replay) in replays.iter_mut().enumerate().filter(|(_, r)| r.reached.stopped_by.is_none()) {
-                let mut gatherer = Gatherer { tables, types, with_base, changed: Vec::new() };
+                let mut collector = ChangeCollector { tables, types, with_base, changed: Vec::new() };
                 if to == last {
-                    replay.run(&mut [&mut gatherer])?;
+                    replay.run(&mut [&mut collector])?;
                 } else {
-                    replay.run_to(to, &mut [&mut gatherer])?;
+                    replay.run_to(to, &mut [&mut collector])?;
                 }
-                changed.extend(gatherer.changed.into_iter().map(|changed| (side, changed)));
+                changed.extend(collector.changed.into_iter().map(|changed| (side, changed)));
             }
             changed.sort_by_key(|(_, changed)| changed.at.index);
             // A snapshot and an entry can have the same index.
@@ -98,7 +100,7 @@ impl Parting {
         }
     }
 
-    /// Takes what one entry changed in both replays.
+    /// Compares the rows that one entry changed in either replay. Each item has the number of its replay, 0 or 1.
     fn compare(&mut self, changed: &[(usize, ChangedRows)], bodies: &dyn Bodies) -> Result<(), RowError> {
         let Some((_, ChangedRows { at, .. })) = changed.first() else { return Ok(()) };
         let mut touched = BTreeMap::new();
@@ -106,15 +108,15 @@ impl Parting {
             let Some(id) = row.id() else { continue };
             let name = (id.table, id.key.clone(), id.version);
             // A row that did not differ was the same in both.
-            let same = || RowApart { since: at.clone(), rows: [row.before.clone(), row.before.clone()] };
-            let apart = touched.entry(name).or_insert_with_key(|name| self.rows.remove(name).unwrap_or_else(same));
+            let unchanged = || RowApart { since: at.clone(), rows: [row.before.clone(), row.before.clone()] };
+            let apart = touched.entry(name).or_insert_with_key(|name| self.rows.remove(name).unwrap_or_else(unchanged));
             if let Some(now) = apart.rows.get_mut(*side) {
                 now.clone_from(&row.after);
             }
         }
         touched.retain(|_, apart| apart.rows[0] != apart.rows[1]);
         if self.first.is_none() {
-            // Rows of different origin can be printed alike.
+            // Rows that come from different entries can still have the same fields.
             for apart in touched.values() {
                 if !apart.lines(bodies, &mut Redactor::showing())?.is_empty() {
                     self.first = Some(at.clone());
@@ -126,7 +128,7 @@ impl Parting {
         Ok(())
     }
 
-    /// What differs at the end, row by row.
+    /// Returns the rows that differ at the end.
     pub fn rows(&self) -> impl Iterator<Item = &RowApart> {
         self.rows.values()
     }
@@ -144,7 +146,7 @@ impl RowApart {
         Ok(ChangeLine::of(id, a?, b?, redactor))
     }
 
-    /// The fields that differ; none if the two are printed alike.
+    /// Returns the fields that differ. There are none if the two rows differ only in where they come from.
     pub fn fields(&self, bodies: &dyn Bodies, redactor: &mut Redactor) -> Result<Vec<FieldApart>, RowError> {
         let apart = |line: ChangeLine| FieldApart {
             id: line.id.clone(),
@@ -158,7 +160,7 @@ impl RowApart {
     }
 }
 
-struct Gatherer<'t> {
+struct ChangeCollector<'t> {
     tables: &'t [TableName],
     types: &'t MessageTypes,
     /// Counts the rows of the state that the replay starts from as changed.
@@ -166,13 +168,13 @@ struct Gatherer<'t> {
     changed: Vec<ChangedRows>,
 }
 
-impl Gatherer<'_> {
+impl ChangeCollector<'_> {
     fn all(&self, state: &State) -> impl Iterator<Item = KeyedRow> {
         self.tables.iter().flat_map(|table| rows::all(*table, state))
     }
 }
 
-impl Subscriber for Gatherer<'_> {
+impl Subscriber for ChangeCollector<'_> {
     fn base(&mut self, state: &State, index: Index, term: Term) {
         if self.with_base {
             let rows = self.all(state).map(|row| ChangedRow { before: None, after: Some(row) }).collect();

@@ -1,4 +1,4 @@
-//! Every index at which a job's status or summary changed.
+//! Defines the rows of a timeline, which lists every index at which a job's status or summary changed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::replay::clock::EntryTime;
 pub use crate::replay::job_view::{JobView, changed_jobs};
 use crate::types::{ChildId, Index, JobKey, Term};
 
-/// A job as it is from an index on.
+/// The status and counts of a job after one entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TimelineRow {
     pub index: Index,
@@ -21,13 +21,13 @@ pub struct TimelineRow {
     pub entry: String,
     #[serde(flatten, serialize_with = "namespace_and_job")]
     pub job: JobKey,
-    /// `None` for a job that is gone.
+    /// This is `None` for a job that was deleted.
     #[serde(flatten, serialize_with = "view_or_deleted")]
     pub view: Option<JobView>,
 }
 
 impl TimelineRow {
-    /// A row without time and type.
+    /// Creates a row without a time and a message type.
     pub fn new(index: Index, term: Term, (job, view): (JobKey, Option<JobView>)) -> Self {
         TimelineRow { index, term, time: None, entry: String::new(), job, view }
     }
@@ -77,7 +77,7 @@ pub fn all_jobs(state: &State) -> BTreeMap<JobKey, Option<JobView>> {
     state.jobs().map(|job| (job.key.clone(), JobView::of(Some(job), summary(&job.key)))).collect()
 }
 
-/// The jobs on which two states disagree, in order, each with its view in the second; `None` if it is not there.
+/// Returns the jobs on which two states disagree, each with its view in the second state, or `None` if that lacks it.
 pub fn differing_jobs(before: &State, after: &State) -> BTreeMap<JobKey, Option<JobView>> {
     let mut jobs = all_jobs(after);
     for (key, view) in all_jobs(before) {

@@ -1,4 +1,4 @@
-//! Would the stored file give the stored job again?
+//! Checks whether the job file that Nomad has stored would produce the stored job again.
 //!
 //! Nomad keeps the file as it was typed. It does not keep the files that this one reads, nor flags such as `-namespace`
 //! and `-preserve-counts`. Snapshots and ledgers lack the request too, so the file is compared with the job itself.
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::JobSpec;
 use super::settings::Setting;
 
-/// Why a version's file cannot stand for it. The text completes "the file …".
+/// The reason why a version's file may not reproduce that version. The text completes "the file …".
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum FileFlaw {
@@ -58,7 +58,7 @@ impl JobSpec {
 }
 
 fn check_job(file: &Setting, job: &Setting) -> Checked {
-    let both = Counterparts { file, job, place: String::new() };
+    let both = Counterparts { file, job, location: String::new() };
     both.equal("namespace", "default")?;
     both.equal("region", job.get("region").text().unwrap_or_default())?;
     both.equal("consul_namespace", "")?;
@@ -70,18 +70,27 @@ fn check_job(file: &Setting, job: &Setting) -> Checked {
         Setting::Fields([("name".into(), task.get("name").clone()), ("task".into(), task.clone())].into())
     };
     let wrapped: Vec<Setting> = both.stated("task")?.iter().map(wrap).collect();
-    both.blocks("group", both.stated("group")?.iter().chain(&wrapped))?.iter().try_for_each(check_group)
+    for group in &both.blocks("group", both.stated("group")?.iter().chain(&wrapped))? {
+        check_group(group)?;
+    }
+    Ok(())
 }
 
 fn check_group(group: &Counterparts<'_>) -> Checked {
     let scaling = group.inner("scaling");
-    group
-        .equal("count", scaling.job.get("min").text().filter(|_| !scaling.file.get("min").is_unset()).unwrap_or("1"))?;
+    // A group without a count gets the minimum of its scaling block, or else 1.
+    let default_count =
+        if scaling.file.get("min").is_unset() { "1" } else { scaling.job.get("min").text().unwrap_or("1") };
+    group.equal("count", default_count)?;
     scaling.equal("enabled", "true")?;
     scaling.agree(&["min", "max"])?;
-    Counterparts { place: format!(" of Consul{}", group.place), ..group.inner("consul") }.equal("namespace", "")?;
+    Counterparts { location: format!(" of Consul{}", group.location), ..group.inner("consul") }
+        .equal("namespace", "")?;
     group.same_map("meta")?;
-    group.blocks("task", group.stated("task")?)?.iter().try_for_each(check_task)
+    for task in &group.blocks("task", group.stated("task")?)? {
+        check_task(task)?;
+    }
+    Ok(())
 }
 
 fn check_task(task: &Counterparts<'_>) -> Checked {
@@ -94,94 +103,103 @@ fn check_task(task: &Counterparts<'_>) -> Checked {
     resources.equal("secrets", "0")?;
     resources.inner("numa").equal("affinity", "none")?;
     resources.same_blocks("network", "mbits")?;
-    resources
-        .blocks("device", resources.stated("device")?)?
-        .iter()
-        .try_for_each(|device| device.equal("count", "1"))?;
-    // No flag changes the rest. But a job that arrives through the API without a file inherits that of an older version.
+    for device in &resources.blocks("device", resources.stated("device")?)? {
+        device.equal("count", "1")?;
+    }
+    // No flag changes the rest. But a job that arrives through the API without a file inherits that of an older
+    // version.
     task.agree(&["driver", "user"])?;
     task.same_blocks("template", "data")?;
     task.same_blocks("artifact", "source")?;
-    ["config", "env", "meta"].into_iter().try_for_each(|name| task.same_map(name))
+    task.same_map("config")?;
+    task.same_map("env")?;
+    task.same_map("meta")
 }
 
 /// A block of the job file, paired with the matching block of the stored job.
 struct Counterparts<'s> {
     file: &'s Setting,
     job: &'s Setting,
-    /// ` of task t of group g`
-    place: String,
+    /// The end of a message that says where the block is, such as ` of task t of group g`.
+    location: String,
 }
 
 impl<'s> Counterparts<'s> {
     fn inner(&self, name: &str) -> Self {
-        Counterparts { file: self.file.get(name), job: self.job.get(name), place: self.place.clone() }
+        Counterparts { file: self.file.get(name), job: self.job.get(name), location: self.location.clone() }
     }
 
     fn named(&self, name: &str) -> String {
-        format!("`{name}`{}", self.place)
+        format!("`{name}`{}", self.location)
     }
 
     fn require(&self, name: &str, is_same: bool) -> Checked {
         if is_same { Ok(()) } else { Err(FileFlaw::Differs(self.named(name))) }
     }
 
+    /// Returns the values that the file gives for a name. It fails if only Nomad can compute them.
     fn stated(&self, name: &str) -> Result<&'s [Setting], FileFlaw> {
         self.file.get(name).items().ok_or_else(|| FileFlaw::Computes(self.named(name)))
     }
 
-    /// For a value that a flag or a later request can override: it must be known.
+    /// Checks a value that a flag or a later request can override. The file's value must be known and equal.
     fn equal(&self, name: &str, default: &str) -> Checked {
         self.stated(name)?;
         let default = Setting::Text(default.to_owned());
         self.require(name, self.file.get(name).or(&default) == self.job.get(name).or(&default))
     }
 
-    /// For values that only have to match if the file plainly states them.
+    /// Checks values that only have to match if the file states them plainly.
     fn agree(&self, names: &[&str]) -> Checked {
-        let mut stated = names.iter().filter(|name| !self.file.get(name).is_unset());
-        stated.try_for_each(|name| self.require(name, can_be(self.file.get(name), self.job.get(name))))
+        for name in names.iter().filter(|name| !self.file.get(name).is_unset()) {
+            self.require(name, may_be_equal(self.file.get(name), self.job.get(name)))?;
+        }
+        Ok(())
     }
 
     fn same_map(&self, name: &str) -> Checked {
         let Some(file) = self.file.get(name).fields() else { return Ok(()) };
         let file: BTreeMap<_, _> = file.collect();
         let job: BTreeMap<_, _> = self.job.get(name).fields().into_iter().flatten().collect();
-        let is_in_job =
-            |(key, value): (&&String, &&Setting)| job.get(key).map_or(value.text().is_none(), |job| can_be(value, job));
+        let is_in_job = |(key, value): (&&String, &&Setting)| {
+            job.get(key).map_or(value.text().is_none(), |job| may_be_equal(value, job))
+        };
         self.require(name, file.iter().all(is_in_job) && job.keys().all(|key| file.contains_key(key)))
     }
 
     /// Compares blocks without a name by their number and their main field.
     fn same_blocks(&self, kind: &str, field: &str) -> Checked {
         let Some((file, job)) = self.file.get(kind).items().zip(self.job.get(kind).items()) else { return Ok(()) };
-        let agree = |(file, job): (&Setting, &Setting)| can_be(file.get(field), job.get(field));
+        let agree = |(file, job): (&Setting, &Setting)| may_be_equal(file.get(field), job.get(field));
         self.require(kind, file.len() == job.len() && file.iter().zip(job).all(agree))
     }
 
     /// Pairs blocks by their names.
     fn blocks(&self, kind: &str, stated: impl IntoIterator<Item = &'s Setting>) -> Result<Vec<Self>, FileFlaw> {
-        let mut left: Vec<&Setting> = self.job.get(kind).items().unwrap_or_default().iter().collect();
+        let mut unpaired: Vec<&Setting> = self.job.get(kind).items().unwrap_or_default().iter().collect();
         let mut pairs = Vec::new();
         for file in stated {
             let name = file.get("name").text().ok_or_else(|| FileFlaw::Computes(self.named(kind)))?;
-            let at = left.iter().position(|job| job.get("name").text() == Some(name));
-            let job = left.remove(at.ok_or_else(|| FileFlaw::Differs(self.named(kind)))?);
-            pairs.push(Counterparts { file, job, place: format!(" of {kind} {name}{}", self.place) });
+            let at = unpaired.iter().position(|job| job.get("name").text() == Some(name));
+            let job = unpaired.remove(at.ok_or_else(|| FileFlaw::Differs(self.named(kind)))?);
+            pairs.push(Counterparts { file, job, location: format!(" of {kind} {name}{}", self.location) });
         }
         // The server adds the proxies of Consul's service mesh, each with a kind.
-        self.require(kind, left.iter().all(|task| !task.get("kind").is_unset()))?;
+        self.require(kind, unpaired.iter().all(|task| !task.get("kind").is_unset()))?;
         Ok(pairs)
     }
 }
 
-/// False if the values plainly differ. Parsers indent heredocs and undo `$${` and `%%{` differently, so that is ignored.
-fn can_be(file: &Setting, job: &Setting) -> bool {
-    let counts = |c: &char| !c.is_whitespace() && !"$%".contains(*c);
+/// False if the values plainly differ. Parsers indent heredocs and undo `$${` and `%%{` differently, so that is
+/// ignored.
+fn may_be_equal(file: &Setting, job: &Setting) -> bool {
+    let is_significant = |c: &char| !c.is_whitespace() && !"$%".contains(*c);
     match (file, job) {
-        (Setting::Text(file), Setting::Text(job)) => file.chars().filter(counts).eq(job.chars().filter(counts)),
+        (Setting::Text(file), Setting::Text(job)) => {
+            file.chars().filter(is_significant).eq(job.chars().filter(is_significant))
+        }
         (Setting::List(file), Setting::List(job)) => {
-            file.len() == job.len() && file.iter().zip(job).all(|(file, job)| can_be(file, job))
+            file.len() == job.len() && file.iter().zip(job).all(|(file, job)| may_be_equal(file, job))
         }
         _ => true,
     }

@@ -14,16 +14,14 @@ use crate::error::Error;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
 /// File systems allow 255 bytes, including the number and the extension.
-const LONGEST_NAME: usize = 200;
+const MAX_NAME_BYTES: usize = 200;
 
 /// Returns the path of each job. If one of them exists already, nothing is written.
 pub fn write_jobs(jobs: &[RunnableJob], root: &Path) -> Result<Vec<PathBuf>, Error> {
     let mut taken = HashSet::new();
     let paths: Vec<_> = jobs.iter().map(|job| root.join(relative_path(job, &mut taken))).collect();
     for path in &paths {
-        // A link could lead the secrets out of the folder.
-        let folder = path.parent().filter(|folder| folder.symlink_metadata().is_ok_and(|found| !found.is_dir()));
-        if let Some(existing) = folder.or(path.symlink_metadata().is_ok().then_some(path)) {
+        if let Some(existing) = obstacle(path) {
             let existing = existing.display();
             return Err(Error::Usage(format!(
                 "{existing} already exists, so nothing was written; name another folder"
@@ -35,6 +33,17 @@ pub fn write_jobs(jobs: &[RunnableJob], root: &Path) -> Result<Vec<PathBuf>, Err
             .map_err(|error| Error::Room(format!("cannot write {}: {error}", path.display()).into()))?;
     }
     Ok(paths)
+}
+
+/// Returns the file if it exists already, or its folder if that is not a real directory.
+fn obstacle(path: &Path) -> Option<&Path> {
+    // A link could lead the secrets out of the folder.
+    if let Some(folder) = path.parent()
+        && folder.symlink_metadata().is_ok_and(|metadata| !metadata.is_dir())
+    {
+        return Some(folder);
+    }
+    path.symlink_metadata().is_ok().then_some(path)
 }
 
 /// Numbers the names that collide after shortening, or on a file system that ignores case.
@@ -50,11 +59,11 @@ fn relative_path(runnable: &RunnableJob, taken: &mut HashSet<String>) -> String 
     stem + if runnable.is_json { ".json" } else { ".nomad.hcl" }
 }
 
-/// One path component that is not hidden and does not look like an option.
+/// Escapes a name as one path component that is not hidden and does not look like an option.
 fn file_name(name: &str) -> String {
     let (first, rest) = name.split_at(usize::from(name.starts_with(['.', '-'])));
     let mut name = format!("{}{}", utf8_percent_encode(first, NON_ALPHANUMERIC), utf8_percent_encode(rest, ESCAPED));
-    name.truncate(LONGEST_NAME);
+    name.truncate(MAX_NAME_BYTES);
     if name.is_empty() { "%".into() } else { name }
 }
 
@@ -64,7 +73,7 @@ fn write(path: &Path, source: &str) -> io::Result<()> {
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
     builder.recursive(true).create(folder)?;
-    // A temporary file is private from the start, and a full disk leaves no half of a job.
+    // A temporary file is private from the start, and a full disk leaves no partial job file.
     let mut file = NamedTempFile::new_in(folder)?;
     file.write_all(source.as_bytes())?;
     file.persist_noclobber(path)?;

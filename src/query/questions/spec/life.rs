@@ -1,4 +1,5 @@
-//! The versions of a job from its registration to its removal, and the specification of each.
+//! Holds the versions of a job during one *life*, from its registration to its removal, and builds the specification of
+//! each. A *revision* is a version as the evidence shows it, whose number can be unknown.
 
 use std::sync::Arc;
 
@@ -13,14 +14,15 @@ use crate::replay::clock::EntryTime;
 use crate::rows::{Bodies, Row, RowError, StateRow, canonical};
 use crate::types::{Index, JobKey};
 
-/// A gap or a restore also ends a life: the job after it may be another one.
+/// The revisions of a job from its registration to its removal. A gap or a restore also ends a life, because the job
+/// after it may be another one.
 pub(super) struct Life {
     pub key: JobKey,
     /// Every entry from this one to the end of the life was read.
     pub seen_from: Index,
     /// The job is known not to have existed before the first revision.
     pub is_new: bool,
-    /// In order of index.
+    /// The revisions in order of index.
     pub revisions: Vec<Revision>,
     /// The revision in the job's row. Marking an older version as stable puts that one there.
     pub current: Option<Index>,
@@ -43,7 +45,7 @@ pub(super) enum EndKind {
 }
 
 pub(super) struct Revision {
-    /// Its JobModifyIndex.
+    /// The JobModifyIndex of the revision.
     pub index: Index,
     pub version: Option<u64>,
     pub content: JobContent,
@@ -51,16 +53,17 @@ pub(super) struct Revision {
 }
 
 pub(super) enum JobContent {
+    /// The job as a state has it.
     Stored(Arc<Job>),
     /// The stored job, as a plan carries it.
     Planned(Origin),
     /// The job in a request.
     Sent(Origin, Preserved),
-    /// A copy of the revision before it.
+    /// A stop, which copies the previous revision.
     Stopped,
 }
 
-/// What the state machine took over from the revision before.
+/// The fields that the state machine took over from the previous revision.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Preserved {
     pub counts: bool,
@@ -78,7 +81,7 @@ impl JobContent {
 }
 
 impl Revision {
-    /// False if their numbers show that versions between the two are missing.
+    /// Returns false if the version numbers show that versions between the two revisions are missing.
     pub fn can_follow(&self, before: &Revision) -> bool {
         self.version.zip(before.version).is_none_or(|(this, before)| this <= before.saturating_add(1))
     }
@@ -86,7 +89,7 @@ impl Revision {
 
 struct BuiltJob {
     row: Row,
-    /// False if it took counts or resources from an unknown version.
+    /// False if the job took counts or resources from an unknown version.
     is_exact: bool,
 }
 
@@ -99,15 +102,15 @@ impl Life {
     /// Adds a revision, or replaces the one of the same entry.
     pub fn put(&mut self, revision: Revision) {
         match self.revision(revision.index) {
-            Some(known) => *known = Revision { file: known.file.or(revision.file), ..revision },
+            Some(existing) => *existing = Revision { file: existing.file.or(revision.file), ..revision },
             None => {
-                let at = self.revisions.partition_point(|known| known.index < revision.index);
+                let at = self.revisions.partition_point(|existing| existing.index < revision.index);
                 self.revisions.insert(at, revision);
             }
         }
     }
 
-    /// Counts backwards and forwards from the revisions whose numbers are known.
+    /// Fills in missing version numbers, by counting backwards and forwards from those that are known.
     pub fn number(&mut self) {
         fn count<'r>(revisions: impl Iterator<Item = &'r mut Revision>, step: i64) {
             let mut next = None;
@@ -122,7 +125,8 @@ impl Life {
         count(self.revisions.iter_mut().filter(is_seen), 1);
     }
 
-    /// The specification of the revision at this position. `None` for a stop of a job that no evidence shows.
+    /// Builds the specification of the revision at this position. It is `None` for the stop of a job that no evidence
+    /// shows.
     pub fn spec(&self, at: usize, bodies: &dyn Bodies) -> Result<Option<FoundSpec>, RowError> {
         let (Some(asked), Some(mut job)) = (self.revisions.get(at), self.build(at, bodies)?) else { return Ok(None) };
         // A stop copies the version before it, and switches its scaling off.
@@ -132,7 +136,10 @@ impl Life {
                 break;
             }
             match self.build(at, bodies)? {
-                Some(before) if as_stopped(&before.row) == as_stopped(&job.row) => (revision, job) = (earlier, before),
+                Some(before) if as_stopped(&before.row) == as_stopped(&job.row) => {
+                    revision = earlier;
+                    job = before;
+                }
                 _ => break,
             }
         }
@@ -144,13 +151,16 @@ impl Life {
         let mut row = submitted(job.row);
         let file = revision.file.map(|file| self.file(revision, file, &row, bodies)).transpose()?;
         if was_child {
-            // The server looks after its children; what is submitted becomes a job of its own.
+            // Only the server creates children, so a submitted copy has to be a job of its own.
             let id = self.key.id.replace('/', "-");
             row.set("ID", &*id);
             row.set("Name", id);
             row = without(row, "ParameterizedJob Periodic");
         }
-        let mut caveats: Vec<_> = (!job.is_exact).then_some(SpecCaveat::PreservedUnknown).into_iter().collect();
+        let mut caveats = Vec::new();
+        if !job.is_exact {
+            caveats.push(SpecCaveat::PreservedUnknown);
+        }
         if let JobContent::Planned(Origin { source: Source::Entry(plan), .. }) = revision.content
             && revision.index < self.seen_from
         {
@@ -167,6 +177,7 @@ impl Life {
         Ok(Some(FoundSpec { spec, index: asked.index, version: asked.version, caveats }))
     }
 
+    /// Builds the job at this position, starting from the last revision that does not depend on its predecessor.
     fn build(&self, at: usize, bodies: &dyn Bodies) -> Result<Option<BuiltJob>, RowError> {
         let revisions = self.revisions.get(..=at).unwrap_or_default();
         let is_chained = |before: &Revision, next: &Revision| next.content.needs_previous() && next.can_follow(before);
@@ -212,7 +223,8 @@ impl Life {
         })
     }
 
-    /// The oldest job with this file. Nomad copies a file to later versions when a job is scaled, reverted or stopped.
+    /// Returns the oldest job with this file. Nomad copies a file to later versions when a job is scaled, reverted or
+    /// stopped.
     fn first_made_from(&self, file: &Row, bodies: &dyn Bodies) -> Result<Option<Row>, RowError> {
         for (at, revision) in self.revisions.iter().enumerate() {
             let Some(origin) = revision.file else { continue };
@@ -235,7 +247,10 @@ impl Preserved {
             if self.counts {
                 group.set("Count", old["Count"].clone());
             }
-            for task in group.list_mut("Tasks").iter_mut().filter(|_| self.resources) {
+            if !self.resources {
+                continue;
+            }
+            for task in group.list_mut("Tasks") {
                 if let Some(old) = namesake(old.list("Tasks"), task) {
                     task.set("Resources", old["Resources"].clone());
                 }

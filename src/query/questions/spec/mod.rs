@@ -31,7 +31,8 @@ use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::{Bodies, LogBodies, RowError};
 use crate::types::{Index, JobKey, Term};
 
-/// Keeps every version of one job and its files, also those that a purge, a restore or their number removed.
+/// Keeps every version of one job and its files, including those that a purge, a restore or Nomad's limit on versions
+/// has removed.
 pub struct SpecKeeper {
     key: JobKey,
     pasts: JobPasts,
@@ -41,12 +42,12 @@ pub struct SpecKeeper {
 /// One version of a job, ready to be submitted again.
 pub struct JobSpec {
     pub version: u64,
-    /// The entry that purged the job, unless it exists.
+    /// The entry that purged the job, and its time. It is `None` if the job still exists.
     pub purged: Option<(Index, Option<EntryTime>)>,
     /// The JSON that `nomad job run -json` takes.
     pub json: Vec<u8>,
     pub file: Option<JobFile>,
-    /// The job holds what other commands hide.
+    /// True if the job contains secrets, which other commands hide.
     pub has_secrets: bool,
     /// The job was a child, and got a name of its own.
     pub was_child: bool,
@@ -69,7 +70,8 @@ pub struct FoundSpec {
     pub spec: JobSpec,
     /// The entry that made this version.
     pub index: Index,
-    /// The state machine numbers versions, so an entry without a state may not show the number. `spec.version` is then 0.
+    /// The state machine numbers versions, so an entry without a state may not show the number. `spec.version` is then
+    /// 0.
     pub version: Option<u64>,
     pub caveats: Vec<SpecCaveat>,
 }
@@ -82,9 +84,9 @@ pub enum SpecCaveat {
     GoneBy(Index),
     /// The job can have changed in a gap or a restore that ends at this index.
     BeforeGap(Index),
-    /// The register is not in the log. This is the copy in the scheduler's plan at this index.
+    /// The registration is not in the log, so the job was taken from the scheduler's plan at this index.
     FromPlan(Index),
-    /// The register kept counts or resources of a version that is not in the evidence.
+    /// The registration preserved counts or resources of a version that is not in the evidence.
     PreservedUnknown,
 }
 
@@ -93,7 +95,8 @@ impl SpecKeeper {
         SpecKeeper { pasts: JobPasts::of(key.clone()), key, has_base: false }
     }
 
-    /// The wanted version, or the newest, at the state that the replay has come to. `None` if there is no such version.
+    /// Returns the wanted version, or the newest, at the state that the replay has reached. It is `None` if there is no
+    /// such version.
     pub fn spec(
         mut self,
         version: Option<u64>,
@@ -124,7 +127,9 @@ pub fn in_older_snapshot(key: &JobKey, version: Option<u64>, replay: &Replay) ->
         let mut pasts = JobPasts::default();
         pasts.keep_stored(key, replay.again(Some(index))?.0.state());
         if let Some(mut found) = pasts.find(key, version, None, &LogBodies::of(&replay.evidence))? {
-            found.caveats.extend(version.is_none().then_some(SpecCaveat::BeforeGap(first.prev())));
+            if version.is_none() {
+                found.caveats.push(SpecCaveat::BeforeGap(first.prev()));
+            }
             return Ok(Some(found));
         }
     }

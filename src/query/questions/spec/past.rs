@@ -1,4 +1,5 @@
-//! Collects the versions of jobs from states, and from entries that have no state.
+//! Collects the versions of jobs from states, and from entries that have no state. The versions are grouped into
+//! *lives*, each of which lasts from a registration to a purge, a restore or a gap in the log.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use crate::replay::clock::EntryTime;
 use crate::rows::{Bodies, RowError};
 use crate::types::{Index, JobKey};
 
-/// By default, of all jobs except children.
+/// The lives of the job `only`, or by default of all jobs except children.
 #[derive(Default)]
 pub(crate) struct JobPasts {
     only: Option<JobKey>,
@@ -31,7 +32,7 @@ impl JobPasts {
         JobPasts { only: Some(key), ..JobPasts::default() }
     }
 
-    /// Takes the entries without a state, all of them and in order.
+    /// Reads an entry that has no state. It must be called for all such entries, in order.
     pub(crate) fn unreplayed(&mut self, record: &Record<'_>) {
         let index = record.index;
         if self.last.replace(index) != Some(index.prev()) {
@@ -63,13 +64,14 @@ impl JobPasts {
         }
     }
 
-    /// Takes the state after those entries. It numbers their versions, and shows which of them Nomad refused.
+    /// Reads the state that follows the unreplayed entries. It numbers their versions, and shows which of them Nomad
+    /// refused.
     pub(crate) fn snapshot(&mut self, state: &State, index: Index) {
         if self.last.replace(index) != Some(index) {
             self.gap(index);
             self.seen_from = index;
         } else if state.cluster_id().is_none() && state.table_indexes().get("jobs").is_none() {
-            // A log without snapshots ends in an empty stand-in, which refutes nothing.
+            // A log without snapshots ends in an empty placeholder state, which proves nothing.
             return;
         }
         let keys: Vec<JobKey> = self.lives.keys().chain(&self.only).cloned().collect();
@@ -85,7 +87,7 @@ impl JobPasts {
         }
     }
 
-    /// Every version of the jobs that the entries name, but for those that cannot be read.
+    /// Returns every version of the jobs that the entries name, except those that cannot be read.
     pub(crate) fn into_specs(self, bodies: &dyn Bodies) -> impl Iterator<Item = (JobKey, FoundSpec)> {
         self.lives.into_values().flatten().flat_map(move |mut life| {
             life.number();
@@ -122,6 +124,7 @@ impl JobPasts {
         }
     }
 
+    /// Finds the wanted version, or the newest, as of the entry `until`. Later lives are searched first.
     pub(super) fn find(
         &mut self,
         key: &JobKey,
@@ -141,16 +144,19 @@ impl JobPasts {
                     revisions.iter().rposition(|revision| life.current.is_none_or(|index| index == revision.index))
                 }
                 // A tagged version outlives the ones after it, so the last known one need not be the one that ran.
-                (None, Some(next)) => revisions
-                    .last()
-                    .filter(|last| last.index >= life.seen_from || next.can_follow(last))
-                    .map(|_| count - 1),
+                (None, Some(next)) => match revisions.last() {
+                    Some(last) if last.index >= life.seen_from || next.can_follow(last) => Some(count - 1),
+                    _ => None,
+                },
             };
             let Some(mut found) = at.map(|at| life.spec(at, bodies)).transpose()?.flatten() else {
                 is_replaced |= version.is_some() && count > 0;
                 continue;
             };
-            if let Some(LifeEnd { index, kind }) = life.end.filter(|end| is_in_range(end.index) && !is_replaced) {
+            if let Some(LifeEnd { index, kind }) = life.end
+                && is_in_range(index)
+                && !is_replaced
+            {
                 match kind {
                     EndKind::Purged(time) => found.spec.purged = Some((index, time)),
                     EndKind::Restored => found.caveats.push(SpecCaveat::RemovedByRestore(index)),
@@ -163,7 +169,7 @@ impl JobPasts {
         Ok(None)
     }
 
-    /// The job's present life, or a new one.
+    /// Returns the job's present life, and starts a new one if the last has ended.
     fn life(&mut self, key: &JobKey) -> &mut Life {
         let seen_from = self.seen_from;
         let lives = self.lives.entry(key.clone()).or_default();
@@ -175,7 +181,7 @@ impl JobPasts {
         &mut lives[last]
     }
 
-    /// Entries up to `index` are missing, or a backup was restored there.
+    /// Ends all lives, because entries up to `index` are missing or a backup was restored there.
     fn gap(&mut self, index: Index) {
         for life in self.lives.values_mut().filter_map(|lives| lives.last_mut()) {
             life.end.get_or_insert(LifeEnd { index, kind: EndKind::Gap });
@@ -184,12 +190,17 @@ impl JobPasts {
 
     fn wanted(&self, job: &JobBody<'_>) -> Option<JobKey> {
         let key = JobKey::canonical(&job.namespace, &job.id);
-        self.only.as_ref().map_or(job.parent_id.is_empty(), |only| *only == key).then_some(key)
+        let is_wanted = match &self.only {
+            Some(only) => *only == key,
+            None => job.parent_id.is_empty(),
+        };
+        is_wanted.then_some(key)
     }
 
-    /// Without a `request`, a failed deployment reverts the job.
+    /// Adds the revision that an entry submits. `request` is `None` if a failed deployment reverts the job.
     fn register(&mut self, job: Option<&JobBody<'_>>, request: Option<&JobRegister<'_>>, record: &Record<'_>) {
-        let Some((job, key)) = job.and_then(|job| Some((job, self.wanted(job)?))) else { return };
+        let Some(job) = job else { return };
+        let Some(key) = self.wanted(job) else { return };
         let origin = |offset| Origin { source: Source::Entry(record.index), offset };
         let life = self.life(&key);
         let mut file = request.and_then(|request| request.submission.0).map(origin);
@@ -222,21 +233,26 @@ impl JobPasts {
 
     /// A plan carries the job as it was stored, with its number. It can arrive after the purge of that job.
     fn planned(&mut self, job: &JobBody<'_>, plan: Index) {
-        let Some(key) = self.wanted(job).filter(|_| !job.groups.is_empty() && job.job_modify_index > 0) else { return };
+        if job.groups.is_empty() || job.job_modify_index == 0 {
+            return;
+        }
+        let Some(key) = self.wanted(job) else { return };
         let index = Index(job.job_modify_index);
         let seen_from = self.seen_from;
+        // This starts a life if the job has none.
         self.life(&key);
         let mut lives = self.lives.get_mut(&key).into_iter().flatten().filter(|life| life.seen_from == seen_from);
         let Some(life) = lives.find(|life| life.end.is_none_or(|end| index < end.index)) else { return };
         let content = JobContent::Planned(Origin { source: Source::Entry(plan), offset: job.at });
         match life.revision(index) {
-            Some(known) if !known.content.needs_previous() => known.version = Some(job.version),
+            Some(revision) if !revision.content.needs_previous() => revision.version = Some(job.version),
             _ => life.put(Revision { index, version: Some(job.version), content, file: None }),
         }
     }
 }
 
-/// Before 1.11.0, which also brought this key, the leader put preserved counts into the request (docs/nomad/fsm.md 2.1).
+/// Returns true if the state machine has to preserve the counts. Before 1.11.0, which also introduced the key
+/// `PreserveResources`, the leader put them into the request (docs/nomad/fsm.md 2.1).
 fn leaves_counts_to_fsm(register: &Record<'_>) -> bool {
     let mut has_key = false;
     let read = Reader::at(register.data, 1).fields(|key, value| {
@@ -248,7 +264,10 @@ fn leaves_counts_to_fsm(register: &Record<'_>) -> bool {
 
 /// Removes the revisions that `state` would have if Nomad had accepted them.
 fn drop_refused(life: &mut Life, state: &State) {
-    let Some(job) = state.job(&life.key) else { return life.revisions.clear() };
+    let Some(job) = state.job(&life.key) else {
+        life.revisions.clear();
+        return;
+    };
     let stored: Vec<_> =
         state.versions(&fold(&life.key)).iter().filter(|row| row.key == job.key).chain([job]).collect();
     life.revisions.retain(|revision| {
@@ -256,6 +275,7 @@ fn drop_refused(life: &mut Life, state: &State) {
         let before = rows().filter(|(index, _)| *index <= revision.index).max();
         let after = rows().filter(|(index, _)| *index >= revision.index).min();
         match (before, after) {
+            // No version fits between two stored ones with consecutive numbers.
             (Some((_, before)), Some((_, after))) => before.checked_add(1) != Some(after),
             (None, Some(_)) => revision.index >= job.indexes.create,
             (_, None) => false,

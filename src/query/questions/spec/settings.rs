@@ -15,29 +15,30 @@ use serde_json::Value;
 
 use super::FileFlaw;
 
+/// A value or a block in a job file.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Setting {
     Unset,
-    /// Only Nomad can compute it.
+    /// A value that only Nomad can compute.
     Unknown,
-    /// Also numbers and booleans, since HCL converts between the three.
+    /// A string, number or boolean. HCL converts between the three.
     Text(String),
-    /// Also the blocks of one kind.
+    /// A list, or all blocks of one kind.
     List(Vec<Setting>),
     Fields(BTreeMap<String, Setting>),
 }
 
 impl Setting {
-    /// The job in JSON for the API, with or without `Job` around it.
+    /// Reads a job in the JSON of the API, with or without the key `Job` around it.
     pub fn of_json(json: &[u8]) -> Result<Self, FileFlaw> {
         let document = Setting::from(serde_json::from_slice::<Value>(json).map_err(|_| FileFlaw::Unreadable)?);
         Ok(document.get("job").or(&document).clone())
     }
 
-    /// The job in a file that needs nothing but itself.
+    /// Reads a job in HCL. It fails if the file needs variables or other files.
     pub fn of_hcl(source: &str) -> Result<Self, FileFlaw> {
         let body = hcl::edit::parser::parse_body(source).map_err(|_| FileFlaw::Unreadable)?;
-        let mut calls = OutsideCall(None);
+        let mut calls = ImpureCall(None);
         calls.visit_body(&body);
         if let Some(flaw) = calls.0 {
             return Err(flaw);
@@ -47,7 +48,7 @@ impl Setting {
         Ok(Evaluator::of(&body)?.block(job))
     }
 
-    /// A field by its name in HCL. `node_pool` also finds the API's `NodePool`.
+    /// Returns a field by its name in HCL. `node_pool` also finds the API's `NodePool`.
     pub fn get(&self, name: &str) -> &Setting {
         let api_name = match name {
             "group" => "TaskGroups",
@@ -68,20 +69,20 @@ impl Setting {
         field.map_or(&Setting::Unset, |(_, value)| value)
     }
 
-    /// The fields of a map or of blocks; `None` if they are unknown.
+    /// Returns the fields of a map or of blocks, or `None` if they are unknown.
     pub fn fields(&self) -> Option<impl Iterator<Item = (&String, &Setting)>> {
         let maps =
             self.items()?.iter().filter_map(|item| if let Setting::Fields(map) = item { Some(map) } else { None });
         Some(maps.flatten().filter(|(_, value)| **value != Setting::Unset))
     }
 
-    /// `None` if they are unknown.
+    /// Returns the items of a list, or `None` if they are unknown. A single value counts as a list of one.
     pub fn items(&self) -> Option<&[Setting]> {
         match self {
             Setting::Unknown => None,
             Setting::Unset => Some(&[]),
             Setting::List(items) => Some(items),
-            one => Some(slice::from_ref(one)),
+            single => Some(slice::from_ref(single)),
         }
     }
 
@@ -111,9 +112,9 @@ impl From<Value> for Setting {
 }
 
 /// The first call of a function whose result depends on more than its arguments.
-struct OutsideCall(Option<FileFlaw>);
+struct ImpureCall(Option<FileFlaw>);
 
-impl Visit for OutsideCall {
+impl Visit for ImpureCall {
     fn visit_func_call(&mut self, call: &FuncCall) {
         let name = call.name.name.as_str();
         if name.starts_with("file") || ["templatefile", "abspath", "pathexpand"].contains(&name) {
@@ -130,12 +131,12 @@ impl Visit for OutsideCall {
 struct Evaluator<'b> {
     variables: BTreeMap<&'b str, &'b Expression>,
     locals: BTreeMap<&'b str, &'b Expression>,
-    /// The bytes of values that may still be made: locals can double a text at each step.
+    /// The number of bytes that new values may still take. Locals can double a text at each step.
     budget: Cell<usize>,
 }
 
 const BUDGET: usize = 16 << 20;
-const DEEPEST: usize = 32;
+const MAX_DEPTH: usize = 32;
 
 impl<'b> Evaluator<'b> {
     fn of(file: &'b Body) -> Result<Self, FileFlaw> {
@@ -176,7 +177,7 @@ impl<'b> Evaluator<'b> {
     }
 
     fn value(&self, expression: &Expression, depth: usize) -> Setting {
-        if depth > DEEPEST || self.budget.get() == 0 {
+        if depth > MAX_DEPTH || self.budget.get() == 0 {
             return Setting::Unknown;
         }
         let value = self.compute(expression, depth + 1).unwrap_or(Setting::Unknown);

@@ -7,7 +7,7 @@ use crate::cluster::model::fields::JobLevel;
 use crate::fsm::row::is_on_every_node;
 use crate::rows::Row;
 
-/// The row of a job as the API takes it.
+/// Converts the row of a job to the form that the API accepts.
 pub(super) fn submitted(row: Row) -> Row {
     // Servers keep two fields of a job's own update block, which pace a system job. The rest is in its groups.
     let pace = ["MaxParallel", "Stagger"].map(|key| (key, row["Update"].int(key)));
@@ -22,14 +22,14 @@ pub(super) fn submitted(row: Row) -> Row {
     for group in job.list_mut("TaskGroups") {
         prepare_for_submission(group);
         if is_system {
-            // Servers write an empty one into sysbatch jobs, and refuse to take it back.
+            // Servers write an empty reschedule policy into sysbatch jobs, but refuse it in a submitted job.
             *group = without(take(group), "ReschedulePolicy");
         }
     }
     job
 }
 
-/// Leaves out these fields, and at any depth those that are null.
+/// Removes the fields in `keys`, which are separated by spaces, and all null fields at any depth.
 pub(super) fn without(value: Row, keys: &str) -> Row {
     match value {
         Row::Object(fields) => {
@@ -43,8 +43,8 @@ pub(super) fn without(value: Row, keys: &str) -> Row {
     }
 }
 
-/// The file with empty quotes where it sets the tokens of its submitter. An environment can have a key of the same name,
-/// but further inside.
+/// Empties the quotes in which a job file sets the tokens of its submitter. A task's environment can have a key of the
+/// same name, but it is nested more deeply and stays.
 pub(super) fn without_tokens(source: &str) -> String {
     const TOKENS: &[&str] = &["vault_token", "consul_token", "VaultToken", "ConsulToken"];
     let mut kept = String::with_capacity(source.len());

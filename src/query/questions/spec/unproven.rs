@@ -1,4 +1,4 @@
-//! Finds out whether a specification rests on an entry that the cluster may not have committed.
+//! Finds out whether a specification depends on an entry that the cluster may not have committed.
 
 use std::ops::RangeInclusive;
 
@@ -15,7 +15,7 @@ pub struct UnprovenEntries {
 }
 
 impl UnprovenEntries {
-    /// For a replay that has not run yet.
+    /// Finds the unproven entries of a replay that has not run yet.
     pub fn of(key: &JobKey, replay: &Replay) -> Self {
         let state = replay.state();
         let versions = state.versions(&fold(key)).iter().filter(|job| job.key == *key).chain(state.job(key));
@@ -23,12 +23,14 @@ impl UnprovenEntries {
         UnprovenEntries { ranges: committed::unproven_before_gaps(&replay.evidence), confirmed }
     }
 
-    /// The unproven entry that made this version, or that removed the job.
+    /// Returns the unproven entry that made this version, or that removed the job.
     pub fn behind(&self, found: &FoundSpec) -> Option<Index> {
         // A scheduler plans only for committed jobs.
         let is_planned = found.caveats.iter().any(|caveat| matches!(caveat, SpecCaveat::FromPlan(_)));
-        let made = Some(found.index).filter(|index| !is_planned && !self.confirmed.contains(index));
-        let mut entries = made.into_iter().chain(found.spec.purged.map(|(index, _)| index));
-        entries.find(|index| self.ranges.iter().any(|range| range.contains(index)))
+        let is_unproven = |index: &Index| self.ranges.iter().any(|range| range.contains(index));
+        if !is_planned && !self.confirmed.contains(&found.index) && is_unproven(&found.index) {
+            return Some(found.index);
+        }
+        found.spec.purged.map(|(index, _)| index).filter(is_unproven)
     }
 }
