@@ -1,35 +1,46 @@
-//! From traces to batches, and from batches to restarts (docs/nomad/fsm.md 7).
+//! Sorts the traces of a job into batches, and the batches into runs (docs/nomad/fsm.md 7).
+//!
+//! A *trace* is a signal, which restarts a task in place, or a stop of an allocation. A *batch* has the traces of the
+//! requests that `nomad job restart` sent together. A *run* is a series of batches that can come from one such command.
 
 use super::clock::{Clocks, SECOND};
 use super::rings::Signal;
 use super::stops::Stop;
 use super::{Batch, Member, Moment};
 
-/// Calls of one batch are sent at the same time and come in within this; also how far apart times of two nodes may be
-/// when their clocks had to be corrected.
+/// The requests of one batch arrive within this time. It is also the tolerance between two nodes whose clocks had to
+/// be corrected.
 pub(super) const TOGETHER: i64 = SECOND;
 
-/// Calls that follow each other so soon were sent together, even if the first one has done its work already: a restart
-/// in place takes some hundredths of a second, a replacement seconds.
-const AT_ONCE: (i64, i64) = (SECOND / 20, SECOND / 4);
+/// Signals that follow each other this closely were sent together, even if the first one has already done its work. A
+/// restart in place takes some hundredths of a second.
+const SIGNALS_AT_ONCE: i64 = SECOND / 20;
+
+/// Stops that follow each other this closely were sent together. A replacement takes seconds.
+const STOPS_AT_ONCE: i64 = SECOND / 4;
 
 /// The longest wait between two batches that are believed to be of one restart.
 pub(super) const LONGEST_WAIT: i64 = 3600 * SECOND;
 
-/// The traces of a job that no record claims, as runs of batches.
+/// The runs of those traces of a job that belong neither to `nomad-restart` nor to an entry of the early design.
 pub(super) struct TracedRuns {
     pub signaled: Vec<Vec<Batch>>,
     /// True if clocks had to be corrected for the signals.
     pub rough: bool,
     pub stopped: Vec<Vec<Batch>>,
-    /// The stops that somebody else sent while a batch was on its way down.
+    /// The stops that somebody else sent while the allocations of a batch were shutting down.
     pub apart: Vec<Batch>,
 }
 
 impl TracedRuns {
     pub fn new(signals: &[Signal], stops: &[Stop], clocks: &Clocks, rough: bool) -> Self {
         let (stopped, apart) = reschedule(stops);
-        TracedRuns { signaled: restarts(in_place(signals, clocks, rough)), rough, stopped: restarts(stopped), apart }
+        TracedRuns {
+            signaled: split_into_runs(in_place(signals, clocks, rough)),
+            rough,
+            stopped: split_into_runs(stopped),
+            apart,
+        }
     }
 }
 
@@ -38,22 +49,23 @@ pub(super) fn is_rough(signals: &[Signal], clocks: &Clocks) -> bool {
     signals.iter().any(|signal| clocks.correction(&signal.node).is_some())
 }
 
-/// Batches of restarts in place, by the times of their events. A signal belongs to the open batch while not all of its
-/// tasks have ended, since the command waits for that before it goes on. If the times are `rough`, that is too fine,
-/// and only gaps count.
+/// Sorts signals into batches by their times. A signal joins the open batch until all tasks of that batch have ended,
+/// because the command waits for that before it continues. If the times are `rough` (corrected), they are not exact
+/// enough for that, so signals up to a second apart join too.
 pub(super) fn in_place(signals: &[Signal], clocks: &Clocks, rough: bool) -> Vec<Batch> {
     let mut sorted: Vec<(&Signal, i64)> = signals.iter().map(|s| (s, s.time(clocks))).collect();
     sorted.sort_by_key(|(signal, time)| (*time, signal.member.asked.index));
     let mut batches: Vec<Vec<&Signal>> = Vec::new();
+    let max_gap = if rough { TOGETHER } else { SIGNALS_AT_ONCE };
     let mut last = i64::MIN;
     let mut ended = i64::MIN;
     for (signal, time) in sorted {
         let is_same = |s: &&Signal| s.member.alloc == signal.member.alloc && s.task == signal.task;
-        let together = time < ended || time.saturating_sub(last) <= if rough { TOGETHER } else { AT_ONCE.0 };
-        let goes_on = |open: &&mut Vec<&Signal>| {
+        let together = time < ended || time.saturating_sub(last) <= max_gap;
+        let joins = |open: &&mut Vec<&Signal>| {
             !open.iter().any(is_same) && (together || open.iter().any(|before| before.held_up(signal)))
         };
-        match batches.last_mut().filter(goes_on) {
+        match batches.last_mut().filter(joins) {
             Some(open) => open.push(signal),
             None => {
                 batches.push(vec![signal]);
@@ -68,7 +80,7 @@ pub(super) fn in_place(signals: &[Signal], clocks: &Clocks, rough: bool) -> Vec<
     batches.iter().map(|signals| signaled(signals, clocks)).collect()
 }
 
-/// One batch of signals, in order of time; the tasks of an allocation become one member.
+/// Builds one batch from signals in order of time. The tasks of one allocation become one member.
 pub(super) fn signaled(signals: &[&Signal], clocks: &Clocks) -> Batch {
     let mut members: Vec<Member> = Vec::new();
     for signal in signals {
@@ -77,10 +89,10 @@ pub(super) fn signaled(signals: &[&Signal], clocks: &Clocks) -> Batch {
         let down = member.down.map(moment);
         let back = member.back.map(moment);
         match members.iter_mut().find(|m| m.alloc == member.alloc) {
-            Some(known) => {
-                known.down = later(known.down, down);
-                known.back = later(known.back, back);
-                known.failed |= member.failed;
+            Some(merged) => {
+                merged.down = later(merged.down, down);
+                merged.back = later(merged.back, back);
+                merged.failed |= member.failed;
             }
             None => members.push(Member { asked: moment(member.asked), down, back, ..member.clone() }),
         }
@@ -89,14 +101,14 @@ pub(super) fn signaled(signals: &[&Signal], clocks: &Clocks) -> Batch {
     Batch { last, ..Batch::new(members, |member| member.down.or(member.back)) }
 }
 
-/// The later of two moments; `None` while one is missing.
-fn later(one: Option<Moment>, other: Option<Moment>) -> Option<Moment> {
-    [one?, other?].into_iter().max_by_key(|at| (at.time, at.index))
+/// Returns the later of two moments, or `None` if either is missing.
+fn later(a: Option<Moment>, b: Option<Moment>) -> Option<Moment> {
+    [a?, b?].into_iter().max_by_key(|at| (at.time, at.index))
 }
 
-/// Batches of stops, in order of index. The command goes on when the replacements run; a stop that comes earlier, but
-/// not together with the others, begins a batch of its own all the same. The second list has stops that somebody else
-/// sent while a batch was on its way down.
+/// Sorts stops into batches, in order of index. The command continues when the replacements run. A stop that comes
+/// earlier, but not together with the others, still begins a new batch. The second list has the stops that somebody
+/// else sent while the allocations of a batch were shutting down.
 pub(super) fn reschedule(stops: &[Stop]) -> (Vec<Batch>, Vec<Batch>) {
     let mut batches: Vec<Vec<&Stop>> = Vec::new();
     let mut apart = Vec::new();
@@ -105,12 +117,14 @@ pub(super) fn reschedule(stops: &[Stop]) -> (Vec<Batch>, Vec<Batch>) {
         let asked = stop.member.asked;
         let before = |at: Option<Moment>| at.is_some_and(|at| at.index < asked.index);
         let is_down = open.iter().any(|s| before(s.member.down.or(s.member.back)));
-        // Also if there is none.
+        // This is also true if no batch is open.
         let are_back = open.iter().all(|s| before(s.member.back));
         let gap = open.last().and_then(|last| Some(asked.time?.saturating_sub(last.member.asked.time?)));
         match (gap, batches.last_mut()) {
             (Some(gap), _) if !is_down && gap > TOGETHER => apart.push(stopped(&[stop])),
-            (gap, Some(open)) if !are_back && (!is_down || gap.is_some_and(|gap| gap <= AT_ONCE.1)) => open.push(stop),
+            (gap, Some(open)) if !are_back && (!is_down || gap.is_some_and(|gap| gap <= STOPS_AT_ONCE)) => {
+                open.push(stop);
+            }
             _ => batches.push(vec![stop]),
         }
     }
@@ -121,31 +135,35 @@ pub(super) fn stopped(stops: &[&Stop]) -> Batch {
     Batch::new(stops.iter().map(|stop| stop.member.clone()).collect(), |member| member.back)
 }
 
-/// Restarts: runs of batches in which no allocation comes twice and all waits are alike, since the wait is one option.
-fn restarts(batches: Vec<Batch>) -> Vec<Vec<Batch>> {
+/// Splits batches into runs. In a run, no allocation comes twice and all waits are similar, because one option sets
+/// the wait.
+fn split_into_runs(batches: Vec<Batch>) -> Vec<Vec<Batch>> {
     let mut runs: Vec<Vec<Batch>> = Vec::new();
     for batch in batches {
-        if !runs.last().is_some_and(|run| goes_on(run, &batch)) {
-            // One wait alone can be by chance: then the last batch begins the restart, and those before it were single calls.
-            let begins = runs.last().is_some_and(|run| match run.as_slice() {
-                [.., before, last] if waits(run).len() < 2 => {
-                    goes_on(std::slice::from_ref(last), &batch) && last.wait(&batch) < before.wait(last)
-                }
-                _ => false,
-            });
-            let begun = runs.last_mut().filter(|_| begins).and_then(Vec::pop);
-            runs.push(begun.into_iter().collect());
-        }
-        if let Some(run) = runs.last_mut() {
-            run.push(batch);
+        match runs.last_mut() {
+            Some(run) if continues_run(run, &batch) => run.push(batch),
+            Some(run) if last_batch_begins_run(run, &batch) => {
+                let mut new_run = run.split_off(run.len() - 1);
+                new_run.push(batch);
+                runs.push(new_run);
+            }
+            _ => runs.push(vec![batch]),
         }
     }
     runs
 }
 
-fn goes_on(run: &[Batch], batch: &Batch) -> bool {
+/// Returns true if the last batch of `run` fits the `next` batch better than its own run. A single wait can be chance:
+/// the batches before it were then separate requests.
+fn last_batch_begins_run(run: &[Batch], next: &Batch) -> bool {
+    let [.., before, last] = run else { return false };
+    // An unknown wait is `None`, which counts as shorter than any known one.
+    waits(run).len() < 2 && continues_run(std::slice::from_ref(last), next) && last.wait(next) < before.wait(last)
+}
+
+fn continues_run(run: &[Batch], batch: &Batch) -> bool {
     let Some((first, last)) = run.first().zip(run.last()) else { return false };
-    // The command goes on only when the last batch is back; a log without clocks does not show when that was.
+    // The command continues only when the last batch is back. A log without times does not show when that was.
     let is_back = last.finished.is_some() || last.started.is_none();
     let is_usual = last.wait(batch).is_none_or(|wait| match median(waits(run)) {
         Some(usual) => wait.abs_diff(usual) <= (SECOND + usual.abs() / 4).unsigned_abs(),
@@ -154,7 +172,7 @@ fn goes_on(run: &[Batch], batch: &Batch) -> bool {
     is_back && is_usual && batch.members.len() <= first.members.len() && !repeats(run, batch)
 }
 
-/// Whether an allocation of the batch was restarted before, or is the replacement of one that was.
+/// Returns true if the run has already restarted an allocation of the batch, or created it as a replacement.
 pub(super) fn repeats(run: &[Batch], batch: &Batch) -> bool {
     let mut done = run.iter().flat_map(|batch| &batch.members);
     done.any(|m| batch.members.iter().any(|new| new.alloc == m.alloc || m.replacement.as_ref() == Some(&new.alloc)))
@@ -165,7 +183,7 @@ pub(super) fn waits(batches: &[Batch]) -> Vec<i64> {
     batches.windows(2).filter_map(|pair| pair[0].wait(&pair[1])).collect()
 }
 
-/// The middle of some values, the lower one of two.
+/// Returns the median. Of two middle values, it takes the lower.
 pub(super) fn median(mut values: Vec<i64>) -> Option<i64> {
     values.sort();
     values.get(values.len().saturating_sub(1) / 2).copied()

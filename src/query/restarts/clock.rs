@@ -1,5 +1,5 @@
-//! The clocks of client nodes. Events carry the client's clock; how far off it is shows where a
-//! report arrives: the server stamps it with its own.
+//! Estimates how far the clock of each client node is off. A task event has the client's time, and the report that
+//! carries it has the server's time. The smallest difference between the two shows the offset.
 
 use std::collections::HashMap;
 
@@ -8,19 +8,19 @@ use crate::fsm::id::Id;
 
 pub(super) const SECOND: i64 = 1_000_000_000;
 
-/// A report is on its way for up to about a second: clients gather updates for a fifth of one, and
+/// A report takes up to about a second to arrive, because clients gather updates for 200 ms and can
 /// wait for a busy server. A node whose fastest report seems quicker or slower than this has a
 /// clock that is off.
-const USUAL: std::ops::RangeInclusive<i64> = -SECOND..=3 * SECOND;
+const USUAL_DELAY: std::ops::RangeInclusive<i64> = -SECOND..=3 * SECOND;
 
-/// How long the fastest reports take.
+/// The time that the fastest reports take to arrive.
 const LATENCY: i64 = SECOND * 3 / 10;
 
 #[derive(Debug, Default)]
 pub(super) struct Clocks {
     /// The smallest difference seen between the server's time of a report and the newest event in it.
     fastest: HashMap<Id, i64>,
-    /// How often the correction of a node has changed.
+    /// The number of times that the correction of any node has changed.
     pub corrections: u64,
 }
 
@@ -29,7 +29,7 @@ impl Clocks {
         self.fastest.retain(|node, _| keep(node));
     }
 
-    /// Notes a report: the server took it at `server`, its newest event is of `client`.
+    /// Notes a report. `server` is the time at which the server received it, and `client` the time of its newest event.
     pub(super) fn note(&mut self, node: &Id, server: i64, client: i64) {
         let delay = server.saturating_sub(client);
         let before = self.correction(node);
@@ -37,10 +37,10 @@ impl Clocks {
         self.corrections += u64::from(self.correction(node) != before);
     }
 
-    /// What is to be added to the node's times to come to the server's; `None` where its clock is right.
+    /// Returns what to add to the node's times to get the server's, or `None` if its clock is right.
     pub(super) fn correction(&self, node: &Id) -> Option<i64> {
         let delay = *self.fastest.get(node)?;
-        (!USUAL.contains(&delay)).then(|| delay.saturating_sub(LATENCY))
+        (!USUAL_DELAY.contains(&delay)).then(|| delay.saturating_sub(LATENCY))
     }
 
     /// The latest time by the server's clock at which an event can have happened: no report arrives before its event.
@@ -48,7 +48,7 @@ impl Clocks {
         Some(time.saturating_add(*self.fastest.get(node)?).saturating_add(LATENCY))
     }
 
-    /// A moment by the node's clock as the server's clock would have it.
+    /// Converts a moment from the node's clock to the server's.
     pub(super) fn moment(&self, node: &Id, at: Moment) -> Moment {
         Moment { time: at.time.map(|time| self.corrected(node, time)), ..at }
     }

@@ -1,5 +1,7 @@
 //! Gathers the traces of job restarts from a replay.
 //!
+//! A *trace* is a signal, which restarts a task in place, or a requested stop of an allocation.
+//!
 //! `Collector` is the subscriber, and its `finish` method assembles the traces into restarts. `collect/details.rs`
 //! provides further details of a restart. `collect/settle.rs` forgets settled restarts, so that memory stays bounded
 //! while raftscope follows a log. It also forgets removed jobs that were never restarted, in every replay.
@@ -15,8 +17,8 @@ use super::batches::{TracedRuns, is_rough};
 use super::clock::{Clocks, SECOND};
 use super::counts::{Counts, JobCounts};
 use super::driven::DriverRecords;
-use super::judge::Bench;
-use super::recorded::{self, Book};
+use super::judge::RestartJudge;
+use super::recorded::{self, RecordedRestart};
 use super::rings::{AllocReport, Rings, Signal};
 use super::stops::{Stop, Stops};
 use super::threshold::Amount;
@@ -51,32 +53,36 @@ pub struct Collector {
     counts: Counts,
     /// The counts of a job that never had an allocation.
     never_ran: JobCounts,
+    /// The restarts that have entries of the early design.
     rings: Rings,
-    books: Vec<Book>,
+    recorded_restarts: Vec<RecordedRestart>,
+    /// The variables in which `nomad-restart` keeps its records.
     records: DriverRecords,
     stops: Stops,
     clocks: Clocks,
     /// The last index before the replay.
     base: Index,
-    /// The first time by a server's clock, if the log does not begin at 1.
+    /// The first time by a server's clock, if the replay began at a snapshot.
     began: Option<i64>,
     last: Moment,
-    /// The last entry at which it forgot what was settled.
+    /// The last entry at which the collector forgot settled restarts.
     swept: Index,
+    /// The number of reports whose task states cannot be decoded.
     unreadable: u64,
-    strangers: BTreeSet<Id>,
+    /// The restarted allocations that the state does not have.
+    unknown_allocs: BTreeSet<Id>,
     /// Allocations that the last entry shows as restarted by a user.
     pub news: Vec<Id>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct FoundRestarts {
-    /// In order of their first entry.
+    /// The restarts of whole jobs, in order of their first entries.
     pub restarts: Vec<Restart>,
-    /// Restarts of single allocations, in the same order: a restart of a job with one allocation, or one that ends after
-    /// its first, leaves the same traces as `nomad alloc restart`.
+    /// The restarts of single allocations, in order of their first entries. A job restart that affects only one
+    /// allocation leaves the same traces as `nomad alloc restart`, so it is listed here too.
     pub singles: Vec<Restart>,
-    /// What the log does not show, a sentence each.
+    /// One sentence for each thing that the log does not show.
     pub notes: Vec<String>,
 }
 
@@ -91,9 +97,9 @@ impl Collector {
         let mut restarts = Vec::new();
         let mut singles = Vec::new();
         for (job, traces) in &self.jobs {
-            let bench = self.bench(job, min_running);
-            let runs = self.judge_job(&bench, traces, &mut restarts);
-            singles.extend(bench.single_restarts(&runs));
+            let judge = self.judge(job, min_running);
+            let runs = self.judge_job(&judge, traces, &mut restarts);
+            singles.extend(judge.single_restarts(&runs));
         }
         sort(&mut restarts);
         sort(&mut singles);
@@ -108,14 +114,14 @@ impl Collector {
         };
         let mut restarts = Vec::new();
         for (job, traces) in jobs {
-            self.judge_job(&self.bench(job, None), traces, &mut restarts);
+            self.judge_job(&self.judge(job, None), traces, &mut restarts);
         }
         sort(&mut restarts);
         restarts
     }
 
-    fn bench<'c>(&'c self, job: &'c JobKey, min_running: Option<Amount>) -> Bench<'c> {
-        Bench {
+    fn judge<'c>(&'c self, job: &'c JobKey, min_running: Option<Amount>) -> RestartJudge<'c> {
+        RestartJudge {
             job,
             kind: RestartKind::Entry,
             counts: self.counts.jobs.get(job).unwrap_or(&self.never_ran),
@@ -128,75 +134,82 @@ impl Collector {
         }
     }
 
-    /// Adds the restarts of a job to `found`, and returns the runs of the traces that no record claims.
-    fn judge_job(&self, bench: &Bench<'_>, traces: &RestartTraces, found: &mut Vec<Restart>) -> TracedRuns {
+    /// Adds the restarts of a job to `restarts`. Returns the runs of the traces that belong neither to `nomad-restart`
+    /// nor to an entry of the early design.
+    fn judge_job(&self, judge: &RestartJudge<'_>, traces: &RestartTraces, restarts: &mut Vec<Restart>) -> TracedRuns {
         // A restart that has entries of its own is not listed a second time for its traces.
-        let books: Vec<&Book> = self.books.iter().filter(|book| book.job == *bench.job).collect();
-        let is_new = |trace: &Member| !books.iter().any(|book| book.covers(trace));
+        let recorded_restarts: Vec<&RecordedRestart> =
+            self.recorded_restarts.iter().filter(|recorded| recorded.job == *judge.job).collect();
+        let is_new = |trace: &Member| !recorded_restarts.iter().any(|recorded| recorded.covers(trace));
         let mut others = RestartTraces {
             signals: traces.signals.iter().filter(|s| is_new(&s.member)).cloned().collect(),
             stops: traces.stops.iter().filter(|s| is_new(&s.member)).cloned().collect(),
             ..RestartTraces::default()
         };
-        if let Some(record) = self.records.0.get(bench.job) {
+        if let Some(record) = self.records.0.get(judge.job) {
             let runs;
             (runs, others) = record.runs(&others, &self.clocks);
             let mut runs = runs.into_iter().peekable();
             while let Some(run) = runs.next() {
                 let is_stop = run.batches.iter().any(Batch::is_stop);
                 let kind = if is_stop { RestartKind::Reschedule } else { RestartKind::InPlace };
-                let bench = Bench { kind, rough: run.rough && !is_stop, variable: Some(record.path.clone()), ..*bench };
+                let judge =
+                    RestartJudge { kind, rough: run.rough && !is_stop, variable: Some(record.path.clone()), ..*judge };
                 let next = runs.peek().and_then(|next| next.intents.first()).copied();
-                found.push(record.restart(&bench, run, next));
+                restarts.push(record.restart(&judge, run, next));
             }
         }
         let rough = is_rough(&others.signals, &self.clocks);
         let runs = TracedRuns::new(&others.signals, &others.stops, &self.clocks, rough);
-        found.extend(bench.job_restarts(&runs));
-        found.extend(books.iter().map(|book| book.restart(bench, &traces.signals, &traces.stops)));
+        restarts.extend(judge.job_restarts(&runs));
+        restarts
+            .extend(recorded_restarts.iter().map(|recorded| recorded.restart(judge, &traces.signals, &traces.stops)));
         runs
     }
 
     /// Returns true if `nomad-restart` has written a record for the job, or if it has entries of the early design.
     fn has_records(&self, job: &JobKey) -> bool {
-        self.records.0.contains_key(job) || self.books.iter().any(|book| book.job == *job)
+        self.records.0.contains_key(job) || self.recorded_restarts.iter().any(|recorded| recorded.job == *job)
     }
 
     fn notes(&self) -> Vec<String> {
         let unreadable = self.unreadable;
         let untraced = self.rings.lost;
         let too_old = self.rings.too_old;
-        let lost = [
-            (
-                unreadable,
-                format!("the task states of {unreadable} reports cannot be decoded; restarts that only they show"),
-            ),
-            (
-                untraced,
-                format!("clients keep the last ten events of a task, and {untraced} restarts of tasks left none; they"),
-            ),
-            (
-                too_old,
-                format!(
-                    "{too_old} restarts of tasks are older than the log and only show in what clients sent again; they"
-                ),
-            ),
-        ];
-        let lost = lost.into_iter().filter(|(n, _)| *n > 0).map(|(_, what)| what + " are not in the answer");
-        let strangers = Some(self.strangers.len()).filter(|n| *n > 0).map(|n| {
-            format!(
+        let mut notes = Vec::new();
+        if unreadable > 0 {
+            notes.push(format!(
+                "the task states of {unreadable} reports cannot be decoded; restarts that only they show"
+            ));
+        }
+        if untraced > 0 {
+            notes.push(format!(
+                "clients keep the last ten events of a task, and {untraced} restarts of tasks left none; they"
+            ));
+        }
+        if too_old > 0 {
+            notes.push(format!(
+                "{too_old} restarts of tasks are older than the log and only show in what clients sent again; they"
+            ));
+        }
+        for note in &mut notes {
+            note.push_str(" are not in the answer");
+        }
+        let n = self.unknown_allocs.len();
+        if n > 0 {
+            notes.push(format!(
                 "clients report restarts of {n} allocations that the state does not know; whose they are cannot be told"
-            )
-        });
-        lost.chain(strangers).collect()
+            ));
+        }
+        notes
     }
 
-    /// The place of an entry, and its time by the clock of the server that wrote it.
+    /// Returns the position of an entry, with its time by the clock of the server that wrote it.
     fn moment(entry: &Replayed<'_>) -> Moment {
         let appended = entry.record.appended_at.and_then(|t| i64::try_from(t.as_nanosecond()).ok());
         let time = appended.or_else(|| written_at(entry.message?.as_ref().ok()?)).filter(|t| *t > 0);
-        let command = split(entry.record.data).filter(|_| entry.record.kind == LogType::Command);
-        let command = command.map(|command| command.kind);
+        let is_command = entry.record.kind == LogType::Command;
+        let command = if is_command { split(entry.record.data).map(|command| command.kind) } else { None };
         Moment { index: entry.record.index, term: entry.record.term, command, time }
     }
 
@@ -219,7 +232,7 @@ impl Collector {
         let Some(alloc) = entry.state.alloc(&id) else {
             let signaled = tasks.tasks.0.iter().flat_map(|(_, t)| &t.events).any(|e| RestartEvent::of(e).is_signal());
             if signaled && self.base > Index(0) {
-                self.strangers.insert(id);
+                self.unknown_allocs.insert(id);
             }
             return;
         };
@@ -236,10 +249,10 @@ impl Collector {
         if let Some(open) = self.rings.first_open(&id) {
             traces.note_changed_signal(open);
         }
-        let known = traces.signals.len();
+        let old_count = traces.signals.len();
         let newest = self.rings.report(report, &tasks, &mut traces.signals);
-        if traces.signals.len() > known {
-            traces.note_new_signals(known, &self.clocks);
+        if traces.signals.len() > old_count {
+            traces.note_new_signals(old_count, &self.clocks);
             self.news.push(id);
         }
         if in_log && let (Some(server), Some(newest)) = (server, newest) {
@@ -247,13 +260,16 @@ impl Collector {
         }
     }
 
-    /// Stops that a user asked for: drains and deployments give their evaluations other triggers.
+    /// Notes the stops that a user asked for. Drains and deployments give their evaluations other triggers.
     fn transitions(&mut self, request: &DesiredTransitions<'_>, entry: &Replayed<'_>, at: Moment) {
         if !request.evals.iter().any(|e| e.triggered_by == "alloc-stop") {
             return;
         }
-        for (id, wish) in &request.allocs.0 {
-            let Some(alloc) = entry.state.alloc(&Id::new(id)).filter(|_| wish.migrate == Some(true)) else { continue };
+        for (id, transition) in &request.allocs.0 {
+            if transition.migrate != Some(true) {
+                continue;
+            }
+            let Some(alloc) = entry.state.alloc(&Id::new(id)) else { continue };
             let job = &alloc.job_key;
             let system = entry.state.job(job).is_some_and(|row| is_on_every_node(row.kind.as_str()));
             let traces = self.jobs.entry(job.clone()).or_default();
@@ -297,14 +313,14 @@ impl Subscriber for Collector {
             self.began = at.time;
         }
         match entry.message {
-            Some(Ok(Message::AllocClientUpdate(m))) => self.client_update(m, &entry, at),
-            Some(Ok(Message::AllocUpdateDesiredTransition(m))) => self.transitions(m, &entry, at),
-            Some(Ok(Message::JobRestart(m))) if entry.step.outcome == Outcome::Applied => {
-                let job = JobKey::new(&*m.namespace, &*m.job_id);
+            Some(Ok(Message::AllocClientUpdate(request))) => self.client_update(request, &entry, at),
+            Some(Ok(Message::AllocUpdateDesiredTransition(request))) => self.transitions(request, &entry, at),
+            Some(Ok(Message::JobRestart(request))) if entry.step.outcome == Outcome::Applied => {
+                let job = JobKey::new(&*request.namespace, &*request.job_id);
                 self.jobs.entry(job.clone()).or_default();
-                recorded::take(&mut self.books, m, job, at);
+                recorded::add_entry(&mut self.recorded_restarts, request, job, at);
             }
-            Some(Ok(Message::VarApplyState(m))) => self.records.write(m, &entry, at),
+            Some(Ok(Message::VarApplyState(request))) => self.records.write(request, &entry, at),
             _ => {}
         }
         self.counts.entry(&entry, at);

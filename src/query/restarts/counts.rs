@@ -1,5 +1,6 @@
-//! How many allocations ran while a job was restarted. The phases are those of the record of health, but an allocation
-//! that was told to stop counts until it has ended, because it serves requests for as long as the restart waits for it.
+//! Counts the allocations that ran while a job was restarted. It uses the phases of the health record, with one
+//! exception: an allocation that was told to stop counts as running until it has ended, because it still serves
+//! requests.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::{Range, RangeInclusive};
@@ -17,13 +18,13 @@ use crate::types::{Index, JobKey};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AllocCounts {
     pub running: i64,
-    /// Placed, not yet running.
+    /// The allocations that are placed, but not yet running.
     pub starting: i64,
     pub wanted: i64,
 }
 
 impl AllocCounts {
-    /// `step` is 1 to count the allocation, and -1 to take it back.
+    /// Counts an allocation if `step` is 1, and takes it back if `step` is -1.
     pub fn add(&mut self, alloc: &Alloc, step: i64) {
         match AllocPhase::of_row(alloc) {
             AllocPhase::Working | AllocPhase::Stopping => self.running += step,
@@ -33,20 +34,28 @@ impl AllocCounts {
     }
 }
 
-/// The counts of a group, or the sum over several, from a moment on.
+/// The counts of a group, or their sum over several groups, after a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct CountSample {
     pub at: Moment,
     pub counts: AllocCounts,
 }
 
-/// While an allocation could be restarted: from when it ran until it ended or was replaced.
+/// The counts of some groups during a restart, from two sources.
+pub(super) struct CountSeries {
+    /// The counts as the server saw them, in order of index.
+    pub seen: Vec<CountSample>,
+    /// The counts by the task events of clients, in order of time.
+    pub reported: Vec<CountSample>,
+}
+
+/// The entries during which an allocation could be restarted: from when it ran until it ended or was replaced.
 #[derive(Debug)]
 struct Lifetime {
     group: Arc<str>,
     from: Index,
     until: Option<Index>,
-    /// The entries during which it was replaced, each time that it has returned from a disconnect.
+    /// The entries during which the allocation was replaced, for each time that it has returned from a disconnect.
     absences: Vec<Range<Index>>,
 }
 
@@ -56,7 +65,7 @@ impl Lifetime {
         self.until.unwrap_or(Index(u64::MAX))
     }
 
-    /// Returns true if it had not ended by `last`, and was not absent between the two entries.
+    /// Returns true if the allocation had not ended by `last`, and was not absent between the two entries.
     fn lasts_through(&self, first: Index, last: Index) -> bool {
         self.until.is_none_or(|until| until > last)
             && self.absences.iter().all(|absence| absence.end <= first || absence.start > last)
@@ -65,10 +74,10 @@ impl Lifetime {
 
 #[derive(Debug, Default)]
 pub(crate) struct JobCounts {
-    /// Of type system or sysbatch: the count of a group is for each node.
+    /// True for a system or sysbatch job, in which the count of a group applies to each node.
     is_on_every_node: bool,
     groups: BTreeMap<Arc<str>, AllocCounts>,
-    /// By group, in order of the log.
+    /// The samples with the names of their groups, in the order of the log.
     samples: Vec<(Arc<str>, CountSample)>,
     lifetimes: HashMap<Id, Lifetime>,
     /// The allocations that have a lifetime, by [`Lifetime::end`].
@@ -104,18 +113,18 @@ impl Counts {
             }
         }
         for alloc in state.allocs() {
-            self.jobs.entry(alloc.job_key.clone()).or_default().step(None, Some(alloc), at);
+            self.jobs.entry(alloc.job_key.clone()).or_default().update_alloc(None, Some(alloc), at);
         }
         for job in state.jobs() {
-            self.want(&job.key, Some(job), at);
+            self.set_wanted(&job.key, Some(job), at);
         }
     }
 
     pub(super) fn entry(&mut self, entry: &Replayed<'_>, at: Moment) {
-        // First, since a purge takes the allocations with the job.
+        // Jobs come first, because a purge removes the allocations together with the job.
         for row in &entry.net.jobs {
             if row.before.map(|job| (&job.groups, job.stop)) != row.after.map(|job| (&job.groups, job.stop)) {
-                self.want(row.key, row.after.map(|job| &**job), at);
+                self.set_wanted(row.key, row.after.map(|job| &**job), at);
             }
         }
         for row in &entry.net.allocs {
@@ -124,22 +133,23 @@ impl Counts {
             let Some(alloc) = after.or(before) else { continue };
             let counts = self.jobs.entry(alloc.job_key.clone()).or_insert_with(|| {
                 let mut counts = JobCounts::default();
-                counts.want(entry.state.job(&alloc.job_key).map(|job| &**job), at);
+                counts.set_wanted(entry.state.job(&alloc.job_key).map(|job| &**job), at);
                 counts
             });
-            counts.step(before, after, at);
+            counts.update_alloc(before, after, at);
         }
     }
 
-    /// Other jobs than services are counted from their first allocation on; many never have one.
-    fn want(&mut self, key: &JobKey, job: Option<&Job>, at: Moment) {
+    /// Updates the wanted counts. A job that is not a service is counted only from its first allocation, because many
+    /// never have one.
+    fn set_wanted(&mut self, key: &JobKey, job: Option<&Job>, at: Moment) {
         if job.is_some_and(|job| job.kind == "service") || self.jobs.contains_key(key) {
-            self.jobs.entry(key.clone()).or_default().want(job, at);
+            self.jobs.entry(key.clone()).or_default().set_wanted(job, at);
         }
     }
 }
 
-/// The allocations of a job can outlast it.
+/// Returns true if the state has the job or one of its allocations, which can outlast it.
 pub(super) fn is_in_state(job: &JobKey, state: &State) -> bool {
     state.job(job).is_some() || state.allocs_of(job).next().is_some()
 }
@@ -149,7 +159,7 @@ fn is_running(alloc: &Alloc) -> bool {
 }
 
 impl JobCounts {
-    fn step(&mut self, before: Option<&Alloc>, after: Option<&Alloc>, at: Moment) {
+    fn update_alloc(&mut self, before: Option<&Alloc>, after: Option<&Alloc>, at: Moment) {
         let Some(alloc) = after.or(before) else { return };
         let group = &alloc.task_group;
         let counts = self.groups.entry(group.clone()).or_default();
@@ -163,16 +173,30 @@ impl JobCounts {
         if *counts != old {
             self.samples.push((group.clone(), CountSample { at, counts: *counts }));
         }
+        self.update_lifetime(alloc, after.is_none(), at);
+    }
+
+    fn update_lifetime(&mut self, alloc: &Alloc, is_deleted: bool, at: Moment) {
         let is_linked = !alloc.next.is_empty();
-        let is_over = after.is_none() || alloc.is_terminal() || (is_linked && !is_in_service(alloc));
+        let is_over = is_deleted || alloc.is_terminal() || (is_linked && !is_in_service(alloc));
         let old_end = self.lifetimes.get(&alloc.id).map(Lifetime::end);
         match self.lifetimes.get_mut(&alloc.id) {
-            Some(lifetime) if is_over => _ = lifetime.until.get_or_insert(at.index),
-            Some(lifetime) if is_linked => lifetime.absences.extend(lifetime.until.take().map(|left| left..at.index)),
+            Some(lifetime) if is_over => {
+                lifetime.until.get_or_insert(at.index);
+            }
+            // The allocation has returned from a disconnect, although it had been replaced.
+            Some(lifetime) if is_linked => {
+                if let Some(left) = lifetime.until.take() {
+                    lifetime.absences.push(left..at.index);
+                }
+            }
             None if is_running(alloc) && !is_over => {
-                let absences: Vec<_> = is_linked.then_some(Index(0)..at.index).into_iter().collect();
-                self.lifetimes
-                    .insert(alloc.id.clone(), Lifetime { group: group.clone(), from: at.index, until: None, absences });
+                let mut absences = Vec::new();
+                if is_linked {
+                    absences.push(Index(0)..at.index);
+                }
+                let lifetime = Lifetime { group: alloc.task_group.clone(), from: at.index, until: None, absences };
+                self.lifetimes.insert(alloc.id.clone(), lifetime);
             }
             _ => {}
         }
@@ -186,8 +210,10 @@ impl JobCounts {
         }
     }
 
-    fn want(&mut self, job: Option<&Job>, at: Moment) {
-        self.is_on_every_node = job.map_or(self.is_on_every_node, |job| is_on_every_node(job.kind.as_str()));
+    fn set_wanted(&mut self, job: Option<&Job>, at: Moment) {
+        if let Some(job) = job {
+            self.is_on_every_node = is_on_every_node(job.kind.as_str());
+        }
         let groups = job.filter(|job| !job.stop && !job.is_parent()).map(|job| &*job.groups).unwrap_or_default();
         for group in groups {
             self.groups.entry(group.name.clone()).or_default();
@@ -207,7 +233,7 @@ impl JobCounts {
         self.samples.sort_by_key(|(_, sample)| sample.at.index);
     }
 
-    /// The task group of an allocation that ran once; empty if it is not known.
+    /// Returns the task group of an allocation that has run. It is empty if the allocation is unknown.
     pub(super) fn group_of(&self, alloc: &Id) -> Arc<str> {
         self.lifetimes.get(alloc).map_or_else(|| "".into(), |lifetime| lifetime.group.clone())
     }
@@ -216,7 +242,7 @@ impl JobCounts {
         self.groups.keys().cloned().collect()
     }
 
-    /// Whether an allocation ran, and had neither ended nor been replaced by that entry.
+    /// Returns true if an allocation ran, and had neither ended nor been replaced by that entry.
     pub(super) fn ran_until(&self, alloc: &Id, index: Index) -> bool {
         self.lifetimes.get(alloc).is_some_and(|lifetime| lifetime.lasts_through(index, index))
     }
@@ -229,16 +255,19 @@ impl JobCounts {
     /// The allocations of these groups that ran from before `first` until after `last`, in order.
     pub(super) fn running_through(&self, groups: &[Arc<str>], first: Index, last: Index) -> Vec<Id> {
         let ran = |lifetime: &Lifetime| lifetime.from < first && lifetime.lasts_through(first, last);
-        let is_wanted = |id: &&Id| self.lifetimes.get(*id).is_some_and(|own| ran(own) && groups.contains(&own.group));
+        let is_wanted = |id: &&Id| {
+            self.lifetimes.get(*id).is_some_and(|lifetime| ran(lifetime) && groups.contains(&lifetime.group))
+        };
         let mut ids: Vec<_> =
             self.ends.range(last..).flat_map(|(_, allocs)| allocs).filter(is_wanted).cloned().collect();
         ids.sort();
         ids
     }
 
-    /// The sum over some groups, after each of the `entries` that changed one of them, and before those entries. Only the
-    /// scheduler knows on which nodes a system job belongs, so such a job wants the allocations that it had before the
-    /// entry `first`, which is one of the `entries`.
+    /// Sums the counts of some groups, both before the `entries` and after each of them that changed a count.
+    ///
+    /// Only the scheduler knows on which nodes a system job belongs. So such a job is taken to want the allocations
+    /// that it had before the entry `first`, which is one of the `entries`.
     pub(super) fn totals(&self, groups: &[Arc<str>], first: Index, entries: RangeInclusive<Index>) -> Vec<CountSample> {
         let position = self.samples.partition_point(|(_, sample)| sample.at.index < *entries.start());
         let (earlier, later) = self.samples.split_at(position);
@@ -249,12 +278,15 @@ impl JobCounts {
         let mut now: BTreeMap<&Arc<str>, AllocCounts> = BTreeMap::new();
         let mut totals: Vec<CountSample> = Vec::new();
         for (group, sample) in samples.filter(|(group, _)| groups.contains(group)) {
-            let mut own = sample.counts;
-            if self.is_on_every_node && own.wanted > 0 {
-                let before = now.get(group).filter(|_| sample.at.index >= first);
-                own.wanted = before.map_or(own.running + own.starting, |before| before.wanted).max(own.running);
+            let mut of_group = sample.counts;
+            if self.is_on_every_node && of_group.wanted > 0 {
+                let wanted = match now.get(group) {
+                    Some(before) if sample.at.index >= first => before.wanted,
+                    _ => of_group.running + of_group.starting,
+                };
+                of_group.wanted = wanted.max(of_group.running);
             }
-            now.insert(group, own);
+            now.insert(group, of_group);
             let sum = |count: fn(&AllocCounts) -> i64| now.values().map(count).sum();
             let counts =
                 AllocCounts { running: sum(|c| c.running), starting: sum(|c| c.starting), wanted: sum(|c| c.wanted) };

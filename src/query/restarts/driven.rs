@@ -1,6 +1,7 @@
-//! Restarts by `nomad-restart`, which keeps its record in the variable `nomad-restart/JOB`.
+//! Collects the writes of `nomad-restart`, the *driver* of a restart, which keeps its record in the variable
+//! `nomad-restart/JOB`.
 //!
-//! The log has the record only encrypted. Its path, size and sender are readable, and so is the label that names the run
+//! The record is encrypted in the log. Its path, size and sender are readable, and so is the label that names the run
 //! and its status (nomad-restart/README.md). Early versions wrote no label.
 
 use std::collections::{BTreeMap, HashMap};
@@ -19,10 +20,10 @@ use crate::types::{Index, JobKey};
 
 const FOLDER: &str = "nomad-restart/";
 
-/// A driver writes every 15 seconds, and counts as dead after this.
+/// A driver writes every 15 seconds, and counts as dead after this long without a write.
 pub(crate) const SILENCE: i64 = 45 * SECOND;
 
-/// The job whose record a variable is. `~` and two hex digits stand for a byte that a path may not have.
+/// Returns the job whose record has this path. `~` and two hex digits escape a byte that a path may not have.
 fn job_of(path: &str) -> Option<String> {
     let mut parts = path.strip_prefix(FOLDER)?.split('~');
     let mut job = parts.next()?.as_bytes().to_vec();
@@ -67,10 +68,10 @@ impl WriteLabel {
 #[derive(Debug)]
 pub(super) struct RecordWrite {
     pub at: Moment,
-    /// Of the encrypted value, in bytes.
+    /// The size of the encrypted value in bytes.
     pub size: i64,
     pub label: Option<WriteLabel>,
-    /// It created the record, or replaced that of another run.
+    /// True if this write created the record, or replaced the record of another run.
     pub is_first: bool,
 }
 
@@ -91,7 +92,7 @@ impl RecordWrite {
         self.status().is_some_and(|status| *status != RestartStatus::Running)
     }
 
-    /// Nanoseconds from this write to a later moment; 0 if the log has no times.
+    /// Returns the nanoseconds from this write to a later moment, or 0 if the log has no times.
     pub(super) fn age(&self, later: Moment) -> i64 {
         later.time.zip(self.at.time).map_or(0, |(later, written)| later.saturating_sub(written))
     }
@@ -101,9 +102,9 @@ impl RecordWrite {
 #[derive(Debug, Default)]
 pub(super) struct DriverRecord {
     pub path: Arc<str>,
-    /// In order of index.
+    /// The successful writes, in order of index.
     pub writes: Vec<RecordWrite>,
-    /// Those that lost their check-and-set.
+    /// The writes that lost their check-and-set.
     pub lost_writes: Vec<RecordWrite>,
     /// The entry that first shows an allocation as failed or unhealthy.
     pub failures: HashMap<Id, Index>,
@@ -129,7 +130,8 @@ impl DriverRecords {
         record.path = (&*variable.path).into();
         let mut write = RecordWrite { at, size: variable.data.0, label, is_first: true };
         if entry.step.outcome != Outcome::Applied {
-            return record.lost_writes.push(write);
+            record.lost_writes.push(write);
+            return;
         }
         let stored = entry.state.row(TableName::Variables, &RowKey::new(&*variable.namespace, &*variable.path));
         write.is_first = match record.writes.last() {
@@ -160,10 +162,11 @@ impl DriverRecords {
 }
 
 impl DriverRecord {
-    /// The last write of a working driver before an entry, and all writes after that one.
+    /// Returns the last write of a working driver up to an entry, and all writes after that one.
     pub(super) fn split_at(&self, index: Index) -> Option<(&RecordWrite, &[RecordWrite])> {
         let before = self.writes.get(..self.writes.partition_point(|write| write.at.index <= index))?;
-        self.writes.get(before.iter().rposition(|write| !write.is_idle())?..)?.split_first()
+        let last_working = before.iter().rposition(|write| !write.is_idle())?;
+        self.writes.get(last_working..)?.split_first()
     }
 }
 

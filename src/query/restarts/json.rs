@@ -1,4 +1,4 @@
-//! How restarts look in JSON, as `docs/schema/restarts.schema.json` describes it.
+//! Serializes restarts as `docs/schema/restarts.schema.json` describes them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::fsm::id::Id;
 
 pub const SCHEMA_VERSION: u32 = 1;
 
-/// Unix nanoseconds as RFC 3339 in UTC.
+/// Formats Unix nanoseconds as RFC 3339 in UTC.
 pub fn rfc3339(nanos: i64) -> String {
     GoTime::from_unix_nanos(nanos).to_string()
 }
@@ -28,13 +28,13 @@ impl Serialize for Seconds {
     }
 }
 
-// serde asks for references in all of these.
+// The following functions take references because serde's `serialize_with` requires that.
 
 pub(super) fn time<S: Serializer>(nanos: &Option<i64>, serializer: S) -> Result<S::Ok, S::Error> {
     nanos.map(rfc3339).serialize(serializer)
 }
 
-/// Nanoseconds as seconds, to the millisecond.
+/// Writes nanoseconds as seconds, rounded to the millisecond.
 pub(super) fn seconds<S: Serializer>(nanos: &Option<i64>, serializer: S) -> Result<S::Ok, S::Error> {
     match nanos {
         None => serializer.serialize_none(),
@@ -55,11 +55,11 @@ pub(super) fn ids<S: Serializer>(ids: &[Id], serializer: S) -> Result<S::Ok, S::
     serializer.collect_seq(ids.iter().map(ToString::to_string))
 }
 
-/// One group as `group`, several as `groups`.
+/// Writes one group under the key `group`, and several under `groups`.
 pub(super) fn groups<S: Serializer>(groups: &[Arc<str>], serializer: S) -> Result<S::Ok, S::Error> {
     match groups {
         [] => serializer.collect_map::<&str, &str, _>([]),
-        [one] => serializer.collect_map([("group", &**one)]),
+        [group] => serializer.collect_map([("group", &**group)]),
         several => serializer.collect_map([("groups", several.iter().map(|group| &**group).collect::<Vec<_>>())]),
     }
 }
@@ -80,7 +80,7 @@ pub(super) fn batches<S: Serializer>(batches: &[Batch], serializer: S) -> Result
     }))
 }
 
-/// What happened to one allocation: each step with its entry, and its time if that is known.
+/// Writes each step of one allocation with its entry, and with its time if that is known.
 impl Serialize for Member {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;
@@ -88,13 +88,17 @@ impl Serialize for Member {
         map.serialize_entry("group", &*self.group)?;
         let [asked, down] = if self.is_stop { ["transition", "complete"] } else { ["signaled", "terminated"] };
         for (key, moment) in [(asked, Some(self.asked)), ("stopped", self.planned), (down, self.down)] {
-            moment.map_or(Ok(()), |moment| map.serialize_entry(key, &moment))?;
+            if let Some(moment) = moment {
+                map.serialize_entry(key, &moment)?;
+            }
         }
         if let Some(replacement) = &self.replacement {
             map.serialize_entry("replacement", &replacement.to_string())?;
         }
         for (key, moment) in [("running", self.back), ("healthy", self.healthy)] {
-            moment.map_or(Ok(()), |moment| map.serialize_entry(key, &moment))?;
+            if let Some(moment) = moment {
+                map.serialize_entry(key, &moment)?;
+            }
         }
         if self.failed {
             map.serialize_entry("failed", &true)?;

@@ -1,47 +1,48 @@
-//! What a restart came to: how it went, how few ran meanwhile, what was left out, what is unsure.
+//! Turns a run of batches into a [`Restart`]. It decides the status, finds the lowest number of running allocations and
+//! those that were left out, and notes what is uncertain. A batch has the allocations that were restarted together.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use super::batches::{TracedRuns, median, waits};
 use super::clock::{Clocks, SECOND};
-use super::counts::{AllocCounts, CountSample, JobCounts};
+use super::counts::{AllocCounts, CountSample, CountSeries, JobCounts};
 use super::groups;
 use super::threshold::Amount;
 use super::{Batch, Member, Moment, Restart, RestartDriver, RestartKind, RestartStatus, Worst};
 use crate::fsm::id::Id;
 use crate::types::{Index, JobKey};
 
-/// A command that waits for its next batch is believed to run for that long where its wait is not known.
+/// If the wait between batches is unknown, a command is assumed to wait this long for its next batch.
 pub(crate) const PATIENCE: i64 = 600 * SECOND;
 
 /// An allocation that is not back after this will not come back.
-const GIVEN_UP: i64 = 3600 * SECOND;
+const FAILED_AFTER: i64 = 3600 * SECOND;
 
-/// What all restarts of a job are judged by.
+/// The facts about a job and the log that are needed to assess the job's restarts.
 #[derive(Clone)]
-pub(super) struct Bench<'a> {
+pub(super) struct RestartJudge<'a> {
     pub job: &'a JobKey,
     pub kind: RestartKind,
     pub counts: &'a JobCounts,
     pub clocks: &'a Clocks,
-    /// Clocks had to be corrected.
+    /// True if the clocks of nodes had to be corrected.
     pub rough: bool,
     /// The time of the first replayed entry, if the replay began at a snapshot.
     pub began: Option<i64>,
     /// The last entry of the log.
     pub end: Moment,
     pub min_running: Option<Amount>,
-    /// The variable of `nomad-restart`, if it sent these.
+    /// The variable of `nomad-restart`, if that tool sent the requests.
     pub variable: Option<Arc<str>>,
 }
 
-impl Bench<'_> {
+impl RestartJudge<'_> {
     /// Returns the runs that are restarts of the job.
     pub(super) fn job_restarts(&self, runs: &TracedRuns) -> Vec<Restart> {
         let mut restarts = Vec::new();
-        for (bench, runs) in self.by_kind(runs) {
-            restarts.extend(runs.iter().filter(|run| self.is_of_job(run)).map(|run| bench.traced(run.clone())));
+        for (judge, runs) in self.by_kind(runs) {
+            restarts.extend(runs.iter().filter(|run| self.is_of_job(run)).map(|run| judge.traced(run.clone())));
         }
         restarts
     }
@@ -49,27 +50,28 @@ impl Bench<'_> {
     /// Returns a restart for each batch that belongs to no restart of the job.
     pub(super) fn single_restarts(&self, runs: &TracedRuns) -> Vec<Restart> {
         let mut singles = Vec::new();
-        for (bench, own) in self.by_kind(runs) {
-            let apart = if bench.kind == RestartKind::Reschedule { &runs.apart[..] } else { &[] };
-            let batches = own.iter().filter(|run| !self.is_of_job(run)).flatten().chain(apart);
-            singles.extend(batches.map(|batch| bench.traced(vec![batch.clone()])));
+        for (judge, runs_of_kind) in self.by_kind(runs) {
+            let apart = if judge.kind == RestartKind::Reschedule { &runs.apart[..] } else { &[] };
+            let batches = runs_of_kind.iter().filter(|run| !self.is_of_job(run)).flatten().chain(apart);
+            singles.extend(batches.map(|batch| judge.traced(vec![batch.clone()])));
         }
         singles
     }
 
     fn by_kind<'r>(&self, runs: &'r TracedRuns) -> [(Self, &'r [Vec<Batch>]); 2] {
         [
-            (Bench { kind: RestartKind::InPlace, rough: runs.rough, ..self.clone() }, &runs.signaled),
-            (Bench { kind: RestartKind::Reschedule, rough: false, ..self.clone() }, &runs.stopped),
+            (RestartJudge { kind: RestartKind::InPlace, rough: runs.rough, ..self.clone() }, &runs.signaled),
+            (RestartJudge { kind: RestartKind::Reschedule, rough: false, ..self.clone() }, &runs.stopped),
         ]
     }
 
-    /// Whether this is a restart of the job, and not of single allocations by hand: `nomad alloc restart` and `nomad alloc
-    /// stop` leave the same traces, so only the pattern of batches shows it.
+    /// Returns true if the batches are a restart of the job, and not manual restarts of single allocations. `nomad
+    /// alloc restart` and `nomad alloc stop` leave the same traces, so only the pattern of the batches shows the
+    /// difference.
     fn is_of_job(&self, batches: &[Batch]) -> bool {
         let members = || batches.iter().flat_map(|batch| &batch.members);
         match batches {
-            // Two calls for some of several allocations can come from anybody.
+            // Two requests can come from anybody, unless they cover all running allocations.
             [first, second] if members().count() == 2 => {
                 let start = first.first.min(second.first);
                 let all = self.counts.running_through(&groups_of(batches), start, start.prev());
@@ -81,12 +83,13 @@ impl Bench<'_> {
         }
     }
 
+    /// Builds a restart that has no entries of its own, and so begins and ends with its batches.
     pub(super) fn traced(&self, batches: Vec<Batch>) -> Restart {
         let first = batches.iter().map(|batch| batch.first).min().unwrap_or_default();
         self.restart(batches, first, None)
     }
 
-    /// The restart that these batches make. Without a `last` entry of its own, it ends with them.
+    /// Builds the restart that consists of these batches. If `last` is `None`, the restart ends with them.
     pub(super) fn restart(&self, batches: Vec<Batch>, first: Index, last: Option<Index>) -> Restart {
         let groups = groups_of(&batches);
         let batches = self.measured(batches, &groups, first);
@@ -101,7 +104,7 @@ impl Bench<'_> {
             skipped.iter().map(|id| format!("allocation {id} has outlived a disconnect, and was not restarted")),
         );
         let started = batches.iter().find_map(|batch| batch.started);
-        let finished = batches.last().and_then(|batch| batch.finished).filter(|_| !cut_off);
+        let finished = if cut_off { None } else { batches.last().and_then(|batch| batch.finished) };
         let restart = Restart {
             job: self.job.clone(),
             groups,
@@ -131,7 +134,7 @@ impl Bench<'_> {
         Restart { below: below.map(|below| below.value), ..restart }
     }
 
-    /// The batches with what happened while each lasted.
+    /// Completes each batch with its last entry, its overlap with the next batch, and its worst moment.
     fn measured(&self, batches: Vec<Batch>, groups: &[Arc<str>], first: Index) -> Vec<Batch> {
         let mut closed: Vec<Batch> = Vec::new();
         for mut batch in batches.into_iter().rev() {
@@ -145,7 +148,7 @@ impl Bench<'_> {
         closed.into_iter().zip(lows).map(|(batch, worst)| Batch { worst, ..batch }).collect()
     }
 
-    /// The allocations that could have been restarted, were not, and are still there.
+    /// Returns the allocations that could have been restarted, were not, and still ran at the end of the restart.
     fn left_out(&self, batches: &[Batch], groups: &[Arc<str>], first: Index, last: Index) -> Vec<Id> {
         let mut ids = self.counts.running_through(groups, first, last);
         let restarted: HashSet<&Id> = batches.iter().flat_map(|b| &b.members).map(|member| &member.alloc).collect();
@@ -153,7 +156,7 @@ impl Bench<'_> {
         ids
     }
 
-    /// How it went, and whether the log ends before it does.
+    /// Returns the status of a restart, and whether the log ends before the restart does.
     fn status(&self, batches: &[Batch], left_out: &[Id], wait: Option<i64>) -> (RestartStatus, bool) {
         let Some(last) = batches.last() else { return (RestartStatus::Complete, false) };
         if batches.iter().flat_map(|b| &b.members).any(|m| m.failed) {
@@ -162,7 +165,7 @@ impl Bench<'_> {
         let since = |time: Option<i64>| self.end.time.zip(time).map(|(end, t)| end.saturating_sub(t));
         if last.members.iter().any(|member| member.back.is_none()) {
             return match since(last.started) {
-                Some(since) if since > GIVEN_UP => (RestartStatus::Failed, false),
+                Some(since) if since > FAILED_AFTER => (RestartStatus::Failed, false),
                 _ => (RestartStatus::Running, true),
             };
         }
@@ -173,13 +176,13 @@ impl Bench<'_> {
         if !left_out.iter().any(|alloc| self.counts.ran_until(alloc, self.end.index)) {
             return (RestartStatus::Cancelled, false);
         }
-        let patience = wait.map_or(PATIENCE, |w| w.saturating_mul(3).max(5 * SECOND));
+        let max_wait = wait.map_or(PATIENCE, |w| w.saturating_mul(3).max(5 * SECOND));
         // The other allocations may have had their turn before the snapshot.
         let lead = batches.first().and_then(|first| Some(first.started?.saturating_sub(self.began?)));
-        let may_lack_start = lead.is_some_and(|lead| lead <= patience);
+        let may_lack_start = lead.is_some_and(|lead| lead <= max_wait);
         match since(last.finished) {
-            Some(since) if since > patience && may_lack_start => (RestartStatus::unknown(), false),
-            Some(since) if since > patience => (RestartStatus::Cancelled, false),
+            Some(since) if since > max_wait && may_lack_start => (RestartStatus::unknown(), false),
+            Some(since) if since > max_wait => (RestartStatus::Cancelled, false),
             Some(_) => (RestartStatus::Running, true),
             None if self.end.index > last.last => (RestartStatus::Cancelled, false),
             None => (RestartStatus::Running, true),
@@ -224,8 +227,8 @@ pub(super) fn last_entry(batches: &[Batch]) -> Index {
     batches.iter().map(|batch| batch.last.max(batch.first)).max().unwrap_or_default()
 }
 
-/// How many allocations of `groups` ran during a restart that begins at `first`: as the server saw it up to the entry
-/// `last`, and by the events of clients.
+/// Counts the running allocations of `groups` during a restart that begins at `first`. The server's counts reach to
+/// the entry `last`.
 pub(super) fn count_series(
     kind: RestartKind,
     counts: &JobCounts,
@@ -233,29 +236,38 @@ pub(super) fn count_series(
     batches: &[Batch],
     first: Index,
     last: Index,
-) -> [Vec<CountSample>; 2] {
+) -> CountSeries {
     let start = batches.iter().map(|batch| batch.first).fold(first, Index::min);
     let seen = counts.totals(groups, first, start..=last.max(first));
-    let base = seen.iter().rev().find(|sample| sample.at.index < first).filter(|_| kind != RestartKind::Reschedule);
+    let before_restart = seen.iter().rev().find(|sample| sample.at.index < first);
     let members = batches.iter().flat_map(|batch| &batch.members).filter(|member| groups.contains(&member.group));
-    let reported = base.map(|base| reported(base.counts, members)).unwrap_or_default();
-    [seen, reported]
+    let reported = match before_restart {
+        Some(sample) if kind != RestartKind::Reschedule => reported(sample.counts, members),
+        _ => Vec::new(),
+    };
+    CountSeries { seen, reported }
 }
 
-/// The counts by the events of clients, in order of time: these show falls that were over before the report came.
+/// Derives counts from the task events of clients, in order of time. They show dips that ended before a report came.
 fn reported<'m>(mut now: AllocCounts, members: impl Iterator<Item = &'m Member>) -> Vec<CountSample> {
     let mut steps: Vec<(Moment, i64)> = Vec::new();
     for member in members {
-        steps.extend(member.down.map(|down| (down, 1)));
-        steps.extend(member.down.and(member.back).map(|back| (back, -1)));
+        if let Some(down) = member.down {
+            steps.push((down, 1));
+            if let Some(back) = member.back {
+                steps.push((back, -1));
+            }
+        }
     }
-    // What comes back at the moment at which another goes was not down with it.
+    // If one allocation returns at the moment at which another stops, the two were not down together.
     steps.sort_by_key(|(at, step)| (at.time, *step, at.index));
-    let sample = |(at, step)| {
-        now = AllocCounts { running: now.running - step, starting: now.starting + step, ..now };
-        CountSample { at, counts: now }
-    };
-    steps.into_iter().map(sample).collect()
+    let mut samples = Vec::with_capacity(steps.len());
+    for (at, step) in steps {
+        now.running -= step;
+        now.starting += step;
+        samples.push(CountSample { at, counts: now });
+    }
+    samples
 }
 
 pub(super) fn duration(started: Option<i64>, finished: Option<i64>) -> Option<i64> {
@@ -263,7 +275,7 @@ pub(super) fn duration(started: Option<i64>, finished: Option<i64>) -> Option<i6
 }
 
 impl Batch {
-    /// Notes its last entry, and what follows from when the next batch began.
+    /// Sets the batch's last entry, and whether the next batch began before this one was running or healthy.
     fn close(&mut self, next: Option<&Batch>) {
         let last = |m: &Member| m.back.or(m.down).or(m.planned).unwrap_or(m.asked).index.max(m.asked.index);
         self.last = self.members.iter().map(last).max().unwrap_or(self.first);
@@ -271,28 +283,34 @@ impl Batch {
         self.running = back.and_then(|all| all.into_iter().max());
         let Some(next) = next else { return };
         self.next = Some(next.first);
-        self.next_before_running = before(&self.members, next, |m| m.back);
+        self.next_before_running = Some(begins_before(&self.members, next, |m| m.back));
         self.next_before_healthy = match self.next_before_running {
             Some(true) => Some(true),
-            _ if self.members.iter().any(|m| m.healthy.is_some()) => before(&self.members, next, |m| m.healthy),
+            _ if self.members.iter().any(|m| m.healthy.is_some()) => {
+                Some(begins_before(&self.members, next, |m| m.healthy))
+            }
             _ => None,
         };
     }
 }
 
-/// Whether the next batch began before something was so for all members. By the clients' times if both are known, since
-/// several of their events can be in one entry.
-fn before(members: &[Member], next: &Batch, what: impl Fn(&Member) -> Option<Moment>) -> Option<bool> {
+/// Returns true if the next batch began before all members had reached a `step`. For restarts in place it compares the
+/// clients' times if both are known, because one entry can have several of their events.
+fn begins_before(members: &[Member], next: &Batch, step: impl Fn(&Member) -> Option<Moment>) -> bool {
     let in_place = next.members.iter().all(|m| m.planned.is_none() && m.replacement.is_none());
-    Some(members.iter().any(|member| match (what(member), next.started) {
+    members.iter().any(|member| match (step(member), next.started) {
         (None, _) => true,
         (Some(Moment { time: Some(time), .. }), Some(start)) if in_place => start < time,
         (Some(at), _) => next.first < at.index,
-    }))
+    })
 }
 
-/// The worst moment from just before a batch to the next one, or to its own end.
-pub(super) fn worst(batch: &Batch, next: Option<&Batch>, [seen, reported]: &[Vec<CountSample>; 2]) -> Option<Worst> {
+/// Returns the moment with the most missing allocations, from just before a batch until the next one or its own end.
+pub(super) fn worst(
+    batch: &Batch,
+    next: Option<&Batch>,
+    CountSeries { seen, reported }: &CountSeries,
+) -> Option<Worst> {
     let begin = seen.partition_point(|sample| sample.at.index < batch.first).saturating_sub(1);
     let seen = seen.iter().skip(begin).take_while(|sample| match batch.next {
         Some(next) => sample.at.index < next.max(batch.first.next()),

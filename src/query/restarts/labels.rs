@@ -1,4 +1,5 @@
 //! Decides the status of a run of `nomad-restart` from the labels of its writes, which come from a log or a ledger.
+//! A label is the idempotency token of a write to the run's variable, and names the run and its status.
 
 use super::RestartStatus;
 use super::driven::SILENCE;

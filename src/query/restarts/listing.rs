@@ -1,4 +1,4 @@
-//! Restarts as the command lists them: with their senders, and with the group that fared worst.
+//! Lists restarts for the command `restarts`, each with its sender and with the task group that fared worst.
 
 use std::sync::Arc;
 
@@ -43,12 +43,12 @@ struct LoggedChange {
 }
 
 impl ListedRestart {
-    /// Its steps, and the changes of its status.
+    /// Returns the steps of the restart, and the changes of its status.
     pub fn story(&self) -> Vec<RestartStep> {
         story_with(&self.restart, self.changes.iter().map(|logged| (logged.at, run_change(&logged.change))))
     }
 
-    /// `cancelled by bob`, if the token that stopped it is not the one that sent its last batch.
+    /// Returns a text such as `cancelled by bob`, if the token that stopped the restart did not send its last batch.
     pub fn stopped_by_other(&self) -> Option<String> {
         let driver = &self.restart.driver;
         let change = &self.changes.last()?.change;
@@ -56,7 +56,7 @@ impl ListedRestart {
         (change.verb.is_interruption() && is_other).then(|| run_change(change))
     }
 
-    /// What `filter` knows its sender by.
+    /// Returns the accessor or name by which `filter` recognises the sender of the restart.
     pub fn sender_for(&self, filter: &Filter) -> Option<&str> {
         let name = self.restart.driver.by.as_deref()?;
         let accessor = self.restart.driver.accessor.as_deref();
@@ -82,8 +82,11 @@ pub struct RestartLister<'b> {
 
 impl<'b> RestartLister<'b> {
     pub fn new(bodies: &'b dyn Bodies) -> Self {
-        let (collector, writers) = Default::default();
-        RestartLister { collector, senders: Senders::out_of(bodies), writers }
+        RestartLister {
+            collector: Collector::default(),
+            senders: Senders::out_of(bodies),
+            writers: RunSenders::default(),
+        }
     }
 
     /// The restarts so far. `min_running` asks for the time below a threshold.

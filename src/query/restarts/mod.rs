@@ -57,7 +57,7 @@ pub enum RestartKind {
     InPlace,
     /// The allocations were stopped and replaced (`-reschedule`).
     Reschedule,
-    /// An entry of the early design.
+    /// The restart has entries of its own, as the early design of the command wrote them.
     Entry,
 }
 
@@ -71,9 +71,9 @@ impl fmt::Display for RestartKind {
 #[serde(rename_all = "snake_case")]
 pub enum RestartStatus {
     Complete,
-    /// It ended before every allocation was restarted.
+    /// The restart ended before every allocation was restarted.
     Cancelled,
-    /// It waits for somebody; only `nomad-restart` and entries of the early design say so.
+    /// The restart waits for somebody to resume it. Only `nomad-restart` and the early design have this status.
     Paused,
     Running,
     /// An allocation did not come back.
@@ -90,7 +90,7 @@ impl fmt::Display for RestartStatus {
 }
 
 impl RestartStatus {
-    /// It no longer runs, and the log does not show how it ended.
+    /// Returns the status of a restart that no longer runs, if the log does not show how it ended.
     pub fn unknown() -> Self {
         RestartStatus::Other("unknown".into())
     }
@@ -117,45 +117,47 @@ pub struct Moment {
     pub index: Index,
     #[serde(skip)]
     pub term: Term,
-    /// The entry's message type; `None` for raft's own entries.
+    /// The entry's message type. It is `None` for raft's own entries.
     #[serde(skip)]
     pub command: Option<u8>,
-    /// Unix nanoseconds, where the log knows them: by the client's clock for what a client reports, corrected where
-    /// that clock is known to be off, else by the server's.
+    /// The time in Unix nanoseconds, if the log shows it. A client's event has the client's time, corrected if that
+    /// clock is known to be off. Anything else has the server's time.
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "json::time")]
     pub time: Option<i64>,
 }
 
+/// One allocation of a batch, with the moments of its steps.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Member {
     pub alloc: Id,
     pub group: Arc<str>,
-    /// Stopped and replaced, and not restarted in place.
+    /// True if the allocation was stopped and replaced, and false if it was restarted in place.
     pub is_stop: bool,
+    /// When the restart or the stop was requested.
     pub asked: Moment,
-    /// The plan that stopped and replaced it.
+    /// When a plan stopped and replaced the allocation.
     pub planned: Option<Moment>,
-    /// Its tasks had ended.
+    /// When the allocation's tasks had ended.
     pub down: Option<Moment>,
-    /// Its tasks, or its replacement, ran again.
+    /// When the tasks, or the replacement, ran again.
     pub back: Option<Moment>,
-    /// Its replacement was healthy, if a deployment checks that.
+    /// When the replacement was healthy, if a deployment checks that.
     pub healthy: Option<Moment>,
-    /// The allocation that replaced it; the last one if there were several.
+    /// The last allocation that replaced this one.
     pub replacement: Option<Id>,
     pub failed: bool,
 }
 
-/// How few allocations ran at the worst moment of a batch, in the groups that the restart touches.
+/// The counts of allocations at the worst moment of a batch, in the groups that the restart touches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Worst {
     #[serde(rename = "min_running")]
     pub running: i64,
-    /// Placed, not yet running.
+    /// The allocations that are placed, but not yet running.
     pub starting: i64,
-    /// Neither, of [`Worst::count`].
+    /// The part of [`Worst::count`] that is neither running nor starting.
     pub stopped: i64,
-    /// How many the groups want.
+    /// The number of allocations that the groups want.
     pub count: i64,
     #[serde(rename = "min_running_index")]
     pub index: Index,
@@ -164,54 +166,56 @@ pub struct Worst {
 /// Allocations that were restarted together.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Batch {
-    /// The first entry with a trace of it.
+    /// The first entry with a trace of the batch.
     #[serde(rename = "first_index")]
     pub first: Index,
-    /// The last entry that moved a member.
+    /// The last entry that shows a step of a member.
     #[serde(rename = "last_index")]
     pub last: Index,
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "json::time")]
     pub started: Option<i64>,
-    /// When the command could go on: in place as soon as the old tasks had ended, else once the
-    /// replacements ran.
+    /// When the command could continue. That is when the old tasks had ended after a restart in place, and otherwise
+    /// when the replacements ran.
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "json::time")]
     pub finished: Option<i64>,
     /// The worst moment before the next batch began.
     #[serde(flatten)]
     pub worst: Option<Worst>,
-    /// The entry that shows all of it running again.
+    /// The entry that shows all members running again.
     #[serde(rename = "running_index", skip_serializing_if = "Option::is_none")]
     pub running: Option<Index>,
     #[serde(rename = "next_index", skip_serializing_if = "Option::is_none")]
     pub next: Option<Index>,
-    /// The next batch began before this one ran again; `None` without a next batch.
+    /// True if the next batch began before this one ran again. It is `None` for the last batch.
     #[serde(rename = "next_began_before_running", skip_serializing_if = "Option::is_none")]
     pub next_before_running: Option<bool>,
-    /// The next batch began before this one was healthy; `None` also if the log does not show that.
+    /// True if the next batch began before this one was healthy. It is `None` if the log does not show that.
     #[serde(rename = "next_began_before_healthy", skip_serializing_if = "Option::is_none")]
     pub next_before_healthy: Option<bool>,
-    /// In the order in which they were asked.
+    /// The allocations, in the order of their requests.
     #[serde(rename = "steps")]
     pub members: Vec<Member>,
 }
 
 impl Batch {
-    /// `done` is when the command could go on. Until the batch is judged, it ends with its last request.
+    /// Creates a batch that ends with its last request, until it is judged. `done` returns when the command could
+    /// continue after a member.
     fn new(members: Vec<Member>, done: impl Fn(&Member) -> Option<Moment>) -> Self {
         let first = members.iter().map(|m| m.asked.index).min().unwrap_or_default();
         let last = members.iter().map(|m| m.asked.index).max().unwrap_or_default();
         let started = members.iter().filter_map(|m| m.asked.time).min();
+        // The batch has no end if a member is not done. A missing time (`None`) is less than any known one.
         let finished: Option<Vec<i64>> = members.iter().map(|m| done(m)?.time.max(m.asked.time)).collect();
         let finished = finished.and_then(|times| times.into_iter().max());
         Batch { first, last, started, finished, members, ..Batch::default() }
     }
 
-    /// Whether its allocations were replaced, and not restarted in place.
+    /// Returns true if the allocations were replaced, and not restarted in place.
     fn is_stop(&self) -> bool {
         self.members.iter().any(|member| member.is_stop)
     }
 
-    /// The time from the end of this one to the beginning of the next, nanoseconds.
+    /// Returns the nanoseconds from the end of this batch to the beginning of the next.
     fn wait(&self, next: &Batch) -> Option<i64> {
         Some(next.started?.saturating_sub(self.finished?))
     }
@@ -220,9 +224,9 @@ impl Batch {
 /// One entry of the early design.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Recorded {
-    /// The entry; the time is its UpdatedAt.
+    /// The entry, with the time of its field UpdatedAt.
     pub at: Moment,
-    /// As written.
+    /// The status as the entry spells it.
     pub status: Arc<str>,
     /// The allocations that were restarted by then.
     pub restarted: Vec<Id>,
@@ -232,21 +236,21 @@ pub struct Recorded {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Below {
     pub threshold: i64,
-    /// How many the groups want.
+    /// The number of allocations that the groups want.
     pub count: i64,
     pub lowest: i64,
-    /// The longest time below, nanoseconds; `None` if the log has no times.
+    /// The longest time below the threshold in nanoseconds, or `None` if the log has no times.
     #[serde(rename = "longest_s", skip_serializing_if = "Option::is_none", serialize_with = "json::seconds")]
     pub longest: Option<i64>,
-    /// The entry that shows the first fall.
+    /// The entry at which the count first fell below the threshold.
     #[serde(rename = "first_index", serialize_with = "json::index")]
     pub first: Moment,
-    /// The entry that shows the end of the last one; `None` if that lasts.
+    /// The entry at which the count last recovered, or `None` if it is still below the threshold.
     #[serde(rename = "until_index", serialize_with = "json::index_if_any")]
     pub until: Option<Moment>,
 }
 
-/// Who ran `nomad-restart`. Empty for other restarts.
+/// Says who ran `nomad-restart`. All fields are empty for other restarts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct RestartDriver {
     /// For each batch, the write of the record that preceded it. These entries carry the sender's token.
@@ -255,7 +259,8 @@ pub struct RestartDriver {
     /// The ID that `nomad-restart` printed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run_id: Option<String>,
-    /// The token of the first batch. The [`Collector`] knows no tokens: its caller fills in this and the next two.
+    /// The token that sent the first batch. The [`Collector`] knows no tokens, so its caller fills in `by`, `accessor`
+    /// and `continued_by`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -265,6 +270,7 @@ pub struct RestartDriver {
     pub continued_by: Vec<String>,
 }
 
+/// One restart of a job, or of a single allocation.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Restart {
     #[serde(flatten, serialize_with = "namespace_and_job")]
@@ -277,7 +283,7 @@ pub struct Restart {
     pub variable: Option<Arc<str>>,
     #[serde(flatten)]
     pub driver: RestartDriver,
-    /// The entry's ID; for traces the job and the index at which they begin.
+    /// The ID in the entries of the early design, or else the job and the first index, as in `web@42`.
     pub id: String,
     pub status: RestartStatus,
     #[serde(rename = "first_index")]
@@ -290,12 +296,14 @@ pub struct Restart {
     pub finished: Option<i64>,
     #[serde(rename = "duration_s", skip_serializing_if = "Option::is_none", serialize_with = "json::seconds")]
     pub duration: Option<i64>,
-    /// How many allocations a batch has: recorded, or the most that were seen.
+    /// The size of a batch, as recorded in an entry, or else the largest size that was seen.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub batch_size: Option<u64>,
-    /// The wait between batches in nanoseconds: recorded, or the median of those seen.
+    /// The wait between batches in nanoseconds, as recorded in an entry, or else the median of the waits that were
+    /// seen.
     #[serde(rename = "batch_wait_s", skip_serializing_if = "Option::is_none", serialize_with = "json::seconds")]
     pub batch_wait: Option<i64>,
+    /// True if the log ends before the restart does.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub cut_off: bool,
     #[serde(serialize_with = "json::batches")]
@@ -306,10 +314,10 @@ pub struct Restart {
     /// The time below a threshold, if one was asked for and it was crossed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub below: Option<Below>,
-    /// Its entries (the early design only).
+    /// The restart's own entries, which only the early design wrote.
     #[serde(rename = "entries", skip_serializing_if = "Vec::is_empty")]
     pub recorded: Vec<Recorded>,
-    /// What makes this reading less than sure, a sentence each.
+    /// One sentence for each thing that makes this result uncertain.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
 }

@@ -1,5 +1,6 @@
-//! Which requests a run of `nomad-restart` sent. No request carries a token, so its time has to show that: a driver
-//! writes its record right before each batch.
+//! Finds the requests that a run of `nomad-restart`, the *driver*, has sent. These requests carry no token, so their
+//! times have to show the sender. A driver writes its record right before each batch, and that write is the batch's
+//! *intent*. A request that closely follows an intent belongs to the run.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -22,12 +23,13 @@ const LONGEST_PAUSE: i64 = 3600 * SECOND;
 #[derive(Default)]
 pub(super) struct DrivenRun {
     pub batches: Vec<Batch>,
-    /// For each batch, the write that announced it.
+    /// The write that announced each batch.
     pub intents: Vec<Index>,
-    /// Clocks had to be corrected.
+    /// True if the clocks of nodes had to be corrected.
     pub rough: bool,
 }
 
+/// A request to restart a task in place, or to stop an allocation.
 #[derive(Clone, Copy)]
 enum Trace<'t> {
     Signal(&'t Signal),
@@ -57,7 +59,7 @@ impl<'t> Trace<'t> {
 /// A request that arrived while a driver was working.
 struct Candidate<'t> {
     trace: Trace<'t>,
-    /// By the server's clock.
+    /// When the request was sent, by the server's clock.
     asked: Moment,
     intent: &'t RecordWrite,
 }
@@ -67,16 +69,16 @@ impl Candidate<'_> {
         self.intent.age(self.asked).saturating_abs()
     }
 
-    /// Whether it can belong to the same batch as an earlier request.
+    /// Returns true if this request can belong to the same batch as an earlier one.
     fn follows(&self, earlier: &Candidate<'_>) -> bool {
         let gap = self.asked.time.zip(earlier.asked.time).map(|(time, earlier)| time.saturating_sub(earlier));
         gap.is_some_and(|gap| (0..=TOGETHER).contains(&gap))
-            || matches!((earlier.trace, self.trace), (Trace::Signal(one), Trace::Signal(next)) if one.held_up(next))
+            || matches!((earlier.trace, self.trace), (Trace::Signal(first), Trace::Signal(next)) if first.held_up(next))
     }
 }
 
 impl DriverRecord {
-    /// The runs in order, and the traces of everybody else's requests.
+    /// Returns the driver's runs in order, and the traces of everybody else's requests.
     pub(super) fn runs(&self, traces: &RestartTraces, clocks: &Clocks) -> (Vec<DrivenRun>, RestartTraces) {
         let mut others = RestartTraces::default();
         let mut by_run: BTreeMap<Option<&str>, Vec<Candidate<'_>>> = BTreeMap::new();
@@ -92,17 +94,20 @@ impl DriverRecord {
                 runs.extend(self.split(batched(&candidates, clocks)));
                 continue;
             }
-            let (own, foreign) = self.sift(candidates);
+            let (from_run, foreign) = self.separate_foreign(candidates);
             for candidate in &foreign {
                 candidate.trace.add_to(&mut others);
             }
-            runs.extend((!own.is_empty()).then(|| batched(&own, clocks)));
+            if !from_run.is_empty() {
+                runs.push(batched(&from_run, clocks));
+            }
         }
         runs.sort_by_key(|run| run.intents.first().copied());
         others.stops.sort_by_key(|stop| stop.member.asked.index);
         (runs, others)
     }
 
+    /// Pairs a request with the intent before it. Returns `None` if no driver was working when the request was sent.
     fn candidate<'t>(&'t self, trace: Trace<'t>, clocks: &Clocks) -> Option<Candidate<'t>> {
         // A `shutdown_delay` holds back the client's report, so that later writes can precede it in the log.
         let (asked, latest) = match trace {
@@ -124,7 +129,7 @@ impl DriverRecord {
 
     /// Separates a run's own requests from those that somebody else sent during it. A run either restarts or replaces,
     /// and asks once for each allocation, unless it is resumed after a failure.
-    fn sift<'t>(&self, mut candidates: Vec<Candidate<'t>>) -> (Vec<Candidate<'t>>, Vec<Candidate<'t>>) {
+    fn separate_foreign<'t>(&self, mut candidates: Vec<Candidate<'t>>) -> (Vec<Candidate<'t>>, Vec<Candidate<'t>>) {
         let failed = self.writes.iter().filter(|write| write.status() == Some(&RestartStatus::Failed));
         let failures: Vec<Index> = failed.map(|write| write.at.index).collect();
         let target = |candidate: &Candidate<'t>| {
@@ -138,22 +143,22 @@ impl DriverRecord {
         }
         let replaces = candidates.iter().min_by_key(|c| c.lag()).is_some_and(|c| c.trace.member().is_stop);
         candidates.sort_by_key(|candidate| (candidate.asked.time, candidate.asked.index));
-        let mut own: Vec<Candidate<'t>> = Vec::new();
+        let mut from_run: Vec<Candidate<'t>> = Vec::new();
         let mut foreign = Vec::new();
         for candidate in candidates {
-            let is_own = candidate.trace.member().is_stop == replaces
+            let is_from_run = candidate.trace.member().is_stop == replaces
                 && least_lags.get(&target(&candidate)) == Some(&candidate.lag())
-                && (candidate.lag() <= LONGEST_LAG || own.iter().rev().any(|earlier| candidate.follows(earlier)));
-            if is_own { own.push(candidate) } else { foreign.push(candidate) }
+                && (candidate.lag() <= LONGEST_LAG || from_run.iter().rev().any(|earlier| candidate.follows(earlier)));
+            if is_from_run { from_run.push(candidate) } else { foreign.push(candidate) }
         }
-        (own, foreign)
+        (from_run, foreign)
     }
 
-    /// Without labels, only the batches show where a run ends.
+    /// Splits the batches of writes without labels into runs. Only the batches themselves show where such a run ends.
     fn split(&self, all: DrivenRun) -> Vec<DrivenRun> {
         let mut runs: Vec<DrivenRun> = Vec::new();
         for (batch, intent) in all.batches.into_iter().zip(all.intents) {
-            let goes_on = |run: &&mut DrivenRun| {
+            let continues = |run: &&mut DrivenRun| {
                 run.batches.last().is_some_and(|last| {
                     last.wait(&batch).unwrap_or(0) < LONGEST_PAUSE
                         && last.is_stop() == batch.is_stop()
@@ -161,7 +166,7 @@ impl DriverRecord {
                         && !repeats(&run.batches, &batch)
                 })
             };
-            match runs.last_mut().filter(goes_on) {
+            match runs.last_mut().filter(continues) {
                 Some(run) => {
                     run.batches.push(batch);
                     run.intents.push(intent);
@@ -187,8 +192,8 @@ fn batched(requests: &[Candidate<'_>], clocks: &Clocks) -> DrivenRun {
     let mut batches = [signaled, stopped, apart].concat();
     batches.sort_by_key(|batch| batch.first);
     let intent = |batch: &Batch| {
-        let own = batch.members.iter().filter_map(|member| intents.get(&(&member.alloc, member.asked.index)));
-        own.min().copied().unwrap_or(batch.first)
+        let of_members = batch.members.iter().filter_map(|member| intents.get(&(&member.alloc, member.asked.index)));
+        of_members.min().copied().unwrap_or(batch.first)
     };
     DrivenRun { intents: batches.iter().map(intent).collect(), batches, rough }
 }

@@ -1,8 +1,8 @@
-//! Restarts in place: the events of tasks in client updates.
+//! Finds restarts in place in the task events of client updates.
 //!
-//! A client keeps the last ten events of each task and sends all of them each time, so an event is
-//! new only if it was not in the ring before. If no event of the ring before is left, some were lost
-//! in between; the number of restarts then shows how many.
+//! A client keeps the last ten events of each task, its *ring*, and sends all of them in each report. So an event is
+//! new only if the previous ring did not have it. If no event of the previous ring is left, some events were lost in
+//! between. The task's count of restarts then shows how many restarts are missing.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -22,12 +22,12 @@ pub(super) struct Signal {
     pub member: Member,
     pub node: Id,
     pub task: Arc<str>,
-    /// The client went on to start the task again, by its clock.
+    /// When the client went on to start the task again.
     resumed: Option<i64>,
 }
 
 impl Signal {
-    /// Whether `next` had to wait for this one: a busy node runs restarts that came together one after the other.
+    /// Returns true if `next` had to wait for this signal. A busy node runs simultaneous restarts one after the other.
     pub fn held_up(&self, next: &Signal) -> bool {
         let (Some(resumed), Some(down), Some(asked)) =
             (self.resumed, self.member.down.and_then(|down| down.time), next.member.asked.time)
@@ -45,9 +45,9 @@ impl Signal {
 pub(super) struct AllocReport<'a> {
     pub alloc: &'a Alloc,
     pub at: Moment,
-    /// The allocation's client status in it.
+    /// The allocation's client status in the report.
     pub status: &'a str,
-    /// Events that are older happened before the log begins.
+    /// Events before this time happened before the log begins.
     pub oldest: Option<i64>,
 }
 
@@ -55,7 +55,7 @@ pub(super) struct AllocReport<'a> {
 struct Task {
     ring: Vec<(RestartEvent, i64)>,
     restarts: u64,
-    /// Its last user restart, by position in the list of signals, while it is under way.
+    /// The position of the task's last signal in the job's list, while that restart is under way.
     open: Option<usize>,
 }
 
@@ -63,9 +63,9 @@ struct Task {
 #[derive(Debug, Default)]
 pub(super) struct Rings {
     allocs: HashMap<Id, HashMap<Arc<str>, Task>>,
-    /// Restarts of tasks of which no event is left.
+    /// The number of task restarts of which no event is left.
     pub lost: u64,
-    /// User restarts that are older than the log.
+    /// The number of signals that are older than the log.
     pub too_old: u64,
 }
 
@@ -92,18 +92,18 @@ impl Rings {
         self.allocs.get(alloc)?.values().filter_map(|task| task.open).min()
     }
 
-    /// Takes a report. `signals` are the job's restarts so far; those under way are moved on, and new ones are added.
-    /// Returns the time of the last event that it shows for the first time, by the client's clock.
+    /// Reads a report. It updates the job's `signals` that are under way, and adds new ones. Returns the time of the
+    /// last new event, by the client's clock.
     pub(super) fn report(
         &mut self,
         AllocReport { alloc, at, status, oldest }: AllocReport<'_>,
         tasks: &AllocTasks<'_>,
         signals: &mut Vec<Signal>,
     ) -> Option<i64> {
-        let known = self.allocs.entry(alloc.id.clone()).or_default();
+        let known_tasks = self.allocs.entry(alloc.id.clone()).or_default();
         let mut newest = None;
         for (name, state) in &tasks.tasks.0 {
-            let task = known.entry((**name).into()).or_default();
+            let task = known_tasks.entry((**name).into()).or_default();
             let ring: Vec<(RestartEvent, i64)> = state.events.iter().map(|e| (RestartEvent::of(e), e.time)).collect();
             let new: Vec<(RestartEvent, i64)> = ring.iter().filter(|e| !task.ring.contains(e)).copied().collect();
             if new.len() >= RING && new.first().is_some_and(|(event, _)| *event != RestartEvent::Received) {
@@ -117,9 +117,12 @@ impl Rings {
                     RestartEvent::UserSignal if oldest.is_some_and(|oldest| time < oldest) => self.too_old += 1,
                     RestartEvent::UserSignal => {
                         task.open = Some(signals.len());
-                        let id = alloc.id.clone();
-                        let group = alloc.task_group.clone();
-                        let member = Member { alloc: id, group, asked: at, ..Member::default() };
+                        let member = Member {
+                            alloc: alloc.id.clone(),
+                            group: alloc.task_group.clone(),
+                            asked: at,
+                            ..Member::default()
+                        };
                         signals.push(Signal {
                             member,
                             node: alloc.node_id.clone(),
@@ -135,7 +138,8 @@ impl Rings {
             {
                 signal.member.failed = signal.member.back.is_none();
             }
-            // The last of the ring, not the latest by time: a clock that was set back would hide that.
+            // Take the last event of the ring, not the latest by time, because the client's clock can have been set
+            // back.
             newest = newest.max(new.last().map(|(_, time)| *time));
             task.ring = ring;
             task.restarts = state.restarts;
@@ -145,11 +149,13 @@ impl Rings {
 }
 
 impl Task {
-    /// Moves the restart that is under way on.
+    /// Applies an event to the restart that is under way.
     fn follow(&mut self, event: RestartEvent, at: Moment, signals: &mut [Signal]) {
         let Some(signal) = self.open.and_then(|open| signals.get_mut(open)) else { return };
         match event {
-            RestartEvent::Terminated => _ = signal.member.down.get_or_insert(at),
+            RestartEvent::Terminated => {
+                signal.member.down.get_or_insert(at);
+            }
             RestartEvent::Restarting => signal.resumed = at.time,
             RestartEvent::Started => {
                 signal.member.back = Some(at);

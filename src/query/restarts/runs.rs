@@ -1,4 +1,5 @@
-//! The history of a run of `nomad-restart`: the writes of its record, and who started, paused, resumed or cancelled it.
+//! Finds the writes that belong to a run of `nomad-restart`, and who started, paused, resumed or cancelled the run.
+//! The label of a write names its run and status, but early versions wrote no labels.
 
 use std::collections::{HashMap, HashSet};
 
@@ -9,17 +10,18 @@ use crate::cluster::acts::{RunChange, RunVerb};
 use crate::types::Index;
 
 impl DriverRecord {
-    /// The writes of one run. Without labels, those that follow each other closely around its batches.
+    /// Returns the writes of one run. Without labels, these are the writes that closely follow each other around its
+    /// batches.
     pub(super) fn writes_of(&self, driver: &RestartDriver) -> Vec<&RecordWrite> {
         if let Some(id) = &driver.run_id {
             return self.writes.iter().filter(|write| write.run() == Some(id)).collect();
         }
         let Some((first, last)) = driver.entries.first().zip(driver.entries.last()) else { return Vec::new() };
         let unbroken = self.writes.chunk_by(|a, b| a.run() == b.run() && a.age(b.at) < SILENCE);
-        let is_own = |writes: &&[RecordWrite]| {
+        let overlaps_run = |writes: &&[RecordWrite]| {
             writes.first().zip(writes.last()).is_some_and(|(a, b)| a.at.index <= *last && *first <= b.at.index)
         };
-        unbroken.filter(is_own).flatten().filter(|write| write.label.is_none()).collect()
+        unbroken.filter(overlaps_run).flatten().filter(|write| write.label.is_none()).collect()
     }
 
     /// The entries in which a run wrote its record, or lost a check-and-set of it.
@@ -29,15 +31,18 @@ impl DriverRecord {
         self.writes_of(driver).into_iter().chain(lost).map(|write| write.at.index).collect()
     }
 
-    /// Empty without labels.
+    /// Returns the changes of a run's status or sender. A run without labels has none.
     pub(super) fn changes_of(&self, driver: &RestartDriver, senders: &RunSenders) -> Vec<(Moment, RunChange)> {
         let mut tracker = RunTracker::default();
-        let writes = self.writes_of(driver).into_iter();
-        writes
-            .filter_map(|write| {
-                Some((write.at, tracker.change(write.status()?, senders.of(write.at.index), write.is_first)?))
-            })
-            .collect()
+        let mut changes = Vec::new();
+        for write in self.writes_of(driver) {
+            if let Some(status) = write.status()
+                && let Some(change) = tracker.change(status, senders.of(write.at.index), write.is_first)
+            {
+                changes.push((write.at, change));
+            }
+        }
+        changes
     }
 }
 
@@ -65,7 +70,7 @@ impl<'w> RunTracker<'w> {
     }
 }
 
-/// Who sent the writes of variables.
+/// The sender of each entry that writes a variable.
 #[derive(Default)]
 pub(crate) struct RunSenders(HashMap<Index, Sender>);
 
@@ -82,11 +87,12 @@ impl RunSenders {
         self.0.get(&write).unwrap_or(&Sender::Unnamed)
     }
 
-    /// Who sent the first batch.
+    /// Returns the sender of a run's first batch.
     pub fn of_run(&self, restart: &Restart) -> &Sender {
         restart.driver.entries.first().map_or(&Sender::Unnamed, |write| self.of(*write))
     }
 
+    /// Fills in the tokens that sent the batches of a run.
     pub(super) fn name(&self, driver: &mut RestartDriver) {
         let mut senders: Vec<&Sender> = driver.entries.iter().map(|write| self.of(*write)).collect();
         senders.retain(|sender| **sender != Sender::Unnamed);

@@ -1,4 +1,4 @@
-//! One restart, entry by entry: what the early design's `-attach` would have shown.
+//! Lists the steps of one restart, entry by entry, as `-attach` would have shown them in the command's early design.
 
 use serde::Serialize;
 
@@ -12,7 +12,7 @@ pub struct RestartStep {
     pub term: Term,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<String>,
-    /// Counted from 1; absent for a step of the whole restart.
+    /// The number of the batch, counted from 1. It is `None` for a step of the whole restart.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub batch: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -20,7 +20,7 @@ pub struct RestartStep {
     pub what: String,
 }
 
-/// The steps of a restart, in order of the entries, and within one of time.
+/// Returns the steps of a restart in order of their entries, and within one entry in order of time.
 pub fn story(restart: &Restart) -> Vec<RestartStep> {
     story_with(restart, [])
 }
@@ -56,7 +56,11 @@ pub(super) fn story_with(restart: &Restart, more: impl IntoIterator<Item = (Mome
 
 fn member_steps(member: &Member) -> Vec<(Moment, String)> {
     let mut steps = Vec::new();
-    let mut add = |moment: Option<Moment>, what: String| steps.extend(moment.map(|m| (m, what)));
+    let mut add = |moment: Option<Moment>, what: String| {
+        if let Some(moment) = moment {
+            steps.push((moment, what));
+        }
+    };
     let new = member.replacement.as_ref().map(ToString::to_string).unwrap_or_default();
     if member.is_stop {
         add(Some(member.asked), "asked to stop".into());

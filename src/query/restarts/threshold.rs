@@ -1,12 +1,12 @@
-//! `--min-running N|P%`: how long fewer allocations ran than wanted while a job was restarted.
+//! Implements `--min-running N|P%`, which measures how long too few allocations ran while a job was restarted.
 
 use std::str::FromStr;
 
-use super::counts::{AllocCounts, CountSample};
+use super::counts::{AllocCounts, CountSample, CountSeries};
 use super::{Below, Moment};
 use crate::types::Index;
 
-/// A number of allocations, or a part of what a group wants.
+/// A number of allocations, or a percentage of those that a group wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Amount {
     Number(u64),
@@ -29,7 +29,7 @@ impl FromStr for Amount {
 }
 
 impl Amount {
-    /// The number for `count` allocations; parts are rounded up, as `nomad job restart` does.
+    /// Returns the amount out of `count` allocations. A percentage is rounded up, as in `nomad job restart`.
     pub fn of(self, count: i64) -> i64 {
         match self {
             Amount::Number(n) => i64::try_from(n).unwrap_or(i64::MAX),
@@ -41,51 +41,51 @@ impl Amount {
     }
 }
 
-/// How long, from `first` on, fewer than the threshold ran: as the server saw it, and as clients reported it later. A fall
-/// that begins after `last` no longer belongs to the restart. `threshold` takes the wanted count.
+/// Measures how long fewer allocations than the threshold ran after the entry `first`. A dip that begins after `last`
+/// no longer belongs to the restart. `threshold` takes the wanted count, and `end` is the last entry of the log.
 pub(super) fn below(
     threshold: impl Fn(i64) -> i64,
-    [seen, reported]: &[Vec<CountSample>; 2],
+    CountSeries { seen, reported }: &CountSeries,
     (first, last): (Index, Index),
     end: Moment,
 ) -> Option<Below> {
     let AllocCounts { wanted: count, .. } = seen.iter().rev().find(|sample| sample.at.index < first)?.counts;
     let is_low = |counts: AllocCounts| counts.running < threshold(counts.wanted);
-    let mut falls = falls_in(seen.iter().filter(|sample| sample.at.index >= first), is_low);
-    falls.retain(|fall| fall.from.index <= last);
-    falls.extend(falls_in(reported, is_low));
-    let until: Option<Vec<Moment>> = falls.iter().map(|fall| fall.until).collect();
+    let mut dips = dips_in(seen.iter().filter(|sample| sample.at.index >= first), is_low);
+    dips.retain(|dip| dip.from.index <= last);
+    dips.extend(dips_in(reported, is_low));
+    let until: Option<Vec<Moment>> = dips.iter().map(|dip| dip.until).collect();
     Some(Below {
         threshold: threshold(count),
         count,
-        lowest: falls.iter().map(|fall| fall.least).min()?,
-        first: falls.iter().map(|fall| fall.from).min_by_key(|from| from.index)?,
+        lowest: dips.iter().map(|dip| dip.least).min()?,
+        first: dips.iter().map(|dip| dip.from).min_by_key(|from| from.index)?,
         until: until.and_then(|all| all.into_iter().max_by_key(|until| until.index)),
-        longest: falls
+        longest: dips
             .iter()
-            .filter_map(|fall| Some(fall.until.unwrap_or(end).time?.saturating_sub(fall.from.time?).max(0)))
+            .filter_map(|dip| Some(dip.until.unwrap_or(end).time?.saturating_sub(dip.from.time?).max(0)))
             .max(),
     })
 }
 
 /// A time in which fewer allocations ran than the threshold.
-struct Fall {
+struct Dip {
     from: Moment,
     until: Option<Moment>,
     least: i64,
 }
 
-fn falls_in<'s>(samples: impl IntoIterator<Item = &'s CountSample>, is_low: impl Fn(AllocCounts) -> bool) -> Vec<Fall> {
-    let mut falls: Vec<Fall> = Vec::new();
+fn dips_in<'s>(samples: impl IntoIterator<Item = &'s CountSample>, is_low: impl Fn(AllocCounts) -> bool) -> Vec<Dip> {
+    let mut dips: Vec<Dip> = Vec::new();
     for &CountSample { at, counts } in samples {
-        match (falls.last_mut().filter(|last| last.until.is_none()), is_low(counts)) {
+        match (dips.last_mut().filter(|last| last.until.is_none()), is_low(counts)) {
             (Some(open), true) => open.least = open.least.min(counts.running),
             (Some(open), false) => open.until = Some(at),
-            (None, true) => falls.push(Fall { from: at, until: None, least: counts.running }),
+            (None, true) => dips.push(Dip { from: at, until: None, least: counts.running }),
             (None, false) => {}
         }
     }
-    falls
+    dips
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Judges only the end of a job's traces again, for a caller that asks for its restarts after every entry.
 //!
+//! A *trace* is a signal that restarts a task in place, or a requested stop of an allocation.
 //! `batches.rs` sorts traces into runs of batches in one pass from left to right, and a run is judged without the runs
 //! before it. So a pass that begins where a run began finds the same runs as a pass over all traces. The collector
 //! remembers where the runs of a job began, and the oldest trace that has changed since. The next pass begins a few
@@ -73,7 +74,8 @@ impl JudgedRuns {
         first.map_or(Index(0), |span| span.first)
     }
 
-    /// Removes the runs that reach the entry `since`. Returns their first entry if that is earlier, and otherwise `since`.
+    /// Removes the runs that reach the entry `since`. Returns their first entry if that is earlier, and otherwise
+    /// `since`.
     fn reopen(&mut self, mut since: Index) -> Index {
         while let Some(span) = self.spans.pop_if(|span| span.last >= since) {
             since = since.min(span.first);
@@ -118,9 +120,9 @@ impl RestartTraces {
         }
     }
 
-    /// Call this when signals were added after the `known` ones. A late report puts a signal among the older ones.
-    pub(super) fn note_new_signals(&mut self, known: usize, clocks: &Clocks) {
-        let Some((old, new)) = self.signals.split_at_checked(known) else { return };
+    /// Call this when signals were added after the `old_count` ones. A late report puts a signal among the older ones.
+    pub(super) fn note_new_signals(&mut self, old_count: usize, clocks: &Clocks) {
+        let Some((old, new)) = self.signals.split_at_checked(old_count) else { return };
         let Some(time) = new.iter().map(|signal| signal.time(clocks)).min() else { return };
         let before = old.iter().rfind(|signal| signal.time(clocks) <= time);
         self.judged.signals.note_change(before.map_or(Index(0), |signal| signal.member.asked.index));
@@ -151,8 +153,8 @@ impl Collector {
             return RecentRestarts { since: Index(0), restarts: self.restarts_of(Some(job)) };
         }
         let Some(traces) = self.jobs.get(job) else { return RecentRestarts { since: Index(0), restarts: Vec::new() } };
-        let bench = self.bench(job, None);
-        let is_running = |alloc: &Id| bench.counts.ran_until(alloc, self.last.index);
+        let judge = self.judge(job, None);
+        let is_running = |alloc: &Id| judge.counts.ran_until(alloc, self.last.index);
         if judged.corrections != self.clocks.corrections || !judged.left_out.iter().all(is_running) {
             *judged = JudgedTraces { corrections: self.clocks.corrections, ..JudgedTraces::default() };
         }
@@ -167,7 +169,7 @@ impl Collector {
         let runs = TracedRuns::new(signals, stops, &self.clocks, judged.is_rough);
         judged.signals.extend(&runs.signaled, &[]);
         judged.stops.extend(&runs.stopped, &runs.apart);
-        let restarts = bench.job_restarts(&runs);
+        let restarts = judge.job_restarts(&runs);
         for restart in &restarts {
             if restart.goes_on() {
                 let runs = if restart.kind == RestartKind::InPlace { &mut judged.signals } else { &mut judged.stops };

@@ -1,4 +1,4 @@
-//! A plan as log entries of the early restart design.
+//! Turns a restart plan into log entries of the early design of `nomad job restart`, which wrote entries of its own.
 
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -10,7 +10,7 @@ use crate::query::restarts::clock::SECOND;
 use crate::query::restarts::json::rfc3339;
 use crate::types::{Index, Term};
 
-/// How a planned restart ends; the numbers count batches.
+/// How a planned restart ends. The numbers count batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum PlannedEnd {
     #[default]
@@ -28,7 +28,7 @@ pub struct EmitPosition {
     pub now: Moment,
 }
 
-/// One entry for the start, one for each batch and one for the end, in the JSON of `logs`.
+/// Returns one entry for the start, one for each batch and one for the end, in the JSON that `logs` prints.
 pub fn entries(plan: &RestartPlan, end: PlannedEnd, position: EmitPosition) -> Result<Vec<Value>, PlanError> {
     let within = |option, asked| match plan.batches.len() {
         batches if asked > batches => Err(PlanError::NoBatch { option, asked, batches }),
@@ -40,7 +40,8 @@ pub fn entries(plan: &RestartPlan, end: PlannedEnd, position: EmitPosition) -> R
         PlannedEnd::PauseAfter(batch) => (within("--pause-after", batch)?, "paused"),
     };
     let wait = plan.batch_wait_s.0;
-    // Known entries have whole seconds; anything else is a Go duration.
+    // The known entries of this design give the wait in whole seconds. Any other wait is written in nanoseconds, as in
+    // Go.
     let wait_field = if wait % SECOND == 0 { wait / SECOND } else { wait };
     let start_of = |batch: usize| {
         let waited = wait.saturating_mul(batch.saturating_sub(1) as i64);
@@ -54,7 +55,8 @@ pub fn entries(plan: &RestartPlan, end: PlannedEnd, position: EmitPosition) -> R
         // An interruption comes when the next batch is due.
         let time = start_of(if end == PlannedEnd::Complete { done } else { step });
         let restarted: Vec<&String> = plan.batches.iter().take(done).flatten().collect();
-        let (create, modify) = if step == 0 { (Index(0), Index(0)) } else { (position.last.next(), index.prev()) };
+        let create = if step == 0 { Index(0) } else { position.last.next() };
+        let modify = if step == 0 { Index(0) } else { index.prev() };
         let mut entry = json!({"LogType": "LogCommand", "Term": position.term, "Index": index, "CommandType": NAME});
         if let Some(time) = &time {
             entry["AppendedAt"] = time.as_str().into();

@@ -27,7 +27,7 @@ pub struct RestartRequest {
     pub group: Option<String>,
     /// A percentage refers to the allocations that would be restarted.
     pub batch_size: Amount,
-    /// Nanoseconds.
+    /// The wait between batches in nanoseconds.
     pub batch_wait: i64,
     pub reschedule: bool,
 }
@@ -39,7 +39,7 @@ pub struct SkippedAlloc {
     pub reason: String,
 }
 
-/// Its JSON, texts included, decides the ID of the restart in [`entries`].
+/// The predicted batches of a restart. Its JSON, texts included, decides the ID of the restart in [`entries`].
 #[derive(Clone, Debug, Serialize)]
 pub struct RestartPlan {
     pub namespace: Arc<str>,
@@ -55,7 +55,7 @@ pub struct RestartPlan {
     /// Why the command would restart nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
-    /// Allocation IDs.
+    /// The IDs of the allocations in each batch.
     pub batches: Vec<Vec<String>>,
     /// The task group of each allocation in `batches`.
     #[serde(skip)]
@@ -64,7 +64,7 @@ pub struct RestartPlan {
     /// The sum of the groups' counts.
     pub count: i64,
     pub running: i64,
-    /// Running allocations while the largest batch is down.
+    /// The number of allocations that run while the largest batch is down.
     pub lowest_running: i64,
     pub notes: Vec<String>,
 }
@@ -83,7 +83,9 @@ pub enum PlanError {
 pub fn plan(state: &State, index: Index, request: &RestartRequest) -> Result<RestartPlan, PlanError> {
     let job = state.job(&request.job).ok_or_else(|| PlanError::NoJob(request.job.clone(), index))?;
     let groups: Vec<_> = job.groups.iter().filter(|group| request.includes(&group.name)).collect();
-    if let Some(group) = request.group.clone().filter(|_| groups.is_empty()) {
+    if groups.is_empty()
+        && let Some(group) = request.group.clone()
+    {
         let there = job.groups.iter().map(|group| &*group.name).collect::<Vec<_>>().join(", ");
         return Err(PlanError::NoGroup { job: request.job.clone(), group, there });
     }
@@ -153,12 +155,16 @@ impl RestartRequest {
         }
     }
 
-    /// Why fewer allocations than planned may serve between two batches.
+    /// Returns the reasons why fewer allocations than planned may serve between two batches.
     fn caveats(&self) -> Vec<String> {
-        let overlap = (!self.reschedule && self.batch_wait < SECOND).then_some(
-            "the command goes on when the old tasks have ended: without a longer wait the next batch begins before this \
-             one runs again, and fewer may run",
-        );
-        overlap.into_iter().chain(["it waits for allocations to run and not to be healthy"]).map(Into::into).collect()
+        let mut caveats = Vec::new();
+        if !self.reschedule && self.batch_wait < SECOND {
+            caveats.push(
+                "the command goes on when the old tasks have ended: without a longer wait the next batch begins before this \
+                 one runs again, and fewer may run".into(),
+);
+        }
+        caveats.push("it waits for allocations to run and not to be healthy".into());
+        caveats
     }
 }
