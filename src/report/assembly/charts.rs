@@ -1,4 +1,7 @@
 //! Replays a log a second time, and chooses the charts of its HTML page.
+//!
+//! A *parent* is a periodic or parameterized job, and its *track* is the series of changes of its Pending, Running and
+//! Dead counters. Each chart draws one track.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -18,35 +21,40 @@ use crate::report::track::Tracks;
 use crate::report::{Chart, LogView, ReportPage};
 use crate::types::{Index, JobKey, Term};
 
-/// The parents without faults that get a chart, even if the filter leaves them out.
+/// Selects parents without faults that get a chart even if the filter leaves them out.
 #[derive(Clone, Copy)]
 pub struct ChartChoice<'c> {
     /// The parents with these IDs are drawn first.
     pub jobs: &'c [String],
+    /// True if every parent gets a chart.
     pub all: bool,
 }
 
 impl ChartChoice<'_> {
-    fn names(&self, parent: &JobKey) -> bool {
+    fn is_named(&self, parent: &JobKey) -> bool {
         self.jobs.iter().any(|job| **job == *parent.id)
     }
 
     fn wants(&self, parent: &JobKey) -> bool {
-        self.all || self.names(parent)
+        self.all || self.is_named(parent)
     }
 
-    fn check(&self, tracks: &Tracks) -> Result<(), Error> {
-        match self.jobs.iter().find(|job| !tracks.parents.keys().any(|parent| *parent.id == ***job)) {
-            Some(job) => Err(Error::Usage(format!(
-                "--job {job}: this log has no such periodic or parameterized job; for a report on one job, leave out \
-                 --job, and give the name before PATH"
-            ))),
-            None => Ok(()),
+    /// Fails if a named job is not among the parents of the log.
+    fn check_names(&self, tracks: &Tracks) -> Result<(), Error> {
+        for job in self.jobs {
+            if !tracks.parents.keys().any(|parent| *parent.id == **job) {
+                return Err(Error::Usage(format!(
+                    "--job {job}: this log has no such periodic or parameterized job; for a report on one job, leave \
+                     out --job, and give the name before PATH"
+                )));
+            }
         }
+        Ok(())
     }
 }
 
 impl ReportRequest<'_> {
+    /// Rewinds the replay and runs it again, to collect the charts and the explained entries of the page.
     pub(super) fn page_with_charts(
         &self,
         audit: AuditAnswer,
@@ -65,20 +73,23 @@ impl ReportRequest<'_> {
         let entries = entries::explain(linked, replay, &mut tracks, self.types, redactor, driver)?;
         driver.replay_to(replay, replay.range.1, &mut [&mut tracks])?;
         tracks.add_last_ranges();
-        let left_out: Vec<_> = tracks.finish_thinning().into_iter().collect();
-        options.charts.check(&tracks)?;
+        let left_out: Vec<String> = tracks.finish_thinning().into_iter().collect();
+        options.charts.check_names(&tracks)?;
+
+        // Unless the user chose a start, the charts begin at the earliest entry whose counts are known.
         let reconstructed = &scope.reconstructed;
-        let counted =
+        let counts_known_from =
             reconstructed.0.iter().map(|range| range.first_index.prev()).fold(replay.base.index(), Index::min);
-        let first = replay.since().unwrap_or(counted.max(Index(1)));
+        let first = replay.since().unwrap_or(counts_known_from.max(Index(1)));
         let events = events(&report, &tracks, replay);
-        let found = charts_of_faults(&report, &mut tracks);
-        let mut others = other_charts(&mut tracks, options.charts, self.filter, first);
+        let fault_charts = take_fault_charts(&report, &mut tracks);
+        let mut others = take_other_charts(&mut tracks, options.charts, self.filter, first);
         if mortem.diagnosis().is_for_one_object() {
             // Which other jobs are known to be wrong depends on which were read, so the page leaves them out.
             let wrong = std::mem::take(&mut report.wrong_outside_filter);
             others.retain(|chart| chart.parent.as_ref().is_none_or(|job| !wrong.contains(job)));
         }
+
         let mut types: Vec<_> = tracks.types.into_iter().map(|(name, tally)| (name.to_string(), tally)).collect();
         types.sort_by_key(|(_, tally)| Reverse(tally.bytes));
         let mut jobs: Vec<_> = tracks.jobs.iter().map(|(job, tally)| (words::job_name(job), *tally)).collect();
@@ -86,7 +97,7 @@ impl ReportRequest<'_> {
         let log = LogView {
             range: (first, tracks.reached.unwrap_or(first).max(first)),
             cluster: Chart { changes: tracks.cluster, ..Chart::default() },
-            found,
+            found: fault_charts,
             others,
             terms: tracks.terms.into_iter().filter(|span| span.last_index >= first).collect(),
             bands: Vec::new(),
@@ -111,44 +122,55 @@ impl ReportRequest<'_> {
     }
 }
 
-/// Takes the track of each job that has a fault out of `tracks`.
-fn charts_of_faults(report: &AuditReport, tracks: &mut Tracks) -> Vec<Chart> {
-    let mut found: Vec<Chart> = Vec::new();
+/// Returns a chart for each job that has a fault, and removes the job's track from `tracks`.
+fn take_fault_charts(report: &AuditReport, tracks: &mut Tracks) -> Vec<Chart> {
+    let mut charts: Vec<Chart> = Vec::new();
     for fault in &report.faults {
         let parent = Some(fault.key());
         let findings = fault.findings.iter().cloned();
-        match found.iter_mut().find(|chart| chart.parent == parent) {
+        match charts.iter_mut().find(|chart| chart.parent == parent) {
             Some(chart) => chart.findings.extend(findings),
             None => {
                 let changes = tracks.parents.remove(&fault.key()).unwrap_or_default();
-                found.push(Chart { parent, changes, findings: findings.collect() });
+                charts.push(Chart { parent, changes, findings: findings.collect() });
             }
         }
     }
-    for chart in &mut found {
+    for chart in &mut charts {
         chart.findings.sort_by_key(|finding| finding.at.index);
     }
-    found
+    charts
 }
 
-/// Takes the tracks of the remaining parents. The named ones come first, and then the busiest.
-fn other_charts(tracks: &mut Tracks, choice: ChartChoice<'_>, filter: &Filter, first: Index) -> Vec<Chart> {
-    // Each child of a job that is periodic and dispatched counts as a parent too.
-    tracks.parents.retain(|parent, changes| {
-        choice.wants(parent) || changes.iter().any(|change| change.counts.is_some_and(|counts| counts != [0; 3]))
+/// Empties `tracks.parents`, and returns the charts of those parents that the user asked for. The named parents come
+/// first, and then the busiest.
+fn take_other_charts(tracks: &mut Tracks, choice: ChartChoice<'_>, filter: &Filter, first: Index) -> Vec<Chart> {
+    let mut charts = Vec::new();
+    for (parent, changes) in std::mem::take(&mut tracks.parents) {
+        // Each child of a job that is periodic and dispatched is a parent too, so those that never counted a child
+        // are left out.
+        let had_children = changes.iter().any(|change| change.counts.is_some_and(|counts| counts != [0; 3]));
+        if choice.wants(&parent) || (had_children && matches_filter(filter, &parent, first)) {
+            charts.push(Chart { parent: Some(parent), changes, findings: Vec::new() });
+        }
+    }
+    charts.sort_by_cached_key(|chart| {
+        let is_named = chart.parent.as_ref().is_some_and(|parent| choice.is_named(parent));
+        let change_count = chart.changes.len() + tracks.dropped_changes(chart.parent.as_ref());
+        Reverse((is_named, change_count))
     });
-    let is_asked_for = |(parent, changes): (JobKey, _)| {
-        let mut facts = Facts::of(first, Term(0), EntryType::Snapshot);
-        let [namespace, job] = [&parent.namespace, &parent.id].map(|text| Some(Cow::Borrowed(&**text)));
-        facts.add_job(JobFact { namespace, parent: job.clone(), job, status: None });
-        let is_asked_for = choice.wants(&parent) || filter.is_empty() || filter.matches(&facts, first);
-        is_asked_for.then_some(Chart { parent: Some(parent), changes, findings: Vec::new() })
-    };
-    let mut others: Vec<Chart> = std::mem::take(&mut tracks.parents).into_iter().filter_map(is_asked_for).collect();
-    let is_named = |chart: &Chart| chart.parent.as_ref().is_some_and(|parent| choice.names(parent));
-    let changes = |chart: &Chart| chart.changes.len() + tracks.dropped_changes(chart.parent.as_ref());
-    others.sort_by_cached_key(|chart| Reverse((is_named(chart), changes(chart))));
-    others
+    charts
+}
+
+fn matches_filter(filter: &Filter, parent: &JobKey, index: Index) -> bool {
+    let mut facts = Facts::of(index, Term(0), EntryType::Snapshot);
+    facts.add_job(JobFact {
+        namespace: Some(Cow::Borrowed(&*parent.namespace)),
+        parent: Some(Cow::Borrowed(&*parent.id)),
+        job: Some(Cow::Borrowed(&*parent.id)),
+        status: None,
+    });
+    filter.is_empty() || filter.matches(&facts, index)
 }
 
 /// Returns the marks above the charts: snapshots, restores, reconciles and gaps.

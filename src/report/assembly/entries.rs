@@ -22,14 +22,21 @@ const MAX_CELL_CHARS: usize = 160;
 
 /// Chooses the entries after `base` that the page explains. If there are too many, it prefers causes and symptoms.
 pub(super) fn linked(report: &AuditReport, mortem: &PostMortem, base: Index) -> BTreeSet<Index> {
-    let of_faults =
-        || report.faults.iter().flat_map(|fault| fault.findings.first().into_iter().chain(fault.later_negatives()));
-    let findings = || of_faults().chain(&report.findings);
-    let first = findings().flat_map(|f| [f.cause.as_ref().map(|cause| cause.at.index), Some(f.at.index)]);
-    let then = findings().flat_map(|f| [f.leader_change.as_ref().map(|change| change.index), f.end()]);
+    let mut findings = Vec::new();
+    for fault in &report.faults {
+        findings.extend(fault.findings.iter().take(1));
+        findings.extend(fault.later_negatives());
+    }
+    findings.extend(&report.findings);
+    let causes_and_symptoms = findings
+        .iter()
+        .flat_map(|finding| [finding.cause.as_ref().map(|cause| cause.at.index), Some(finding.at.index)]);
+    let elections_and_ends =
+        findings.iter().flat_map(|finding| [finding.leader_change.as_ref().map(|change| change.index), finding.end()]);
+    let candidates = causes_and_symptoms.chain(elections_and_ends).flatten().chain(mortem.entries());
     let mut indexes = BTreeSet::new();
-    for index in first.chain(then).flatten().chain(mortem.entries()).filter(|index| *index > base) {
-        if indexes.len() < MAX_ENTRIES {
+    for index in candidates {
+        if index > base && indexes.len() < MAX_ENTRIES {
             indexes.insert(index);
         }
     }
@@ -50,7 +57,7 @@ pub(super) fn explain(
     let mut entries = Vec::new();
     let mut variables = CredentialVariables::default();
     variables.learn_replay(replay);
-    redactor.learn_variables(|known| known.clone_from(&variables));
+    redactor.learn_variables(|redactor_variables| redactor_variables.clone_from(&variables));
     replay.rewind()?;
     for index in indexes {
         let mut probe = EntryProbe::new(index, &bodies).knowing(variables);

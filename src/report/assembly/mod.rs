@@ -1,8 +1,9 @@
 //! Assembles a report from a log, a state or a ledger.
 //!
-//! Each kind of evidence supplies a diagnosis and the acts of people. They become one [`PostMortem`], which is laid out
-//! as Markdown or as HTML. Only the HTML page of a log needs a second replay: `charts.rs` follows the counts, and
-//! `entries.rs` explains the entries that the page links to.
+//! Each kind of evidence yields a diagnosis and the *acts* of people, which are the events that `raftscope history`
+//! lists. Together they become one [`PostMortem`], which is laid out as Markdown or as HTML. Only the HTML page of a
+//! log needs a second replay: `charts.rs` follows the counts, and `entries.rs` explains the entries that the page
+//! links to.
 
 mod charts;
 mod doubts;
@@ -33,13 +34,13 @@ use crate::run::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource
 use crate::types::Index;
 pub use charts::ChartChoice;
 
-/// A page stays below this size, so that it can be sent around.
+/// An HTML page is shortened until it is smaller than this, so that it is easy to share.
 const MAX_PAGE_BYTES: usize = 2_000_000;
 
 pub enum ReportEvidence<'e> {
     /// The log or its range has no entries.
     Nothing,
-    /// The replay of a log or a state must not have run yet.
+    /// The evidence is a log or a state. The replay must not have run yet.
     Replay(&'e mut Replay),
     Ledger(&'e LedgerFile, &'e LedgerSpan),
 }
@@ -70,7 +71,7 @@ pub struct AssembledReport {
     pub reach: ReportReach,
 }
 
-/// How much of the question a report could answer.
+/// Says how completely a report could answer the user's question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReportReach {
     Complete,
@@ -78,18 +79,20 @@ pub enum ReportReach {
     Incomplete,
     /// The filter matches problems, but nothing that the audit checks.
     NoCounts,
+    /// The evidence has no entries, or the filter matches nothing.
     NothingChecked,
 }
 
 /// The entries that a report was asked about.
 struct AskedPeriod<'p> {
-    /// This is `None` if the evidence has no log.
+    /// The first entry is `None` if the evidence has no log.
     first: Option<Index>,
     last: Index,
+    /// Looks up the time of an entry.
     time_of: &'p dyn Fn(Index) -> Result<Option<Timestamp>, Error>,
 }
 
-/// What a kind of evidence adds to the post-mortem.
+/// The data that laying out a report needs besides the [`PostMortem`]. It depends on the kind of evidence.
 enum EvidenceDetails<'e> {
     Nothing,
     Replay { replay: &'e mut Replay, audit: Box<AuditAnswer> },
@@ -128,10 +131,10 @@ impl ReportRequest<'_> {
         }
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let mut history = PersonActReader::new(replay, &bodies, self.filter);
+        let mut act_reader = PersonActReader::new(replay, &bodies, self.filter);
         let mut request = AuditRequest::new(self.filter, self.types);
         request.options.prove = self.html.is_some_and(|options| options.prove);
-        let source = DiagnosisSource::Log { replay, request, companion: Some(&mut history) };
+        let source = DiagnosisSource::Log { replay, request, companion: Some(&mut act_reader) };
         let mut diagnosis = diagnose(source, &self.question(), driver)?;
         let mut audit = diagnosis.audit.take().ok_or_else(|| Error::Internal("the log was not audited".into()))?;
         let period = AskedPeriod {
@@ -139,7 +142,7 @@ impl ReportRequest<'_> {
             last: replay.range.1.min(replay.last()),
             time_of: &|index| Ok(EntryTime::at(&*evidence.log, index)?.map(|at| at.time)),
         };
-        let mut mortem = self.post_mortem(diagnosis, history.finish(replay), &period)?;
+        let mut mortem = self.post_mortem(diagnosis, act_reader.finish(replay), &period)?;
         mortem.negatives = std::mem::take(&mut audit.children);
         Ok((mortem, EvidenceDetails::Replay { replay, audit: Box::new(audit) }))
     }
@@ -169,6 +172,7 @@ impl ReportRequest<'_> {
             }
             Ok(())
         })?;
+        // The entries for which the ledger has no state can still show failures.
         for entries in acts.unexamined.within(first, last) {
             ledger.each_act_in(entries, &mut |act| acts.add_failure(act))?;
         }
@@ -177,6 +181,7 @@ impl ReportRequest<'_> {
         Ok((mortem, EvidenceDetails::Ledger { ledger, span, doubts }))
     }
 
+    /// Joins the diagnosis and the acts, and restricts them to the period that the user asked about.
     fn post_mortem(
         &self,
         diagnosis: ClusterDiagnosis,
@@ -187,10 +192,10 @@ impl ReportRequest<'_> {
         let first = since.unwrap_or_default();
         report.problems.retain(|problem| problem.until.is_none_or(|until| until.index >= first));
         let start = period.first.map(|first| start_at(first, period.time_of)).transpose()?;
-        let entries = std::mem::take(&mut acts.unexamined);
+        let unexamined_entries = std::mem::take(&mut acts.unexamined);
         let mut mortem = PostMortem::of_person_acts(report, unlisted, acts, start);
         if let Some(start) = start {
-            let (unexamined, stops) = entries.finish(start, period.last, period.time_of)?;
+            let (unexamined, stops) = unexamined_entries.finish(start, period.last, period.time_of)?;
             mortem.unexamined = unexamined;
             mortem.add_stops(stops);
         }
@@ -220,12 +225,12 @@ impl ReportRequest<'_> {
             }
             EvidenceDetails::Replay { replay, audit } => {
                 let page = self.page_with_charts(*audit, mortem, replay, options, driver)?;
-                fitted(|parts| html::post_mortem(&page, mortem, parts))
+                shrink_to_fit(|divisor| html::post_mortem(&page, mortem, divisor))
             }
             EvidenceDetails::Ledger { span, doubts, .. } => {
                 let evidence =
                     LedgerEvidence { gaps: &span.gaps, doubts: &doubts, is_filtered: !self.filter.is_empty() };
-                fitted(|parts| html::of_ledger(&evidence, mortem, parts))
+                shrink_to_fit(|divisor| html::of_ledger(&evidence, mortem, divisor))
             }
         })
     }
@@ -233,21 +238,33 @@ impl ReportRequest<'_> {
 
 impl EvidenceDetails<'_> {
     fn reach(&self, mortem: &PostMortem) -> ReportReach {
+        let has_no_entries = match self {
+            EvidenceDetails::Nothing => true,
+            EvidenceDetails::Replay { .. } => false,
+            EvidenceDetails::Ledger { span, .. } => span.entries.is_none(),
+        };
         let diagnosis = mortem.diagnosis();
         let lacks_counts = matches!(self, EvidenceDetails::Replay { audit, .. } if mortem.lacks_counts(&audit.report));
-        match self {
-            EvidenceDetails::Nothing => ReportReach::NothingChecked,
-            EvidenceDetails::Ledger { span, .. } if span.entries.is_none() => ReportReach::NothingChecked,
-            _ if lacks_counts && diagnosis.problems.is_empty() => ReportReach::NothingChecked,
-            _ if !diagnosis.is_answered() => ReportReach::Incomplete,
-            _ if lacks_counts => ReportReach::NoCounts,
-            _ => ReportReach::Complete,
+        if has_no_entries || (lacks_counts && diagnosis.problems.is_empty()) {
+            ReportReach::NothingChecked
+        } else if !diagnosis.is_answered() {
+            ReportReach::Incomplete
+        } else if lacks_counts {
+            ReportReach::NoCounts
+        } else {
+            ReportReach::Complete
         }
     }
 }
 
 /// Draws a page with its full size budget, then with half of it, and so on, until the page is small enough. `draw`
 /// receives the divisor of the budget.
-fn fitted(draw: impl Fn(usize) -> String) -> String {
-    [1, 2, 4, 8, 16, 32].into_iter().map(&draw).find(|page| page.len() < MAX_PAGE_BYTES).unwrap_or_else(|| draw(64))
+fn shrink_to_fit(draw: impl Fn(usize) -> String) -> String {
+    for divisor in [1, 2, 4, 8, 16, 32] {
+        let page = draw(divisor);
+        if page.len() < MAX_PAGE_BYTES {
+            return page;
+        }
+    }
+    draw(64)
 }
