@@ -1,4 +1,8 @@
-//! Gathers what people did for a post-mortem. Of each act, it keeps only the sentence and what places it on the timeline.
+//! Gathers what people did, for the timeline of a post-mortem.
+//!
+//! An *act* is one event of `raftscope history`, such as the scaling of a job. An *operation* is a series of acts that
+//! belong together, such as a burst of dispatches. To save memory, only the sentence, the sender, the target and the
+//! time of each act are kept.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -20,18 +24,19 @@ use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, Term};
 
-/// The history is emptied after so many entries.
+/// The acts are moved out of the history each time this many entries have been replayed.
 const ENTRIES_PER_DRAIN: u64 = 4096;
 
 /// The acts of people and their tools.
 #[derive(Default)]
 pub struct PersonActs {
-    acts: Vec<UnsignedAct>,
+    acts: Vec<PendingAct>,
     /// The operations among all acts, including those of clients.
     pub operations: OperationList,
     pub(super) unexamined: UnexaminedEntries,
-    /// Selects the acts that the reader asked about, in a log that ends at the entry `last`.
+    /// The filter selects the acts that the user asked about.
     filter: Filter,
+    /// The last entry of the log.
     last: Index,
     namesakes: Namesakes,
     /// The acts share one copy of each sender and each target.
@@ -39,8 +44,9 @@ pub struct PersonActs {
     targets: HashSet<Arc<LaneKey>>,
 }
 
-/// An act before it is known whether its sender's name needs an accessor to be distinct.
-struct UnsignedAct {
+/// An act whose text still lacks its sender. Only after the last act is it known whether two tokens share a name, in
+/// which case the accessor must be added to the name.
+struct PendingAct {
     at: Mark,
     sender: Arc<SenderName>,
     sentence: Box<str>,
@@ -56,12 +62,13 @@ struct SenderName {
     accessor: String,
 }
 
-/// Returns the copy of `value` in `known`, after adding it if necessary.
-fn shared<T: Clone + Eq + Hash>(known: &mut HashSet<T>, value: T) -> T {
-    known.get(&value).cloned().unwrap_or_else(|| {
-        known.insert(value.clone());
-        value
-    })
+/// Returns the copy of `value` that is in `pool`, after adding it if necessary.
+fn intern<T: Clone + Eq + Hash>(pool: &mut HashSet<T>, value: T) -> T {
+    if let Some(existing) = pool.get(&value) {
+        return existing.clone();
+    }
+    pool.insert(value.clone());
+    value
 }
 
 impl PersonActs {
@@ -69,7 +76,7 @@ impl PersonActs {
         PersonActs { filter: filter.clone(), last, ..PersonActs::default() }
     }
 
-    /// Acts at one index stay in the order in which they are added.
+    /// Adds an act unless a server or a client sent it. Acts at one index stay in the order in which they are added.
     pub fn add(&mut self, act: &Act) {
         if matches!(act.sender, Sender::Server | Sender::Client) {
             return;
@@ -78,18 +85,18 @@ impl PersonActs {
         if !event.accessor.is_empty() {
             self.namesakes.add(&event.by, &event.accessor);
         }
-        // The timeline is in order of index, so it has room for one history only.
+        // The timeline is ordered by index, so it cannot also show acts that the current history has replaced.
         if act.is_gap() || act.validity > ActValidity::Unproven {
             return;
         }
-        self.acts.push(UnsignedAct {
+        self.acts.push(PendingAct {
             at: mark(event.index, event.time.map(|at| at.time)),
             sentence: event.sentence().as_str().into(),
             verb: event.kind,
             is_registration: matches!(act.action, Action::Job(_, JobAction::Registered(_))),
             is_asked: !self.filter.is_empty() && self.filter.matches_act(act, EntryType::Snapshot, self.last),
-            sender: shared(&mut self.senders, Arc::new(SenderName { by: event.by, accessor: event.accessor })),
-            target: shared(&mut self.targets, Arc::new(LaneKey::of_target(act.target()))),
+            sender: intern(&mut self.senders, Arc::new(SenderName { by: event.by, accessor: event.accessor })),
+            target: intern(&mut self.targets, Arc::new(LaneKey::of_target(act.target()))),
         });
     }
 
@@ -102,40 +109,41 @@ impl PersonActs {
         }
     }
 
-    /// The acts up to the entry `last`, each with its sender, and one line for each operation.
-    /// `shared_causes` has the operations that are behind an incident of several objects.
+    /// Returns the acts up to the entry `last`, each with its sender, and one line for each operation.
+    /// `shared_causes` has the IDs of the operations that caused an incident of several objects.
     pub(super) fn finish(&mut self, last: Index, shared_causes: &HashSet<Index>) -> Vec<PersonAct> {
-        let mut names = HashSet::new();
-        let asked = self.acts.iter().filter(|act| act.is_asked);
+        let asked_acts = self.acts.iter().filter(|act| act.is_asked);
         let asked_operations: HashSet<Index> =
-            asked.filter_map(|act| Some(self.operations.of_entry(act.at.index)?.id())).collect();
-        let signed = |UnsignedAct { at, sender, sentence, verb, is_registration, is_asked, target }| {
+            asked_acts.filter_map(|act| Some(self.operations.of_entry(act.at.index)?.id())).collect();
+        let mut names = HashSet::new();
+        let mut acts = Vec::new();
+        for PendingAct { at, sender, sentence, verb, is_registration, is_asked, target } in
+            std::mem::take(&mut self.acts)
+        {
+            if at.index > last {
+                continue;
+            }
             let (role, remark) = match self.operations.of_entry(at.index) {
                 None => (ActRole::Single, String::new()),
-                // The dispatches all belong to one lane, where the line of the burst stands for them.
-                Some(Operation { kind: OperationKind::Dispatches { .. }, .. }) => return None,
+                // The dispatches of a burst all have one parent, so the line of the operation replaces them.
+                Some(Operation { kind: OperationKind::Dispatches { .. }, .. }) => continue,
                 // The reader of a report on one job needs to know of the other jobs only if they share its cause.
                 Some(operation) if is_asked && !shared_causes.contains(&operation.id()) => {
                     (ActRole::Step(operation.id()), String::new())
                 }
                 Some(operation) => (ActRole::Step(operation.id()), operation.remark(false, &self.namesakes)),
             };
-            let by: Arc<str> = shared(&mut names, self.namesakes.distinct(&sender.by, &sender.accessor).into());
+            let by: Arc<str> = intern(&mut names, self.namesakes.distinct(&sender.by, &sender.accessor).into());
             let text = [if by.is_empty() { "sender unknown" } else { &by }, ": ", &sentence, &remark].concat().into();
-            Some(PersonAct { at, by, text, verb, is_registration, is_asked, target, role })
-        };
-        let acts = std::mem::take(&mut self.acts).into_iter().filter(|act| act.at.index <= last);
-        let mut acts: Vec<_> = acts.filter_map(signed).collect();
-        acts.extend(
-            self.operations
-                .all()
-                .filter(|operation| operation.id() <= last)
-                .map(|one| self.line_of(one, asked_operations.contains(&one.id()))),
-        );
+            acts.push(PersonAct { at, by, text, verb, is_registration, is_asked, target, role });
+        }
+        for operation in self.operations.all().filter(|operation| operation.id() <= last) {
+            acts.push(self.operation_line(operation, asked_operations.contains(&operation.id())));
+        }
         acts
     }
 
-    fn line_of(&self, operation: &Operation, is_asked: bool) -> PersonAct {
+    fn operation_line(&self, operation: &Operation, is_asked: bool) -> PersonAct {
         let sender = operation.distinct_sender(&self.namesakes).unwrap_or_default();
         let (by, target) = match &operation.kind {
             OperationKind::Dispatches { parent } => (sender, LaneKey::Job(parent.clone())),
@@ -160,19 +168,20 @@ pub struct PersonActReader<'b> {
     history: ActHistory<'b>,
     folding: Folding,
     acts: PersonActs,
-    /// The acts for which a run of `nomad-restart` may stand.
+    /// These acts are held back, because the summary of a run of `nomad-restart` may replace them.
     possible_steps: Vec<Act>,
-    /// The runs that have ended.
+    /// The runs of `nomad-restart` that have ended.
     runs: Vec<Act>,
+    /// The number of entries that have been replayed.
     entries: u64,
-    /// The first entry that was asked for.
+    /// The first entry that the user asked for.
     since: Index,
     /// The entry of the latest state that the replay has had.
     last_state: Index,
 }
 
 impl<'b> PersonActReader<'b> {
-    /// For a replay that has not run yet.
+    /// The replay must not have run yet.
     pub fn new(replay: &Replay, bodies: &'b dyn Bodies, filter: &Filter) -> Self {
         let wanted = Wanted::default();
         let mut history = ActHistory::answering(&wanted, replay, bodies);
@@ -215,12 +224,14 @@ impl<'b> PersonActReader<'b> {
         }
     }
 
+    /// Searches the acts that have not been drained yet for the stops of jobs, and for the ends of those stops.
     fn note_waiting_acts(&mut self) {
         for act in &self.history.acts {
             self.acts.unexamined.note_act(act);
         }
     }
 
+    /// Moves the acts out of the history, which would otherwise grow with the log.
     fn drain(&mut self, state: &State) {
         self.note_waiting_acts();
         let has_runs = self.history.may_revise();
@@ -243,13 +254,14 @@ impl Subscriber for PersonActReader<'_> {
         self.history.wants_unreplayed()
     }
 
-    /// Only the history of a job has failures. That scope is slower to read, so the other entries do without it.
+    /// Collects the failures in an entry that has no state. The reader yields failures only with `Scope::Job`, which is
+    /// slower, so that scope is set for these entries alone.
     fn unreplayed(&mut self, record: &Record<'_>) {
-        let known = self.history.acts.len();
+        let earlier_count = self.history.acts.len();
         let scope = std::mem::replace(&mut self.history.reader.scope, Scope::Job);
         self.history.unreplayed(record);
         self.history.reader.scope = scope;
-        for act in self.history.acts.split_off(known) {
+        for act in self.history.acts.split_off(earlier_count) {
             if act.index() >= self.since {
                 self.acts.add_failure(&act);
             }

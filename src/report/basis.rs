@@ -1,4 +1,4 @@
-//! What a report can claim from its kind of evidence. Only a running cluster has the results of health checks.
+//! Words the claims of a report to fit its kind of evidence. Only a running cluster has the results of health checks.
 
 use crate::cluster::acts::job_name;
 use crate::cluster::words::{counted, first_of};
@@ -9,7 +9,9 @@ use crate::evidence::coverage::PartialSource;
 pub(super) enum ReportBasis {
     /// The evidence is a log, a backup or a ledger.
     Log,
+    /// The evidence is a partial state that was not read from a running cluster.
     State(PartialSource),
+    /// The evidence was read from a running cluster.
     Live,
 }
 
@@ -30,7 +32,7 @@ impl ReportBasis {
         }
     }
 
-    /// Returns the word for the allocations that count.
+    /// Returns the word for an allocation that counts as available.
     pub fn adjective(self) -> &'static str {
         if self == ReportBasis::Live { "working" } else { "running" }
     }
@@ -56,7 +58,7 @@ impl ReportBasis {
     /// Returns the last item in the list of what is unknown.
     pub fn unseen(self) -> String {
         const CHANGES: &str = "what changed in Consul, Vault or an image";
-        let holder = match self {
+        let evidence = match self {
             ReportBasis::Log => "Nomad's log".to_owned(),
             ReportBasis::State(source) => format!("A {source}"),
             ReportBasis::Live => {
@@ -65,13 +67,13 @@ impl ReportBasis {
                 );
             }
         };
-        format!("Whether running tasks answered requests, and {CHANGES}. {holder} holds none of that.")
+        format!("Whether running tasks answered requests, and {CHANGES}. {evidence} holds none of that.")
     }
 }
 
-/// Says which health checks were read, and names the jobs that have others.
+/// Says for how many allocations health checks were read, and names the jobs with checks that were not read.
 pub(super) fn checks_in_words(checks: &LiveChecks) -> String {
-    let mut text = match checks.all().filter(|(_, own)| !own.reports.is_empty()).count() {
+    let mut text = match checks.all().filter(|(_, alloc_checks)| !alloc_checks.reports.is_empty()).count() {
         0 => "No results of health checks were read.".to_owned(),
         count => format!("The latest results of health checks were read for {}.", counted(count, "allocation")),
     };

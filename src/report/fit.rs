@@ -1,4 +1,7 @@
-//! Makes a page small enough to be sent around.
+//! Shortens an HTML page so that it is small enough to share.
+//!
+//! Each kind of item has a budget. If a page is too large, the caller draws it again with all budgets divided by a
+//! larger `divisor`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -14,43 +17,45 @@ use crate::types::Index;
 pub(super) const SIMPLIFIED: &str = "Charts with more changes, elections or marks than fit are simplified; the lowest and \
                                      highest counts are always drawn. `raftscope timeline` prints every change.";
 
-/// The page with at most so much of everything as a page has room for, divided by `parts`. It says what it leaves out.
-pub fn fitted(full: &ReportPage, parts: usize) -> ReportPage {
-    let room = |most: usize| (most / parts).max(1);
+/// Returns a copy of the page in which each list is cut to its budget. The copy says what it leaves out.
+pub fn fitted(full: &ReportPage, divisor: usize) -> ReportPage {
+    let room = |most: usize| (most / divisor).max(1);
     let log = &full.log;
     let mut left_out = Vec::new();
     let missing = "more faults; `raftscope audit --all` lists them.";
-    let faults = first(&full.report.faults, room(250), missing, &mut left_out);
+    let faults = truncated(&full.report.faults, room(250), missing, &mut left_out);
     let missing = "more findings; `raftscope audit --all` lists them.";
-    let findings = first(&full.report.findings, room(250), missing, &mut left_out);
+    let findings = truncated(&full.report.findings, room(250), missing, &mut left_out);
     let missing = "more jobs with faults; `--filter parent=NAME` shows one.";
-    let found = first(&log.found, room(40), missing, &mut left_out);
+    let fault_charts = truncated(&log.found, room(40), missing, &mut left_out);
     let missing = "more parents without faults; `--filter parent=NAME` shows one.";
-    let others = first(&log.others, room(100), missing, &mut left_out);
+    let others = truncated(&log.others, room(100), missing, &mut left_out);
     let missing = "more entries behind the problems; `raftscope why INDEX` explains them.";
-    let entries = first(&log.entries, room(60), missing, &mut left_out);
+    let entries = truncated(&log.entries, room(60), missing, &mut left_out);
     // A parent with findings has two charts.
-    let charts = 2 * found.len() + others.len() + 1;
-    let marks = (room(400) / found.len().max(1)).max(2);
-    let mut is_simpler = false;
-    let mut fitted = |chart: &Chart, most: usize| fitted_chart(chart, log.range.0, most, marks, &mut is_simpler);
-    let most = (room(8_000) / (found.len() + 1)).clamp(8, room(4_000));
-    let found: Vec<Chart> = found.iter().map(|chart| fitted(chart, most)).collect();
-    let cluster = Chart { changes: highest(&log.cluster.changes, room(300)), ..log.cluster.clone() };
-    let most = (room(4_000) / others.len().max(1)).clamp(8, room(4_000));
-    let others = others.iter().map(|chart| fitted(chart, most)).collect();
-    let bands = bands(&log.terms, (room(800) / charts).max(3));
-    let events: Vec<_> = log.events.iter().take((room(600) / charts).max(2)).copied().collect();
-    if is_simpler || bands.len() < log.terms.len() || events.len() < log.events.len() {
+    let chart_count = 2 * fault_charts.len() + others.len() + 1;
+    let max_findings = (room(400) / fault_charts.len().max(1)).max(2);
+    let mut is_simplified = false;
+    let mut fit = |chart: &Chart, max_changes: usize| {
+        fitted_chart(chart, log.range.0, max_changes, max_findings, &mut is_simplified)
+    };
+    let max_changes = (room(8_000) / (fault_charts.len() + 1)).clamp(8, room(4_000));
+    let fault_charts: Vec<Chart> = fault_charts.iter().map(|chart| fit(chart, max_changes)).collect();
+    let cluster = Chart { changes: bucket_maxima(&log.cluster.changes, room(300)), ..log.cluster.clone() };
+    let max_changes = (room(4_000) / others.len().max(1)).clamp(8, room(4_000));
+    let others = others.iter().map(|chart| fit(chart, max_changes)).collect();
+    let bands = bands(&log.terms, (room(800) / chart_count).max(3));
+    let events: Vec<_> = log.events.iter().take((room(600) / chart_count).max(2)).copied().collect();
+    if is_simplified || bands.len() < log.terms.len() || events.len() < log.events.len() {
         left_out.push(SIMPLIFIED.into());
     }
-    for earlier in &full.left_out {
-        if !left_out.contains(earlier) {
-            left_out.push(earlier.clone());
+    for sentence in &full.left_out {
+        if !left_out.contains(sentence) {
+            left_out.push(sentence.clone());
         }
     }
     let log = LogView {
-        found,
+        found: fault_charts,
         others,
         cluster,
         bands,
@@ -80,24 +85,32 @@ pub(super) fn limited(mut page: ReportPage, limit: usize) -> ReportPage {
     page
 }
 
-/// How many more items of one kind the page has room for.
+/// Counts down how many more items of one kind the page has room for.
 pub(super) struct Allowance(usize);
 
 impl Allowance {
-    pub fn new(most: usize, parts: usize) -> Self {
-        Allowance((most / parts.max(1)).max(1))
+    pub fn new(most: usize, divisor: usize) -> Self {
+        Allowance((most / divisor.max(1)).max(1))
     }
 
-    /// The items that fit, and the rest.
+    /// Splits `items` into those that fit and the rest, and uses up the room for the former.
     pub fn take<'i, T>(&mut self, items: &'i [T]) -> (&'i [T], &'i [T]) {
         let fitting = items.len().min(self.0);
         self.0 -= fitting;
         items.split_at(fitting)
     }
+
+    /// Drops the items that do not fit, and returns their number.
+    pub fn truncate<T>(&mut self, items: &mut Vec<T>) -> usize {
+        let (fitting, rest) = self.take(items);
+        let dropped = rest.len();
+        items.truncate(fitting.len());
+        dropped
+    }
 }
 
-/// At most the first `most`; a sentence says how many are missing.
-fn first<'a, T>(all: &'a [T], most: usize, missing: &str, left_out: &mut Vec<String>) -> &'a [T] {
+/// Returns the first `most` items. If there are more, their number and the words `missing` are added to `left_out`.
+fn truncated<'a, T>(all: &'a [T], most: usize, missing: &str, left_out: &mut Vec<String>) -> &'a [T] {
     let (shown, rest) = all.split_at(all.len().min(most));
     if !rest.is_empty() {
         left_out.push(format!("{} {missing}", rest.len()));
@@ -105,25 +118,35 @@ fn first<'a, T>(all: &'a [T], most: usize, missing: &str, left_out: &mut Vec<Str
     shown
 }
 
-fn fitted_chart(chart: &Chart, from: Index, most: usize, marks: usize, is_simpler: &mut bool) -> Chart {
-    let findings: Vec<Finding> = chart.findings.iter().take(marks).cloned().collect();
+/// Returns a shortened chart that begins at the entry `from`, and sets `is_simplified` if it lacks anything.
+fn fitted_chart(
+    chart: &Chart,
+    from: Index,
+    max_changes: usize,
+    max_findings: usize,
+    is_simplified: &mut bool,
+) -> Chart {
+    let findings: Vec<Finding> = chart.findings.iter().take(max_findings).cloned().collect();
     // The last change before the range holds until the next one.
     let before = chart.changes.partition_point(|change| change.index <= from).saturating_sub(1);
     let all = chart.changes.get(before..).unwrap_or_default();
-    let keep = findings.iter().flat_map(ends).take(most / 4).collect();
-    *is_simpler |= all.len() > most || findings.len() < chart.findings.len();
-    Chart { parent: chart.parent.clone(), changes: thinned(all, &keep, most), findings }
+    let keep = findings.iter().flat_map(marked_entries).take(max_changes / 4).collect();
+    *is_simplified |= all.len() > max_changes || findings.len() < chart.findings.len();
+    Chart { parent: chart.parent.clone(), changes: thinned(all, &keep, max_changes), findings }
 }
 
-/// Where a finding begins and ends, and its cause.
-pub(super) fn ends(finding: &Finding) -> impl Iterator<Item = Index> {
+/// Returns the entries that a chart marks for a finding: its start, its end and its cause.
+pub(super) fn marked_entries(finding: &Finding) -> impl Iterator<Item = Index> {
     [Some(finding.at.index), finding.end(), finding.cause.as_ref().map(|cause| cause.at.index)].into_iter().flatten()
 }
 
-/// About `most` of the changes. Those at the indexes of `keep` stay, and the ones before them; of each bucket of the
-/// log the first, the last, and the lowest and highest of each counter.
+/// Reduces the changes to about `most`, without changing the shape of the chart.
+///
+/// The log is divided into buckets of equal length. Each bucket keeps its first and its last change, and those with
+/// the lowest and the highest value of each counter. The changes at the indexes in `keep` stay too, each with the one
+/// before it, and so do the changes without counts, each with the one after it.
 pub(super) fn thinned(changes: &[CountChange], keep: &BTreeSet<Index>, most: usize) -> Vec<CountChange> {
-    /// Two for each of three counters, and the first and last.
+    /// A bucket keeps two changes for each of the three counters, and its first and last change.
     const PER_BUCKET: usize = 8;
     let (Some(first), Some(last)) = (changes.first(), changes.last()) else { return Vec::new() };
     if changes.len() <= most {
@@ -146,7 +169,7 @@ pub(super) fn thinned(changes: &[CountChange], keep: &BTreeSet<Index>, most: usi
         kept.extend([range.start, range.end - 1]);
         for counter in 0..3 {
             let value = |i: &usize| changes[*i].counts.map_or(0, |counts| counts[counter]);
-            // The first of equals, so that a value is shown from where it began.
+            // Among equal values the first is kept, so that a value is drawn from where it began.
             kept.extend(range.clone().min_by_key(value));
             kept.extend(range.clone().rev().max_by_key(value));
         }
@@ -155,20 +178,25 @@ pub(super) fn thinned(changes: &[CountChange], keep: &BTreeSet<Index>, most: usi
     kept.into_iter().map(|i| changes[i].clone()).collect()
 }
 
-/// The highest counts in each of `most` buckets, if there are more changes: what comes and goes all the time would
-/// only be a block of colour.
-fn highest(changes: &[CountChange], most: usize) -> Vec<CountChange> {
-    let highest = |bucket: &[CountChange]| {
-        let counts =
-            |lane: usize| bucket.iter().filter_map(|change| Some(change.counts?[lane])).max().unwrap_or_default();
-        let first = bucket.first()?.clone();
-        Some(CountChange { counts: first.counts.map(|_| [counts(0), counts(1), counts(2)]), ..first })
-    };
-    let known = changes.chunk_by(|a, b| a.counts.is_some() == b.counts.is_some());
-    known.flat_map(|known| known.chunks(changes.len() / most + 1)).filter_map(highest).collect()
+/// Merges the changes into about `most` buckets, each with its highest counts. A count that rises and falls all the
+/// time would otherwise be drawn as a block of colour.
+fn bucket_maxima(changes: &[CountChange], most: usize) -> Vec<CountChange> {
+    let bucket_size = changes.len() / most + 1;
+    // No bucket mixes changes that have counts with changes that have none.
+    let runs = changes.chunk_by(|a, b| a.counts.is_some() == b.counts.is_some());
+    runs.flat_map(|run| run.chunks(bucket_size)).filter_map(bucket_maximum).collect()
 }
 
-/// The longest terms, at most so many.
+fn bucket_maximum(bucket: &[CountChange]) -> Option<CountChange> {
+    let highest = |lane: usize| bucket.iter().filter_map(|change| Some(change.counts?[lane])).max().unwrap_or_default();
+    let mut merged = bucket.first()?.clone();
+    if merged.counts.is_some() {
+        merged.counts = Some([highest(0), highest(1), highest(2)]);
+    }
+    Some(merged)
+}
+
+/// Returns the `most` longest terms, in the order of the log.
 fn bands(terms: &[TermSpan], most: usize) -> Vec<TermSpan> {
     let mut bands = terms.to_vec();
     bands.sort_by_key(|span| Reverse(span.last_index.0.saturating_sub(span.first_index.0)));
@@ -183,7 +211,7 @@ mod tests {
     use crate::types::Term;
 
     #[test]
-    fn of_many_terms_the_longest_are_drawn_in_order() {
+    fn the_longest_terms_are_drawn_in_order() {
         let span =
             |term, first, last| TermSpan { term: Term(term), first_index: Index(first), last_index: Index(last) };
         let terms = [span(1, 1, 1), span(2, 2, 500), span(3, 501, 502), span(4, 503, 900), span(5, 901, 905)];
@@ -192,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn the_extremes_and_what_is_to_be_kept_survive() {
+    fn thinning_keeps_extremes_and_marked_entries() {
         let running = |i| match i {
             4321 => -1,
             7777 => 99,

@@ -1,4 +1,7 @@
-//! Impact by job: how few allocations worked, and for how long.
+//! Builds the table "Impact by job": how few allocations of each job worked, and for how long.
+//!
+//! Each outage has a measure of the lowest count of working allocations, for the job and for each of its groups. This
+//! file combines the measures of all problems of a job. Problems that overlap in time are counted once.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +24,7 @@ const WORST_JOBS: usize = 2;
 /// The row of a job has the counts of at most this many groups.
 const WORST_GROUPS: usize = 3;
 
-/// The cells are not escaped.
+/// The table as plain text, which the caller must escape.
 pub(super) struct ImpactTable {
     pub headings: [&'static str; 8],
     pub rows: Vec<[String; 8]>,
@@ -31,7 +34,7 @@ pub(super) struct ImpactTable {
 
 #[derive(Default)]
 struct AffectedJob<'p> {
-    /// In the order of their starts.
+    /// The problems are in the order of their starts.
     problems: Vec<&'p Problem>,
     incidents: BTreeSet<usize>,
     /// The number of its first incident, or `None` if all its incidents are minor.
@@ -56,7 +59,9 @@ impl<'p> JobImpact<'p> {
                 let job = by_name.entry(problem.object_name()).or_default();
                 job.problems.push(problem);
                 job.incidents.insert(*number);
-                job.serious_incident = job.serious_incident.or((!is_minor).then_some(*number));
+                if job.serious_incident.is_none() && !is_minor {
+                    job.serious_incident = Some(*number);
+                }
             }
         }
         for job in by_name.values_mut() {
@@ -65,9 +70,9 @@ impl<'p> JobImpact<'p> {
         let mut jobs: Vec<_> = by_name.into_iter().collect();
         let now = clock.today;
         jobs.sort_by_cached_key(|(_, job)| {
-            let count = job.lowest_counts(now).into_iter().map(|count| count.least.nanos).max();
-            let nanos = count.unwrap_or_else(|| job.length(now).nanos);
-            (job.incidents.first().copied(), !job.was_down(), count.is_none(), Reverse(nanos))
+            let time_at_lowest = job.lowest_counts(now).into_iter().map(|count| count.least.nanos).max();
+            let nanos = time_at_lowest.unwrap_or_else(|| job.length(now).nanos);
+            (job.incidents.first().copied(), !job.was_down(), time_at_lowest.is_none(), Reverse(nanos))
         });
         JobImpact { jobs, mortem, clock, basis: mortem.basis(), last_listed_incident: incidents.len() }
     }
@@ -76,17 +81,17 @@ impl<'p> JobImpact<'p> {
         self.jobs.len()
     }
 
-    /// `api was down for 3 min 11 s`, if one job was affected and its problems have ended.
+    /// Returns a clause such as `api was down for 3 min 11 s`, if one job was affected and its problems have ended.
     pub fn past_outages_of_only_job(&self) -> Option<String> {
         let [(name, job)] = &self.jobs[..] else { return None };
         Some(format!("{name} {}", job.past_outages(self.clock.today)?))
     }
 
-    /// The sentence for the summary, after a space. It is empty if no job was affected.
+    /// Returns the sentence for the summary, which begins with a space. It is empty if no job was affected.
     pub fn totals(&self) -> String {
         let affected = format!(" {} had a problem", counted(self.jobs.len(), "job"));
         let is_of_groups = self.jobs.iter().any(|(_, job)| job.had_only_groups_down());
-        let place = if is_of_groups { " in some group" } else { "" };
+        let in_group = if is_of_groups { " in some group" } else { "" };
         let mut counts =
             self.jobs.iter().flat_map(|(_, job)| &job.problems).filter_map(|problem| problem.working_count());
         let ran_without_working =
@@ -94,7 +99,7 @@ impl<'p> JobImpact<'p> {
         let adjective = if ran_without_working { "working" } else { self.basis.adjective() };
         // A log shows failed health checks only until an allocation has been healthy once.
         let may_miss_failed_checks = ran_without_working && self.basis != ReportBasis::Live;
-        let is_bound = may_miss_failed_checks || self.jobs.iter().any(|(_, job)| job.may_have_been_lower());
+        let is_lower_bound = may_miss_failed_checks || self.jobs.iter().any(|(_, job)| job.may_have_been_lower());
         match (self.jobs.len(), self.jobs.iter().filter(|(_, job)| job.was_down()).count()) {
             (0, _) => String::new(),
             (_, 0) => format!("{affected}."),
@@ -102,15 +107,17 @@ impl<'p> JobImpact<'p> {
                 format!("{affected}, and at its worst it had a group with no {adjective} allocation.")
             }
             (1, _) => format!("{affected}, and at its worst it had no {adjective} allocation."),
-            (_, down) if is_bound => {
-                format!("{affected}, and at least {down} of them had no {adjective} allocation{place} at some time.")
+            (_, down) if is_lower_bound => {
+                format!("{affected}, and at least {down} of them had no {adjective} allocation{in_group} at some time.")
             }
-            (_, down) => format!("{affected}, and at their worst {down} of them had no {adjective} allocation{place}."),
+            (_, down) => {
+                format!("{affected}, and at their worst {down} of them had no {adjective} allocation{in_group}.")
+            }
         }
     }
 
-    /// `None` if no job was affected.
-    pub fn table(&self, parts: usize) -> Option<ImpactTable> {
+    /// Returns `None` if no job was affected or stopped.
+    pub fn table(&self, divisor: usize) -> Option<ImpactTable> {
         let is_listed = |job: &AffectedJob<'_>| job.incidents.iter().any(|number| *number <= self.last_listed_incident);
         let listed: Vec<_> = self.jobs.iter().filter(|(_, job)| is_listed(job)).collect();
         let stops = &self.mortem.stops;
@@ -120,12 +127,15 @@ impl<'p> JobImpact<'p> {
         let mut rows = Vec::new();
         for jobs in listed.chunk_by(|(_, a), (_, b)| a.serious_incident == b.serious_incident) {
             let is_folded = listed.len() > FEW_JOBS && jobs.len() > WORST_JOBS + 1;
-            let (own, folded) = jobs.split_at(if is_folded { WORST_JOBS } else { jobs.len() });
-            rows.extend(own.iter().map(|(name, job)| job.row(name, self.clock)));
-            rows.extend(is_folded.then(|| self.shared_row(&folded.iter().map(|(_, job)| job).collect::<Vec<_>>())));
+            let (listed_alone, folded) = jobs.split_at(if is_folded { WORST_JOBS } else { jobs.len() });
+            rows.extend(listed_alone.iter().map(|(name, job)| job.row(name, self.clock)));
+            if is_folded {
+                let folded: Vec<_> = folded.iter().map(|(_, job)| job).collect();
+                rows.push(self.shared_row(&folded));
+            }
         }
         rows.extend(stops.iter().map(|stop| stop.impact_row(self.clock)));
-        let (shown, rest) = Allowance::new(ROWS, parts).take(&rows);
+        let (shown, rest) = Allowance::new(ROWS, divisor).take(&rows);
         let mut notes = self.basis.definition_of_count();
         if stops.is_empty() {
             notes += " The times in which a job was stopped are left out.";
@@ -138,12 +148,8 @@ impl<'p> JobImpact<'p> {
         if listed.iter().flat_map(|(_, job)| job.lowest_counts(self.clock.today)).any(|count| count.is_range()) {
             notes += " A range includes the time in which it is unknown whether a lost or unhealthy allocation worked.";
         }
-        if listed
-            .iter()
-            .flat_map(|(_, job)| &job.problems)
-            .flat_map(|own| own.all_causes())
-            .any(ProblemCause::is_missed_heartbeat)
-        {
+        let problems = listed.iter().flat_map(|(_, job)| &job.problems);
+        if problems.flat_map(|problem| problem.all_causes()).any(ProblemCause::is_missed_heartbeat) {
             notes += " The allocations of a failed node count until Nomad misses its heartbeat, so counts from just before \
                       that can be too high, and those times are lower bounds. \
                       A system job is not counted on a node that is down.";
@@ -159,6 +165,7 @@ impl<'p> JobImpact<'p> {
         Some(ImpactTable { headings, rows: shown.to_vec(), notes })
     }
 
+    /// Returns one row that sums up several jobs.
     fn shared_row(&self, jobs: &[&AffectedJob<'_>]) -> [String; 8] {
         let fewest = match jobs.iter().filter(|job| job.was_down()).count() {
             0 if jobs.iter().all(|job| job.lowest(None).is_some() && !job.may_have_been_lower()) => {
@@ -170,9 +177,13 @@ impl<'p> JobImpact<'p> {
         };
         let lengths: Vec<_> = jobs.iter().map(|job| job.length(self.clock.today)).collect();
         let longest = lengths.iter().max_by_key(|length| length.nanos);
-        let longest = longest.filter(|_| lengths.iter().all(|length| !length.is_partial));
-        let lasted =
-            longest.map(|length| if length.nanos < SECOND { "" } else { "up to " }.to_owned() + &length.words());
+        let lasted = match longest {
+            Some(length) if lengths.iter().all(|length| !length.is_partial) => {
+                let prefix = if length.nanos < SECOND { "" } else { "up to " };
+                prefix.to_owned() + &length.words()
+            }
+            _ => String::new(),
+        };
         let starts = jobs.iter().filter_map(|job| Some(job.problems.first()?.since));
         let from = starts.min_by_key(|since| (since.time, since.index)).map(|since| self.clock.time(since));
         let to = match jobs.iter().filter(|job| job.end().is_none()).count() {
@@ -185,7 +196,7 @@ impl<'p> JobImpact<'p> {
             name,
             fewest,
             String::new(),
-            lasted.unwrap_or_default(),
+            lasted,
             from.unwrap_or_default(),
             to.unwrap_or_default(),
             String::new(),
@@ -198,6 +209,7 @@ impl<'p> JobImpact<'p> {
 struct LowestCount<'g> {
     group: Option<&'g str>,
     capacity: Capacity,
+    /// The time for which the count is known to have been that low.
     least: ReportLength,
     /// The time at that count if no allocation of unknown health has worked.
     most: ReportLength,
@@ -250,9 +262,14 @@ impl AffectedJob<'_> {
 
     fn lowest_count<'g>(&self, group: Option<&'g str>, now: Mark) -> Option<LowestCount<'g>> {
         let capacity = self.lowest(group)?.capacity;
-        let least = self.sum_of(group, now, |own| own.capacity.is_same_count(capacity), OutageMeasure::nanos_by);
-        let most =
-            self.sum_of(group, now, |own| own.capacity.is_same_known_count(capacity), OutageMeasure::most_nanos_by);
+        let least =
+            self.sum_of(group, now, |measure| measure.capacity.is_same_count(capacity), OutageMeasure::nanos_by);
+        let most = self.sum_of(
+            group,
+            now,
+            |measure| measure.capacity.is_same_known_count(capacity),
+            OutageMeasure::most_nanos_by,
+        );
         Some(LowestCount { group, capacity, least, most })
     }
 
@@ -289,63 +306,73 @@ impl AffectedJob<'_> {
         ends.into_iter().max_by_key(|until| until.index)
     }
 
-    /// Returns the runs of counted problems that overlap, each with the end of the last one.
+    /// Groups the problems that pass `is_counted` into periods. Problems that overlap share a period, and each period
+    /// comes with its end.
     fn periods(&self, now: Mark, is_counted: impl Fn(&Problem) -> bool) -> Vec<(Vec<&Problem>, Mark)> {
         let mut periods: Vec<(Vec<&Problem>, Mark)> = Vec::new();
         for problem in self.problems.iter().filter(|problem| is_counted(problem)) {
             let until = problem.until.unwrap_or(now);
-            match periods.last_mut().filter(|(_, end)| problem.since.index < end.index || end.index == now.index) {
-                Some((problems, end)) => {
+            match periods.last_mut() {
+                Some((problems, end)) if problem.since.index < end.index || end.index == now.index => {
                     problems.push(problem);
-                    *end = if until.index > end.index { until } else { *end };
+                    if until.index > end.index {
+                        *end = until;
+                    }
                 }
-                None => periods.push((vec![problem], until)),
+                _ => periods.push((vec![problem], until)),
             }
         }
         periods
     }
 
+    /// Returns how long the job had any problem.
     fn length(&self, now: Mark) -> ReportLength {
-        self.periods(now, |_| true).iter().fold(ReportLength::default(), |sum, (problems, end)| {
-            sum.plus(ReportLength::between(problems.first().map_or(*end, |problem| problem.since), *end))
-        })
+        let mut total = ReportLength::default();
+        for (problems, end) in self.periods(now, |_| true) {
+            let start = problems.first().map_or(end, |problem| problem.since);
+            total = total.plus(ReportLength::between(start, end));
+        }
+        total
     }
 
-    /// `was down for 3 min 11 s`. It returns `None` if the job has no counts, if a gap hides the end of an outage, or
-    /// if another incident of the job may matter more.
+    /// Returns a predicate such as `was down for 3 min 11 s`. It returns `None` if the job has no counts, if a gap
+    /// hides the end of an outage, or if another incident of the job may matter more.
     fn past_outages(&self, now: Mark) -> Option<String> {
-        self.lowest(None).filter(|lowest| lowest.capacity.is_short())?;
+        if !self.lowest(None)?.capacity.is_short() {
+            return None;
+        }
         if self.problems.iter().any(|problem| problem.until.is_none_or(|until| until.or_earlier)) {
             return None;
         }
         let outages: Vec<_> = self.problems.iter().copied().filter(|problem| problem.links.lowest.is_some()).collect();
         let is_first_start = outages.iter().all(|outage| outage.never_worked);
-        let mut rivals =
+        let mut important_problems =
             self.problems.iter().filter(|problem| is_first_start || problem.severity == ProblemSeverity::Error);
-        if rivals.any(|rival| outages.iter().all(|outage| outage.incident != rival.incident)) {
+        if important_problems.any(|problem| outages.iter().all(|outage| outage.incident != problem.incident)) {
             return None;
         }
         let outages = AffectedJob { problems: outages, ..AffectedJob::default() };
         let whole = outages.length(now);
         let down = outages.downtime(now);
         let count = outages.periods(now, |_| true).len();
-        let place = match self.lowest_counts(now).iter().filter_map(|count| count.group).collect::<Vec<_>>()[..] {
+        let in_group = match self.lowest_counts(now).iter().filter_map(|count| count.group).collect::<Vec<_>>()[..] {
             [] if !self.had_only_groups_down() => String::new(),
             [group] => format!(" in group {group}"),
             _ => " in some group".to_owned(),
         };
-        let words = if self.was_down() && (whole.nanos - down.nanos >= SECOND || !place.is_empty()) {
+        let words = if self.was_down() && (whole.nanos - down.nanos >= SECOND || !in_group.is_empty()) {
             let outages = match count {
                 1 => format!("an outage{}", whole.after("of")),
                 _ => format!("{count} outages{}", whole.after("that lasted")),
             };
-            format!("had {outages}, with nothing running{place}{}", down.after("for"))
+            format!("had {outages}, with nothing running{in_group}{}", down.after("for"))
         } else {
             let (state, time) = match self.worst_state() {
                 ServiceState::Down => ("down", down),
                 ServiceState::Unknown => {
-                    let unknown =
-                        |own: OutageMeasure, end| own.times_by(end).map_or(own.nanos_by(end), |times| times.unknown);
+                    let unknown = |measure: OutageMeasure, end| {
+                        measure.times_by(end).map_or(measure.nanos_by(end), |times| times.unknown)
+                    };
                     ("of unknown health", outages.sum_of(None, now, |_| true, unknown))
                 }
                 _ => ("degraded", outages.sum_of(None, now, |_| true, OutageMeasure::short_nanos_by)),
@@ -359,7 +386,8 @@ impl AffectedJob<'_> {
         Some(if ending.is_some_and(|ending| ending.is_given_up()) { words + ", and did not recover" } else { words })
     }
 
-    /// Sums a time of the counted outages. Outages that overlap have seen the same allocations, so the longest counts.
+    /// Sums the time that `nanos_by` gives for each outage that passes `is_counted`. Outages that overlap describe the
+    /// same allocations, so only the longest of them is added.
     fn sum_of(
         &self,
         group: Option<&str>,
@@ -368,15 +396,16 @@ impl AffectedJob<'_> {
         nanos_by: fn(OutageMeasure, Mark) -> i64,
     ) -> ReportLength {
         let of_problem = |problem: &&Problem| {
-            let own = problem.lowest(group)?;
-            let is_partial = own.is_partial || problem.since.time.is_none();
+            let measure = problem.lowest(group)?;
+            let is_partial = measure.is_partial || problem.since.time.is_none();
             // As in `shortfall`, the time before the problem began does not count.
             let end = problem.until.unwrap_or(now);
-            let nanos = nanos_by(own, end).min(end.since(problem.since).unwrap_or(i64::MAX)).max(0);
+            let nanos = nanos_by(measure, end).min(end.since(problem.since).unwrap_or(i64::MAX)).max(0);
             Some(ReportLength { nanos, is_partial })
         };
-        let longest =
-            |(problems, _): &(Vec<&Problem>, Mark)| problems.iter().filter_map(of_problem).max_by_key(|one| one.nanos);
+        let longest = |(problems, _): &(Vec<&Problem>, Mark)| {
+            problems.iter().filter_map(of_problem).max_by_key(|length| length.nanos)
+        };
         let periods = self.periods(now, |problem| problem.lowest(group).is_some_and(&is_counted));
         periods.iter().filter_map(longest).fold(ReportLength::default(), ReportLength::plus)
     }
@@ -392,13 +421,8 @@ impl AffectedJob<'_> {
             fewest = "0 in some group".to_owned();
             length = self.downtime(now).words();
         }
-        let symptoms: Vec<_> = self
-            .problems
-            .iter()
-            .map(|problem| check_words(&problem.check))
-            .collect::<BTreeSet<_>>()
-            .into_iter()
-            .collect();
+        let symptoms: BTreeSet<_> = self.problems.iter().map(|problem| check_words(&problem.check)).collect();
+        let symptoms: Vec<_> = symptoms.into_iter().collect();
         let from = self.problems.first().map(|problem| clock.time(problem.since)).unwrap_or_default();
         let to = self.end().map_or_else(|| "still open".to_owned(), |until| clock.time(until));
         let incidents = numbers(self.incidents.iter().copied());

@@ -1,4 +1,5 @@
-//! JUnit XML: one test case for each parent, so that a pipeline shows the audit among its tests.
+//! Writes an audit as JUnit XML, so that a pipeline shows it among its tests. Each periodic or parameterized job is one
+//! test case.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,14 +15,19 @@ use crate::types::JobKey;
 
 #[derive(Default)]
 struct Case {
-    /// The first line of each, and all of it.
-    failures: Vec<(String, String)>,
+    failures: Vec<Failure>,
+    /// These texts are printed as the case's output, and do not fail it.
     mentioned: Vec<String>,
     /// Why the audit has no answer.
     error: Option<String>,
 }
 
-/// Faults fail their case as they fail the audit.
+struct Failure {
+    headline: String,
+    text: String,
+}
+
+/// A fault fails its test case if it fails the audit under `fail_on`.
 pub fn write(report: &AuditReport, fail_on: FailOn, out: &mut dyn io::Write) -> io::Result<()> {
     write_with_verdict(report, ScopedVerdict { report, scope: &AuditScope::default() }, fail_on, out)
 }
@@ -56,15 +62,18 @@ pub fn write_with_verdict(
     out.write_all(b"\n")
 }
 
-/// One for each parent and each other job with a fault, and one for all that is about no count.
+/// Returns a case for each parent, for each other job with a fault, and a last one for the findings about the log.
 fn cases(report: &AuditReport, verdict: ScopedVerdict<'_>, fail_on: FailOn) -> Vec<(JobKey, Case)> {
-    let parents = report.parents.iter().filter(|_| report.lists_all_faults());
-    let mut cases: BTreeMap<JobKey, Case> = parents.map(|key| (key.clone(), Case::default())).collect();
+    let mut cases: BTreeMap<JobKey, Case> = BTreeMap::new();
+    // A parent without a listed fault can pass only if no fault was left out.
+    if report.lists_all_faults() {
+        cases.extend(report.parents.iter().map(|key| (key.clone(), Case::default())));
+    }
     for fault in &report.faults {
         let case = cases.entry(fault.key()).or_default();
         if fail_on.fails_by(fault) {
             let words = verdict.fit_advice(fault, FaultWords::of(fault, None));
-            case.failures.push((words.headline.clone(), words.text()));
+            case.failures.push(Failure { headline: words.headline.clone(), text: words.text() });
         } else {
             case.mentioned.push(words::summary(fault));
         }
@@ -77,7 +86,11 @@ fn cases(report: &AuditReport, verdict: ScopedVerdict<'_>, fail_on: FailOn) -> V
     }
     for finding in &report.findings {
         let text = words::finding(finding);
-        if fail_on.fails(finding) { log.failures.push((text.clone(), text)) } else { log.mentioned.push(text) }
+        if fail_on.fails(finding) {
+            log.failures.push(Failure { headline: text.clone(), text });
+        } else {
+            log.mentioned.push(text);
+        }
     }
     cases.into_iter().chain([(JobKey::new("log", "entries"), log)]).collect()
 }
@@ -96,7 +109,7 @@ fn write_case<W: io::Write>(xml: &mut Writer<W>, key: &JobKey, case: &Case) -> i
                 .with_attributes([("message", error.as_str()), ("type", "nothing_checked")])
                 .write_empty()?;
         }
-        for (headline, text) in &case.failures {
+        for Failure { headline, text } in &case.failures {
             xml.create_element("failure")
                 .with_attributes([("message", clean(headline).as_str()), ("type", "wrong_count")])
                 .write_text_content(BytesText::new(&clean(text)))?;
@@ -109,8 +122,8 @@ fn write_case<W: io::Write>(xml: &mut Writer<W>, key: &JobKey, case: &Case) -> i
     Ok(())
 }
 
-/// XML 1.0 has no place for control characters and for U+FFFE and U+FFFF; other people's text may hold them.
+/// Replaces control characters, U+FFFE and U+FFFF, which XML 1.0 forbids. Text from the log can contain them.
 fn clean(text: &str) -> String {
-    let is_odd = |c: char| c.is_control() && !matches!(c, '\n' | '\t') || matches!(c, '\u{fffe}' | '\u{ffff}');
-    text.chars().map(|c| if is_odd(c) { '\u{fffd}' } else { c }).collect()
+    let is_forbidden = |c: char| c.is_control() && !matches!(c, '\n' | '\t') || matches!(c, '\u{fffe}' | '\u{ffff}');
+    text.chars().map(|c| if is_forbidden(c) { '\u{fffd}' } else { c }).collect()
 }

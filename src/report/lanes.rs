@@ -1,4 +1,4 @@
-//! Sorts problems and people's acts into the lanes of a timeline.
+//! Sorts problems and people's acts into the lanes of a timeline. A *lane* shows one object, such as a job or a node.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -23,14 +23,14 @@ pub(super) struct ActMark<'p> {
     pub is_cause: bool,
 }
 
-/// One lane for each object, most urgent first. A lane has the acts on its object, and the causes of its problems.
+/// Returns one lane for each object, most urgent first. A lane has the acts on its object, and the causes of its
+/// problems.
 pub(super) fn of<'p>(mortem: &'p PostMortem, outline: &ReportOutline<'p>) -> Vec<TimelineLane<'p>> {
     let mut lanes = Vec::new();
     let mut positions = HashMap::new();
-    let numbered = outline.incidents.iter().map(|one| (Some(one.number), one.incident.problems.clone()));
-    for (incident, mut problems) in
-        numbered.chain(outline.routine_drains.iter().map(|drain| (None, drain.problems.clone())))
-    {
+    let numbered = outline.incidents.iter().map(|numbered| (Some(numbered.number), numbered.incident.problems.clone()));
+    let drains = outline.routine_drains.iter().map(|drain| (None, drain.problems.clone()));
+    for (incident, mut problems) in numbered.chain(drains) {
         problems.sort_by_key(|problem| worst_first(problem));
         for problem in problems {
             let position = *positions.entry(LaneKey::of(problem)).or_insert_with_key(|target| {
@@ -48,12 +48,20 @@ pub(super) fn of<'p>(mortem: &'p PostMortem, outline: &ReportOutline<'p>) -> Vec
     }
     for lane in &mut lanes {
         let mut acts = by_target.remove(&lane.target).unwrap_or_default();
-        let is_own = |index: Index| acts.binary_search_by_key(&index, |act| act.at.index).is_ok();
-        let line_of = |index| if is_own(index) { index } else { mortem.line_of_cause(index) };
-        let all = lane.problems.iter().flat_map(|problem| problem.all_causes());
-        let lines: Vec<_> = all.map(|cause| (line_of(cause.index), cause.is_proven())).collect();
-        let causes: BTreeSet<_> = lines.iter().filter(|(_, is_proven)| *is_proven).map(|(line, _)| *line).collect();
-        acts.extend(lines.iter().filter_map(|(line, _)| mortem.act_at(*line)));
+        let mut causes = BTreeSet::new();
+        let mut cause_acts = Vec::new();
+        for cause in lane.problems.iter().flat_map(|problem| problem.all_causes()) {
+            // A cause on another object is shown as its whole operation, if it is part of one.
+            let is_on_this_object = acts.binary_search_by_key(&cause.index, |act| act.at.index).is_ok();
+            let line = if is_on_this_object { cause.index } else { mortem.line_of_cause(cause.index) };
+            if cause.is_proven() {
+                causes.insert(line);
+            }
+            if let Some(act) = mortem.listed_act_at(line) {
+                cause_acts.push(act);
+            }
+        }
+        acts.append(&mut cause_acts);
         acts.sort_by_key(|act| act.at.index);
         acts.dedup_by_key(|act| act.at.index);
         lane.marks = marks(acts, &causes);
@@ -61,20 +69,23 @@ pub(super) fn of<'p>(mortem: &'p PostMortem, outline: &ReportOutline<'p>) -> Vec
     lanes
 }
 
-/// The operations, and the other acts on objects without a lane.
+/// Returns the marks for the operations and the single acts whose objects have no lane.
 pub(super) fn other_marks<'p>(lanes: &[TimelineLane<'_>], mortem: &'p PostMortem) -> Vec<ActMark<'p>> {
     let targets: HashSet<&LaneKey> = lanes.iter().map(|lane| &lane.target).collect();
     marks(mortem.acts.iter().filter(|act| !act.is_step() && !targets.contains(&*act.target)), &BTreeSet::new())
 }
 
-fn marks<'p>(acts: impl IntoIterator<Item = &'p PersonAct>, causes: &BTreeSet<Index>) -> Vec<ActMark<'p>> {
-    /// A repetition gets a mark of its own after so many seconds.
-    const BURST: i64 = 60;
-    let repeats = |first: &PersonAct, act: &PersonAct| {
-        let is_soon =
-            first.at.time.zip(act.at.time).is_none_or(|(first, then)| then.as_second() - first.as_second() < BURST);
-        is_soon && first.text == act.text
+/// Returns true if `act` repeats `first` within a minute. Without times, the text alone decides.
+fn repeats(first: &PersonAct, act: &PersonAct) -> bool {
+    let is_soon = match (first.at.time, act.at.time) {
+        (Some(earlier), Some(later)) => later.as_second() - earlier.as_second() < 60,
+        _ => true,
     };
+    is_soon && first.text == act.text
+}
+
+/// Gives each act a mark, apart from repetitions. An act at one of the entries in `causes` always gets its own.
+fn marks<'p>(acts: impl IntoIterator<Item = &'p PersonAct>, causes: &BTreeSet<Index>) -> Vec<ActMark<'p>> {
     let mut marks: Vec<ActMark<'p>> = Vec::new();
     for act in acts {
         let is_cause = causes.contains(&act.at.index);

@@ -26,16 +26,16 @@ impl ReportLength {
         self.is_partial && self.nanos < SECOND
     }
 
-    /// `3 min 11 s`, `at least 3 min` or `unknown`.
+    /// Returns words such as `3 min 11 s`, `at least 3 min` or `unknown`.
     pub fn words(self) -> String {
-        match two_units(self.nanos / SECOND) {
-            _ if self.is_unknown() => "unknown".to_owned(),
-            length if self.is_partial => format!("at least {length}"),
-            length => length,
+        if self.is_unknown() {
+            return "unknown".to_owned();
         }
+        let length = two_units(self.nanos / SECOND);
+        if self.is_partial { format!("at least {length}") } else { length }
     }
 
-    /// ` for 3 min 11 s`, or nothing if the length is unknown.
+    /// Returns the length after a preposition, as in ` for 3 min 11 s`, or an empty string if the length is unknown.
     pub fn after(self, preposition: &str) -> String {
         if self.is_unknown() { String::new() } else { format!(" {preposition} {}", self.words()) }
     }

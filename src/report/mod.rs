@@ -1,8 +1,8 @@
-//! Views of an audit for others: an HTML page, Markdown, SARIF and JUnit.
+//! Writes reports to share with others: an HTML page, Markdown, SARIF and JUnit.
 //!
-//! The audit and the doctor decide what is wrong, and this module only shows it. `assembly/` gathers the data of a report
-//! from the evidence. [`postmortem`] joins problems and acts, [`track`] follows the counters along a replay, [`fit`]
-//! shortens what is too long, and [`html`] draws the page.
+//! The audit and the doctor decide what is wrong, and this module only shows it. `assembly/` gathers the data of a
+//! report from the evidence. [`postmortem`] joins problems and acts, [`track`] follows the counters along a replay,
+//! [`fit`] shortens what is too long, and [`html`] draws the page.
 
 use jiff::Timestamp;
 
@@ -42,15 +42,16 @@ mod unexamined;
 
 use track::{CountChange, EntryTally};
 
+/// The audit's data for an HTML page.
 #[derive(Debug)]
 pub struct ReportPage {
     pub report: AuditReport,
-    /// How many jobs are counted wrong, with those that the page does not list.
+    /// This sentence says how many jobs are counted wrong, including those that the page does not list.
     pub totals: String,
     pub log: LogView,
-    /// What the page leaves out and how to get it, a sentence each.
+    /// Each sentence says what the page leaves out, and how to get it.
     pub left_out: Vec<String>,
-    /// Somebody asked for some jobs only.
+    /// True if the user asked about some jobs only.
     pub is_filtered: bool,
     pub secrets_shown: bool,
 }
@@ -69,12 +70,13 @@ pub struct LogView {
     /// The first and last index of the charts.
     pub range: (Index, Index),
     pub cluster: Chart,
-    /// Jobs with faults: first those that are wrong now. Only parents have changes to draw.
+    /// The charts of the jobs with faults, beginning with those that are wrong now. Only periodic and parameterized
+    /// jobs have changes to draw.
     pub found: Vec<Chart>,
-    /// All other parents, the busiest first.
+    /// The charts of the other periodic and parameterized jobs, the busiest first.
     pub others: Vec<Chart>,
     pub terms: Vec<TermSpan>,
-    /// The terms in the charts.
+    /// The terms that the charts draw as shaded bands.
     pub bands: Vec<TermSpan>,
     pub times: Vec<(Index, Timestamp)>,
     /// Marks above the charts: snapshots, restores, reconciles and gaps.
@@ -88,30 +90,32 @@ pub struct LogView {
 }
 
 impl LogView {
-    /// In the order of their numbers on the page.
+    /// Returns all charts, in the order of their numbers on the page.
     fn charts(&self) -> impl Iterator<Item = &Chart> {
         std::iter::once(&self.cluster).chain(&self.found).chain(&self.others)
     }
 
-    /// When an entry was written, as an axis shows it: with the date if the log is longer than a day.
+    /// Returns when an entry was written, as an axis shows it. It has the date if the log is longer than a day.
     fn clock(&self, index: Index) -> Option<String> {
-        let (_, time) = self.times.get(self.times.partition_point(|(at, _)| *at <= index).checked_sub(1)?)?;
-        Some(if self.is_longer_than_a_day() { TimeStyle::DayAndMinute } else { TimeStyle::Clock }.of(*time))
+        let position = self.times.partition_point(|(at, _)| *at <= index).checked_sub(1)?;
+        let (_, time) = self.times.get(position)?;
+        let style = if self.is_longer_than_a_day() { TimeStyle::DayAndMinute } else { TimeStyle::Clock };
+        Some(style.of(*time))
     }
 
     fn is_longer_than_a_day(&self) -> bool {
-        let ends = self.times.first().zip(self.times.last());
-        ends.is_some_and(|((_, first), (_, last))| last.as_second() - first.as_second() > 86_400)
+        let (Some((_, first)), Some((_, last))) = (self.times.first(), self.times.last()) else { return false };
+        last.as_second() - first.as_second() > 86_400
     }
 }
 
 /// Three counters along the log.
 #[derive(Clone, Debug, Default)]
 pub struct Chart {
-    /// Whose children are counted. `None` for the whole cluster.
+    /// The job whose children are counted, or `None` for the chart of the whole cluster.
     pub parent: Option<JobKey>,
     pub changes: Vec<CountChange>,
-    /// Those that the chart marks.
+    /// The findings that the chart marks.
     pub findings: Vec<Finding>,
 }
 
@@ -129,7 +133,7 @@ impl Chart {
 #[derive(Clone, Debug)]
 pub struct ExplainedEntry {
     pub index: Index,
-    /// A sentence each; the first names the entry.
+    /// The sentences of the explanation. The first one names the entry.
     pub lines: Vec<String>,
     /// The changed rows: table, row, change, field, before, after.
     pub changes: Vec<Vec<String>>,

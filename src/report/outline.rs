@@ -1,4 +1,7 @@
 //! Decides which incidents a post-mortem describes in full, and how it refers to incidents and to points in the log.
+//!
+//! An *incident* is a group of problems that belong together. If there are many, those that are not serious are
+//! *minor*, and get only one line.
 
 use std::cmp::Reverse;
 
@@ -7,7 +10,7 @@ use super::postmortem::{PostMortem, ReportSubject};
 use super::title;
 use crate::cluster::health::thresholds::TIME_TO_START;
 use crate::cluster::words::{first_of, times};
-use crate::doctor::{EndingView, Incident, IncidentView, Mark, Problem, ProblemSeverity, ViewPeriod};
+use crate::doctor::{Incident, IncidentView, Mark, Problem, ProblemSeverity, ViewPeriod};
 use crate::run::diagnosis::open_and_ended;
 
 /// If a report has more incidents than this, only the serious ones get a section.
@@ -66,7 +69,7 @@ impl<'p> ReportOutline<'p> {
     /// In a filtered report no drain is routine, because the reader may have asked about it.
     pub fn of(mortem: &'p PostMortem, is_filtered: bool) -> Self {
         let all = mortem.doctor.whole_incidents().into_iter();
-        let (routine_drains, others) = all.partition(|one| !is_filtered && one.is_routine_drain());
+        let (routine_drains, others) = all.partition(|incident| !is_filtered && incident.is_routine_drain());
         let incidents = numbered(others, mortem);
         let clock = ReportClock { today: mortem.doctor.at };
         let impact = JobImpact::of(&incidents, mortem, clock);
@@ -87,10 +90,10 @@ impl<'p> ReportOutline<'p> {
 
     /// Returns the sentence about the problems that a reader of this report could miss.
     pub fn omission(&self, mortem: &PostMortem) -> Option<String> {
-        let cut: Vec<_> = self.beyond_limit.iter().flat_map(|one| &one.incident.problems).collect();
-        let ended = cut.iter().filter(|problem| !problem.open).count();
+        let omitted: Vec<_> = self.beyond_limit.iter().flat_map(|numbered| &numbered.incident.problems).collect();
+        let ended = omitted.iter().filter(|problem| !problem.open).count();
         let filtered = if mortem.subject == ReportSubject::Cluster { mortem.unlisted } else { 0 };
-        let problems = open_and_ended(filtered + cut.len() - ended, ended)?;
+        let problems = open_and_ended(filtered + omitted.len() - ended, ended)?;
         Some(format!("The filter or limit leaves out {problems}."))
     }
 
@@ -103,20 +106,23 @@ impl<'p> ReportOutline<'p> {
         self.incidents.len() == 1 && self.beyond_limit.is_empty()
     }
 
-    /// Returns at most `most` of the leading incidents, or of the rest if there are no others.
+    /// Returns at most `most` of the incidents that are serious or have an open error. If there are none, it returns
+    /// minor ones.
     pub fn shown_first(&self, most: usize) -> &[NumberedIncident<'p>] {
-        let (([], shown) | (shown, _)) = self.split();
+        let (leading, rest) = self.leading_and_rest();
+        let shown = if leading.is_empty() { rest } else { leading };
         shown.get(..most).unwrap_or(shown)
     }
 
-    /// Returns the incidents that are serious or have an open error, and then the rest.
-    pub fn split(&self) -> (&[NumberedIncident<'p>], &[NumberedIncident<'p>]) {
-        self.incidents.split_at(self.incidents.partition_point(|one| one.rank != IncidentRank::Rest))
+    /// Splits the incidents into the leading ones and those of the rank [`IncidentRank::Rest`].
+    pub fn leading_and_rest(&self) -> (&[NumberedIncident<'p>], &[NumberedIncident<'p>]) {
+        self.incidents.split_at(self.incidents.partition_point(|numbered| numbered.rank != IncidentRank::Rest))
     }
 }
 
 impl NumberedIncident<'_> {
-    /// Words the period that follows the headline. If the headline need not hold throughout, it says whose period it is.
+    /// Words the period that follows the headline. If the headline was not true for all of that time, the words say
+    /// whether they mean the incident or the problem.
     pub fn when(&self, clock: ReportClock) -> String {
         let IncidentView { period, headline, names, is_open, .. } = &self.view;
         match (names.is_empty(), is_open) {
@@ -136,23 +142,34 @@ impl NumberedIncident<'_> {
             sentences.push(format!("Affected: {}", self.view.names.join(", ")));
         }
         if self.view.cause_in_headline.is_none() {
-            // The error is omitted only if the main stage has a proven cause.
-            if !self.view.attributions.first().and_then(|first| first.act()).is_some_and(|cause| cause.is_proven()) {
-                sentences.extend(self.view.reason.iter().map(|reason| format!("Reason: {reason}")));
+            // A proven cause of the main symptom makes the reason unnecessary.
+            let main = self.view.attributions.first();
+            let has_proven_cause = main.and_then(|main| main.act()).is_some_and(|cause| cause.is_proven());
+            if !has_proven_cause && let Some(reason) = &self.view.reason {
+                sentences.push(format!("Reason: {reason}"));
             }
-            // The cause of another stage must not read as that of the main one.
-            let unexplained = self.view.attributions.first().filter(|main| main.is_unexplained_stage());
-            let cause = self.view.informative_attributions().find(|one| !one.is_about_reaction());
-            sentences.extend(unexplained.into_iter().chain(cause).map(|cause| cause.words(clock.today.time).sentence));
-        } else if !self.view.is_open {
-            sentences.extend(self.view.reason.iter().map(|reason| format!("Details: {reason}")));
+            // The cause of another symptom must not read as the cause of the main one.
+            if let Some(main) = main
+                && main.is_unexplained_stage()
+            {
+                sentences.push(main.words(clock.today.time).sentence);
+            }
+            if let Some(cause) = self.view.informative_attributions().find(|cause| !cause.is_about_reaction()) {
+                sentences.push(cause.words(clock.today.time).sentence);
+            }
+        } else if !self.view.is_open
+            && let Some(reason) = &self.view.reason
+        {
+            sentences.push(format!("Details: {reason}"));
         }
-        sentences.extend(self.view.ending.map(EndingView::short_sentence));
+        if let Some(ending) = self.view.ending {
+            sentences.push(ending.short_sentence());
+        }
         sentences
     }
 }
 
-/// The incidents are numbered by rank. Apart from that, the order stays.
+/// Sorts the incidents by rank and numbers them from 1. Incidents of one rank keep their order.
 fn numbered<'p>(mut incidents: Vec<Incident<'p>>, mortem: &PostMortem) -> Vec<NumberedIncident<'p>> {
     let are_many = incidents.len() > FEW_INCIDENTS;
     let is_minor = |incident: &Incident<'_>| are_many && !is_serious(incident);
@@ -171,8 +188,8 @@ fn numbered<'p>(mut incidents: Vec<Incident<'p>>, mortem: &PostMortem) -> Vec<Nu
 /// have never worked do not count.
 fn is_serious(incident: &Incident<'_>) -> bool {
     let was_down_for_long = |problem: &Problem| {
-        let downtime = problem.lowest(None).zip(problem.until).map_or(0, |(lowest, end)| lowest.downtime_by(end));
-        i128::from(downtime) > TIME_TO_START.as_nanos()
+        let (Some(lowest), Some(end)) = (problem.lowest(None), problem.until) else { return false };
+        i128::from(lowest.downtime_by(end)) > TIME_TO_START.as_nanos()
     };
     incident.problems.iter().filter(|problem| !problem.never_worked).any(|problem| {
         problem.severity == ProblemSeverity::Error
@@ -181,7 +198,8 @@ fn is_serious(incident: &Incident<'_>) -> bool {
     })
 }
 
-/// Sorts the open problems first, and then by the share and the number of missing allocations in their headlines.
+/// Returns a sort key that puts open problems first, then outages, then errors. Ties go to the problem with the larger
+/// share and number of missing allocations.
 pub(super) fn worst_first(problem: &Problem) -> impl Ord + use<> {
     let working_count = problem.links.facts.as_ref().and_then(|facts| facts.working_count.as_ref());
     let lacking = working_count.map_or((0, 0), |working_count| {
@@ -198,13 +216,13 @@ pub(super) struct ReportClock {
 }
 
 impl ReportClock {
-    /// `18:18:32 or earlier`, or the entry if it has no time.
+    /// Returns a time such as `18:18:32 or earlier`, or the entry's number if it has no time.
     pub fn time(self, mark: Mark) -> String {
         let time = mark.time.map(|time| times::beside(time, self.today.time));
         time.unwrap_or_else(|| format!("entry {}", mark.index)) + if mark.or_earlier { " or earlier" } else { "" }
     }
 
-    /// `since 18:18:32`, or `18:18:32 to 18:20:47`.
+    /// Returns words such as `since 18:18:32` or `18:18:32 to 18:20:47`.
     pub fn span(self, period: ViewPeriod) -> String {
         if let Some([earliest, latest]) = period.ended_between().map(|ends| ends.map(|end| self.time(end))) {
             return format!("{} to between {earliest} and {latest}{}", self.time(period.since), period.doubt());
@@ -215,7 +233,7 @@ impl ReportClock {
         }
     }
 
-    /// `18:18:32, entry 192`.
+    /// Returns words such as `18:18:32, entry 192`.
     pub fn at(self, mark: Mark) -> String {
         mark.words(self.today.time)
     }

@@ -1,4 +1,7 @@
-//! The first half of the page: the doctor's problems, and what people did around them.
+//! The data of a post-mortem: the doctor's problems, and what people did around them.
+//!
+//! An *act* is one event of `raftscope history`, and an *operation* is a series of acts that belong together. A *stop*
+//! is a time in which a job was stopped, purged or scaled to 0. The timeline has a *lane* for each affected object.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -24,24 +27,24 @@ use crate::types::{Index, JobKey};
 #[derive(Debug)]
 pub struct PostMortem {
     pub(super) doctor: DoctorReport,
-    /// Open problems that a filter left out.
+    /// The number of open problems that a filter left out.
     pub(super) unlisted: usize,
     /// The report describes at most this many incidents, and as many wrong counts.
     pub(super) limit: usize,
     pub(super) subject: ReportSubject,
     /// False if the report is about a node or the like, which has no counts.
     expects_counts: bool,
-    /// The children behind the negative counts, with which a page words a fault as `audit` does.
+    /// The children behind the negative counts. The page needs them to word a fault as `audit` does.
     pub(super) negatives: NegativeChildren,
-    /// In order of index.
+    /// The acts are in order of index.
     pub(super) acts: Vec<PersonAct>,
-    /// The first entry of the operation of each cause that is part of one.
+    /// Maps the entry of a cause to the first entry of its operation, if it is part of one.
     operations_of_causes: HashMap<Index, Index>,
-    /// The timeline begins no earlier.
+    /// The start of the report's period. It is `None` if the evidence has no log.
     pub(super) start: Option<Mark>,
-    /// The stops that the summary and the impact have, the oldest first.
+    /// The stops that the summary and the table of the impact list, the oldest first.
     pub(super) stops: Vec<ReportStop>,
-    /// The period has further stops that the reader could expect in the impact.
+    /// True if the period has further stops that the reader could expect in the table of the impact.
     pub(super) omits_stops: bool,
     pub(super) unexamined: UnexaminedTime,
     /// Only a report on a ledger has a review.
@@ -63,9 +66,9 @@ pub(super) enum ReportSubject {
 #[derive(Debug)]
 pub(super) struct PersonAct {
     pub at: Mark,
-    /// Empty if the entry does not say.
+    /// The sender's name, which is empty if the entry does not give one.
     pub by: Arc<str>,
-    /// With the sender.
+    /// The sentence that describes the act, including its sender.
     pub text: Box<str>,
     /// The `kind` that `history` gives the act, such as `scaled`. It is empty for an operation, and if it is unknown.
     pub verb: Cow<'static, str>,
@@ -151,21 +154,29 @@ impl PostMortem {
     }
 
     #[doc(hidden)]
-    pub fn of_person_acts(mut doctor: DoctorReport, unlisted: usize, mut all: PersonActs, start: Option<Mark>) -> Self {
+    pub fn of_person_acts(
+        mut doctor: DoctorReport,
+        unlisted: usize,
+        mut person_acts: PersonActs,
+        start: Option<Mark>,
+    ) -> Self {
         doctor.hide_local_paths();
+        // Find the operations that caused an incident of several objects.
         let shared = doctor.whole_incidents().into_iter().filter(|incident| incident.objects > 1);
-        let shared = shared.filter_map(|incident| Some(all.operations.of_entry(incident.cause?.index)?.id())).collect();
-        let mut acts = all.finish(doctor.at.index, &shared);
+        let shared =
+            shared.filter_map(|incident| Some(person_acts.operations.of_entry(incident.cause?.index)?.id())).collect();
+        let mut acts = person_acts.finish(doctor.at.index, &shared);
         let causes = doctor.problems.iter().flat_map(Problem::all_causes);
-        let operations_of_causes: HashMap<_, _> =
-            causes.filter_map(|cause| Some((cause.index, all.operations.of_entry(cause.index)?.id()))).collect();
+        let operations_of_causes: HashMap<_, _> = causes
+            .filter_map(|cause| Some((cause.index, person_acts.operations.of_entry(cause.index)?.id())))
+            .collect();
         // A snapshot can show a cause that the history lacks.
-        let mut known: HashSet<Index> = acts.iter().map(|act| act.at.index).collect();
-        known.extend(operations_of_causes.keys());
+        let mut listed_entries: HashSet<Index> = acts.iter().map(|act| act.at.index).collect();
+        listed_entries.extend(operations_of_causes.keys());
         for problem in &doctor.problems {
             if let Some(cause) = &problem.cause
                 && let Some(by) = cause.by.clone()
-                && known.insert(cause.index)
+                && listed_entries.insert(cause.index)
             {
                 acts.push(PersonAct {
                     at: cause.at(),
@@ -212,19 +223,19 @@ impl PostMortem {
     }
 
     /// Adds the stops that only entries show. The doctor knows those that a later state still has.
-    pub(super) fn add_stops(&mut self, mut found: Vec<ReportStop>) {
+    pub(super) fn add_stops(&mut self, mut from_entries: Vec<ReportStop>) {
         let start = |stop: &ReportStop| (stop.job.clone(), stop.method, stop.at.index);
         let end = |stop: &ReportStop| (stop.job.clone(), stop.method, stop.until().map(|until| until.index));
         let starts: BTreeSet<_> = self.stops.iter().map(start).collect();
         let ends: BTreeSet<_> = self.stops.iter().map(end).collect();
-        found.retain(|stop| !starts.contains(&start(stop)) && !ends.contains(&end(stop)));
-        for stop in &mut found {
+        from_entries.retain(|stop| !starts.contains(&start(stop)) && !ends.contains(&end(stop)));
+        for stop in &mut from_entries {
             // The report knows the cluster only up to its last state.
             if stop.end == StopEnd::Open && stop.at.index > self.doctor.at.index {
                 stop.end = StopEnd::Unknown;
             }
         }
-        self.stops.append(&mut found);
+        self.stops.append(&mut from_entries);
         self.stops.sort_by_cached_key(|stop| (stop.at.index, stop.job.clone()));
     }
 
@@ -254,17 +265,19 @@ impl PostMortem {
         let asked: HashSet<Index> = self.acts.iter().filter(|act| act.is_asked).map(|act| act.at.index).collect();
         let first = self.start.unwrap_or_default().index;
         let causes = self.doctor.problems.iter().flat_map(Problem::all_causes);
-        let passed_on = causes.filter(|cause| cause.is_proven() && cause.through.is_some());
-        let harmful: HashSet<Index> = passed_on.map(|cause| cause.index).collect();
+        let indirect_causes = causes.filter(|cause| cause.is_proven() && cause.through.is_some());
+        let harmful: HashSet<Index> = indirect_causes.map(|cause| cause.index).collect();
         let starts_of_problems: HashSet<Index> =
             self.doctor.problems.iter().map(|problem| problem.since.index).collect();
         for stop in std::mem::take(&mut self.stops) {
             let index = stop.at.index;
             let is_in_period = stop.until().is_none_or(|until| until.index >= first);
-            let is_kept = match &self.subject {
-                _ if is_on_everything => harmful.contains(&index),
-                ReportSubject::Job(job) => stop.job == *job && is_in_period,
-                _ => index >= first && asked.contains(&index),
+            let is_kept = if is_on_everything {
+                harmful.contains(&index)
+            } else if let ReportSubject::Job(job) = &self.subject {
+                stop.job == *job && is_in_period
+            } else {
+                index >= first && asked.contains(&index)
             };
             if is_kept {
                 self.stops.push(stop);
@@ -290,7 +303,7 @@ impl PostMortem {
         &self.doctor
     }
 
-    /// The entries at which problems began, with their causes and repairs; the most urgent first.
+    /// Returns the entries at which problems began, and those of their causes and repairs, the most urgent first.
     pub fn entries(&self) -> impl Iterator<Item = Index> {
         let problems = self.doctor.problems.iter().filter(|problem| problem.check != Problem::WRONG_COUNT);
         let marks = problems.flat_map(|problem| {
@@ -333,7 +346,7 @@ impl PostMortem {
         }
     }
 
-    /// `2026-11-30`, or `2026-11-23 to 2026-11-30`. A log without times has no days to name.
+    /// Returns the days of the period, as in `2026-11-23 to 2026-11-30`, or `None` if the log has no times.
     pub(super) fn days(&self) -> Option<String> {
         let ends = self.start.iter().chain([&self.doctor.at]);
         let mut days: Vec<_> = ends.filter_map(|end| Some(TimeStyle::Date.of(end.time?))).collect();
@@ -354,23 +367,23 @@ impl PostMortem {
         self.doctor.problems.iter().filter(|problem| problem.open)
     }
 
-    /// Wrong counts are the only open problems. The audit's charts say more about those, so they lead the page.
+    /// Returns true if wrong counts are the only open problems. The audit's charts then come first on the page.
     pub(super) fn is_about_counts(&self) -> bool {
         self.open().next().is_some() && self.open().all(|problem| problem.check == Problem::WRONG_COUNT)
     }
 
-    /// The entry at which the timeline lists the cause at `index`: the first of its operation, if it is part of one.
+    /// Returns the entry at which the timeline lists the cause at `index`. A step is listed where its operation begins.
     pub(super) fn line_of_cause(&self, index: Index) -> Index {
         self.operations_of_causes.get(&index).copied().unwrap_or(index)
     }
 
     /// Returns the act of this entry, even if it is a step of an operation.
-    pub(super) fn own_act_at(&self, index: Index) -> Option<&PersonAct> {
+    pub(super) fn act_of_entry(&self, index: Index) -> Option<&PersonAct> {
         self.acts.get(self.acts.partition_point(|act| act.at.index < index)).filter(|act| act.at.index == index)
     }
 
-    /// The single act or the operation that is listed at this entry.
-    pub(super) fn act_at(&self, index: Index) -> Option<&PersonAct> {
+    /// Returns the single act or the operation that is listed at this entry.
+    pub(super) fn listed_act_at(&self, index: Index) -> Option<&PersonAct> {
         let later = self.acts.get(self.acts.partition_point(|act| act.at.index < index)..)?;
         later.iter().take_while(|act| act.at.index == index).find(|act| !act.is_step())
     }

@@ -1,4 +1,4 @@
-//! SARIF 2.1.0: the audit for code-scanning views.
+//! Writes an audit as SARIF 2.1.0, for code-scanning views.
 
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -11,20 +11,23 @@ use crate::audit::words::verdict::ScopedVerdict;
 use crate::audit::words::{self, FaultWords};
 use crate::types::Index;
 
-/// The name of our fingerprint; its number changes when what goes into it does.
+/// The name of our fingerprint. Raise its number whenever the inputs of the hash change.
 const FINGERPRINT: &str = "raftscopeFault/v2";
 
-/// The rule of all faults. The others are the kinds of findings.
+/// The rule that all faults share. Each kind of finding has its own rule.
 const WRONG_COUNT: &str = "wrong_count";
 
-/// What somebody should look at: a fault, or a finding about anything else.
+/// One SARIF result: a fault, which is a wrong count, or a finding about anything else.
 struct Alert<'r> {
-    rule: (&'static str, usize),
+    rule_id: &'static str,
+    /// The position in the list of rules.
+    rule_index: usize,
     level: &'static str,
     text: String,
     namespace: Option<&'r str>,
     subject: Option<&'r str>,
     index: Index,
+    /// True if the baseline has this alert too.
     known: bool,
     properties: serde_json::Result<Value>,
 }
@@ -32,7 +35,8 @@ struct Alert<'r> {
 impl<'r> Alert<'r> {
     fn of_fault(fault: &'r Fault, verdict: ScopedVerdict<'_>) -> Self {
         Alert {
-            rule: (WRONG_COUNT, 0),
+            rule_id: WRONG_COUNT,
+            rule_index: 0,
             level: match (fault.wrong_now, fault.is_harmless()) {
                 (true, false) => "error",
                 (true, true) => "warning",
@@ -49,7 +53,8 @@ impl<'r> Alert<'r> {
 
     fn of_finding(finding: &'r Finding) -> Self {
         Alert {
-            rule: (finding.kind.name(), finding.kind as usize + 1),
+            rule_id: finding.kind.name(),
+            rule_index: finding.kind as usize + 1,
             level: finding.severity.name(),
             text: words::finding(finding),
             namespace: finding.namespace.as_deref(),
@@ -61,7 +66,8 @@ impl<'r> Alert<'r> {
     }
 }
 
-/// What healed is left out unless `all` or `fail_on` asks for it, so that code-scanning views close its alert.
+/// Faults that have healed are left out unless `all` or `fail_on` asks for them, so that code-scanning views close
+/// their alerts.
 pub fn log(report: &AuditReport, fail_on: FailOn, all: bool) -> Value {
     log_with_verdict(report, ScopedVerdict { report, scope: &AuditScope::default() }, fail_on, all)
 }
@@ -75,7 +81,6 @@ pub fn log_with_verdict(report: &AuditReport, verdict: ScopedVerdict<'_>, fail_o
         invocation["toolExecutionNotifications"] =
             caveats.iter().map(|text| json!({"level": "note", "message": {"text": text}})).collect();
     }
-    let rule = |name: &str, text: &str, level: &str| json!({"id": name, "shortDescription": {"text": text}, "defaultConfiguration": {"level": level}});
     let wrong_count = rule(WRONG_COUNT, "A job's children or allocations are counted wrong.", "error");
     let kinds = FindingKind::ALL.iter().map(|kind| rule(kind.name(), kind.description(), kind.severity().name()));
     let rules: Vec<Value> = [wrong_count].into_iter().chain(kinds).collect();
@@ -109,14 +114,19 @@ pub fn log_with_verdict(report: &AuditReport, verdict: ScopedVerdict<'_>, fail_o
     })
 }
 
+fn rule(name: &str, text: &str, level: &str) -> Value {
+    json!({"id": name, "shortDescription": {"text": text}, "defaultConfiguration": {"level": level}})
+}
+
 fn result(alert: Alert<'_>, uri: &str, has_baseline: bool) -> Value {
-    let parts = [Some(alert.rule.0), alert.namespace, alert.subject];
-    // A zero byte keeps the parts apart; no name holds one. An index would change when the log is compacted.
+    let parts = [Some(alert.rule_id), alert.namespace, alert.subject];
+    // A zero byte separates the parts, because no name contains one. The index is left out, because it would change
+    // when the log is compacted.
     let fingerprint: String = parts.iter().flat_map(|part| [part.unwrap_or_default(), "\0"]).collect();
     let fingerprint: String = Sha256::digest(fingerprint).iter().map(|byte| format!("{byte:02x}")).collect();
     let mut result = json!({
-        "ruleId": alert.rule.0,
-        "ruleIndex": alert.rule.1,
+        "ruleId": alert.rule_id,
+        "ruleIndex": alert.rule_index,
         "level": alert.level,
         "message": {"text": alert.text},
         "locations": [{
@@ -134,19 +144,21 @@ fn result(alert: Alert<'_>, uri: &str, has_baseline: bool) -> Value {
     result
 }
 
-/// Namespace, job and index, each within the one before.
+/// Returns the namespace, the job and the index as locations, each nested in the one before.
 fn logical_locations(alert: &Alert<'_>) -> Vec<Value> {
     let index = format!("index {}", alert.index);
     let parts = [(alert.namespace, "namespace"), (alert.subject, "object"), (Some(&*index), "element")];
     let mut path = String::new();
-    let mut location = |(name, kind): (&str, &str)| {
+    let mut locations = Vec::new();
+    for (name, kind) in parts {
+        let Some(name) = name else { continue };
         path += &format!("{}{name}", if path.is_empty() { "" } else { "/" });
-        json!({"name": name, "fullyQualifiedName": path, "kind": kind})
-    };
-    parts.into_iter().filter_map(|(name, kind)| Some(location((name?, kind)))).collect()
+        locations.push(json!({"name": name, "fullyQualifiedName": path, "kind": kind}));
+    }
+    locations
 }
 
-/// A path as a relative or absolute URI reference (RFC 3986).
+/// Converts a path to a relative or absolute URI reference (RFC 3986).
 fn uri(path: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
     let encoded = |byte: u8| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };

@@ -15,8 +15,9 @@ pub(super) enum ReportSection {
 }
 
 impl ReportSection {
-    /// Returns the key by which the sections are sorted.
-    pub fn place(self, mortem: &PostMortem, outline: &ReportOutline<'_>) -> impl Ord + use<> {
+    /// Returns the key by which the sections are sorted. A review can move to the very top, and the details of a
+    /// report's only incident move up to just after the summary.
+    pub fn sort_key(self, mortem: &PostMortem, outline: &ReportOutline<'_>) -> impl Ord + use<> {
         let is_first = self == ReportSection::Review && mortem.begins_with_review();
         let is_early =
             self == ReportSection::Summary || (self == ReportSection::Incidents && outline.has_one_incident());

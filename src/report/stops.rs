@@ -1,4 +1,4 @@
-//! What a report says of the time in which a job was stopped, purged or scaled to 0.
+//! Words a *stop* for a report. That is a time in which a job was stopped, purged or scaled to 0.
 
 use super::length::ReportLength;
 use super::outline::ReportClock;
@@ -82,7 +82,7 @@ impl ReportStop {
         }
     }
 
-    /// `web was purged by ci, and was started again after 1 min 26 s`.
+    /// Returns a sentence such as `web was purged by ci, and was started again after 1 min 26 s`.
     pub fn headline(&self, clock: ReportClock) -> String {
         let verb = if self.is_certain { "was" } else { "may have been" };
         let by = self.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
@@ -94,7 +94,7 @@ impl ReportStop {
         format!("{} {verb} {}{by}, {rest}", job_name(&self.job), self.participle())
     }
 
-    /// `since 18:18:32`, or `18:18:32 to 18:20:47`.
+    /// Returns words such as `since 18:18:32` or `18:18:32 to 18:20:47`.
     pub fn span(&self, clock: ReportClock) -> String {
         match self.end {
             StopEnd::Started(until) => format!("{} to {}", clock.time(self.at), clock.time(until)),

@@ -1,18 +1,20 @@
-//! Bounds the memory of the tracks of a long log. They keep more than a page has room for, but not every change.
+//! Bounds the memory that the tracks of a long log take. A *track* is the series of changes that one chart draws.
+//!
+//! A thinned track still has more changes than a page has room for.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::fit::{ends, thinned};
+use super::fit::{marked_entries, thinned};
 use super::track::CountChange;
 use crate::audit::report::AuditReport;
 use crate::types::{Index, JobKey};
 
-/// A track is thinned when it has so many changes, and keeps at most about half of them.
+/// A track is thinned when it reaches this many changes, and keeps at most about half of them.
 const MAX_CHANGES: usize = 16_384;
 
-/// With so many times, every second one is dropped.
+/// When the list of times reaches this length, every second one is dropped.
 const MAX_TIMES: usize = 65_536;
 
 pub(super) struct Thinning {
@@ -22,14 +24,15 @@ pub(super) struct Thinning {
     since: Index,
     /// How many changes each thinned track has lost, by its parent; `None` is the whole cluster.
     dropped: BTreeMap<Option<JobKey>, usize>,
-    /// How many times were offered, and one in how many of them is kept.
+    /// The number of times that were added, including those that were dropped again.
     times: usize,
+    /// One in this many times is kept.
     time_step: usize,
 }
 
 impl Thinning {
     pub fn new(report: &AuditReport, since: Index) -> Self {
-        let marked = report.faults.iter().flat_map(|fault| &fault.findings).flat_map(ends).collect();
+        let marked = report.faults.iter().flat_map(|fault| &fault.findings).flat_map(marked_entries).collect();
         Thinning { marked, since, dropped: BTreeMap::new(), times: 0, time_step: 1 }
     }
 
@@ -49,7 +52,8 @@ impl Thinning {
     }
 
     fn thin(&mut self, parent: Option<&JobKey>, track: &mut Vec<CountChange>) {
-        // The last change before the charts holds at their start, so it must end a part.
+        // The last change before the charts gives their first value. `thinned` always keeps the last change of a slice,
+        // so the track is split there.
         let (before, within) = track.split_at(track.partition_point(|change| change.index <= self.since));
         let mut kept = thinned(before, &self.marked, MAX_CHANGES / 64);
         kept.extend(thinned(within, &self.marked, MAX_CHANGES / 2));
@@ -72,6 +76,7 @@ impl Thinning {
             times.clear();
             self.times = 0;
         }
+        // The previous time was kept only because it was the latest, unless it falls on a step.
         if self.times > 0 && !(self.times - 1).is_multiple_of(self.time_step) {
             times.pop();
         }

@@ -8,10 +8,11 @@ use crate::cluster::words::counted;
 
 /// Returns a sentence without its full stop. It is not escaped.
 pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
-    let mut clauses: Vec<_> = incidents(&mortem.subject, outline).into_iter().chain(stops(mortem, outline)).collect();
+    let mut clauses: Vec<_> =
+        incident_clause(&mortem.subject, outline).into_iter().chain(stop_clause(mortem, outline)).collect();
     // The headline of an open incident is about the present, so it claims nothing about the rest of the period.
     if let [only] = &clauses[..]
-        && outline.incidents.iter().any(|one| one.view.is_open && one.view.headline.to_string() == *only)
+        && outline.incidents.iter().any(|incident| incident.view.is_open && incident.view.headline.to_string() == *only)
     {
         return only.clone();
     }
@@ -22,7 +23,7 @@ pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
     clauses.join("; ")
 }
 
-fn stops(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Option<String> {
+fn stop_clause(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Option<String> {
     match &mortem.stops[..] {
         [] => None,
         // A report on the whole cluster has only the stops that caused its incidents.
@@ -42,9 +43,13 @@ fn stops(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Option<String> {
 }
 
 fn without_incident(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
+    if mortem.has_no_entries() {
+        return "There are no entries to examine".to_owned();
+    }
+    if mortem.doctor.has_relevant_gap() {
+        return "The evidence is incomplete".to_owned();
+    }
     match &mortem.subject {
-        _ if mortem.has_no_entries() => "There are no entries to examine".to_owned(),
-        _ if mortem.doctor.has_relevant_gap() => "The evidence is incomplete".to_owned(),
         ReportSubject::Job(job) if !mortem.has_examined_period() => format!("{} has no open incident", job_name(job)),
         ReportSubject::Job(job) => format!("The evidence shows no incident of {} in this period", job_name(job)),
         ReportSubject::Sender(sender) => format!("The evidence links no incident to {sender}"),
@@ -56,10 +61,11 @@ fn without_incident(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String 
     }
 }
 
-fn incidents(subject: &ReportSubject, ReportOutline { incidents, impact, .. }: &ReportOutline<'_>) -> Option<String> {
-    let first = incidents.iter().find(|one| one.view.is_open).or(incidents.first())?;
+fn incident_clause(subject: &ReportSubject, outline: &ReportOutline<'_>) -> Option<String> {
+    let ReportOutline { incidents, impact, .. } = outline;
+    let first = incidents.iter().find(|incident| incident.view.is_open).or(incidents.first())?;
     let count = counted(incidents.len(), "incident");
-    let open = match incidents.iter().filter(|one| one.view.is_open).count() {
+    let open = match incidents.iter().filter(|incident| incident.view.is_open).count() {
         0 => String::new(),
         open if open < incidents.len() => {
             format!("; {open} of the incidents {} still open", if open == 1 { "is" } else { "are" })

@@ -1,4 +1,8 @@
-//! What a page shows along the log: the counters of parents and of the whole cluster, times, terms, and what fills it.
+//! Follows a replay, and collects what the charts of an HTML page show.
+//!
+//! A *track* is the series of changes of three counters. Each *parent*, which is a periodic or parameterized job, has
+//! one, and so has the whole cluster. Where the replay has no state, the counts of parents come from the
+//! *reconstruction*, which works them out from the entries alone. Times, terms and tallies of entries are kept too.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +25,7 @@ use crate::replay::reconstruct::{CountedRange, Reconstruction};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::types::{ChildId, Index, JobKey, Term};
 
-/// The three counters of a chart from an index on.
+/// The values that the three counters of a chart have from this index until the next change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountChange {
     pub index: Index,
@@ -33,7 +37,7 @@ pub struct CountChange {
     pub counts: Option<[i64; 3]>,
 }
 
-/// The name of the entry in a change from which the counts are unknown.
+/// [`CountChange::entry`] has this value if the counts become unknown.
 const UNKNOWN: &str = "unknown";
 
 impl CountChange {
@@ -67,15 +71,15 @@ pub struct Tracks {
     names: MessageTypes,
     /// Earlier entries are not tallied.
     since: Index,
-    /// Without it, every change is kept.
+    /// If this is `None`, every change is kept.
     thinning: Option<Thinning>,
     reconstruction: Arc<Reconstruction>,
     /// True if the replay starts from nothing. The counts of parents then come only from the reconstruction.
     lacks_base: bool,
-    /// The first index since the last state, while the entries have none.
+    /// The first entry of the current run of entries that have no state.
     unreplayed_from: Option<Index>,
     pub parents: BTreeMap<JobKey, Vec<CountChange>>,
-    /// Jobs that are not dead, allocations that run, and evaluations that wait.
+    /// This track counts the jobs that are not dead, the allocations that run, and the evaluations that wait.
     pub cluster: Vec<CountChange>,
     pub terms: Vec<TermSpan>,
     /// The entries with which a new second begins.
@@ -92,24 +96,29 @@ fn is_live(job: &Arc<Job>) -> bool {
     job.status != "dead"
 }
 
-fn runs(alloc: &Arc<Alloc>) -> bool {
+fn is_running(alloc: &Arc<Alloc>) -> bool {
     alloc.client_status == "running"
 }
 
-fn waits(eval: &Arc<Eval>) -> bool {
+fn is_waiting(eval: &Arc<Eval>) -> bool {
     eval.status == "pending" || eval.status == "blocked"
 }
 
-/// The job, or the parent that launched it.
-fn family(job: &JobKey) -> JobKey {
+/// Returns the parent that launched the job, or the job itself if it has none.
+fn root_job(job: &JobKey) -> JobKey {
     match ChildId::root(&job.id) {
         root if root == &*job.id => job.clone(),
         root => JobKey::new(job.namespace.clone(), root),
     }
 }
 
-/// `parent` is `None` for the track of the whole cluster.
-fn note(track: &mut Vec<CountChange>, change: CountChange, parent: Option<&JobKey>, thinning: &mut Option<Thinning>) {
+/// Adds a change to a track unless the counts stay the same. `parent` is `None` for the track of the whole cluster.
+fn push_change(
+    track: &mut Vec<CountChange>,
+    change: CountChange,
+    parent: Option<&JobKey>,
+    thinning: &mut Option<Thinning>,
+) {
     if track.last().is_none_or(|last| last.counts != change.counts || last.is_unknown() != change.is_unknown()) {
         track.push(change);
         if let Some(thinning) = thinning {
@@ -180,7 +189,7 @@ impl Tracks {
 
     fn note_parent(&mut self, key: &JobKey, change: CountChange, state: &State) {
         match self.parents.get_mut(key) {
-            Some(track) => note(track, change, Some(key), &mut self.thinning),
+            Some(track) => push_change(track, change, Some(key), &mut self.thinning),
             None if change.counts.is_some() && state.job(key).is_some_and(|job| job.is_parent()) => {
                 self.add_change(key, change);
             }
@@ -188,21 +197,24 @@ impl Tracks {
         }
     }
 
-    /// A parent that first appears after entries without a state can have had any counts in them.
+    /// Adds a change to a parent's track. A parent that first appears after entries without a state can have had any
+    /// counts in them, so its track begins as unknown.
     fn add_change(&mut self, parent: &JobKey, change: CountChange) {
-        let earlier = self.unreplayed_from.filter(|first| *first < change.index).map(CountChange::unknown_from);
-        let track = self.parents.entry(parent.clone()).or_insert_with(|| earlier.into_iter().collect::<Vec<_>>());
-        note(track, change, Some(parent), &mut self.thinning);
+        let track = self.parents.entry(parent.clone()).or_insert_with(|| match self.unreplayed_from {
+            Some(first) if first < change.index => vec![CountChange::unknown_from(first)],
+            _ => Vec::new(),
+        });
+        push_change(track, change, Some(parent), &mut self.thinning);
     }
 
-    /// No count is known from an index on.
+    /// Marks all counts as unknown, beginning at `index`.
     fn interrupt(&mut self, index: Index) {
         self.unreplayed_from.get_or_insert(index);
         let change = CountChange::unknown_from(index);
         for (key, track) in &mut self.parents {
-            note(track, change.clone(), Some(key), &mut self.thinning);
+            push_change(track, change.clone(), Some(key), &mut self.thinning);
         }
-        note(&mut self.cluster, change, None, &mut self.thinning);
+        push_change(&mut self.cluster, change, None, &mut self.thinning);
     }
 
     /// `end` is the index of the next snapshot, or the last one of the charts.
@@ -286,9 +298,14 @@ impl Tracks {
         }
         self.unreplayed_from = None;
         let jobs = state.jobs().filter(|job| is_live(job)).count();
-        let allocs = state.allocs().filter(|alloc| runs(alloc)).count();
-        let evals = state.evals().filter(|eval| waits(eval)).count();
-        note(&mut self.cluster, change(Some([jobs as i64, allocs as i64, evals as i64])), None, &mut self.thinning);
+        let allocs = state.allocs().filter(|alloc| is_running(alloc)).count();
+        let evals = state.evals().filter(|eval| is_waiting(eval)).count();
+        push_change(
+            &mut self.cluster,
+            change(Some([jobs as i64, allocs as i64, evals as i64])),
+            None,
+            &mut self.thinning,
+        );
     }
 
     fn extend_terms(&mut self, index: Index, term: Term) {
@@ -303,7 +320,7 @@ impl Tracks {
         let jobs = net.jobs.iter().map(|row| row.key);
         let evals = net.evals.iter().filter_map(|row| Some(&row.after.or(row.before)?.job));
         let allocs = net.allocs.iter().filter_map(|row| Some(&row.after.or(row.before)?.job_key));
-        let jobs: BTreeSet<JobKey> = jobs.chain(evals).chain(allocs).map(family).collect();
+        let jobs: BTreeSet<JobKey> = jobs.chain(evals).chain(allocs).map(root_job).collect();
         let add = |tally: &mut EntryTally| {
             tally.entries += 1;
             tally.bytes += entry.record.data.len() as u64;
@@ -315,9 +332,9 @@ impl Tracks {
     }
 }
 
-/// How many more rows an entry left that count.
-fn more<K, R>(rows: &[crate::replay::net::NetRow<'_, K, R>], counts: impl Fn(&Arc<R>) -> bool) -> i64 {
-    let count = |row: Option<&Arc<R>>| i64::from(row.is_some_and(&counts));
+/// Returns by how much an entry changed the number of rows that pass `is_counted`.
+fn net_change<K, R>(rows: &[crate::replay::net::NetRow<'_, K, R>], is_counted: impl Fn(&Arc<R>) -> bool) -> i64 {
+    let count = |row: Option<&Arc<R>>| i64::from(row.is_some_and(&is_counted));
     rows.iter().map(|row| count(row.after) - count(row.before)).sum()
 }
 
@@ -352,9 +369,12 @@ impl Subscriber for Tracks {
             self.note_parent(row.key, change(child, counts), entry.state);
         }
         let [jobs, allocs, evals] = self.cluster.last().and_then(|last| last.counts).unwrap_or_default();
-        let counts =
-            [jobs + more(&net.jobs, is_live), allocs + more(&net.allocs, runs), evals + more(&net.evals, waits)];
-        note(&mut self.cluster, change(None, Some(counts)), None, &mut self.thinning);
+        let counts = [
+            jobs + net_change(&net.jobs, is_live),
+            allocs + net_change(&net.allocs, is_running),
+            evals + net_change(&net.evals, is_waiting),
+        ];
+        push_change(&mut self.cluster, change(None, Some(counts)), None, &mut self.thinning);
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
@@ -363,7 +383,7 @@ impl Subscriber for Tracks {
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
-        if self.reached < Some(rebased.index) {
+        if self.reached.is_none_or(|reached| reached < rebased.index) {
             self.interrupt(self.reached.unwrap_or_default().next());
         }
         self.restart(rebased.state, EntryRef::snapshot(rebased.index, rebased.term));

@@ -43,7 +43,8 @@ pub(super) fn linked(report: &AuditReport, mortem: &PostMortem, base: Index) -> 
     indexes
 }
 
-/// Rewinds the replay, and stops at each of the `indexes` to explain its entry. The `tracks` see every entry on the way.
+/// Rewinds the replay, and stops at each of the `indexes` to explain its entry. The `tracks` see every entry on the
+/// way.
 pub(super) fn explain(
     indexes: BTreeSet<Index>,
     replay: &mut Replay,

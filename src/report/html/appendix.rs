@@ -8,7 +8,7 @@ use crate::render::text::brief;
 use crate::report::{ExplainedEntry, ReportPage};
 use crate::types::Index;
 
-/// The entries behind the findings, explained as `raftscope why` does.
+/// Renders the entries that the page links to, each explained as by `raftscope why`.
 pub fn entries(page: &ReportPage) -> Markup {
     let entries = &page.log.entries;
     html! {
@@ -45,7 +45,7 @@ fn explained(entry: &ExplainedEntry) -> Markup {
     }
 }
 
-/// Where the answers come from, and what is not on the page.
+/// Renders the section that describes the evidence, and lists what the page leaves out.
 pub fn about(page: &ReportPage) -> Markup {
     let evidence = &page.report.evidence;
     let fact = |name: &str, value: String| html! { div { dt { (name) } dd { (value) } } };
@@ -58,7 +58,7 @@ pub fn about(page: &ReportPage) -> Markup {
         "empty" => "an empty server".into(),
         kind => format!("the {kind} at entry {}", evidence.base.index),
     };
-    let also = match evidence.rules_also_possible.as_slice() {
+    let other_versions = match evidence.rules_also_possible.as_slice() {
         [] => String::new(),
         others => format!("; {} would answer otherwise", others.join(", ")),
     };
@@ -70,7 +70,7 @@ pub fn about(page: &ReportPage) -> Markup {
                 (fact("Entries", entries))
                 @if page.report.nothing_checked != Some(NothingChecked::NoEntries) {
                     (fact("Replayed from", base))
-                    (fact("As Nomad", format!("{}, from the {}{also}", page.report.version_words, evidence.rules_from)))
+                    (fact("As Nomad", format!("{}, from the {}{other_versions}", page.report.version_words, evidence.rules_from)))
                 }
                 @if evidence.rejected > 0 { (fact("Refused by Nomad", format!("{} entries", evidence.rejected))) }
                 @if evidence.undecodable > 0 { (fact("Undecodable", format!("{} entries", evidence.undecodable))) }

@@ -1,4 +1,5 @@
-//! The step charts as SVG: three lanes, one for each counter, above one axis of indexes and times.
+//! Draws the step charts as SVG. A chart has three *lanes*, one for each counter, above one axis of indexes and times.
+//! A *band* shades one raft term, and a *pin* labels the entry at which a count went wrong.
 //!
 //! Positions along the log are percentages of the picture's width, so that text keeps its size at any width. The steps
 //! are drawn once, in entries and counts, and shown through a window (`viewBox`) that the script moves to zoom.
@@ -15,7 +16,7 @@ use crate::report::track::CountChange;
 use crate::report::{Chart, LogView};
 use crate::types::Index;
 
-/// Heights in pixels, from the top down.
+/// The heights of a chart's rows in pixels, from the top down.
 const TERMS: u32 = 20;
 const PINS: u32 = 20;
 const EVENTS: u32 = 16;
@@ -24,9 +25,9 @@ const TALL_LANE: u32 = 86;
 const GAP: u32 = 8;
 const TICKS: u32 = 34;
 
-/// The width that labels are placed for where no script measures the real one, and that of a letter; pixels.
-const NOMINAL: f64 = 520.0;
-const LETTER: f64 = 6.4;
+/// Labels are placed for a chart of this width in pixels. The script moves them once it knows the real width.
+const NOMINAL_WIDTH: f64 = 520.0;
+const LETTER_WIDTH: f64 = 6.4;
 
 /// The part of the log that a picture shows.
 #[derive(Clone, Copy, Debug)]
@@ -52,7 +53,7 @@ fn percent(at: f64) -> String {
     format!("{at:.3}%")
 }
 
-/// The steps of each chart, drawn once, and the area below zero.
+/// Defines the path of each lane, which several figures can share, and the clipping areas below zero.
 pub fn definitions(log: &LogView) -> Markup {
     html! {
         svg.definitions width="0" height="0" aria-hidden="true" focusable="false" { defs {
@@ -76,8 +77,8 @@ fn value(change: &CountChange, lane: usize) -> Option<i64> {
     change.counts.and_then(|counts| counts.get(lane).copied())
 }
 
-/// Steps in units of one entry and one child; down is up, as SVG counts. Each run begins and ends on the zero line, so
-/// that its inside can be filled.
+/// Returns the SVG path of a lane, in units of one entry and one count. Counts are negated, because the y axis of SVG
+/// points down. Each run of known counts begins and ends on the zero line, so that its inside can be filled.
 fn path(log: &LogView, chart: &Chart, lane: usize) -> String {
     let x = |index: Index| index.0.saturating_sub(log.range.0.0);
     let mut d = String::new();
@@ -124,7 +125,7 @@ impl Lane {
     }
 }
 
-/// The lowest and the highest count within the view, 0 and 1 included.
+/// Returns the lowest and the highest count within the view. The range always includes 0 and 1.
 fn bounds(chart: &Chart, lane: usize, view: &ChartView) -> (i64, i64) {
     let changes = &chart.changes;
     let first = changes.partition_point(|change| change.index <= view.range.0).saturating_sub(1);
@@ -134,18 +135,18 @@ fn bounds(chart: &Chart, lane: usize, view: &ChartView) -> (i64, i64) {
 }
 
 fn lanes(chart: &Chart, view: &ChartView, mut top: u32) -> Vec<Lane> {
-    let lane = |(number, name)| {
+    let mut lanes = Vec::new();
+    for (number, name) in chart.lanes().into_iter().enumerate() {
         let (low, high) = bounds(chart, number, view);
-        let wrong = low < 0 || chart.parent.is_none() || chart.findings.iter().any(|f| f.counter == Some(name));
-        let height = if wrong { TALL_LANE } else { LANE };
-        let lane = Lane { number, name, top, height, low, high };
+        let has_finding = chart.findings.iter().any(|finding| finding.counter == Some(name));
+        let height = if low < 0 || chart.parent.is_none() || has_finding { TALL_LANE } else { LANE };
+        lanes.push(Lane { number, name, top, height, low, high });
         top += height + GAP;
-        lane
-    };
-    chart.lanes().into_iter().enumerate().map(lane).collect()
+    }
+    lanes
 }
 
-/// A picture with its caption, and the places for what the script adds.
+/// Renders a chart with its caption, and the elements that the script fills in.
 pub fn figure(log: &LogView, number: usize, chart: &Chart, view: ChartView) -> Markup {
     let event = |(index, name): &(Index, _)| (*index, format!("\u{25c6} {name} {index}"));
     let events: Vec<(Index, String)> = log.events.iter().map(event).collect();
@@ -181,7 +182,7 @@ pub fn figure(log: &LogView, number: usize, chart: &Chart, view: ChartView) -> M
     }
 }
 
-/// What stands left of a lane.
+/// Renders the name and the scale to the left of a lane.
 fn scale(lane: &Lane) -> Markup {
     let middle = f64::from(lane.top) + f64::from(lane.height) / 2.0 + 4.0;
     let near = |count: i64| (lane.y(count) - lane.y(0)).abs() < 13.0;
@@ -195,21 +196,41 @@ fn scale(lane: &Lane) -> Markup {
     }
 }
 
-/// Terms as bands behind the lanes, each named where there is room.
+/// Renders the terms as bands behind the lanes, each with a label if there is room.
 fn bands(log: &LogView, view: &ChartView, bottom: u32) -> Markup {
-    let mut free = f64::MIN;
+    let mut row = LabelRow::new();
     html! {
         @for (i, span) in log.bands.iter().enumerate() {
-            @let (left, right) = (view.at(span.first_index).clamp(0.0, 100.0), view.at(span.last_index.next()).clamp(0.0, 100.0));
+            @let left = view.at(span.first_index).clamp(0.0, 100.0);
+            @let right = view.at(span.last_index.next()).clamp(0.0, 100.0);
             @let text = term_label(log, span);
-            @let room = (right - left) / 100.0 * NOMINAL;
-            @let fits = right > left && room > width(&text) && left / 100.0 * NOMINAL >= free;
+            @let room = (right - left) / 100.0 * NOMINAL_WIDTH;
+            @let fits = right > left && room > width(&text) && row.try_place(left / 100.0 * NOMINAL_WIDTH, &text);
             rect.band.(if i % 2 == 0 { "even" } else { "odd" }) data-i=(span.first_index) data-j=(span.last_index.next()) x=(percent(left)) y="0"
                 width=(percent(right - left)) height=(bottom) visibility=[(right <= left).then_some("hidden")] {}
             text.term data-i=(span.first_index) data-j=(span.last_index.next()) data-row="terms" x=(percent(left)) dx="4" y="14"
                 visibility=[(!fits).then_some("hidden")] { (text) }
-            @if fits { ({ free = left / 100.0 * NOMINAL + width(&text); "" }) }
         }
+    }
+}
+
+/// Places labels from left to right so that they do not overlap. Positions are in pixels.
+struct LabelRow {
+    free_from: f64,
+}
+
+impl LabelRow {
+    fn new() -> Self {
+        LabelRow { free_from: f64::MIN }
+    }
+
+    /// Reserves the room for a label, or returns false if the previous label is in the way.
+    fn try_place(&mut self, left: f64, text: &str) -> bool {
+        let is_free = left >= self.free_from;
+        if is_free {
+            self.free_from = left + width(text);
+        }
+        is_free
     }
 }
 
@@ -236,7 +257,7 @@ fn term_label(log: &LogView, span: &TermSpan) -> String {
 }
 
 fn width(text: &str) -> f64 {
-    text.chars().count() as f64 * LETTER + 12.0
+    text.chars().count() as f64 * LETTER_WIDTH + 12.0
 }
 
 fn steps(log: &LogView, number: usize, chart: &Chart, lane: &Lane, view: &ChartView) -> Markup {
@@ -261,7 +282,7 @@ fn steps(log: &LogView, number: usize, chart: &Chart, lane: &Lane, view: &ChartV
     }
 }
 
-/// Where the audit says that a counter is wrong, as a bar below its lane.
+/// Renders a bar below the lane wherever the audit says that its counter is wrong.
 fn intervals(lane: &Lane, findings: &[Finding], view: &ChartView) -> Markup {
     let of_lane = findings.iter().filter(|f| f.counter == Some(lane.name));
     html! {
@@ -279,11 +300,12 @@ fn intervals(lane: &Lane, findings: &[Finding], view: &ChartView) -> Markup {
     }
 }
 
-/// The places where faults begin, each with what is wrong there.
+/// Returns the entries at which faults begin, each with a label that says what is wrong there.
 fn pins(findings: &[Finding]) -> Vec<(Index, String)> {
     let mut pins: Vec<(Index, String)> = Vec::new();
     let mut counters_of_pin = Vec::new();
-    // What begins before the last finding ended belongs to the same fault.
+    // A finding that begins before all earlier ones have ended belongs to the same fault, and gets no new pin. This is
+    // the entry by which they have all ended, or `None` if one of them never ends.
     let mut healed = Some(Index(0));
     for finding in findings {
         let at = finding.at.index;
@@ -309,14 +331,15 @@ fn pins(findings: &[Finding]) -> Vec<(Index, String)> {
     pins
 }
 
-/// The drawn runs that another leader began. The bootstrap entry's own term is no leader's.
+/// Returns the drawn terms that began with an election, apart from the first leader's. The term of the bootstrap entry
+/// has no leader.
 pub fn leader_changes(log: &LogView) -> impl Iterator<Item = &TermSpan> {
     let bootstrap = log.terms.first().is_some_and(|span| span.last_index == Index(1));
     let first = log.terms.get(usize::from(bootstrap)).map_or(Index(0), |span| span.first_index);
     log.bands.iter().filter(move |span| span.first_index > first)
 }
 
-/// Vertical lines: where a leader took over, and where findings begin.
+/// Renders vertical lines where a leader took over, and where findings begin.
 fn rules(log: &LogView, pins: &[(Index, String)], view: &ChartView, bottom: u32) -> Markup {
     let hidden = |index: Index| (!view.shows(index)).then_some("hidden");
     html! {
@@ -331,18 +354,17 @@ fn rules(log: &LogView, pins: &[(Index, String)], view: &ChartView, bottom: u32)
     }
 }
 
-/// One row of texts, without those that would run into the one before.
+/// Renders one row of labels, and hides those that would overlap the previous one.
 fn labels(row: &str, texts: &[(Index, String)], view: &ChartView, y: u32) -> Markup {
-    let mut free = f64::MIN;
+    let mut label_row = LabelRow::new();
     html! {
         @for (index, text) in texts {
-            @let at = view.at(*index) / 100.0 * NOMINAL;
-            @let turned = at + width(text) > NOMINAL;
-            @let left = if turned { at - width(text) } else { at };
-            @let fits = view.shows(*index) && left >= free;
-            text.(row) data-i=(index) data-row=(row) x=(percent(view.at(*index))) dx=(if turned { -5 } else { 5 }) y=(y)
-                text-anchor=(if turned { "end" } else { "start" }) visibility=[(!fits).then_some("hidden")] { (text) }
-            @if fits { ({ free = left + width(text); "" }) }
+            @let at = view.at(*index) / 100.0 * NOMINAL_WIDTH;
+            @let is_flipped = at + width(text) > NOMINAL_WIDTH;
+            @let left = if is_flipped { at - width(text) } else { at };
+            @let fits = view.shows(*index) && label_row.try_place(left, text);
+            text.(row) data-i=(index) data-row=(row) x=(percent(view.at(*index))) dx=(if is_flipped { -5 } else { 5 }) y=(y)
+                text-anchor=(if is_flipped { "end" } else { "start" }) visibility=[(!fits).then_some("hidden")] { (text) }
         }
     }
 }
@@ -364,7 +386,7 @@ fn ticks(log: &LogView, view: &ChartView, bottom: u32) -> Markup {
     }
 }
 
-/// Multiples of 1, 2, 5, 10, 20 and so on, at most about `most` between `from` and `to`.
+/// Returns at most about `most` numbers between `from` and `to`, at a step of 1, 2, 5, 10, 20 and so on.
 fn round_numbers(from: u64, to: u64, most: u64) -> impl Iterator<Item = u64> {
     let mut steps = (0..).flat_map(|power| [1, 2, 5].map(|n: u64| n.saturating_mul(10_u64.saturating_pow(power))));
     let step = steps.find(|step| to.saturating_sub(from) / step < most).unwrap_or(u64::MAX);

@@ -8,7 +8,7 @@ use crate::report::LogView;
 use crate::report::track::EntryTally;
 use crate::types::Index;
 
-/// The whole cluster along the log, and what fills the log.
+/// Renders the chart of the whole cluster, and the message types and jobs that fill the log.
 pub fn section(log: &LogView) -> Markup {
     let elections: Vec<Index> = chart::leader_changes(log).map(|span| span.first_index).collect();
     html! {
@@ -42,7 +42,7 @@ pub fn section(log: &LogView) -> Markup {
     }
 }
 
-/// A list with a bar for each row, as long as `size` says.
+/// Renders a table with a bar for each row. `size` gives the length of a bar, and the first row must be the largest.
 fn bars(title: &str, class: &str, rows: &[(String, EntryTally)], size: impl Fn(&EntryTally) -> u64) -> Markup {
     let longest = rows.first().map_or(1, |(_, tally)| size(tally)).max(1) as f64;
     html! {

@@ -1,4 +1,6 @@
-//! Wrong counts: a table, each parent job's charts, and the audit's other findings.
+//! Renders the audit's part of the page: a table of wrong counts, each parent job's charts, and the other findings.
+//!
+//! A *fault* is one period in which a job's counts were wrong. A *parent* is a periodic or parameterized job.
 
 use maud::{Markup, html};
 
@@ -13,10 +15,17 @@ use crate::report::track::CountChange;
 use crate::report::{Chart, LogView, ReportPage};
 use crate::types::{Index, IndexSpan};
 
-/// A fault, and what is said of it.
+/// A fault with its explanation.
 type WordedFault<'f> = (&'f Fault, FaultWords);
 
-/// In the table below a chart.
+/// One job's row in the table of wrong counts.
+struct FaultRow<'f> {
+    first_fault: &'f Fault,
+    /// The number of the job's further faults.
+    more: usize,
+}
+
+/// The table below a chart lists at most this many changes.
 const ROWS: usize = 60;
 
 pub fn faults(page: &ReportPage, negatives: &NegativeChildren, explained: &EntrySet) -> Markup {
@@ -34,17 +43,17 @@ pub fn faults(page: &ReportPage, negatives: &NegativeChildren, explained: &Entry
     }
 }
 
-/// The parent jobs without a listed fault.
+/// Renders the charts of the parent jobs without a listed fault.
 pub fn other_parents(page: &ReportPage, explained: &EntrySet) -> Markup {
     let report = &page.report;
     let log = &page.log;
     let is_wrong = |chart: &Chart| chart.parent.as_ref().is_some_and(|job| report.wrong_outside_filter.contains(job));
-    let is_whole = report.complete && !log.others.iter().any(is_wrong) && report.lists_all_faults();
+    let are_all_right = report.complete && !log.others.iter().any(is_wrong) && report.lists_all_faults();
     html! {
         @if !log.others.is_empty() {
             section {
                 h2 { "Parent jobs" }
-                (folding(log.others.len(), if is_whole { "Always counted right" } else { "Without a listed fault" }, html! {
+                (folding(log.others.len(), if are_all_right { "Always counted right" } else { "Without a listed fault" }, html! {
                     @for (i, chart) in log.others.iter().enumerate() {
                         (parent(log, log.found.len() + i + 1, chart, &[], explained))
                     }
@@ -54,16 +63,16 @@ pub fn other_parents(page: &ReportPage, explained: &EntrySet) -> Markup {
     }
 }
 
-/// One row for each job that is or was counted wrong. Many that healed are folded.
+/// Renders one row for each job that is or was counted wrong. If there are many, those that have healed are folded.
 fn tables(faults: &[WordedFault<'_>], log: &LogView, explained: &EntrySet) -> Markup {
-    let mut rows: Vec<(&WordedFault<'_>, usize)> = Vec::new();
-    for fault in faults {
-        match rows.iter_mut().find(|((known, _), _)| known.key() == fault.0.key()) {
-            Some((_, more)) => *more += 1,
-            None => rows.push((fault, 0)),
+    let mut rows: Vec<FaultRow<'_>> = Vec::new();
+    for (fault, _) in faults {
+        match rows.iter_mut().find(|row| row.first_fault.key() == fault.key()) {
+            Some(row) => row.more += 1,
+            None => rows.push(FaultRow { first_fault: fault, more: 0 }),
         }
     }
-    let wrong_now = rows.partition_point(|((fault, _), _)| fault.wrong_now);
+    let wrong_now = rows.partition_point(|row| row.first_fault.wrong_now);
     let (open, folded) = rows.split_at(if rows.len() > 2 * LISTED { wrong_now } else { rows.len() });
     html! {
         @if !open.is_empty() { (table(open, log, explained)) }
@@ -73,15 +82,15 @@ fn tables(faults: &[WordedFault<'_>], log: &LogView, explained: &EntrySet) -> Ma
     }
 }
 
-fn table(rows: &[(&WordedFault<'_>, usize)], log: &LogView, explained: &EntrySet) -> Markup {
-    let place = |fault: &Fault| log.found.iter().position(|chart| chart.parent.as_ref() == Some(&fault.key()));
+fn table(rows: &[FaultRow<'_>], log: &LogView, explained: &EntrySet) -> Markup {
+    let chart_position = |fault: &Fault| log.found.iter().position(|chart| chart.parent.as_ref() == Some(&fault.key()));
     html! {
         table.faults {
             thead { tr { @for column in ["Job", "Now", "Should be", "Since", "Why", "State"] { th { (column) } } } }
-            tbody { @for ((fault, _), more) in rows { tr {
+            tbody { @for FaultRow { first_fault: fault, more } in rows { tr {
                 @let name = job_name(&fault.key());
                 th scope="row" {
-                    @match place(fault) {
+                    @match chart_position(fault) {
                         Some(i) => a href=(format!("#job-{}", i + 1)) { (visible(&name)) },
                         None => (visible(&name)),
                     }
@@ -117,7 +126,7 @@ struct ShownCount {
     has_only_bound: bool,
 }
 
-/// The counters of children and of task groups that were wrong to the end of a fault.
+/// Returns the counters, of children and of task groups, that were still wrong at the end of a fault.
 fn wrong_counts(fault: &Fault) -> Vec<ShownCount> {
     let groups = fault.groups.iter().map(|(group, counts)| (Some(&**group), counts));
     let mut shown = Vec::new();
@@ -130,19 +139,21 @@ fn wrong_counts(fault: &Fault) -> Vec<ShownCount> {
     shown
 }
 
-/// The cause in a few words.
+/// Returns the cause of a fault in a few words.
 fn reason(fault: &Fault) -> &'static str {
+    if words::is_restored(fault) {
+        return "A snapshot restore brought back the wrong count";
+    }
     match fault.causes.first().map_or("", |cause| cause.first.mechanism().description()) {
-        _ if words::is_restored(fault) => "A snapshot restore brought back the wrong count",
         "" => "No known bug explains it",
         reason => reason.trim_end_matches('.'),
     }
 }
 
-/// The charts of a parent, and beside them what is wrong with it. Other jobs have no charts.
+/// Renders the charts of a parent with its faults beside them. A job that is not a parent gets only the faults.
 fn parent(log: &LogView, number: usize, chart: &Chart, faults: &[&WordedFault<'_>], explained: &EntrySet) -> Markup {
     let is_open = faults.iter().any(|(fault, _)| fault.wrong_now) || (!faults.is_empty() && log.found.len() <= 3);
-    let near = faults.first().and_then(|(fault, _)| close_up(log, chart, fault));
+    let close_range = faults.first().and_then(|(fault, _)| close_up(log, chart, fault));
     let cards = html! { @for (fault, words) in faults { (card(fault, words, faults.len() == 1, explained)) } };
     html! {
         details.job open[is_open] {
@@ -163,34 +174,36 @@ fn parent(log: &LogView, number: usize, chart: &Chart, faults: &[&WordedFault<'_
                         @let caption = if log.types.is_empty() { "The state," } else { "The whole log," };
                         (chart::figure(log, number, chart, chart::ChartView { range: log.range, caption }))
                         (legend(!faults.is_empty(), chart))
-                        @if let Some(range) = near {
+                        @if let Some(range) = close_range {
                             (chart::figure(log, number, chart, chart::ChartView { range, caption: "Close-up," }))
                         }
                         (data::track(number, &chart.changes))
                     }
-                    div { (cards) (changes(chart, near.unwrap_or(log.range))) }
+                    div { (cards) (changes(chart, close_range.unwrap_or(log.range))) }
                 }
             }
         }
     }
 }
 
-/// The range around the beginning of a fault and its leader election; `None` where that shows nothing more.
+/// Returns the entries around the start of a fault and its leader election, or `None` if a close-up would show no more
+/// than the whole chart.
 fn close_up(log: &LogView, chart: &Chart, fault: &Fault) -> IndexSpan {
-    /// An election further away is no part of the picture.
+    /// The close-up includes an election that is at most this many entries before the fault.
     const NEAR: u64 = 200;
     let at = fault.since.at.index;
     let election = fault.leader_change.as_ref().map(|change| change.at.index);
     let from = election.filter(|index| index.0 + NEAR >= at.0).unwrap_or(at);
     let margin = (at.0.saturating_sub(from.0) / 3).max(20);
     let (first, last) = log.range;
-    let range = (Index(from.0.saturating_sub(margin)).max(first), Index(at.0.saturating_add(margin)).min(last));
-    let changes = chart.changes.iter().filter(|change| change.index >= range.0 && change.index <= range.1).count();
-    let is_closer = 2 * range.1.0.saturating_sub(range.0.0) < last.0.saturating_sub(first.0);
-    (is_closer && changes > 1).then_some(range)
+    let start = Index(from.0.saturating_sub(margin)).max(first);
+    let end = Index(at.0.saturating_add(margin)).min(last);
+    let changes = chart.changes.iter().filter(|change| (start..=end).contains(&change.index)).count();
+    let is_closer = 2 * end.0.saturating_sub(start.0) < last.0.saturating_sub(first.0);
+    (is_closer && changes > 1).then_some((start, end))
 }
 
-/// One fault. One that healed is folded, unless it is the only one.
+/// Renders one fault. A fault that has healed is folded, unless it is the job's only one.
 fn card(fault: &Fault, words: &FaultWords, is_only: bool, explained: &EntrySet) -> Markup {
     let title = &words::wrong_counts(fault);
     let entries = fault.entries();
@@ -209,7 +222,7 @@ fn card(fault: &Fault, words: &FaultWords, is_only: bool, explained: &EntrySet) 
     }
 }
 
-/// Findings about anything else than counts, under their headings.
+/// Renders the findings that are not about counts, grouped under their headings.
 fn findings(mut findings: Vec<&Finding>, explained: &EntrySet) -> Markup {
     let heading = |finding: &&Finding| words::heading(finding.kind);
     findings.sort_by_key(heading);
@@ -237,7 +250,7 @@ fn legend(has_faults: bool, chart: &Chart) -> Markup {
     }
 }
 
-/// The changes within a range as rows, for whoever cannot see or hover over the chart.
+/// Renders the changes within a range as a table, for readers who cannot see the chart or hover over it.
 fn changes(chart: &Chart, (from, to): (Index, Index)) -> Markup {
     let changes = &chart.changes;
     let within: Vec<_> = changes.iter().filter(|change| change.index >= from && change.index <= to).collect();

@@ -1,4 +1,4 @@
-//! JSON for the script, which cannot end its element.
+//! Embeds the data that the page's script needs as JSON, escaped so that no name can close the `<script>` element.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use crate::report::LogView;
 use crate::report::track::CountChange;
 use crate::types::Index;
 
-/// Leaves no character that means something to HTML or JavaScript.
+/// Serializes a value, and escapes each character that has a meaning in HTML or JavaScript.
 fn escaped(value: &Value) -> String {
     let mut out = String::new();
     for c in value.to_string().chars() {
@@ -26,14 +26,15 @@ fn block(id: &str, value: &Value) -> Markup {
     html! { script type="application/json" id=(id) { (PreEscaped(escaped(value))) } }
 }
 
-/// When entries were written: `times` holds pairs of an index and unix seconds, `days` whether the axes show the date.
+/// Embeds the times of entries. `times` has pairs of an index and Unix seconds, and `days` is true if the axes show
+/// the date.
 pub fn times(log: &LogView) -> Markup {
     let times: Vec<(Index, i64)> = log.times.iter().map(|(index, time)| (*index, time.as_second())).collect();
     block("log", &json!({"times": times, "days": log.is_longer_than_a_day()}))
 }
 
-/// One track: `entry` and `child` hold positions in `names` (-1 for no child), `counts` three numbers for each change, or
-/// null where the parent is gone.
+/// Embeds the changes of one chart as columns. `entry` and `child` hold positions in `names`, with -1 for no child.
+/// `counts` has three numbers for each change, or three nulls where the parent is gone or its counts are unknown.
 pub fn track(number: usize, changes: &[CountChange]) -> Markup {
     let mut names = Vec::new();
     let mut positions = HashMap::new();

@@ -23,12 +23,13 @@ pub fn percent(value: f64) -> String {
 }
 
 impl<'g> TimeGrid<'g> {
-    pub fn spanning(points: &[Mark], page: &'g ReportPage, mortem: &PostMortem, parts: usize) -> Self {
+    pub fn spanning(points: &[Mark], page: &'g ReportPage, mortem: &PostMortem, divisor: usize) -> Self {
+        // The axis begins no earlier than the report's period, or else than the first problem.
         // A snapshot has no first entry, and its causes can be months older than its problems.
         let starts = mortem.doctor.problems.iter().map(|problem| problem.since);
         let floor = mortem.start.or_else(|| starts.min_by_key(|at| (at.time.is_none(), at.time, at.index)));
         let axis = TimeAxis::spanning(points, floor, page.log.times.iter().copied().collect());
-        let (gaps, _) = Allowance::new(64, parts).take(&page.report.evidence.gaps);
+        let (gaps, _) = Allowance::new(64, divisor).take(&page.report.evidence.gaps);
         TimeGrid { ticks: axis.ticks(), axis, gaps }
     }
 

@@ -14,6 +14,7 @@ use crate::report::outline::ReportOutline;
 use crate::report::postmortem::{PostMortem, ReportSubject};
 use crate::types::Index;
 
+/// Decides the sign and the colour of the heading.
 enum Outlook {
     Good,
     /// The heading gets no sign: its problems have ended, or it names a period.
@@ -31,10 +32,11 @@ pub fn of_audit(page: &ReportPage) -> Markup {
         _ if report.has_only_harmless_faults() => Outlook::Warning,
         _ => Outlook::Error,
     };
-    let ends = page.log.times.first().zip(page.log.times.last());
-    let times = ends.map(|((_, first), (_, last))| format!(" {}.", times::span(*first, *last)));
     let verdict = ScopedVerdict { report, scope: &AuditScope::default() };
-    let more = verdict.details() + &times.unwrap_or_default();
+    let mut more = verdict.details();
+    if let (Some((_, first)), Some((_, last))) = (page.log.times.first(), page.log.times.last()) {
+        more += &format!(" {}.", times::span(*first, *last));
+    }
     html! { (head(page, outlook, &verdict.answer(), &more)) (filter_warning(page)) }
 }
 
@@ -93,13 +95,13 @@ pub(super) fn diagnosis(page: &ReportPage, mortem: &PostMortem, title: &str) -> 
     html! { (head(page, outlook, title, &more)) @if is_on_cluster { (filter_warning(page)) } }
 }
 
-/// The heading of a review names the period, and the line below it has the `answer` about the incidents.
+/// Renders the header of a ledger's review. The `title` names the period, and the `answer` about the incidents follows.
 pub(super) fn of_review(page: &ReportPage, mortem: &PostMortem, title: &str, answer: &str) -> Markup {
     let more = format!("{}.{}", visible(answer), open_problems(mortem));
     html! { (head(page, Outlook::Over, title, &more)) (filter_warning(page)) }
 }
 
-/// Returns a sentence after a space, or nothing if no problem is open.
+/// Returns a sentence that begins with a space, or an empty string if no problem is open.
 fn open_problems(mortem: &PostMortem) -> String {
     let totals = mortem.doctor.totals();
     let verb = if totals.open() == 1 { "is" } else { "are" };
@@ -114,7 +116,7 @@ fn filter_warning(page: &ReportPage) -> Markup {
     }
 }
 
-/// The answer, and what could be wrong with it.
+/// Renders the `answer` as the heading, `more` below it, and the warnings about the evidence.
 fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup {
     let report = &page.report;
     let (sign, class) = match outlook {
@@ -143,20 +145,21 @@ fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup
     }
 }
 
-/// What is missing, and what could hide there.
+/// Renders the warning that says which part of the log is missing, and what could hide there.
 fn incomplete(page: &ReportPage) -> Markup {
     let missing: Vec<&Finding> = page.report.findings.iter().filter(|finding| finding.is_about_evidence()).collect();
     let evidence = &page.report.evidence;
-    let range = page.log.range;
-    let all = evidence.first_index.unwrap_or_default().max(Index(1))..=evidence.last_index.unwrap_or_default();
+    let (first_shown, last_shown) = page.log.range;
+    let first = evidence.first_index.unwrap_or_default().max(Index(1));
+    let last = evidence.last_index.unwrap_or_default();
     html! {
         div.warn {
             p {
                 strong { "Part of the log is missing or cannot be read. " }
-                @if *all.start() < range.0 || *all.end() > range.1 {
-                    "This page is about entries " (range.0) " to " (range.1) " of " (all.start()) " to " (all.end()) ". "
+                @if first < first_shown || last > last_shown {
+                    "This page is about entries " (first_shown) " to " (last_shown) " of " (first) " to " (last) ". "
                 }
-                @if *all.end() > range.1 {
+                @if last > last_shown {
                     "It shows the cluster as it was then: what is wrong now is unknown. "
                 }
                 @if evidence.base.kind == "empty" && evidence.base.index > Index(0) {

@@ -5,8 +5,8 @@ use maud::{Markup, html};
 use super::text::{visible, with_code};
 use crate::report::impact::JobImpact;
 
-pub fn section(impact: &JobImpact<'_>, parts: usize) -> Markup {
-    let Some(table) = impact.table(parts) else { return html! {} };
+pub fn section(impact: &JobImpact<'_>, divisor: usize) -> Markup {
+    let Some(table) = impact.table(divisor) else { return html! {} };
     html! {
         section #impact {
             h2 { "Impact by job" }

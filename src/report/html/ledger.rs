@@ -2,7 +2,7 @@
 
 use maud::html;
 
-use super::{frame, header, story, text, unexamined};
+use super::{frame, header, shared_sections, text, unexamined};
 use crate::audit::report::{AuditReport, EvidenceSummary, FailOn, MissingEntries, NothingChecked};
 use crate::cluster::words::abridged;
 use crate::ledger::LedgerGap;
@@ -13,18 +13,18 @@ use crate::report::{LogView, ReportPage};
 /// What the page says about the ledger itself.
 pub struct LedgerEvidence<'e> {
     pub gaps: &'e [LedgerGap],
-    /// Why problems can be missing, a sentence each.
+    /// Each sentence gives a reason why problems can be missing.
     pub doubts: &'e [String],
     pub is_filtered: bool,
 }
 
-/// In the room of a page divided by `parts`.
-pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, parts: usize) -> String {
+/// Renders the page, with each size budget divided by `divisor`.
+pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, divisor: usize) -> String {
     let missing = |gap: &LedgerGap| MissingEntries { first_index: gap.first_index, last_index: gap.last_index };
     let gaps = evidence.gaps.iter().map(missing).collect();
     let summary = EvidenceSummary { gaps, ..EvidenceSummary::default() };
     let mut report = AuditReport::new(summary, Default::default(), FailOn::default(), true);
-    // Wrong counts are among the problems.
+    // A ledger has its wrong counts among the problems, so the page gets an empty audit.
     report.nothing_checked = Some(NothingChecked::NoEntries);
     let page = ReportPage { is_filtered: evidence.is_filtered, ..ReportPage::new(report, LogView::default()) };
     let moments = text::Moments { explained: &text::EntrySet::default(), today: mortem.doctor.at.time };
@@ -43,7 +43,7 @@ pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, parts: usiz
         @for doubt in evidence.doubts { p.warn { strong { "Incomplete: " } (doubt) "." } }
     };
     let main = html! {
-        (story(&page, mortem, &outline, &moments, parts))
+        (shared_sections(&page, mortem, &outline, &moments, divisor))
         h2 { "About this page" }
         p { "This page was made from a ledger. A report on a server's log also explains single entries, and draws Nomad's counts." }
     };

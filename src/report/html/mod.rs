@@ -1,7 +1,7 @@
 //! The report as one HTML page. It fetches nothing, and shows everything without JavaScript too.
 //!
-//! Names on the page come from others. The template escapes them, and so does `data.rs` for the script. The page's
-//! Content-Security-Policy allows only its own style and script, by their hashes.
+//! Names on the page come from the log and are untrusted. The template escapes them, and so does `data.rs` for the
+//! script. The page's Content-Security-Policy allows only its own style and script, by their hashes.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -43,7 +43,7 @@ const SCRIPT: &str = include_str!("page.js");
 pub const MARK: &str = "<!DOCTYPE html><html lang=\"en\"><head><meta charset=\"utf-8\">\
                         <meta name=\"generator\" content=\"raftscope";
 
-/// The audit alone.
+/// Renders a page that has only the audit.
 pub fn page(page: &ReportPage) -> String {
     let explained = explained(page);
     document(
@@ -55,16 +55,16 @@ pub fn page(page: &ReportPage) -> String {
     )
 }
 
-/// Problems and their timeline above the audit, in the room of a page divided by `parts`.
-pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, parts: usize) -> String {
+/// Renders the problems and their timeline together with the audit. Each size budget is divided by `divisor`.
+pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, divisor: usize) -> String {
     let outline = ReportOutline::of(mortem, full.is_filtered);
-    let page = fitted(full, parts);
+    let page = fitted(full, divisor);
     let header = header::of_problems(&page, mortem, &outline);
     let page = &limited(page, mortem.limit);
     let explained = explained(page);
     let moments = text::Moments { explained: &explained, today: mortem.doctor.at.time };
     let counts = counts::faults(page, &mortem.negatives, &explained);
-    let problems = story(full, mortem, &outline, &moments, parts);
+    let problems = shared_sections(full, mortem, &outline, &moments, divisor);
     let findings = html! {
         @if mortem.is_about_counts() { (counts) (problems) } @else {
             (problems)
@@ -79,26 +79,26 @@ pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, parts: usize) -> Stri
     document(page, &outline.title, header, findings, &explained)
 }
 
-/// The sections that the pages of a log and of a ledger share.
-fn story(
+/// Renders the sections that the page of a log and the page of a ledger have in common.
+fn shared_sections(
     page: &ReportPage,
     mortem: &PostMortem,
     outline: &ReportOutline<'_>,
     moments: &text::Moments<'_>,
-    parts: usize,
+    divisor: usize,
 ) -> Markup {
-    let is_told = outline.has_one_incident() && !mortem.is_about_counts() && !mortem.begins_with_review();
-    let told = is_told.then_some(outline.title.as_str());
+    let may_repeat_title = outline.has_one_incident() && !mortem.is_about_counts() && !mortem.begins_with_review();
+    let page_heading = may_repeat_title.then_some(outline.title.as_str());
     let mut sections = vec![
         (ReportSection::Summary, overview::section(page, mortem, outline)),
-        (ReportSection::Impact, impact::section(&outline.impact, parts)),
-        (ReportSection::Review, review::section(mortem, parts)),
-        (ReportSection::Incidents, problems::section(mortem, outline, told, moments, parts)),
-        (ReportSection::Unexamined, unexamined::section(mortem, outline.clock, parts)),
-        (ReportSection::Timeline, timeline::section(page, mortem, outline, moments, parts)),
+        (ReportSection::Impact, impact::section(&outline.impact, divisor)),
+        (ReportSection::Review, review::section(mortem, divisor)),
+        (ReportSection::Incidents, problems::section(mortem, outline, page_heading, moments, divisor)),
+        (ReportSection::Unexamined, unexamined::section(mortem, outline.clock, divisor)),
+        (ReportSection::Timeline, timeline::section(page, mortem, outline, moments, divisor)),
     ];
     sections.retain(|(_, markup)| !markup.0.is_empty());
-    sections.sort_by_key(|(section, _)| section.place(mortem, outline));
+    sections.sort_by_key(|(section, _)| section.sort_key(mortem, outline));
     html! {
         nav { @for (section, _) in sections.iter().skip(1) { (link(*section)) } }
         @for (_, markup) in sections { (markup) }
@@ -166,7 +166,7 @@ fn frame(page: &ReportPage, title: &str, header: Markup, main: Markup) -> String
     markup.into_string()
 }
 
-/// The hash by which the policy knows a style or a script.
+/// Returns the hash by which the Content-Security-Policy allows a style or a script.
 fn hash(text: &str) -> String {
     format!("sha256-{}", STANDARD.encode(Sha256::digest(text.as_bytes())))
 }

@@ -29,6 +29,7 @@ struct OverviewRow<'p> {
     repair: Option<OverviewAct<'p>>,
 }
 
+/// A cause or a repair, which is drawn as a sign on the bar.
 struct OverviewAct<'p> {
     at: Mark,
     text: &'p str,
@@ -36,15 +37,15 @@ struct OverviewAct<'p> {
 }
 
 impl<'p> OverviewRow<'p> {
-    fn of_incident(one: &NumberedIncident<'p>, clock: ReportClock) -> Self {
-        let view = &one.view;
+    fn of_incident(incident: &NumberedIncident<'p>, clock: ReportClock) -> Self {
+        let view = &incident.view;
         let cause = view.attributions.first().and_then(|first| first.act());
         let ending = view.ending.map(|view| view.ending);
         OverviewRow {
-            number: Some(one.number),
+            number: Some(incident.number),
             headline: Some(view.headline.to_string()),
-            when: one.when(clock),
-            explanation: one.explanation(clock),
+            when: incident.when(clock),
+            explanation: incident.explanation(clock),
             class: look_of(true, view.severity).class,
             since: view.earlier_start.unwrap_or(view.period.since),
             until: view.period.until,
@@ -78,7 +79,8 @@ impl<'p> OverviewRow<'p> {
         }
     }
 
-    fn leave_words_to_details(&mut self) {
+    /// Removes the words that the details of the incident would repeat.
+    fn drop_words(&mut self) {
         self.headline = None;
         self.explanation.clear();
     }
@@ -95,9 +97,11 @@ impl<'p> OverviewRow<'p> {
 
 pub fn section(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'_>) -> Markup {
     let shown = outline.shown_first(INCIDENTS);
-    let mut rows: Vec<_> = shown.iter().map(|one| OverviewRow::of_incident(one, outline.clock)).collect();
+    let mut rows: Vec<_> = shown.iter().map(|incident| OverviewRow::of_incident(incident, outline.clock)).collect();
     if outline.has_one_incident() {
-        rows.iter_mut().for_each(OverviewRow::leave_words_to_details);
+        for row in &mut rows {
+            row.drop_words();
+        }
     }
     rows.extend(mortem.stops.iter().take(MAX_STOPS).map(|stop| OverviewRow::of_stop(stop, outline.clock)));
     if rows.is_empty() {
@@ -134,6 +138,7 @@ fn moments_to_show(rows: &[OverviewRow<'_>], now: Mark) -> Vec<Mark> {
         points.extend(row.cause.iter().chain(&row.repair).map(|act| act.at));
         let end = row.until.unwrap_or(now);
         let after_end = end.after(end.elapsed(row.since).unwrap_or_default().unsigned_abs() / 8);
+        // An eighth of the row's length is added as a margin, but not beyond the end of the evidence.
         points.extend([row.since, end, std::cmp::min_by_key(after_end, now, |at| at.time)]);
     }
     points

@@ -1,4 +1,4 @@
-//! The problems, each incident beside its cause.
+//! Renders each incident beside its cause. An *incident* is a group of problems that belong together.
 
 use maud::{Markup, html};
 
@@ -10,8 +10,9 @@ use crate::report::length;
 use crate::report::outline::{ReportOutline, worst_first};
 use crate::report::postmortem::PostMortem;
 
-/// Further incidents, and further problems of one incident, are folded.
+/// The incidents after this many are folded.
 pub const INCIDENTS: usize = 40;
+/// The problems of one incident after this many are folded.
 const PER_INCIDENT: usize = 4;
 
 /// How a problem is drawn. The sign repeats what the colour says.
@@ -30,36 +31,38 @@ pub fn look(problem: &Problem) -> ProblemLook {
 }
 
 pub fn look_of(is_open: bool, severity: ProblemSeverity) -> ProblemLook {
+    if !is_open {
+        return ENDED;
+    }
     match severity {
-        _ if !is_open => ENDED,
         ProblemSeverity::Error => ERROR,
         ProblemSeverity::Warning => WARNING,
     }
 }
 
-/// `told` is a headline that the page's heading already has.
+/// An incident does not repeat its headline if that equals `page_heading`.
 pub fn section(
     mortem: &PostMortem,
     outline: &ReportOutline<'_>,
-    told: Option<&str>,
+    page_heading: Option<&str>,
     moments: &Moments<'_>,
-    parts: usize,
+    divisor: usize,
 ) -> Markup {
     if !outline.lists_problems() {
         return html! {};
     }
     let (shown, rest) = outline.incidents.split_at(outline.shown_first(INCIDENTS).len());
-    let mut allowance = Allowance::new(400, parts);
+    let mut allowance = Allowance::new(400, divisor);
     let (folded, left_out) = allowance.take(rest);
     let (drains, drains_left_out) = allowance.take(&outline.routine_drains);
-    let mut room = Allowance::new(800, parts);
+    let mut room = Allowance::new(800, divisor);
     html! {
         section #problems {
             div.columns { h2 { "Incidents" } span.quiet { "How each began and ended" } }
-            @for one in shown { (incident(&one.view, Some(one.number), told, moments, &mut room)) }
+            @for numbered in shown { (incident(&numbered.view, Some(numbered.number), page_heading, moments, &mut room)) }
             @if !rest.is_empty() {
                 (more(&counted(rest.len(), "more incident"), html! {
-                    div #more-incidents { @for one in folded { (incident(&one.view, Some(one.number), None, moments, &mut room)) } }
+                    div #more-incidents { @for numbered in folded { (incident(&numbered.view, Some(numbered.number), None, moments, &mut room)) } }
                     (not_listed(left_out.len(), "more incident"))
                 }))
             }
@@ -76,7 +79,7 @@ pub fn section(
 fn incident(
     view: &IncidentView<'_>,
     number: Option<usize>,
-    told: Option<&str>,
+    page_heading: Option<&str>,
     moments: &Moments<'_>,
     room: &mut Allowance,
 ) -> Markup {
@@ -85,13 +88,14 @@ fn incident(
     let (shown, rest) = members.split_at(members.len().min(PER_INCIDENT));
     let (folded, left_out) = room.take(rest);
     let look = look_of(view.is_open, view.severity);
-    let headline = (told != Some(&view.headline.to_string())).then_some(&view.headline);
+    let is_in_heading = page_heading == Some(&view.headline.to_string());
+    let headline = if is_in_heading { None } else { Some(&view.headline) };
     html! {
         article.incident {
             div {
                 @if let Some(number) = number { h3.quiet id={ "incident-" (number) } { "Incident " (number) } }
                 div.problem.(look.class) {
-                    (account(&look, headline, view.reason.as_deref(), view.lead))
+                    (headline_and_reason(&look, headline, view.reason.as_deref(), view.lead))
                     p.quiet {
                         (period(view.period, moments))
                         @if let Some(start) = view.earlier_start { "; the incident began at " (moments.at(start)) }
@@ -100,11 +104,11 @@ fn incident(
                     }
                     @if let Some(whole) = &view.part_of { p.quiet { "Part of an incident: " (visible(whole)) "." } }
                     @if let Some(lead) = view.lead { (advice(lead)) }
-                    @for one in shown { (member(one, moments)) }
+                    @for view_of_member in shown { (member(view_of_member, moments)) }
                 }
                 @if !rest.is_empty() {
                     (more(&format!("{} of this incident", counted(rest.len(), "more problem")), html! {
-                        div.problem { @for one in folded { (member(one, moments)) } }
+                        div.problem { @for view_of_member in folded { (member(view_of_member, moments)) } }
                         (not_listed(left_out.len(), "more problem"))
                     }))
                 }
@@ -130,7 +134,7 @@ fn member(view: &ProblemView<'_>, moments: &Moments<'_>) -> Markup {
     let look = look(view.problem);
     html! {
         div.problem.(look.class) {
-            (account(&look, Some(&view.headline), view.reason.as_deref(), Some(view.problem)))
+            (headline_and_reason(&look, Some(&view.headline), view.reason.as_deref(), Some(view.problem)))
             p.quiet { (period(view.period, moments)) }
             @for attribution in &view.attributions {
                 @let words = attribution.words(moments.today);
@@ -158,8 +162,8 @@ fn advice(problem: &Problem) -> Markup {
     }
 }
 
-/// The sign, the headline and the reason. The whole text of the `problem` is the tooltip of the headline.
-fn account(
+/// Renders the sign, the headline and the reason. The whole text of the `problem` is the tooltip of the headline.
+fn headline_and_reason(
     look: &ProblemLook,
     headline: Option<&ViewHeadline>,
     reason: Option<&str>,

@@ -11,14 +11,14 @@ use crate::report::review::tables::{ReviewTable, TITLE};
 /// Each table has room for this many jobs, including the folded ones.
 const ROWS: usize = 2000;
 
-pub fn section(mortem: &PostMortem, parts: usize) -> Markup {
+pub fn section(mortem: &PostMortem, divisor: usize) -> Markup {
     let Some(review) = &mortem.review else { return html! {} };
     html! {
         section #review {
             @if !mortem.begins_with_review() { h2 { (TITLE) } }
             p { (with_code(&review.introduction())) }
-            @if let Some(jobs) = review.service_table(Allowance::new(ROWS, parts)) { (subsection(&jobs)) }
-            @if let Some(jobs) = review.parent_table(Allowance::new(ROWS, parts)) { (subsection(&jobs)) }
+            @if let Some(jobs) = review.service_table(Allowance::new(ROWS, divisor)) { (subsection(&jobs)) }
+            @if let Some(jobs) = review.parent_table(Allowance::new(ROWS, divisor)) { (subsection(&jobs)) }
         }
     }
 }

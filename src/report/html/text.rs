@@ -18,20 +18,21 @@ pub type EntrySet = HashSet<Index>;
 /// A longer list is cut or folded.
 pub const LISTED: usize = 8;
 
-/// In characters. A name stands on the page a dozen times, so a huge one would make the page too large to send.
+/// Texts are cut to this many characters. A name appears on the page a dozen times, so a huge one would make the page
+/// too large to share.
 const LONGEST_TEXT: usize = 4000;
 
-/// Text from the log, with escapes for invisible characters, and cut if it is huge.
+/// Escapes the invisible characters in a text from the log, and cuts it if it is huge.
 pub fn visible(text: &str) -> String {
     render::text::visible(&cut(text, LONGEST_TEXT)).into_owned()
 }
 
-/// A number with a minus sign that is as wide as a plus.
+/// Formats a number with a minus sign that is as wide as a plus.
 pub fn signed(n: i64) -> String {
     if n < 0 { format!("\u{2212}{}", n.unsigned_abs()) } else { n.to_string() }
 }
 
-/// A sentence of the audit, with links to the entries that the page explains.
+/// Renders a sentence of the audit, with links to the entries that the page explains.
 pub fn sentence(prose: &Prose, explained: &EntrySet) -> Markup {
     html! {
         @for part in prose.parts() {
@@ -43,7 +44,7 @@ pub fn sentence(prose: &Prose, explained: &EntrySet) -> Markup {
     }
 }
 
-/// Text in which backticks enclose code.
+/// Renders a text in which backticks enclose code.
 pub fn with_code(text: &str) -> Markup {
     html! {
         @for (i, part) in visible(text).split('`').enumerate() {
@@ -67,7 +68,7 @@ pub fn more(title: &str, rest: Markup) -> Markup {
     html! { details.more { summary { (title) } (rest) } }
 }
 
-/// Writes points in the log.
+/// Renders points in the log as a time and an entry number.
 pub struct Moments<'m> {
     pub explained: &'m EntrySet,
     /// Times of this day need no date.

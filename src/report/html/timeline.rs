@@ -18,18 +18,19 @@ use crate::report::fit::Allowance;
 use crate::report::lanes::{self, ActMark, TimelineLane};
 use crate::report::outline::{ReportClock, ReportOutline};
 use crate::report::postmortem::{PostMortem, ReportSubject};
-use crate::report::timeline::problems::turns;
+use crate::report::timeline::problems::problem_events;
 use crate::report::timeline::{RowKind, TimelineTable};
 
-/// Further incidents, and further lanes of one incident, are folded.
+/// The incidents after this many are folded.
 const INCIDENTS: usize = 40;
-const PER_CAUSE: usize = 6;
+/// The lanes of one incident after this many are folded.
+const LANES_PER_INCIDENT: usize = 6;
 
 /// Heights in pixels: the strip of dots, and each row of bars below it.
 const DOTS: usize = 14;
 const ROW: usize = 18;
 
-/// Widths in percent: a letter in a narrow window and in a wide one.
+/// The width of a letter as a percentage of the drawing, in a narrow window and in a wide one.
 const NARROW_LETTER: f64 = 2.0;
 const WIDE_LETTER: f64 = 0.68;
 
@@ -37,7 +38,7 @@ struct Drawing<'d> {
     grid: &'d TimeGrid<'d>,
     axis: &'d TimeAxis,
     moments: &'d Moments<'d>,
-    parts: usize,
+    divisor: usize,
 }
 
 struct Bar<'p> {
@@ -52,17 +53,17 @@ pub fn section(
     mortem: &PostMortem,
     outline: &ReportOutline<'_>,
     moments: &Moments<'_>,
-    parts: usize,
+    divisor: usize,
 ) -> Markup {
     let table =
-        outline.is_filtered.then(|| TimelineTable::of(mortem, outline, parts)).filter(|table| !table.rows.is_empty());
+        outline.is_filtered.then(|| TimelineTable::of(mortem, outline, divisor)).filter(|table| !table.rows.is_empty());
     let has_lanes = outline.lists_problems() && !matches!(mortem.subject, ReportSubject::Job(_));
     html! {
         @if table.is_some() || has_lanes {
             section #timeline {
                 h2 { "Timeline" }
                 @if let Some(table) = &table { (rows(table, outline.clock)) }
-                @if has_lanes { (all_lanes(page, mortem, outline, moments, parts)) }
+                @if has_lanes { (all_lanes(page, mortem, outline, moments, divisor)) }
             }
         }
     }
@@ -85,20 +86,20 @@ fn all_lanes(
     mortem: &PostMortem,
     outline: &ReportOutline<'_>,
     moments: &Moments<'_>,
-    parts: usize,
+    divisor: usize,
 ) -> Markup {
     let ends = |problem: &Problem| [Some(problem.since), problem.until, problem.cause.as_ref().map(ProblemCause::at)];
     let points: Vec<Mark> = mortem.doctor.problems.iter().flat_map(ends).flatten().chain([mortem.doctor.at]).collect();
-    let grid = &TimeGrid::spanning(&points, page, mortem, parts);
-    let drawing = Drawing { grid, axis: &grid.axis, moments, parts };
+    let grid = &TimeGrid::spanning(&points, page, mortem, divisor);
+    let drawing = Drawing { grid, axis: &grid.axis, moments, divisor };
     let lanes = lanes::of(mortem, outline);
     let mut others = lanes::other_marks(&lanes, mortem);
     others.retain(|mark| !page.is_filtered && !drawing.axis.begins_after(mark.act.at));
     let groups: Vec<_> = lanes.chunk_by(|a, b| a.incident == b.incident).collect();
     let (shown, rest) = groups.split_at(groups.len().min(INCIDENTS));
-    let (folded, left_out) = Allowance::new(400, parts).take(rest);
-    let size = |groups: &[&[TimelineLane<'_>]]| groups.iter().map(|group| group.len()).sum();
-    let mut room = Allowance::new(400, parts);
+    let (folded, left_out) = Allowance::new(400, divisor).take(rest);
+    let lane_count = |groups: &[&[TimelineLane<'_>]]| groups.iter().map(|group| group.len()).sum();
+    let mut room = Allowance::new(400, divisor);
     html! {
         p.legend {
             @for look in [ERROR, WARNING, ENDED] { span { span.key.(look.class) {} (look.sign) " " (look.name) } }
@@ -111,9 +112,9 @@ fn all_lanes(
         (grid.ruler())
         @for group in shown { (drawing.group(group, &mut room)) }
         @if !rest.is_empty() {
-            (more(&counted(size(rest), "more lane"), html! {
+            (more(&counted(lane_count(rest), "more lane"), html! {
                 @for group in folded { (drawing.group(group, &mut room)) }
-                (not_drawn(size(left_out)))
+                (not_drawn(lane_count(left_out)))
             }))
         }
         @if !others.is_empty() { (drawing.lane(&[], &others)) }
@@ -143,7 +144,7 @@ fn lane_name(problem: &Problem) -> Markup {
 
 impl Drawing<'_> {
     fn group(&self, lanes: &[TimelineLane<'_>], room: &mut Allowance) -> Markup {
-        let (shown, rest) = lanes.split_at(lanes.len().min(PER_CAUSE));
+        let (shown, rest) = lanes.split_at(lanes.len().min(LANES_PER_INCIDENT));
         let (folded, left_out) = room.take(rest);
         html! {
             h3.quiet {
@@ -182,25 +183,26 @@ impl Drawing<'_> {
                     @if left_out > 0 {
                         li.quiet { (left_out) " more; see " code { "raftscope history" } " and " code { "raftscope doctor --all" } }
                     }
-                    (self.story(&bars, &marks))
+                    (self.event_list(&bars, &marks))
                 }
             }
         }
     }
 
-    /// What a lane has room for, oldest first. Important items are kept first, then the newest.
+    /// Returns the items that a lane has room for, oldest first. It prefers important items, and then new ones.
     fn kept<'i, T>(&self, items: &'i [T], is_important: fn(&T) -> bool, at: fn(&T) -> Mark) -> Vec<&'i T> {
         let mut items: Vec<&T> = items.iter().collect();
         items.sort_by_key(|item| Reverse((is_important(item), at(item).index)));
-        let mut items = Allowance::new(128, self.parts).take(&items).0.to_vec();
+        Allowance::new(128, self.divisor).truncate(&mut items);
         items.sort_by_key(|item| at(item).index);
         items
     }
 
-    /// Problems that overlap get separate rows.
+    /// Lays out the problems as bars. Problems that overlap get separate rows.
     fn bars<'p>(&self, problems: impl Iterator<Item = &'p Problem>) -> Vec<Bar<'p>> {
         let mut row_ends: Vec<f64> = Vec::new();
-        let place = |problem: &'p Problem| {
+        let mut bars = Vec::new();
+        for problem in problems {
             let left = self.axis.percent(problem.since).min(100.0 - SHORTEST);
             let right = problem.until.map_or(100.0, |until| self.axis.percent(until));
             let row = row_ends.iter().position(|end| *end <= left).unwrap_or(row_ends.len());
@@ -208,9 +210,9 @@ impl Drawing<'_> {
                 Some(end) => *end = right,
                 None => row_ends.push(right),
             }
-            Bar { problem, left, width: (right - left).max(SHORTEST), row }
-        };
-        problems.map(place).collect()
+            bars.push(Bar { problem, left, width: (right - left).max(SHORTEST), row });
+        }
+        bars
     }
 
     fn bar(&self, &Bar { problem, left, width, row }: &Bar<'_>, all: &[Bar<'_>]) -> Markup {
@@ -240,16 +242,16 @@ impl Drawing<'_> {
     fn dots(&self, marks: &[&ActMark<'_>]) -> Markup {
         let marks = marks.iter().filter(|mark| !self.axis.begins_after(mark.act.at));
         let mut dots: Vec<_> = marks.map(|mark| (self.axis.percent(mark.act.at), mark)).collect();
-        dots.sort_by(|a, b| a.0.total_cmp(&b.0));
+        dots.sort_by(|(a, _), (b, _)| a.total_cmp(b));
         html! {
             @for (i, (x, mark)) in dots.iter().enumerate() {
                 @let by = visible(&mark.act.by);
-                @let free = dots.get(i + 1).map_or(100.0, |next| next.0) - x;
+                @let free = dots.get(i + 1).map_or(100.0, |(next_x, _)| *next_x) - x;
                 // Beside overlapping dots, one name would seem to stand for all of them.
                 @let is_clear = dots.iter().all(|(at, other)| (at - x).abs() > WIDE_LETTER || other.act.by == mark.act.by);
                 @if is_clear && free > (by.len() + 1) as f64 * WIDE_LETTER { text.by x=(percent(*x)) dx="7" y="11" { (by) } }
             }
-            // Causes lie on top.
+            // Causes are drawn last, so that they lie on top.
             @for is_cause in [false, true] {
                 @for (x, mark) in dots.iter().filter(|(_, mark)| mark.is_cause == is_cause) {
                     circle.led[is_cause] cx=(percent(*x)) cy="7" r="3.5" { title { (visible(&mark.act.text)) } }
@@ -258,8 +260,8 @@ impl Drawing<'_> {
         }
     }
 
-    /// A lane's acts, and where its problems begin and end, in the order of the log.
-    fn story(&self, bars: &[Bar<'_>], marks: &[&ActMark<'_>]) -> Markup {
+    /// Lists a lane's acts and the starts and ends of its problems, in the order of the log.
+    fn event_list(&self, bars: &[Bar<'_>], marks: &[&ActMark<'_>]) -> Markup {
         let act = |mark: &ActMark<'_>| {
             html! {
                 span.dot { @if mark.is_cause { "● " } @else { "○ " } }
@@ -269,9 +271,9 @@ impl Drawing<'_> {
         };
         let mut lines: Vec<(Mark, Markup)> = marks.iter().map(|mark| (mark.act.at, act(mark))).collect();
         for Bar { problem, .. } in bars {
-            lines.extend(turns(problem).into_iter().map(|turn| {
-                let sign = if turn.kind == RowKind::Ended { "ended:" } else { look(problem).sign };
-                (turn.at, html! { (sign) " " (turn.words) })
+            lines.extend(problem_events(problem).into_iter().map(|event| {
+                let sign = if event.kind == RowKind::Ended { "ended:" } else { look(problem).sign };
+                (event.at, html! { (sign) " " (event.words) })
             }));
         }
         lines.sort_by_key(|(at, _)| at.index);

@@ -1,4 +1,5 @@
-//! The time that was not examined: a warning below the heading, and a table of what its entries show.
+//! Renders the time that could not be examined for problems, because the evidence has no state for it: a warning below
+//! the heading, and a table of what its entries show.
 
 use maud::{Markup, html};
 
@@ -18,8 +19,8 @@ pub(super) fn warning(mortem: &PostMortem, clock: ReportClock) -> Markup {
     }
 }
 
-pub(super) fn section(mortem: &PostMortem, clock: ReportClock, parts: usize) -> Markup {
-    let Some(table) = UnexaminedTable::of(mortem, clock, parts) else { return html! {} };
+pub(super) fn section(mortem: &PostMortem, clock: ReportClock, divisor: usize) -> Markup {
+    let Some(table) = UnexaminedTable::of(mortem, clock, divisor) else { return html! {} };
     html! {
         section #unexamined {
             h2 { (TITLE) }

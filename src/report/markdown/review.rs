@@ -8,10 +8,10 @@ use crate::report::review::tables::{ReviewTable, TITLE};
 /// Each table has room for this many jobs.
 const ROWS: usize = 80;
 
-pub fn section(review: Option<&PeriodReview>, parts: usize) -> String {
+pub fn section(review: Option<&PeriodReview>, divisor: usize) -> String {
     let Some(review) = review else { return String::new() };
-    let services = review.service_table(Allowance::new(ROWS, parts)).map(subsection).unwrap_or_default();
-    let parents = review.parent_table(Allowance::new(ROWS, parts)).map(subsection).unwrap_or_default();
+    let services = review.service_table(Allowance::new(ROWS, divisor)).map(subsection).unwrap_or_default();
+    let parents = review.parent_table(Allowance::new(ROWS, divisor)).map(subsection).unwrap_or_default();
     format!("## {TITLE}\n\n{}\n{services}{parents}", review.introduction())
 }
 

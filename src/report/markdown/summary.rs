@@ -1,4 +1,4 @@
-//! The summary: how the cluster stands, how much was affected, and the serious incidents.
+//! Writes the summary: whether incidents are open, how much was affected, and the serious incidents.
 
 use super::text::plain;
 use super::unexamined;
@@ -18,9 +18,10 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Strin
     }
     let incidents = &outline.incidents;
     let clock = outline.clock;
-    let serious = outline.split().0.len();
+    let (leading, _) = outline.leading_and_rest();
+    let serious = leading.len();
     let listed = if outline.has_one_incident() { &[] } else { outline.shown_first(INCIDENTS) };
-    let items: Vec<_> = listed.iter().map(|one| item(one, clock)).collect();
+    let items: Vec<_> = listed.iter().map(|incident| item(incident, clock)).collect();
     let mut answer = answer(mortem, outline);
     if (1..incidents.len()).contains(&items.len()) {
         answer += &match items.len() {
@@ -35,26 +36,29 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Strin
         let date = TimeStyle::Date.of(time);
         scope += &format!(" Times are in {zone}; those without a date are on {date}.");
     }
-    if !mortem.doctor.is_live() && incidents.iter().any(|one| !one.is_minor && one.view.next.is_some()) {
+    if !mortem.doctor.is_live() && incidents.iter().any(|incident| !incident.is_minor && incident.view.next.is_some()) {
         let evidence = match mortem.basis() {
             ReportBasis::Log => "log, backup or ledger".to_owned(),
             other => other.noun(),
         };
         scope += &format!(" In commands, `PATH` stands for the {evidence} from which the report was made.");
     }
-    scope.extend(mortem.checks_read.iter().map(|checks| format!(" {}", plain(checks))));
+    if let Some(checks) = &mortem.checks_read {
+        scope += &format!(" {}", plain(checks));
+    }
     let list = if items.is_empty() { String::new() } else { items.concat() + "\n" };
     let stops = mortem.stops.iter().take(INCIDENTS);
     let mut stops: String =
         stops.map(|stop| format!("{} ({}).\n\n", plain(&stop.headline(clock)), stop.span(clock))).collect();
-    if let more @ 1.. = mortem.stops.len().saturating_sub(INCIDENTS) {
+    if mortem.stops.len() > INCIDENTS {
+        let more = mortem.stops.len() - INCIDENTS;
         stops += &format!("This summary leaves out {}.\n\n", counted(more, "more stop"));
     }
     let unexamined = unexamined::paragraph(mortem, clock);
     format!("## Summary\n\n{answer}\n\n{list}{stops}{unexamined}{scope}\n")
 }
 
-/// The counts are those of the last line of `doctor`.
+/// Returns the first paragraph. Its counts are the same as in the last line of `raftscope doctor`.
 fn answer(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
     let totals = mortem.doctor.totals();
     let mut answer = match totals.open_words() {
@@ -80,7 +84,13 @@ fn answer(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
     answer + &omission + &outline.impact.totals()
 }
 
-fn item(one: &NumberedIncident<'_>, clock: ReportClock) -> String {
-    let sentences: String = one.explanation(clock).iter().map(|sentence| format!(" {}.", plain(sentence))).collect();
-    format!("{}. {} ({}).{sentences}\n", one.number, plain(&one.view.headline.to_string()), one.when(clock))
+fn item(incident: &NumberedIncident<'_>, clock: ReportClock) -> String {
+    let sentences: String =
+        incident.explanation(clock).iter().map(|sentence| format!(" {}.", plain(sentence))).collect();
+    format!(
+        "{}. {} ({}).{sentences}\n",
+        incident.number,
+        plain(&incident.view.headline.to_string()),
+        incident.when(clock)
+    )
 }

@@ -1,4 +1,4 @@
-//! Makes text from the log stay text in Markdown, also in a ticket.
+//! Escapes text from the log, so that neither Markdown nor a ticket system turns it into markup.
 //!
 //! Backslashes are not enough: GitHub and GitLab find mentions, references and links in the text after it is parsed.
 //! They leave code alone, so each word that could be markup becomes a code span.
@@ -6,7 +6,7 @@
 use crate::render::text::visible;
 use crate::types::text::cut;
 
-/// In characters.
+/// Texts are cut to this many characters.
 const LONGEST_TEXT: usize = 600;
 
 /// Where a text goes.
@@ -24,7 +24,7 @@ pub fn cell(text: &str) -> String {
     escaped(text, Context::TableCell)
 }
 
-/// A command, outside a table.
+/// Formats a command as code, for use outside a table.
 pub fn command(text: &str) -> String {
     code(&visible(text), Context::Paragraph)
 }
@@ -39,7 +39,7 @@ fn escaped(text: &str, context: Context) -> String {
             [before, core, after] => format!("{before}{}{after}", code(core, context)),
         }
     });
-    words.into_iter().collect::<Vec<_>>().join(" ")
+    words.collect::<Vec<_>>().join(" ")
 }
 
 /// Splits a word into the punctuation before it, its core, and the punctuation after it. The core keeps the other half
@@ -65,20 +65,21 @@ fn split_punctuation(word: &str) -> [&str; 3] {
     }
 }
 
-/// A list item, a rule or the underline of a heading.
+/// Returns true if the word, at the start of a line, could begin a list item, a rule or the underline of a heading.
 fn can_begin_block(word: &str) -> bool {
     let number = word.strip_suffix(['.', ')']);
     word.starts_with(['-', '+', '=']) || number.is_some_and(|number| number.chars().all(|c| c.is_ascii_digit()))
 }
 
-/// Whether no renderer makes anything of a word without its outer punctuation.
+/// Returns true if no renderer turns the word into markup. The word must come without its outer punctuation.
 fn is_inert(word: &str) -> bool {
     let letters: Vec<_> = word.chars().collect();
-    let is = |at: Option<usize>, test: fn(char) -> bool| at.and_then(|at| letters.get(at)).is_some_and(|c| test(*c));
+    let is_letter_at =
+        |at: Option<usize>, test: fn(char) -> bool| at.and_then(|at| letters.get(at)).is_some_and(|c| test(*c));
     let is_reference = word.to_ascii_lowercase().contains("gh-") && word.ends_with(|c: char| c.is_ascii_digit());
     !is_reference
         && letters.iter().enumerate().all(|(at, letter)| {
-            let is_between = |test| is(at.checked_sub(1), test) && is(Some(at + 1), test);
+            let is_between = |test| is_letter_at(at.checked_sub(1), test) && is_letter_at(Some(at + 1), test);
             match letter {
                 '_' => is_between(char::is_alphanumeric),
                 // Otherwise it could be a host name, a link or an emoji.
@@ -100,10 +101,10 @@ fn code(text: &str, context: Context) -> String {
     format!("{fence}{space}{text}{space}{fence}")
 }
 
-/// `rows` are escaped already.
+/// The cells of `rows` must be escaped already.
 pub fn table<const N: usize>(headings: [&str; N], rows: &[[String; N]]) -> String {
-    let rows = rows.iter().map(|row| format!("| {} |\n", row.join(" | ")));
-    format!("| {} |\n|{}\n{}", headings.join(" | "), " --- |".repeat(N), rows.into_iter().collect::<String>())
+    let rows: String = rows.iter().map(|row| format!("| {} |\n", row.join(" | "))).collect();
+    format!("| {} |\n|{}\n{rows}", headings.join(" | "), " --- |".repeat(N))
 }
 
 #[cfg(test)]

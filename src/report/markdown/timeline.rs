@@ -5,8 +5,8 @@ use crate::report::outline::ReportOutline;
 use crate::report::postmortem::PostMortem;
 use crate::report::timeline::TimelineTable;
 
-pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>, parts: usize) -> String {
-    let TimelineTable { rows, note } = TimelineTable::of(mortem, outline, parts);
+pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>, divisor: usize) -> String {
+    let TimelineTable { rows, note } = TimelineTable::of(mortem, outline, divisor);
     if rows.is_empty() {
         return String::new();
     }

@@ -1,4 +1,5 @@
-//! The time that was not examined: a paragraph of the summary, and a table of what its entries show.
+//! Writes about the time that could not be examined for problems, because the evidence has no state for it: a paragraph
+//! of the summary, and a table of what its entries show.
 
 use super::text::{cell, plain, table};
 use crate::report::outline::ReportClock;
@@ -11,8 +12,8 @@ pub(super) fn paragraph(mortem: &PostMortem, clock: ReportClock) -> String {
     format!("**{}** {}{findings} {}\n\n", notice.claim, notice.consequence, notice.remedy)
 }
 
-pub(super) fn section(mortem: &PostMortem, clock: ReportClock, parts: usize) -> String {
-    let Some(list) = UnexaminedTable::of(mortem, clock, parts) else { return String::new() };
+pub(super) fn section(mortem: &PostMortem, clock: ReportClock, divisor: usize) -> String {
+    let Some(list) = UnexaminedTable::of(mortem, clock, divisor) else { return String::new() };
     let rows: Vec<_> = list.rows.iter().map(|row| row.each_ref().map(|text| cell(text))).collect();
     format!("## {TITLE}\n\n{}\n{}\n", table(list.headings, &rows), list.notes)
 }

@@ -1,4 +1,4 @@
-//! What the evidence does not show.
+//! Writes the section "What is unknown", which lists what the evidence does not show.
 
 use super::ReportSource;
 use super::text::plain;
@@ -8,57 +8,68 @@ use crate::doctor::Incident;
 use crate::report::outline::NumberedIncident;
 use crate::report::postmortem::{PostMortem, ReportSubject};
 
-const DOUBTS: usize = 20;
+const MAX_DOUBTS: usize = 20;
 
 pub(super) fn section(mortem: &PostMortem, source: &ReportSource, incidents: &[NumberedIncident<'_>]) -> String {
-    let those = |test: fn(&Incident<'_>) -> bool| {
-        let matching = incidents.iter().filter(|one| !one.is_minor && test(&one.incident));
-        let numbers: Vec<_> = matching.map(|one| one.number.to_string()).collect();
-        let noun = if numbers.len() == 1 { "incident" } else { "incidents" };
-        (!numbers.is_empty()).then(|| format!("{noun} {}", first_of(&numbers, 20)))
-    };
-    let mut lines: Vec<_> = source.doubts.iter().take(DOUBTS).map(|doubt| sentence(doubt)).collect();
-    if let more @ 1.. = source.doubts.len().saturating_sub(DOUBTS) {
+    let mut lines: Vec<_> = source.doubts.iter().take(MAX_DOUBTS).map(|doubt| sentence(doubt)).collect();
+    if source.doubts.len() > MAX_DOUBTS {
+        let more = source.doubts.len() - MAX_DOUBTS;
         lines.push(format!("The evidence has {more} more such faults; see `raftscope info --json`."));
     }
-    let without_cause = those(|incident| {
-        incident.problems.iter().all(|problem| problem.cause.is_none() && problem.outside_log.is_none())
-    });
-    lines.extend(without_cause.map(|those| format!("What caused {those}: the evidence links no act to the problems.")));
-    let without_common_cause = those(|incident| {
-        incident.objects > 1
-            && incident.attributions().first().is_some_and(|one| one.names_nothing() && !one.is_unknown())
-    });
-    lines.extend(
-        without_common_cause
-            .map(|those| format!("Whether the problems of {those} have a common cause: the evidence shows none.")),
-    );
-    let evidence = mortem.basis().noun();
-    let without_proof = those(|incident| {
-        let mut causes = incident.problems.iter().filter_map(|problem| problem.cause.as_ref()).peekable();
-        causes.peek().is_some() && causes.all(|cause| !cause.is_proven())
-    });
-    lines.extend(
-        without_proof
-            .map(|those| format!("Whether what came before {those} is the cause: the {evidence} does not prove it.")),
-    );
-    let without_sender = those(|incident| incident.cause.is_some_and(|cause| cause.is_proven() && cause.by.is_none()));
-    lines.extend(
-        without_sender
-            .map(|those| format!("Who, if anyone, is behind the cause of {those}: the evidence names no sender.")),
-    );
-    let without_ending =
-        those(|incident| incident.problems.iter().all(|problem| !problem.open && problem.ending.is_none()));
-    lines.extend(without_ending.map(|those| format!("What ended {those}: the evidence links no act to the end.")));
-    let without_start = those(|incident| incident.since.or_earlier);
-    lines.extend(
-        without_start.map(|those| format!("When {those} began: the evidence gives only the latest possible time.")),
-    );
+    if let Some(numbers) = incidents_that(lacks_cause, incidents) {
+        lines.push(format!("What caused {numbers}: the evidence links no act to the problems."));
+    }
+    if let Some(numbers) = incidents_that(lacks_common_cause, incidents) {
+        lines.push(format!("Whether the problems of {numbers} have a common cause: the evidence shows none."));
+    }
+    if let Some(numbers) = incidents_that(lacks_proof, incidents) {
+        let evidence = mortem.basis().noun();
+        lines.push(format!("Whether what came before {numbers} is the cause: the {evidence} does not prove it."));
+    }
+    if let Some(numbers) = incidents_that(lacks_sender, incidents) {
+        lines.push(format!("Who, if anyone, is behind the cause of {numbers}: the evidence names no sender."));
+    }
+    if let Some(numbers) = incidents_that(lacks_ending, incidents) {
+        lines.push(format!("What ended {numbers}: the evidence links no act to the end."));
+    }
+    if let Some(numbers) = incidents_that(|incident| incident.since.or_earlier, incidents) {
+        lines.push(format!("When {numbers} began: the evidence gives only the latest possible time."));
+    }
     if source.is_filtered && mortem.subject == ReportSubject::Cluster {
         lines.push("The state of the jobs and nodes that the name or the filter leaves out.".to_owned());
     }
     lines.push(mortem.basis().unseen());
     format!("## What is unknown\n\n{}", lines.iter().map(|line| format!("- {line}\n")).collect::<String>())
+}
+
+/// Names the incidents that pass `test` and are not minor, as in `incident 3`. It returns `None` if there are none.
+fn incidents_that(test: fn(&Incident<'_>) -> bool, incidents: &[NumberedIncident<'_>]) -> Option<String> {
+    let matching = incidents.iter().filter(|numbered| !numbered.is_minor && test(&numbered.incident));
+    let numbers: Vec<_> = matching.map(|numbered| numbered.number.to_string()).collect();
+    let noun = if numbers.len() == 1 { "incident" } else { "incidents" };
+    (!numbers.is_empty()).then(|| format!("{noun} {}", first_of(&numbers, 20)))
+}
+
+fn lacks_cause(incident: &Incident<'_>) -> bool {
+    incident.problems.iter().all(|problem| problem.cause.is_none() && problem.outside_log.is_none())
+}
+
+fn lacks_common_cause(incident: &Incident<'_>) -> bool {
+    incident.objects > 1
+        && incident.attributions().first().is_some_and(|main| main.names_nothing() && !main.is_unknown())
+}
+
+fn lacks_proof(incident: &Incident<'_>) -> bool {
+    let mut causes = incident.problems.iter().filter_map(|problem| problem.cause.as_ref()).peekable();
+    causes.peek().is_some() && causes.all(|cause| !cause.is_proven())
+}
+
+fn lacks_sender(incident: &Incident<'_>) -> bool {
+    incident.cause.is_some_and(|cause| cause.is_proven() && cause.by.is_none())
+}
+
+fn lacks_ending(incident: &Incident<'_>) -> bool {
+    incident.problems.iter().all(|problem| !problem.open && problem.ending.is_none())
 }
 
 fn sentence(clause: &str) -> String {

@@ -1,4 +1,4 @@
-//! Measures the time of a period in which the ledger knows how the jobs stood.
+//! Measures the *covered* time of a period, which is the time for which the ledger has recorded the health of jobs.
 
 use std::ops::Range;
 

@@ -25,8 +25,10 @@ pub(super) struct DeployCounts {
 
 impl DeployStep {
     pub fn of(act: &Act) -> Option<(&JobKey, Self)> {
+        if act.effect == Effect::Nothing {
+            return None;
+        }
         match &act.action {
-            _ if act.effect == Effect::Nothing => None,
             Action::Job(job, action) => Some((&job.key, Self::of_job(action)?)),
             Action::Deployment(deployment, action) => Some((deployment.job.as_ref()?, Self::of_deployment(action)?)),
             _ => None,
@@ -63,7 +65,8 @@ impl DeployCounts {
                 self.all += 1;
                 self.reverted += usize::from(self.last.is_some_and(|last| last != DeployStep::DeploymentFailed));
             }
-            // Scalings and automatic rollbacks have deployments too, so only the first end after a deploy is its own.
+            // Scalings and automatic rollbacks have deployments too, so only the first deployment that ends after a
+            // deploy belongs to it.
             _ if !matches!(self.last, Some(DeployStep::Submitted | DeployStep::Reverted)) => return,
             DeployStep::DeploymentFailed => self.failed += 1,
             DeployStep::DeploymentSucceeded => {}

@@ -1,4 +1,4 @@
-//! Finds a job's first start, which a review leaves out if it went well.
+//! Finds a job's first start. If it went well, the review of a period does not count it as downtime.
 
 use jiff::SignedDuration;
 
@@ -7,7 +7,7 @@ use crate::doctor::Mark;
 use crate::ledger::JobPhase;
 use crate::types::Index;
 
-/// A longer start counts, as it does in a job's history.
+/// A start that takes longer counts as downtime, as it does in a job's history.
 const LONGEST: SignedDuration = SignedDuration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub(super) enum FirstStart {
     UnderWay {
         since: Mark,
     },
-    /// All that the job wanted worked at this point.
+    /// The start went well, and all the allocations that the job wanted worked at `until`.
     Routine {
         until: Mark,
     },

@@ -1,5 +1,7 @@
 //! The review of a period: how much of the time each service ran, and how the runs of each periodic job ended.
 //!
+//! A *phase* is what a job is doing for some time, such as being stopped or wanting allocations.
+//!
 //! This file feeds the rows of a ledger to the others, which work on plain data. `coverage.rs` measures the time that
 //! the ledger covers, and `services.rs` divides it among the phases of a job, apart from what `first_start.rs` leaves
 //! out. `deploys.rs` and `runs.rs` count, and `tables.rs` has the words for both formats, which define every figure.
@@ -60,12 +62,12 @@ impl PeriodReview {
         Ok(Some(review))
     }
 
-    /// Returns false if the ledger knows how the jobs stood at no time of the period.
+    /// Returns true if the ledger has recorded the health of jobs for some time of the period.
     pub(super) fn covers_time(&self) -> bool {
         self.clock.span().is_some()
     }
 
-    /// Returns the phases of each service.
+    /// Counts the runs of each parent, and returns the phases of each service.
     fn read_phases(&mut self, ledger: &LedgerFile) -> Result<BTreeMap<JobKey, PhaseLog>, LedgerError> {
         let mut runs = RunCounter::new(self.period.first.index);
         let mut logs: BTreeMap<_, _> = self.services.keys().map(|job| (job.clone(), PhaseLog::default())).collect();

@@ -1,4 +1,4 @@
-//! Counts the runs of periodic and parameterized jobs.
+//! Counts the runs of periodic and parameterized jobs, which are their *parents*.
 //!
 //! A run is one child job, however often Nomad retries it. A child that has failed can still be retried, and every
 //! snapshot repeats its end. It is therefore counted only when it is removed, or at the end of the period.
@@ -38,7 +38,7 @@ impl ParentReview {
         self.has_serious_problem || self.failed > 0 || self.succeeded == 0
     }
 
-    /// Sorts the worst job first.
+    /// Returns a sort key that puts the worst job first.
     pub fn rank(&self) -> impl Ord + use<> {
         let failed_share = self.failed * 1000 / self.runs().max(1);
         Reverse((self.had_problems(), self.has_serious_problem, failed_share, self.failed))
@@ -69,10 +69,11 @@ impl RunCounter {
             JobPhase::Parent => self.parents.entry(job).or_default().retired = None,
             JobPhase::UnderWay => _ = self.children.insert(job, ChildPhase { phase, since: at }),
             JobPhase::Succeeded(end) | JobPhase::Failed(end) => {
+                // A snapshot repeats the end of a child, which must not move it.
                 let ended = ChildPhase { phase, since: end.index };
-                let known = self.children.entry(job).or_insert(ended);
-                if std::mem::discriminant(&known.phase) != std::mem::discriminant(&phase) {
-                    *known = ended;
+                let recorded = self.children.entry(job).or_insert(ended);
+                if std::mem::discriminant(&recorded.phase) != std::mem::discriminant(&phase) {
+                    *recorded = ended;
                 }
             }
             JobPhase::Ended | JobPhase::Stopped | JobPhase::Gone => self.remove(&job, ChildPhase { phase, since: at }),
@@ -80,7 +81,7 @@ impl RunCounter {
         }
     }
 
-    /// Takes every job for gone after a gap, until a later row shows it.
+    /// Handles a gap in the ledger. Every job counts as gone until a later row shows it.
     pub fn interrupt(&mut self, at: Index) {
         for child in self.children.values_mut().filter(|child| child.phase == JobPhase::UnderWay) {
             *child = ChildPhase { phase: JobPhase::Gone, since: at };
@@ -107,7 +108,7 @@ impl RunCounter {
         }
     }
 
-    /// An ID can have several readings, so a parent that the ledger has shown comes first.
+    /// A child's ID can be split in several ways, so a parent that the ledger has shown is preferred.
     fn parent_of(&self, job: &JobKey) -> Option<JobKey> {
         for child in ChildId::readings(&job.id) {
             let parent = JobKey::new(job.namespace.clone(), child.parent);
@@ -123,8 +124,10 @@ impl RunCounter {
         // A child can outlive its parent.
         let unseen = ParentReview { retired: Some(Index(0)), ..ParentReview::default() };
         let parent = self.parents.entry(parent).or_insert(unseen);
-        if let JobPhase::Succeeded(end) = child.phase {
-            parent.last_success = parent.last_success.into_iter().chain([end]).max_by_key(|at| (at.index, at.time));
+        if let JobPhase::Succeeded(end) = child.phase
+            && parent.last_success.is_none_or(|last| (end.index, end.time) >= (last.index, last.time))
+        {
+            parent.last_success = Some(end);
         }
         match child.phase {
             JobPhase::UnderWay => parent.under_way += 1,

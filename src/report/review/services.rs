@@ -1,4 +1,7 @@
-//! The figures of one service or system job.
+//! Computes the figures of one service or system job for the review of a period.
+//!
+//! All times are durations of *covered* time since the start of the period. That is the time for which the ledger has
+//! recorded the health of jobs.
 
 use std::cmp::Reverse;
 use std::ops::Range;
@@ -22,7 +25,7 @@ pub(super) struct ServiceReview {
     pub deploys: DeployCounts,
 }
 
-/// The phases of a job on the clock of the covered time.
+/// The phases that a job went through, such as being stopped or wanting allocations, each with its start.
 #[derive(Debug, Default)]
 pub(super) struct PhaseLog {
     starts: Vec<PhaseStart>,
@@ -56,7 +59,7 @@ impl ServiceReview {
         self.has_serious_problem || self.outages + self.deploys.failed + self.deploys.reverted > 0
     }
 
-    /// Sorts the worst job first.
+    /// Returns a sort key that puts the worst job first.
     pub fn rank(&self) -> impl Ord + use<> {
         Reverse((self.had_problems(), self.times.down(), self.times.unknown(), self.times.degraded()))
     }
@@ -72,15 +75,15 @@ impl PhaseLog {
         }
     }
 
-    /// Gives the job this state from a moment on, wherever it wanted allocations.
+    /// Gives the job this state in every phase after `at` in which it wanted allocations.
     pub fn correct(&mut self, state: ServiceState, at: SignedDuration) {
         let next = self.starts.partition_point(|start| start.at <= at);
         if let Some(&PhaseStart { phase, .. }) = next.checked_sub(1).and_then(|before| self.starts.get(before)) {
             self.starts.insert(next, PhaseStart { at, phase });
         }
         for start in self.starts.iter_mut().skip(next) {
-            if let Some(JobPhase::Wanted(own)) = &mut start.phase {
-                *own = state;
+            if let Some(JobPhase::Wanted(recorded_state)) = &mut start.phase {
+                *recorded_state = state;
             }
         }
     }

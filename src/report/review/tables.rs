@@ -1,4 +1,4 @@
-//! The sentences and the cells of a review, which both formats share. Nothing here is escaped.
+//! Words the review of a period as sentences and table cells, for both Markdown and HTML. Nothing here is escaped.
 
 use jiff::SignedDuration;
 
@@ -98,7 +98,7 @@ impl PeriodReview {
             (to.duration_since(span.end), "at its end"),
         ];
         let unknown = unknown.iter().filter(|(time, _)| *time >= SECOND);
-        let unknown: Vec<_> = unknown.map(|(time, place)| format!("{} {place}", length(*time))).collect();
+        let unknown: Vec<_> = unknown.map(|(time, when)| format!("{} {when}", length(*time))).collect();
         if unknown.is_empty() {
             sentences.push(format!("The ledger covers all of it ({}).", length(covered)));
         } else {
@@ -147,12 +147,18 @@ impl PeriodReview {
         if !rest.is_empty() || !quiet.is_empty() {
             notes += " `raftscope report NAME` has the figures of any one job.";
         }
-        let folded = (!quiet.is_empty()).then(|| {
+        let mut folded = None;
+        if !quiet.is_empty() {
             let title = format!("{} without trouble", counted(quiet.len(), "job"));
             let shared_row = J::shared_row(title.clone(), &quiet.iter().map(|(_, job)| *job).collect::<Vec<_>>());
-            let (shown, rest) = room.take(&quiet);
-            FoldedJobs { title, shared_row, rows: shown.iter().map(row).collect(), left_out: rest.len() }
-        });
+            let (fitting, left_out) = room.take(&quiet);
+            folded = Some(FoldedJobs {
+                title,
+                shared_row,
+                rows: fitting.iter().map(row).collect(),
+                left_out: left_out.len(),
+            });
+        }
         Some(ReviewTable {
             title: J::TITLE,
             headings: J::HEADINGS,

@@ -1,3 +1,5 @@
+//! Tests the figures of a review on made-up phases.
+
 use jiff::{SignedDuration, Timestamp};
 
 use super::deploys::DeployCounts;
@@ -82,7 +84,7 @@ fn only_a_short_first_start_without_a_problem_is_left_out() {
 }
 
 #[test]
-fn outages_that_overlap_have_their_time_down_once() {
+fn downtime_in_overlapping_outages_counts_once() {
     let mut log =
         log(&[(0, Wanted(Down)), (5, Wanted(Whole)), (20, Wanted(Down)), (22, Wanted(Whole)), (40, Wanted(Down))]);
     log.counted_from = seconds(5);

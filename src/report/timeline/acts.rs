@@ -1,5 +1,7 @@
-//! The acts on the timeline. Causes, repairs and acts on affected objects get their own rows. Routine work is folded,
-//! and a report on a part of the cluster leaves it out.
+//! Makes the timeline's rows for *acts*, which are the events of `raftscope history`.
+//!
+//! Causes, repairs and acts on affected objects get their own rows. An *operation*, which is a series of acts that
+//! belong together, gets one row. Routine work is folded, and a report on a part of the cluster leaves it out.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -12,8 +14,9 @@ use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
 use crate::report::postmortem::{ActRole, LaneKey, PersonAct, PostMortem, ReportSubject};
 use crate::types::Index;
 
-/// One row stands for a series of acts that has more than these.
+/// A series of related acts is folded into one row if it has more acts than this.
 const RELATED_ACTS: usize = 8;
+/// A series of routine acts is folded into one row if it has more acts than this.
 const ROUTINE_ACTS: usize = 2;
 /// An act on an object is related to a problem that begins within this time.
 const LEAD_TIME: SignedDuration = SignedDuration::from_mins(30);
@@ -49,8 +52,8 @@ impl<'p> AffectedObjects<'p> {
     /// A problem affects its own object, and those that its causes changed.
     fn of(mortem: &PostMortem, incidents: &[NumberedIncident<'p>]) -> Self {
         let mut problems = HashMap::<LaneKey, Vec<&Problem>>::new();
-        for problem in incidents.iter().flat_map(|one| &one.incident.problems) {
-            let causes = problem.all_causes().filter_map(|cause| mortem.own_act_at(cause.index));
+        for problem in incidents.iter().flat_map(|numbered| &numbered.incident.problems) {
+            let causes = problem.all_causes().filter_map(|cause| mortem.act_of_entry(cause.index));
             let changed = causes.filter(|act| act.role == ActRole::Single).map(|act| LaneKey::clone(&act.target));
             for object in changed.chain([LaneKey::of(problem)]) {
                 problems.entry(object).or_default().push(problem);
@@ -59,12 +62,14 @@ impl<'p> AffectedObjects<'p> {
         AffectedObjects { problems }
     }
 
-    /// A report on a namespace or a sender asks about every variable, however many have nothing to do with a problem.
+    /// Returns true if the act is on an object that is neither a job nor affected. A report on a namespace or a sender
+    /// asks about every variable, for example, even if most have nothing to do with a problem.
     fn is_routine(&self, act: &PersonAct) -> bool {
         matches!(*act.target, LaneKey::Other { .. }) && !self.problems.contains_key(&*act.target)
     }
 
-    /// The first registration of a job causes nothing, so it is related only to a problem that it could repair.
+    /// Returns true if the user asked about the act, or if it happened shortly before or during a problem of its
+    /// object. The first registration of a job causes nothing, so it is related only to a problem that it could repair.
     fn is_related(&self, act: &PersonAct) -> bool {
         let is_near = |problem: &&Problem| {
             if act.at.index <= problem.since.index {
@@ -78,14 +83,15 @@ impl<'p> AffectedObjects<'p> {
 }
 
 pub(super) fn rows(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Vec<PostMortemRow> {
-    let affected = AffectedObjects::of(mortem, outline.split().0);
+    let (leading_incidents, _) = outline.leading_and_rest();
+    let affected = AffectedObjects::of(mortem, leading_incidents);
     // The report on one job has that job's step of an operation, in place of the whole operation.
     let is_on_job = matches!(mortem.subject, ReportSubject::Job(_));
     let is_listed = |act: &PersonAct| match act.role {
         ActRole::Step(_) => is_on_job && act.is_asked,
         _ => !(is_on_job && act.is_asked && *act.target == LaneKey::Several),
     };
-    let mut key_acts = key_acts(mortem, &outline.incidents, |index| match mortem.own_act_at(index) {
+    let mut key_acts = key_acts(mortem, &outline.incidents, |index| match mortem.act_of_entry(index) {
         Some(act) if is_listed(act) => index,
         _ => mortem.line_of_cause(index),
     });
@@ -125,7 +131,7 @@ impl KeyAct<'_> {
     }
 }
 
-/// Returns the causes and the repairs by the entries of their rows, which `line_of` gives.
+/// Returns the causes and the repairs, keyed by the entry of their row. `line_of` maps an act's entry to that entry.
 fn key_acts<'p>(
     mortem: &PostMortem,
     incidents: &[NumberedIncident<'p>],
@@ -135,25 +141,30 @@ fn key_acts<'p>(
     for NumberedIncident { number, incident, view, .. } in incidents {
         let mut add = |at: Mark, kind, text| {
             let new = || KeyAct { at, kind, text, incidents: BTreeSet::new() };
-            let known = acts.entry(line_of(at.index)).or_insert_with(new);
-            // An act can have several roles. Its row has the strongest, and lists only the incidents in which it had that.
-            if kind < known.kind {
-                *known = new();
+            let key_act = acts.entry(line_of(at.index)).or_insert_with(new);
+            // An act can have several roles. Its row has the strongest, which sorts first, and lists only the incidents
+            // in which it had that role.
+            if kind < key_act.kind {
+                *key_act = new();
             }
-            known.incidents.extend((kind == known.kind).then_some(*number));
+            if kind == key_act.kind {
+                key_act.incidents.insert(*number);
+            }
         };
         for cause in causes(mortem, incident) {
             add(cause.shown_at(), kind_of_cause(cause, incident), &cause.text);
         }
         let mut endings: Vec<_> = view.ending.map(|view| view.ending).into_iter().collect();
         let problems = incident.notable_problems();
-        let own_endings = problems.iter().filter_map(|problem| problem.ending.as_deref());
+        let problem_endings = problems.iter().filter_map(|problem| problem.ending.as_deref());
         if problems.len() <= FEW_PROBLEMS {
-            endings.extend(own_endings);
+            endings.extend(problem_endings);
         } else if !view.is_open && endings.iter().all(|ending| ending.repair().is_none()) {
             // The last problem can outlast the repair of the others.
-            let repaired = own_endings.filter(|ending| ending.repair().is_some());
-            endings.extend(repaired.max_by_key(|ending| ending.act.as_ref().map(|act| act.at.index)));
+            let repaired = problem_endings.filter(|ending| ending.repair().is_some());
+            if let Some(last) = repaired.max_by_key(|ending| ending.act.as_ref().map(|act| act.at.index)) {
+                endings.push(last);
+            }
         }
         for ending in endings {
             if let Some(retry) = &ending.retry {
@@ -177,11 +188,13 @@ fn kind_of_cause(cause: &ProblemCause, incident: &Incident<'_>) -> RowKind {
     }
 }
 
-/// Every cause that is somebody's act gets a row. Other events, such as missed heartbeats, would bury a large incident.
+/// Returns the causes that get a row. A large incident lists only people's acts, because events such as missed
+/// heartbeats would crowd out the rest.
 fn causes<'p>(mortem: &PostMortem, incident: &Incident<'p>) -> Vec<&'p ProblemCause> {
     let is_small = incident.notable_problems().len() <= FEW_PROBLEMS || incident.objects == 1;
-    let own = incident.problems.iter().flat_map(|problem| problem.all_causes());
-    let listed = own.filter(|cause| is_small || cause.by.is_some() || mortem.own_act_at(cause.index).is_some());
+    let all_causes = incident.problems.iter().flat_map(|problem| problem.all_causes());
+    let listed =
+        all_causes.filter(|cause| is_small || cause.by.is_some() || mortem.act_of_entry(cause.index).is_some());
     incident.cause.into_iter().chain(listed).collect()
 }
 
@@ -201,7 +214,8 @@ fn operation_row(
     PostMortemRow { at: operation.at, kind, text: operation.text.to_string(), incidents: Vec::new() }
 }
 
-/// Routine work, such as that of an autoscaler, would bury the rest.
+/// Returns the rows of `acts`, with each long series folded into one row. Routine work, such as that of an autoscaler,
+/// would otherwise crowd out the rest.
 fn folded(acts: &[&PersonAct], affected: &AffectedObjects<'_>, clock: ReportClock) -> Vec<PostMortemRow> {
     let mut series = HashMap::<_, Vec<&PersonAct>>::new();
     let mut known_targets = HashSet::new();
@@ -217,32 +231,34 @@ fn folded(acts: &[&PersonAct], affected: &AffectedObjects<'_>, clock: ReportCloc
         };
         series.entry((&act.by, key)).or_default().push(act);
     }
-    let rows = series.into_iter().flat_map(|((_, series), acts)| {
-        let (kind, most) = match series {
-            ActSeries::Related(_) | ActSeries::Asked(_) => (RowKind::RelatedAct, RELATED_ACTS),
-            _ => (RowKind::OtherAct, ROUTINE_ACTS),
-        };
-        let row = |at, text| PostMortemRow { at, kind, text, incidents: Vec::new() };
-        match &acts[..] {
-            [first, later @ .., last] if acts.len() > most => {
-                let targets: HashSet<&LaneKey> = later.iter().chain([last]).map(|act| &*act.target).collect();
-                let objects = match series {
-                    _ if targets.len() == 1 && last.target == first.target => match *first.target {
-                        LaneKey::Job(_) => "on this job".to_owned(),
-                        _ => "on it".to_owned(),
-                    },
-                    ActSeries::OnJobs(_) if targets.len() <= later.len() => {
-                        format!("of this kind on {}", counted(targets.len(), "job"))
-                    }
-                    ActSeries::OnObjects(_) | ActSeries::Asked(_) => format!("on {}", counted(targets.len(), "object")),
-                    _ => "of this kind".to_owned(),
-                };
-                let more = acts.len() - 1;
-                let until = clock.time(last.at);
-                vec![row(first.at, format!("{} (then {more} more acts {objects}, the last at {until})", first.text))]
-            }
-            _ => acts.iter().map(|act| row(act.at, act.text.to_string())).collect(),
+    series.into_iter().flat_map(|((_, series), acts)| rows_of_series(&series, &acts, clock)).collect()
+}
+
+fn rows_of_series(series: &ActSeries<'_>, acts: &[&PersonAct], clock: ReportClock) -> Vec<PostMortemRow> {
+    let (kind, max_rows) = match series {
+        ActSeries::Related(_) | ActSeries::Asked(_) => (RowKind::RelatedAct, RELATED_ACTS),
+        _ => (RowKind::OtherAct, ROUTINE_ACTS),
+    };
+    let row = |at, text| PostMortemRow { at, kind, text, incidents: Vec::new() };
+    match acts {
+        [first, .., last] if acts.len() > max_rows => {
+            let more = acts.len() - 1;
+            let later_targets: HashSet<&LaneKey> = acts.iter().skip(1).map(|act| &*act.target).collect();
+            let target_count = later_targets.len();
+            let objects = match series {
+                _ if target_count == 1 && last.target == first.target => match *first.target {
+                    LaneKey::Job(_) => "on this job".to_owned(),
+                    _ => "on it".to_owned(),
+                },
+                ActSeries::OnJobs(_) if target_count < more => {
+                    format!("of this kind on {}", counted(target_count, "job"))
+                }
+                ActSeries::OnObjects(_) | ActSeries::Asked(_) => format!("on {}", counted(target_count, "object")),
+                _ => "of this kind".to_owned(),
+            };
+            let until = clock.time(last.at);
+            vec![row(first.at, format!("{} (then {more} more acts {objects}, the last at {until})", first.text))]
         }
-    });
-    rows.collect()
+        _ => acts.iter().map(|act| row(act.at, act.text.to_string())).collect(),
+    }
 }

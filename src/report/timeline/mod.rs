@@ -1,4 +1,5 @@
-//! The rows of a timeline: what people did, and where problems began and ended. Each row is true at its own time.
+//! Builds the rows of a timeline: what people did, and where problems began and ended. A row says only what was true at
+//! its own time.
 
 mod acts;
 pub(super) mod problems;
@@ -49,14 +50,14 @@ pub(super) struct TimelineTable {
 }
 
 impl TimelineTable {
-    pub fn of(mortem: &PostMortem, outline: &ReportOutline<'_>, parts: usize) -> Self {
+    pub fn of(mortem: &PostMortem, outline: &ReportOutline<'_>, divisor: usize) -> Self {
         let mut rows = acts::rows(mortem, outline);
         rows.extend(outline.incidents.iter().flat_map(problems::rows));
+        // Sort by importance to choose the rows that fit. All kinds up to `Began` are equally important.
         rows.sort_by_cached_key(|row| {
             (row.kind.max(RowKind::Began), row.incidents.first().copied(), Reverse(row.at.index), row.text.clone())
         });
-        let left_out = Allowance::new(ROWS, parts).take(&rows).1.len();
-        rows.truncate(rows.len() - left_out);
+        let left_out = Allowance::new(ROWS, divisor).truncate(&mut rows);
         // A problem can begin before the entry that reports it, so times decide where all rows have one.
         let has_times = rows.iter().all(|row| row.at.time.is_some());
         rows.sort_by_key(|row| {
@@ -83,7 +84,7 @@ impl RowKind {
 impl PostMortemRow {
     /// The cells are not escaped.
     pub fn cells(&self, clock: ReportClock) -> [String; 5] {
-        let time = self.at.time.map(|_| clock.time(self.at)).unwrap_or_default();
+        let time = if self.at.time.is_some() { clock.time(self.at) } else { String::new() };
         let entry =
             format!("{}{}", self.at.index, if self.at.or_earlier && time.is_empty() { " or earlier" } else { "" });
         let kind = match self.kind {

@@ -1,4 +1,5 @@
-//! Finds the failures among acts, and folds those of one kind.
+//! Finds the failures among the acts of entries that have no state, and folds those of one kind into a series. An *act*
+//! is one event of `raftscope history`.
 
 use std::collections::BTreeMap;
 
@@ -93,7 +94,8 @@ impl ReportedFailure {
     }
 }
 
-/// The failures of a run belong to its parent, and those of a dispatched schedule to the job that was dispatched.
+/// Returns the name under which a job's failures are listed. The failures of a child belong to its parent, and those
+/// of a grandchild, which a dispatched periodic job launches, belong to the parameterized job.
 fn owner_name(job: Option<&JobKey>) -> Option<String> {
     let job = job?;
     let parent = parent_by_name(job);

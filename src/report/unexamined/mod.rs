@@ -65,7 +65,7 @@ pub(super) enum ExaminedPeriod {
 }
 
 impl UnexaminedEntries {
-    /// Takes the acts of all entries in order, because a stop can end in an entry that has a state.
+    /// Call this with the acts of all entries in order, because a stop can end in an entry that has a state.
     pub fn note_act(&mut self, act: &Act) {
         self.stops.note(act, lies_in(&self.ranges, act.index()));
     }
@@ -116,7 +116,7 @@ impl UnexaminedTime {
         next.is_some_and(|range| range.first.index <= index)
     }
 
-    /// Returns the rest of the period from `start` to the entry `last`.
+    /// Returns the part of the period from `start` to the entry `last` that was examined.
     pub fn examined(&self, start: Mark, last: Index) -> ExaminedPeriod {
         let has_gaps = self.ranges.iter().any(|range| !range.is_leading && range.first.index <= last);
         match self.ranges.first().filter(|range| range.is_leading) {

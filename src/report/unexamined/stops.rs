@@ -1,4 +1,5 @@
-//! Finds the stops in entries without a state, and the requests that ended them.
+//! Finds the *stops* in entries without a state, and the requests that ended them. A stop is a time in which a job was
+//! stopped, purged or scaled to 0.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -20,7 +21,8 @@ pub(super) struct StopFinder {
 }
 
 impl StopFinder {
-    /// The stops of single runs do not count, and the doctor finds those in the entries that were examined.
+    /// Ends the open stops of the act's job if the act starts it again, and begins a stop if the act is one. It ignores
+    /// child jobs, and begins no stop in an examined entry, because the doctor finds those.
     pub fn note(&mut self, act: &Act, is_unexamined: bool) {
         if act.validity > ActValidity::Unproven {
             return;
@@ -75,10 +77,10 @@ fn changed_groups(action: &JobAction) -> Vec<String> {
     groups.into_iter().collect()
 }
 
-/// Returns how a stop stands after another request about its job.
+/// Returns whether and how a stop has ended after another request about its job.
 fn end_after(stop: &ReportStop, action: &JobAction, at: Mark) -> StopEnd {
     if stop.method == StopMethod::ScaledToZero {
-        return end_of_zero(stop, action, at);
+        return end_of_scaling_to_zero(stop, action, at);
     }
     match action {
         JobAction::Registered(counts) | JobAction::RegisteredOrUpdated(counts) => end_by_counts(stop, counts, at),
@@ -89,7 +91,7 @@ fn end_after(stop: &ReportStop, action: &JobAction, at: Mark) -> StopEnd {
     }
 }
 
-fn end_of_zero(stop: &ReportStop, action: &JobAction, at: Mark) -> StopEnd {
+fn end_of_scaling_to_zero(stop: &ReportStop, action: &JobAction, at: Mark) -> StopEnd {
     let changes = match action {
         JobAction::Registered(counts) | JobAction::RegisteredOrUpdated(counts) | JobAction::ScaledTo(counts) => {
             return end_by_counts(stop, counts, at);

@@ -1,4 +1,5 @@
-//! The list of the failures and stops in the time that was not examined.
+//! Lists the failures and the stops of jobs in the time that could not be examined for problems, because the evidence
+//! has no state for it.
 
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -13,7 +14,7 @@ use crate::report::stops::ReportStop;
 pub(in crate::report) const TITLE: &str = "In the time that was not examined";
 const ROWS: usize = 60;
 
-/// The cells are not escaped.
+/// The table as plain text, which the caller must escape.
 pub(in crate::report) struct UnexaminedTable {
     pub headings: [&'static str; 4],
     pub rows: Vec<[String; 4]>,
@@ -31,7 +32,7 @@ struct UnexaminedRow {
 
 impl UnexaminedTable {
     /// Returns `None` if the entries show no failure, and no stop that the summary lacks.
-    pub fn of(mortem: &PostMortem, clock: ReportClock, parts: usize) -> Option<Self> {
+    pub fn of(mortem: &PostMortem, clock: ReportClock, divisor: usize) -> Option<Self> {
         let mut rows = stop_rows(mortem, clock);
         rows.extend(mortem.unexamined.failures.iter().map(|series| UnexaminedRow {
             first: series.first,
@@ -43,8 +44,7 @@ impl UnexaminedTable {
             return None;
         }
         rows.sort_by_key(|row| (!row.is_operation, Reverse(row.last.index)));
-        let left_out = Allowance::new(ROWS, parts).take(&rows).1.len();
-        rows.truncate(rows.len() - left_out);
+        let left_out = Allowance::new(ROWS, divisor).truncate(&mut rows);
         rows.sort_by_key(|row| row.first.index);
         let mut notes = "The entries do not show how many allocations worked, or how long a failure lasted.".to_owned();
         if left_out > 0 {
@@ -64,6 +64,7 @@ impl UnexaminedRow {
     }
 }
 
+/// Returns a row for each stop. The stops that are steps of one operation share a row.
 fn stop_rows(mortem: &PostMortem, clock: ReportClock) -> Vec<UnexaminedRow> {
     let mut rows = Vec::new();
     let mut operations = HashSet::new();
@@ -81,6 +82,6 @@ fn stop_rows(mortem: &PostMortem, clock: ReportClock) -> Vec<UnexaminedRow> {
 }
 
 fn operation_of<'p>(stop: &ReportStop, mortem: &'p PostMortem) -> Option<&'p PersonAct> {
-    let ActRole::Step(first) = mortem.own_act_at(stop.at.index)?.role else { return None };
-    mortem.act_at(first)
+    let ActRole::Step(first) = mortem.act_of_entry(stop.at.index)?.role else { return None };
+    mortem.listed_act_at(first)
 }

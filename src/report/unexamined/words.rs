@@ -1,4 +1,5 @@
-//! What the title and the summary say of the time that was not examined.
+//! Words what the title and the summary say of the time that could not be examined for problems, because the evidence
+//! has no state for it.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -91,7 +92,7 @@ impl UnexaminedTime {
 }
 
 impl UnexaminedRange {
-    /// `from 18:18:32 to 18:20:47 (entries 28 to 77)`.
+    /// Returns words such as `from 18:18:32 to 18:20:47 (entries 28 to 77)`.
     fn words(&self, clock: ReportClock) -> String {
         let first = self.first.index;
         let last = self.last.index;
@@ -103,18 +104,19 @@ impl UnexaminedRange {
     }
 }
 
-/// A series without a name is left out, because it can belong to one of the named jobs or to several others.
+/// Names the objects of the series. A series without a name is left out, because it can belong to one of the named jobs
+/// or to several others.
 fn known_objects(series: &[&FailureSeries], most: usize) -> Option<String> {
     let names = distinct(series.iter().filter_map(|series| series.object.clone()));
     (!names.is_empty()).then(|| enumeration(&names, most))
 }
 
 fn distinct(names: impl Iterator<Item = String>) -> Vec<String> {
-    let mut known = HashSet::new();
-    names.filter(|name| known.insert(name.clone())).collect()
+    let mut seen = HashSet::new();
+    names.filter(|name| seen.insert(name.clone())).collect()
 }
 
-/// `a`, `a and b`, or `a, b and 3 more`.
+/// Joins names as in `a`, `a and b`, or `a, b and 3 more`.
 fn enumeration(names: &[String], most: usize) -> String {
     match names {
         [others @ .., last] if (2..=most).contains(&names.len()) => format!("{} and {last}", others.join(", ")),
