@@ -1,7 +1,8 @@
-//! Adds the allocations. Their list lacks the job, the deployment and the predecessor of each.
+//! Adds the allocations to the state. Nomad's list has only *stubs*, which lack the job, the deployment and the
+//! predecessor of each allocation.
 //!
-//! Reading every allocation by itself would cost a server many times as much as a backup. So those fields are taken from
-//! other rows, and only the allocations that show an issue, or whose job is not among the versions, are read.
+//! Reading every allocation by itself would cost a server many times as much as a backup. So those fields are taken
+//! from other rows. An allocation is read whole only if it shows an issue, or if Nomad no longer lists its job version.
 
 use std::collections::{HashMap, HashSet};
 
@@ -12,7 +13,7 @@ use serde_json::value::RawValue;
 
 use super::api::{ApiPath, ListedRow};
 use super::checks::RunningAlloc;
-use super::failure::{LiveError, unless};
+use super::failure::{LiveError, none_if};
 use super::jobs::{JobSpecs, VersionSpec};
 use super::lists::{JobLists, ListedAlloc, ListedDeployment, OfJob};
 use super::{LivePurpose, ReadPlan};
@@ -23,11 +24,11 @@ use crate::evidence::coverage::TableCoverage;
 use crate::fsm::table::TableName;
 use crate::types::JobKey;
 
-/// At most this many allocations are read one by one, apart from those that nothing else can stand in for.
-const MOST_READ: usize = 2000;
+/// At most this many allocations are read one by one, apart from those that are the only source of their job version.
+const MAX_READ: usize = 2000;
 
-/// A diagnosis reads at most this many of one job, because the rest would show the same.
-const MOST_OF_JOB: usize = 10;
+/// A diagnosis reads at most this many allocations of one job, because the rest would show the same.
+const MAX_PER_JOB: usize = 10;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -36,7 +37,7 @@ struct WholeAlloc {
     modify_index: u64,
 }
 
-/// The allocations with the same value have the same copy of their job.
+/// Allocations with equal keys have the same copy of their job.
 #[derive(PartialEq, Eq, Hash)]
 struct SpecKey {
     job: JobKey,
@@ -48,10 +49,11 @@ struct SpecKey {
 /// What the other lists say about allocations.
 struct AllocContext<'l> {
     specs: &'l JobSpecs,
+    /// The create index of each job.
     jobs_created: HashMap<JobKey, u64>,
     deployments: HashMap<JobKey, Vec<&'l ListedDeployment>>,
     predecessors: HashMap<&'l str, &'l str>,
-    /// Some jobs were not read, so only their allocations show how much room they take.
+    /// True if some jobs were not read, so that only their allocations show how much room they take.
     has_outlines: bool,
 }
 
@@ -70,6 +72,8 @@ impl<'l> AllocContext<'l> {
         }
     }
 
+    /// Returns the create index of the allocation's job, or `None` if that job has been purged. A job that is newer
+    /// than the allocation only has the same name.
     fn job_created(&self, alloc: &ListedAlloc) -> Option<u64> {
         self.jobs_created.get(&alloc.job()).copied().filter(|created| *created <= alloc.create_index)
     }
@@ -79,10 +83,11 @@ impl<'l> AllocContext<'l> {
     }
 
     fn spec(&self, alloc: &ListedAlloc) -> Option<&'l VersionSpec> {
-        self.job_created(alloc).and(self.specs.in_use.get(&alloc.job())?.get(&alloc.job_version))
+        self.job_created(alloc)?;
+        self.specs.in_use.get(&alloc.job())?.get(&alloc.job_version)
     }
 
-    /// An allocation that was placed after a deployment had ended is no part of it.
+    /// Infers the allocation's deployment. An allocation that was placed after a deployment had ended is no part of it.
     fn deployment(&self, alloc: &ListedAlloc) -> Option<&'l ListedDeployment> {
         let created = self.job_created(alloc)?;
         let fitting = self.deployments.get(&alloc.job())?.iter().filter(|deployment| {
@@ -94,33 +99,45 @@ impl<'l> AllocContext<'l> {
         fitting.max_by_key(|deployment| deployment.create_index).copied()
     }
 
+    fn is_in_active_deployment(&self, alloc: &ListedAlloc) -> bool {
+        self.deployment(alloc).is_some_and(|deployment| deployment.is_active())
+    }
+
     /// Returns the allocations that are to be read one by one.
     fn choose(&self, lists: &'l JobLists, plan: &ReadPlan<'_>) -> Vec<&'l ListedAlloc> {
         let purpose = plan.purpose;
         let node_counter = node_counter(lists, plan);
         let mut chosen = Vec::new();
         let mut lost_versions = HashSet::new();
-        let mut of_job = HashMap::new();
+        let mut count_by_job: HashMap<JobKey, usize> = HashMap::new();
         for alloc in lists.allocs.iter().filter(|alloc| !lists.unread.contains(&alloc.job())) {
-            let is_older = self.job_created(alloc).is_none();
-            let lacks_spec = self.spec(alloc).is_none()
-                && if is_older { purpose.needs_specifications() } else { self.specs.in_use.contains_key(&alloc.job()) };
-            // Only its own copy of the job shows whether a new job of the same name has taken an allocation over.
-            let is_needed = (is_older && alloc.is_live()) || (lacks_spec && lost_versions.insert(self.spec_key(alloc)));
+            let is_of_purged_job = self.job_created(alloc).is_none();
+            let wants_spec = if is_of_purged_job {
+                purpose.needs_specifications()
+            } else {
+                self.specs.in_use.contains_key(&alloc.job())
+            };
+            let is_needed = if is_of_purged_job && alloc.is_live() {
+                // Only its own copy of the job shows whether a new job of the same name has taken an allocation over.
+                true
+            } else if wants_spec && self.spec(alloc).is_none() {
+                // One allocation is enough to recover a version that Nomad no longer lists.
+                lost_versions.insert(self.spec_key(alloc))
+            } else {
+                false
+            };
             let is_wanted = match purpose {
                 LivePurpose::Counts => false,
                 LivePurpose::Tables(_) => true,
                 LivePurpose::Diagnosis if node_counter == Some(&*alloc.id) => true,
-                LivePurpose::Diagnosis => {
-                    let is_deployed = || self.deployment(alloc).is_some_and(|deployment| deployment.is_active());
-                    (alloc.shows_issue() || is_deployed()) && {
-                        let count: &mut usize = of_job.entry(alloc.job()).or_default();
-                        *count += 1;
-                        *count <= MOST_OF_JOB
-                    }
+                LivePurpose::Diagnosis if alloc.shows_issue() || self.is_in_active_deployment(alloc) => {
+                    let count = count_by_job.entry(alloc.job()).or_default();
+                    *count += 1;
+                    *count <= MAX_PER_JOB
                 }
+                LivePurpose::Diagnosis => false,
             };
-            if is_needed || (is_wanted && chosen.len() < MOST_READ) {
+            if is_needed || (is_wanted && chosen.len() < MAX_READ) {
                 chosen.push(&**alloc);
             }
         }
@@ -143,7 +160,8 @@ impl<'l> AllocContext<'l> {
             let created = self.job_created(alloc).unwrap_or(0);
             fields["Job"] = json!({"Type": alloc.job_type, "Version": alloc.job_version, "CreateIndex": created});
             if self.has_outlines
-                && let Some((job, outline)) = fields["Job"].as_object_mut().zip(alloc.outline())
+                && let Some(job) = fields["Job"].as_object_mut()
+                && let Some(outline) = alloc.outline()
             {
                 job.extend(GroupOutline::job_fields([&outline]));
             }
@@ -163,7 +181,7 @@ fn node_counter<'l>(lists: &'l JobLists, plan: &ReadPlan<'_>) -> Option<&'l str>
     allocs.max_by_key(|alloc| (alloc.create_index, &alloc.id)).map(|alloc| &*alloc.id)
 }
 
-/// Returns the running allocations whose checks the question needs.
+/// Adds every listed allocation to `state`, and returns the running ones whose health checks are to be read.
 pub(super) fn add(
     plan: &ReadPlan<'_>,
     lists: &JobLists,
@@ -175,14 +193,18 @@ pub(super) fn add(
     let chosen = context.choose(lists, plan);
     let answers = plan.api.each("allocations", &chosen, |alloc| {
         let path = ApiPath::of("allocation", &alloc.id, "").in_namespace(&*alloc.namespace);
-        let whole = plan.get_once::<ListedRow<WholeAlloc>>(&path, alloc.modify_index);
-        Ok(plan.tolerate(unless(whole, LiveError::is_missing))?.flatten())
+        let whole = plan.get_cached::<ListedRow<WholeAlloc>>(&path, alloc.modify_index);
+        Ok(plan.tolerate(none_if(whole, LiveError::is_missing))?.flatten())
     })?;
-    let whole: HashMap<_, _> =
-        chosen.iter().zip(answers).filter_map(|(alloc, whole)| Some((&*alloc.id, whole?))).collect();
+    let mut whole_allocs = HashMap::new();
+    for (alloc, answer) in chosen.iter().zip(answers) {
+        if let Some(whole) = answer {
+            whole_allocs.insert(&*alloc.id, whole);
+        }
+    }
     let mut lost_specs = HashMap::new();
     for alloc in chosen.iter().filter(|alloc| context.spec(alloc).is_none()) {
-        if let Some(whole) = whole.get(&*alloc.id) {
+        if let Some(whole) = whole_allocs.get(&*alloc.id) {
             lost_specs.insert(context.spec_key(alloc), VersionSpec::of(&whole.job)?);
         }
     }
@@ -190,20 +212,29 @@ pub(super) fn add(
     let mut changed = lists.changed.clone();
     for alloc in &lists.allocs {
         let spec = context.spec(alloc).or_else(|| lost_specs.get(&context.spec_key(alloc)));
-        if let Some(whole) = whole.get(&*alloc.id) {
+        if let Some(whole) = whole_allocs.get(&*alloc.id) {
             state.add_text(TableName::Allocs, whole.text())?;
-            changed.extend((whole.modify_index != alloc.modify_index).then(|| alloc.job()));
+            if whole.modify_index != alloc.modify_index {
+                changed.insert(alloc.job());
+            }
         } else {
             let stub = EncodedFields::of_text(TableName::Allocs, alloc.text())?;
             let inferred = EncodedFields::new(TableName::Allocs, context.inferred_fields(alloc, spec))?;
-            let parts: Vec<_> = [&stub, &inferred].into_iter().chain(spec.map(|spec| &spec.in_alloc)).collect();
+            let mut parts = vec![&stub, &inferred];
+            if let Some(spec) = spec {
+                parts.push(&spec.in_alloc);
+            }
             state.add_parts(TableName::Allocs, &parts)?;
         }
-        if alloc.is_running() && plan.scope.is_asked_about(&alloc.job()) {
-            running.extend(spec.and_then(|spec| RunningAlloc::with_services(alloc, &spec.checks, now)));
+        if alloc.is_running()
+            && plan.scope.is_asked_about(&alloc.job())
+            && let Some(spec) = spec
+            && let Some(with_services) = RunningAlloc::with_services(alloc, &spec.checks, now)
+        {
+            running.push(with_services);
         }
     }
-    let stubs = whole.len() < lists.allocs.len() && *plan.purpose != LivePurpose::Diagnosis;
+    let stubs = whole_allocs.len() < lists.allocs.len() && *plan.purpose != LivePurpose::Diagnosis;
     if plan.purpose.needs(TableName::Allocs) && !lists.failed.contains(&TableName::Allocs) {
         let readable = plan.coverage_of(&plan.access.details, lists);
         state.coverage.set(TableName::Allocs, TableCoverage { stubs, unread_jobs: lists.unread.clone(), ..readable });

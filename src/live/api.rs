@@ -1,4 +1,7 @@
-//! Sends requests to Nomad and Consul: each within limits, again if it fails, and stale ones if there is no leader.
+//! Sends requests to Nomad and Consul. Each request has limits on its time and size, and is retried if it fails.
+//!
+//! [`ApiEndpoint`] does that for either program. [`NomadApi`] adds the region, falls back to stale reads if there is no
+//! leader, and caches the answers that would otherwise be requested twice.
 
 use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
@@ -32,9 +35,9 @@ const SMALL: ReplyLimits = ReplyLimits { time: seconds(10), head: seconds(10), p
 const LIST: ReplyLimits =
     ReplyLimits { time: seconds(120), head: seconds(20), pause: Some(seconds(8)), bytes: 512 << 20 };
 /// A diagnosis is of use without Consul, so it does not wait long for it.
-const OF_CONSUL: ReplyLimits = ReplyLimits { head: seconds(4), ..LIST };
+const CONSUL_LIST: ReplyLimits = ReplyLimits { head: seconds(4), ..LIST };
 /// A server waits 15 seconds or more for a frozen client.
-const OF_CLIENT: ReplyLimits = ReplyLimits { time: seconds(2), head: seconds(2), pause: None, bytes: 1 << 20 };
+const FROM_CLIENT: ReplyLimits = ReplyLimits { time: seconds(2), head: seconds(2), pause: None, bytes: 1 << 20 };
 
 const fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
@@ -109,7 +112,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for ListedRow<T> {
     }
 }
 
-/// The address of Nomad or of Consul.
+/// The connection to Nomad or to Consul.
 pub(super) struct ApiEndpoint {
     client: ReadOnlyClient,
     owner: ApiOwner,
@@ -153,7 +156,7 @@ impl ApiEndpoint {
         }))
     }
 
-    /// Sends a request until `read` has taken in a successful answer, or until no retry is left.
+    /// Sends a request until `read` accepts a successful answer, or until no retry is left.
     fn fetch<T>(
         &self,
         path: &ApiPath,
@@ -187,7 +190,7 @@ impl ApiEndpoint {
             }
             drop(permit);
             let mut budget = locked(&self.budget);
-            if is_of_server && error.may_pass() {
+            if is_of_server && error.is_temporary() {
                 budget.note_failure(error.is_timeout(), Instant::now());
             }
             let is_address_wrong = !self.has_answered.load(Ordering::Relaxed)
@@ -203,7 +206,7 @@ impl ApiEndpoint {
         }
     }
 
-    /// Returns a successful answer.
+    /// Sends one request, and turns any status other than a success into an error.
     fn open(&self, path: &ApiPath, limits: ReplyLimits) -> Result<Reply, RequestFailure> {
         let reply = self.client.get(&path.0, limits).map_err(|error| RequestFailure::of_connection(&error))?;
         match reply.status {
@@ -238,12 +241,12 @@ impl ConsulTransport for &ApiEndpoint {
 
     fn object<T: DeserializeOwned>(&self, path: &str) -> Result<T, LiveError> {
         let path = ApiPath(path.to_owned());
-        self.fetch(&path, ReplyLimits { head: OF_CONSUL.head, ..SMALL }, RetryPolicy::Forwarded, object_of)
+        self.fetch(&path, ReplyLimits { head: CONSUL_LIST.head, ..SMALL }, RetryPolicy::Forwarded, object_of)
     }
 
     fn list<T: DeserializeOwned>(&self, path: &str) -> Result<Vec<T>, LiveError> {
         let path = ApiPath(path.to_owned());
-        let rows = self.fetch(&path, OF_CONSUL, RetryPolicy::Forwarded, |reply| rows_of(reply.body))?;
+        let rows = self.fetch(&path, CONSUL_LIST, RetryPolicy::Forwarded, |reply| rows_of(reply.body))?;
         Ok(rows.into_iter().map(|row| row.fields).collect())
     }
 }
@@ -271,7 +274,7 @@ fn rows_of<T: DeserializeOwned>(body: impl Read) -> Result<Vec<ListedRow<T>>, Re
     }
 }
 
-/// Fails if more bytes are read than `room` allows. The reader of rows renews that after each row.
+/// A reader that fails if more bytes are read than `room` allows. [`RowCollector`] resets `room` after each row.
 struct RowLimit<'r, R> {
     body: R,
     room: &'r Cell<u64>,
@@ -288,7 +291,7 @@ impl<R: Read> Read for RowLimit<'_, R> {
 struct RowCollector<'r, T> {
     rows: Vec<ListedRow<T>>,
     room: &'r Cell<u64>,
-    /// No list of Nomad or Consul has the same row twice.
+    /// This is set if a row repeats. No real list of Nomad or Consul has the same row twice.
     is_repeating: &'r Cell<bool>,
 }
 
@@ -332,13 +335,14 @@ pub(super) struct FirstAnswer {
     pub namespaces: Vec<ListedRow<NamedRow>>,
 }
 
-struct KeptAnswer {
+struct CachedAnswer {
+    /// The index that a list gave the object, or 0 if there is none.
     revision: u64,
     json: Arc<RawValue>,
 }
 
 #[derive(Clone, Default)]
-pub(super) struct KeptAnswers(Arc<Mutex<HashMap<ApiPath, KeptAnswer>>>);
+pub(super) struct AnswerCache(Arc<Mutex<HashMap<ApiPath, CachedAnswer>>>);
 
 pub(super) struct NomadApi {
     pub endpoint: ApiEndpoint,
@@ -348,7 +352,7 @@ pub(super) struct NomadApi {
     stale: OnceLock<StaleRead>,
     pub silent_clients: SilentClients,
     policy: RetryPolicy,
-    kept: KeptAnswers,
+    cache: AnswerCache,
     progress: ProgressListener,
 }
 
@@ -362,7 +366,7 @@ impl NomadApi {
             stale: OnceLock::new(),
             silent_clients: SilentClients::default(),
             policy: if mode == ReadMode::Once { RetryPolicy::Patient } else { RetryPolicy::Polling },
-            kept: KeptAnswers::default(),
+            cache: AnswerCache::default(),
             progress,
         })
     }
@@ -371,15 +375,15 @@ impl NomadApi {
         self.endpoint.client.address()
     }
 
-    /// Takes over what earlier readings have kept. An answer with the revision 0 may have changed, and is dropped.
-    pub fn reuse(&mut self, kept: &KeptAnswers) {
-        locked(&kept.0).retain(|_, answer| answer.revision > 0);
-        self.kept = kept.clone();
+    /// Takes over the cache of earlier readings. An answer with the revision 0 may have changed, and is dropped.
+    pub fn reuse(&mut self, cache: &AnswerCache) {
+        locked(&cache.0).retain(|_, answer| answer.revision > 0);
+        self.cache = cache.clone();
     }
 
-    /// Reads the token or its policies, which later readings take to be the same.
+    /// Reads the token or its policies. They are cached for all later readings.
     pub fn get_of_token<T: DeserializeOwned>(&self, path: &ApiPath) -> Result<T, LiveError> {
-        self.keeping(path, u64::MAX, || self.get_early(path))
+        self.cached(path, u64::MAX, || self.get_early(path))
     }
 
     pub fn region(&self) -> Option<&str> {
@@ -394,10 +398,11 @@ impl NomadApi {
         (self.progress)(progress);
     }
 
-    /// Sends the first request. It allows a stale answer if it may, because a server without a leader would keep it waiting.
-    pub fn greet(&self) -> Result<FirstAnswer, LiveError> {
+    /// Sends the first request. It allows a stale answer if the mode does, because a server without a leader would keep
+    /// it waiting.
+    pub fn first_request(&self) -> Result<FirstAnswer, LiveError> {
         self.report(LiveProgress::Reading { what: "namespaces", done: 0, total: 0 });
-        let path = self.complete(&ApiPath::new("namespaces"), self.may_be_stale);
+        let path = self.with_region_and_stale(&ApiPath::new("namespaces"), self.may_be_stale);
         let first = self.endpoint.fetch(&path, SMALL, self.policy, |reply| {
             if reply.header("X-Nomad-KnownLeader") == Some("false") {
                 self.note_stale(&reply);
@@ -409,21 +414,28 @@ impl NomadApi {
 
     /// Reads an object before the first answer has shown whether there is a leader.
     fn get_early<T: DeserializeOwned>(&self, path: &ApiPath) -> Result<T, LiveError> {
-        self.endpoint.fetch(&self.complete(path, self.may_be_stale), SMALL, self.policy, object_of)
+        self.endpoint.fetch(&self.with_region_and_stale(path, self.may_be_stale), SMALL, self.policy, object_of)
     }
 
-    /// Reads what every answer waits for, although it can do without it.
+    /// Reads an optional object with a short timeout, because the whole command waits for it.
     pub fn get_promptly<T: DeserializeOwned>(&self, path: &ApiPath) -> Result<T, LiveError> {
         let limits = ReplyLimits { time: seconds(4), head: seconds(4), ..SMALL };
-        self.endpoint.fetch(&self.complete(path, self.may_be_stale), limits, RetryPolicy::Polling, object_of)
+        self.endpoint.fetch(
+            &self.with_region_and_stale(path, self.may_be_stale),
+            limits,
+            RetryPolicy::Polling,
+            object_of,
+        )
     }
 
-    /// Reads what only adds to a message, and so is not worth a second attempt after a timeout.
-    pub fn get_aside<T: DeserializeOwned>(&self, path: &ApiPath) -> Option<T> {
-        self.endpoint.fetch(&self.complete(path, self.may_be_stale), SMALL, RetryPolicy::Forwarded, object_of).ok()
+    /// Reads an object that only adds detail to a message, and so is not retried after a timeout.
+    pub fn get_optional<T: DeserializeOwned>(&self, path: &ApiPath) -> Option<T> {
+        self.endpoint
+            .fetch(&self.with_region_and_stale(path, self.may_be_stale), SMALL, RetryPolicy::Forwarded, object_of)
+            .ok()
     }
 
-    fn complete(&self, path: &ApiPath, is_stale: bool) -> ApiPath {
+    fn with_region_and_stale(&self, path: &ApiPath, is_stale: bool) -> ApiPath {
         let path = with_query(&path.0, "region", self.region.as_deref());
         ApiPath(with_query(&path, "stale", is_stale.then_some("true")))
     }
@@ -435,6 +447,7 @@ impl NomadApi {
         self.stale.get_or_init(|| StaleRead { age_seconds });
     }
 
+    /// Sends a request, and repeats it as a stale read if the cluster has no leader and the mode allows that.
     fn fetch<T>(
         &self,
         path: &ApiPath,
@@ -442,9 +455,10 @@ impl NomadApi {
         policy: RetryPolicy,
         read: impl Fn(Reply) -> Result<T, RequestFailure>,
     ) -> Result<T, LiveError> {
-        match self.endpoint.fetch(&self.complete(path, self.stale.get().is_some()), limits, policy, &read) {
-            Err(error) if self.may_be_stale && error.is_lack_of_leader() => {
-                self.endpoint.fetch(&self.complete(path, true), limits, policy, |reply| {
+        match self.endpoint.fetch(&self.with_region_and_stale(path, self.stale.get().is_some()), limits, policy, &read)
+        {
+            Err(error) if self.may_be_stale && error.is_no_leader() => {
+                self.endpoint.fetch(&self.with_region_and_stale(path, true), limits, policy, |reply| {
                     // The election may have ended by now.
                     if reply.header("X-Nomad-KnownLeader") != Some("true") {
                         self.note_stale(&reply);
@@ -460,20 +474,23 @@ impl NomadApi {
         self.fetch(path, SMALL, self.policy, object_of)
     }
 
-    /// Calls `get` unless the path has been read for this `revision`, which is the index that a list gives the object.
-    pub fn keeping<T: DeserializeOwned>(
+    /// Returns the cached answer if the path has been read at this `revision`, and otherwise calls `get` and caches its
+    /// result. The revision is the index that a list gives the object.
+    pub fn cached<T: DeserializeOwned>(
         &self,
         path: &ApiPath,
         revision: u64,
         get: impl FnOnce() -> Result<Box<RawValue>, LiveError>,
     ) -> Result<T, LiveError> {
-        let kept =
-            locked(&self.kept.0).get(path).filter(|kept| kept.revision == revision).map(|kept| kept.json.clone());
-        let json = match kept {
+        let cached = match locked(&self.cache.0).get(path) {
+            Some(answer) if answer.revision == revision => Some(answer.json.clone()),
+            _ => None,
+        };
+        let json = match cached {
             Some(json) => json,
             None => get()?.into(),
         };
-        locked(&self.kept.0).insert(path.clone(), KeptAnswer { revision, json: json.clone() });
+        locked(&self.cache.0).insert(path.clone(), CachedAnswer { revision, json: json.clone() });
         serde_json::from_str(json.get()).map_err(|error| self.endpoint.error(path, RequestFailure::of_json(error)))
     }
 
@@ -489,34 +506,40 @@ impl NomadApi {
 
     /// Reads something that the server has to fetch from a client.
     pub fn bytes_of_client(&self, path: &ApiPath) -> Result<Vec<u8>, LiveError> {
-        self.fetch(path, OF_CLIENT, RetryPolicy::Forwarded, bytes_of)
+        self.fetch(path, FROM_CLIENT, RetryPolicy::Forwarded, bytes_of)
     }
 
     pub fn get_of_client<T: DeserializeOwned>(&self, path: &ApiPath) -> Result<T, LiveError> {
-        self.keeping(path, 0, || self.fetch(path, OF_CLIENT, RetryPolicy::Forwarded, object_of))
+        self.cached(path, 0, || self.fetch(path, FROM_CLIENT, RetryPolicy::Forwarded, object_of))
     }
 
-    /// Runs `read` for each item, for several at once, and stops at the first error.
+    /// Runs `read` for each item, several at once, and stops at the first error. `what` names the items in the
+    /// progress.
     pub fn each<I: Sync, T: Send>(
         &self,
         what: &'static str,
         items: &[I],
         read: impl Fn(&I) -> Result<T, LiveError> + Sync,
     ) -> Result<Vec<T>, LiveError> {
-        self.each_of_more(what, items, 0..items.len(), read)
+        self.each_in_batch(what, items, 0..items.len(), read)
     }
 
-    /// Does what [`NomadApi::each`] does, for the first items of those that are `left` of a longer task.
-    pub fn each_of_more<I: Sync, T: Send>(
+    /// Works like [`NomadApi::each`] on one batch of a longer task. `progress` runs from the number of items that
+    /// earlier batches had to the number of all items.
+    pub fn each_in_batch<I: Sync, T: Send>(
         &self,
         what: &'static str,
         items: &[I],
-        left: Range<usize>,
+        progress: Range<usize>,
         read: impl Fn(&I) -> Result<T, LiveError> + Sync,
     ) -> Result<Vec<T>, LiveError> {
-        let begun = AtomicUsize::new(left.start);
+        let begun = AtomicUsize::new(progress.start);
         let read = |item: &I| {
-            self.report(LiveProgress::Reading { what, done: begun.fetch_add(1, Ordering::Relaxed), total: left.end });
+            self.report(LiveProgress::Reading {
+                what,
+                done: begun.fetch_add(1, Ordering::Relaxed),
+                total: progress.end,
+            });
             read(item)
         };
         each_together(items, read)

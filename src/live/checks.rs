@@ -9,7 +9,7 @@ use serde::Deserialize;
 
 use super::api::{ApiPath, NomadApi};
 use super::clients::{ClientAnswer, ClientFailure};
-use super::failure::{LiveError, unless};
+use super::failure::{LiveError, none_if};
 use super::lists::{ListedAlloc, OfJob};
 use super::traffic::together;
 use super::{ReadPlan, consul};
@@ -23,13 +23,13 @@ use crate::fsm::id::Id;
 use crate::types::JobKey;
 use crate::types::text::cut;
 
-/// A client and its Consul agent have registered the services of a task within this time.
+/// A client and its Consul agent need at most this long to register the services of a task.
 const TIME_TO_REGISTER: SignedDuration = SignedDuration::from_secs(30);
 
-/// An allocation of a service or a system job that runs, and has checks in Nomad or services in Consul.
+/// A running allocation of a service or system job that has checks in Nomad or services in Consul.
 pub(super) struct RunningAlloc {
     pub id: String,
-    /// All its lasting tasks run, and their services have had time to be registered.
+    /// True if all its long-lived tasks run, and their services have had time to be registered.
     pub is_settled: bool,
     job: JobKey,
     group: String,
@@ -39,6 +39,7 @@ pub(super) struct RunningAlloc {
 }
 
 impl RunningAlloc {
+    /// Returns `None` if the allocation cannot have results of health checks.
     pub fn with_services(alloc: &ListedAlloc, declared: &Arc<DeclaredChecks>, now: Timestamp) -> Option<Self> {
         let unchanged_for = now.as_duration().saturating_sub(SignedDuration::from_nanos(alloc.modify_time));
         let running = RunningAlloc {
@@ -95,54 +96,65 @@ pub(super) fn read(
 ) -> Result<LiveChecks, LiveError> {
     let api = plan.api;
     let mut results: HashMap<&str, AllocChecks> = HashMap::new();
-    let (own, in_consul) = together(|| of_clients(api, &allocs), || consul::read(plan, &allocs, warnings));
-    for (alloc, result) in own?.into_iter().chain(in_consul) {
-        let known = results.entry(&alloc.id).or_default();
-        known.reports.extend(result.reports);
-        known.unread = known.unread.max(result.unread);
+    let (in_nomad, in_consul) = together(|| read_from_clients(api, &allocs), || consul::read(plan, &allocs, warnings));
+    for (alloc, result) in in_nomad?.into_iter().chain(in_consul) {
+        let merged = results.entry(&alloc.id).or_default();
+        merged.reports.extend(result.reports);
+        // Any reason for unread checks wins over `None`.
+        merged.unread = merged.unread.max(result.unread);
     }
+
     // An allocation that was stopped after it had been listed fails its checks or loses them, and that is no problem.
-    let fails = |alloc: &&RunningAlloc| {
-        let own = results.get(&*alloc.id);
-        own.is_some_and(|own| own.unsound().next().is_some() || own.unread == Some(UnreadChecks::HiddenInConsul))
-    };
-    let failing: Vec<_> = allocs.iter().filter(fails).take(MOST_CHECKED_ALLOCS).collect();
-    let stopped = api.each("allocations", &failing, |alloc| {
-        let now =
-            plan.tolerate(unless(api.get::<AllocStatuses>(&alloc.path("allocation", "")), LiveError::is_missing))?;
-        let is_running =
-            |now: AllocStatuses| now.desired_status == DesiredStatus::Run && now.client_status == ClientStatus::Running;
-        Ok(now.is_some_and(|now| !now.is_some_and(is_running)).then_some(&*alloc.id))
-    })?;
-    for id in stopped.into_iter().flatten() {
-        results.insert(id, AllocChecks::default());
+    let failing = allocs.iter().filter(|alloc| results.get(&*alloc.id).is_some_and(fails_or_lacks_check));
+    let failing: Vec<_> = failing.take(MOST_CHECKED_ALLOCS).collect();
+    let stopped = api.each("allocations", &failing, |alloc| has_stopped(plan, alloc))?;
+    for (alloc, is_stopped) in failing.into_iter().zip(stopped) {
+        if is_stopped {
+            results.insert(&alloc.id, AllocChecks::default());
+        }
     }
+
     // Nothing says that a job without any check passes, so a doubt about its nodes need not be mentioned.
-    let has_checks = |own: &AllocChecks| !own.reports.is_empty() || own.unread != Some(UnreadChecks::UnseenNode);
+    let has_checks =
+        |result: &AllocChecks| !result.reports.is_empty() || result.unread != Some(UnreadChecks::UnseenNode);
     let checked = allocs.iter().filter(|alloc| results.get(&*alloc.id).is_some_and(has_checks));
-    let checked: HashSet<&JobKey> = checked.map(|alloc| &alloc.job).collect();
+    let checked_jobs: HashSet<&JobKey> = checked.map(|alloc| &alloc.job).collect();
     let mut checks = LiveChecks::default();
     let silent = allocs.iter().filter(|alloc| api.silent_clients.nodes().contains(&alloc.node));
     checks.silent_nodes = silent.map(|alloc| shortened(&alloc.node_name)).collect();
-    for alloc in allocs.iter().filter(|alloc| checked.contains(&alloc.job)) {
-        if let Some(own) = results.remove(&*alloc.id) {
-            checks.insert(Id::new(&alloc.id), &alloc.job, own);
+    for alloc in allocs.iter().filter(|alloc| checked_jobs.contains(&alloc.job)) {
+        if let Some(result) = results.remove(&*alloc.id) {
+            checks.insert(Id::new(&alloc.id), &alloc.job, result);
         }
     }
     Ok(checks)
 }
 
-/// Every job gets its first allocation read before any gets its second.
-fn of_clients<'a>(
+fn fails_or_lacks_check(checks: &AllocChecks) -> bool {
+    checks.unsound().next().is_some() || checks.unread == Some(UnreadChecks::HiddenInConsul)
+}
+
+/// Reads the allocation again, and returns true if it no longer runs. It returns false after a tolerated failure.
+fn has_stopped(plan: &ReadPlan<'_>, alloc: &RunningAlloc) -> Result<bool, LiveError> {
+    let answer = none_if(plan.api.get::<AllocStatuses>(&alloc.path("allocation", "")), LiveError::is_missing);
+    let Some(statuses) = plan.tolerate(answer)? else { return Ok(false) };
+    Ok(statuses
+        .is_none_or(|now| now.desired_status != DesiredStatus::Run || now.client_status != ClientStatus::Running))
+}
+
+/// Reads the results of Nomad's own checks. The first allocation of every group is queued before the second of any, so
+/// that the limit on requests affects all jobs alike.
+fn read_from_clients<'a>(
     api: &NomadApi,
     allocs: &'a [RunningAlloc],
 ) -> Result<Vec<(&'a RunningAlloc, AllocChecks)>, LiveError> {
-    let mut turns: HashMap<(&JobKey, &str), usize> = HashMap::new();
-    let mut queue: Vec<_> = allocs
-        .iter()
-        .filter(|alloc| alloc.has_checks_in(ServiceRegistry::Nomad))
-        .map(|alloc| (*turns.entry((&alloc.job, &alloc.group)).and_modify(|turn| *turn += 1).or_default(), alloc))
-        .collect();
+    let mut next_turns: HashMap<(&JobKey, &str), usize> = HashMap::new();
+    let mut queue = Vec::new();
+    for alloc in allocs.iter().filter(|alloc| alloc.has_checks_in(ServiceRegistry::Nomad)) {
+        let turn = next_turns.entry((&alloc.job, &alloc.group)).or_default();
+        queue.push((*turn, alloc));
+        *turn += 1;
+    }
     queue.sort_by_key(|(turn, _)| *turn);
     let left_out = queue.split_off(queue.len().min(MOST_CHECKED_ALLOCS));
     let ask = |alloc: &RunningAlloc| {
@@ -153,21 +165,26 @@ fn of_clients<'a>(
     };
     let asked = queue.into_iter().map(|(_, alloc)| alloc);
     let answers = api.ask_clients("checks of clients", asked, |alloc| alloc.node.clone(), ask)?;
-    let reason = |failure| match failure {
+    let mut results = Vec::new();
+    for ClientAnswer { item, result } in answers {
+        results.push((item, result.unwrap_or_else(|failure| AllocChecks::unread(unread_reason(failure)))));
+    }
+    for (_, alloc) in left_out {
+        results.push((alloc, AllocChecks::unread(UnreadChecks::OverBudget)));
+    }
+    Ok(results)
+}
+
+fn unread_reason(failure: ClientFailure) -> UnreadChecks {
+    match failure {
         ClientFailure::Silent => UnreadChecks::SilentClient,
         ClientFailure::Skipped => UnreadChecks::SkippedClient,
         ClientFailure::OutOfTime => UnreadChecks::OverBudget,
         ClientFailure::Denied | ClientFailure::Gone | ClientFailure::Refused => UnreadChecks::Refused,
-    };
-    let read = answers
-        .into_iter()
-        .map(|ClientAnswer { item, result }| (item, result.map_err(reason).unwrap_or_else(AllocChecks::unread)));
-    Ok(read
-        .chain(left_out.into_iter().map(|(_, alloc)| (alloc, AllocChecks::unread(UnreadChecks::OverBudget))))
-        .collect())
+    }
 }
 
-/// A name can have been built from variables of any length.
+/// Cuts a name, which can have been built from variables of any length.
 pub(super) fn shortened(text: &str) -> String {
     cut(text, 100).into_owned()
 }
@@ -180,7 +197,7 @@ impl NomadCheck {
             task: self.task,
             kind: CheckKind::OfService,
             status: CheckStatus::in_nomad(&self.status),
-            http_code: Some(self.status_code).filter(|code| *code > 0),
+            http_code: (self.status_code > 0).then_some(self.status_code),
             is_required: self.mode != "readiness",
             response: self.output,
         }

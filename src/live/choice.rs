@@ -1,7 +1,8 @@
 //! Chooses the other jobs whose details can change the answer about a named job.
 //!
-//! Those are the jobs with the same kind of issue, those that may have taken its room, and its providers. Each
-//! specification can name further services, so the jobs are chosen in turns.
+//! Those are the jobs with the same kind of issue, those that may have taken its room on the nodes, and its
+//! *providers*, which offer the services that it needs. Each specification can name further services, so the jobs are
+//! chosen in rounds. The first round has the named job's *family*: its parent and all that parent's descendants.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -20,8 +21,8 @@ use crate::cluster::model::resources::Resource;
 use crate::cluster::model::statuses::DesiredStatus;
 use crate::types::JobKey;
 
-/// Where jobs are ranked, by their size or by their last update, this many of the first are read.
-const MOST_RANKED: usize = 16;
+/// Where jobs are ranked by their size or by their last update, only this many of the top ones are read.
+const MAX_RANKED: usize = 16;
 
 type Jobs = BTreeSet<JobKey>;
 
@@ -37,38 +38,41 @@ pub(super) struct JobChoice<'c> {
 impl JobChoice<'_> {
     /// Returns the jobs to read next, given the `specs` of those chosen so far. The result is empty at the end.
     pub fn next(&mut self, specs: &JobSpecs) -> Result<Jobs, LiveError> {
-        let family = self.jobs_where(|job| self.is_own(&job.key()));
-        let Some(known) = specs.dependencies.as_ref() else { return Ok(self.take(family)) };
+        let family = self.jobs_where(|job| self.is_in_named_family(&job.key()));
+        let Some(dependencies) = specs.dependencies.as_ref() else { return Ok(self.choose(family)) };
         if self.chosen.is_empty() {
-            return Ok(self.take(family));
+            return Ok(self.choose(family));
         }
-        let needs = self.plan.scope.sought_needs(known);
+        // Try the cheapest guesses first: jobs that look like providers, then those that have registered a needed
+        // service, and finally every job that could provide a service that is still unsettled.
+        let needs = self.plan.scope.sought_needs(dependencies);
         let mut wanted = self.likely_providers(&needs);
         if self.chosen.is_subset(&family) {
-            wanted.extend(self.peers(specs, known));
+            wanted.extend(self.peers(specs, dependencies));
         }
-        let next = self.take(wanted);
+        let next = self.choose(wanted);
         if !next.is_empty() || needs.is_empty() {
             return Ok(next);
         }
-        let services = self.plan.services_of_providers(known)?;
-        let next = self.take(services.rows.iter().map(|service| service.job()).collect());
+        let services = self.plan.services_of_providers(dependencies)?;
+        let next = self.choose(services.rows.iter().map(|service| service.job()).collect());
         if !next.is_empty() {
             return Ok(next);
         }
-        let open: Vec<_> = needs.iter().filter(|need| !services.are_all || !self.is_settled(need, known)).collect();
-        Ok(self.take(self.jobs_where(|job| open.iter().any(|need| can_provide(job, need)))))
+        let unsettled: Vec<_> =
+            needs.iter().filter(|need| !services.are_all || !self.is_settled(need, dependencies)).collect();
+        Ok(self.choose(self.jobs_where(|job| unsettled.iter().any(|need| can_provide(job, need)))))
     }
 
-    /// Returns the wanted jobs that have not been chosen yet. A run is judged together with its parent.
-    fn take(&mut self, mut wanted: Jobs) -> Jobs {
+    /// Marks the wanted jobs as chosen, and returns those that are new. A run brings its parent along.
+    fn choose(&mut self, mut wanted: Jobs) -> Jobs {
         let runs = self.lists.jobs.iter().filter(|job| wanted.contains(&job.key()));
         wanted.extend(runs.filter_map(|job| job.parent()).collect::<Vec<_>>());
         wanted.retain(|job| self.chosen.insert(job.clone()));
         wanted
     }
 
-    fn is_own(&self, job: &JobKey) -> bool {
+    fn is_in_named_family(&self, job: &JobKey) -> bool {
         is_in_family(job, self.root)
     }
 
@@ -85,32 +89,33 @@ impl JobChoice<'_> {
     }
 
     /// Returns the jobs that can share the issues of the named one, or compete with it.
-    fn peers(&self, specs: &JobSpecs, known: &ReadDependencies) -> Jobs {
+    fn peers(&self, specs: &JobSpecs, dependencies: &ReadDependencies) -> Jobs {
         let unplaced = self.lists.jobs_without_room();
-        let lacks_room = unplaced.iter().any(|job| self.is_own(job));
+        let lacks_room = unplaced.iter().any(|job| self.is_in_named_family(job));
         // Only its specification shows that a job runs a plugin or mounts a volume.
-        if !specs.csi.is_empty() || (lacks_room && known.mounts_volumes && self.plan.has_host_volumes()) {
+        if !specs.csi.is_empty() || (lacks_room && dependencies.mounts_volumes && self.plan.has_host_volumes()) {
             return self.jobs_where(|_| true);
         }
         let mut peers = self.jobs_with(ListedAlloc::shows_issue);
-        if !peers.iter().any(|job| self.is_own(job)) {
+        if !peers.iter().any(|job| self.is_in_named_family(job)) {
             peers.clear();
         }
         if lacks_room {
             peers.extend(unplaced);
-            peers.extend(self.holders_of_room(&known.static_ports));
+            peers.extend(self.holders_of_room(&dependencies.static_ports));
         }
         peers
     }
 
-    /// The list of allocations shows what each job holds. The versions are needed only to say which act took it.
+    /// Returns the jobs that may have taken the named job's room or its static `ports`. The list of allocations shows
+    /// what each job holds, so their versions are needed only to say which act took it.
     fn holders_of_room(&self, ports: &BTreeSet<i64>) -> Jobs {
-        let own = self.lists.allocs.iter().filter(|alloc| self.is_own(&alloc.job()));
-        let preempted: Vec<_> = own.filter(|alloc| !alloc.preempted_by_allocation.is_empty()).collect();
-        let winners: HashSet<&str> = preempted.iter().map(|alloc| &*alloc.preempted_by_allocation).collect();
-        let mut holders = self.jobs_with(|alloc| winners.contains(&*alloc.id));
+        let family_allocs = self.lists.allocs.iter().filter(|alloc| self.is_in_named_family(&alloc.job()));
+        let preempted: Vec<_> = family_allocs.filter(|alloc| !alloc.preempted_by_allocation.is_empty()).collect();
+        let preemptors: HashSet<&str> = preempted.iter().map(|alloc| &*alloc.preempted_by_allocation).collect();
+        let mut holders = self.jobs_with(|alloc| preemptors.contains(&*alloc.id));
 
-        let refusals = self.lists.evals.iter().filter(|eval| eval.lacks_room() && self.is_own(&eval.job()));
+        let refusals = self.lists.evals.iter().filter(|eval| eval.lacks_room() && self.is_in_named_family(&eval.job()));
         let starts = refusals.map(|eval| eval.create_time).chain(preempted.iter().map(|alloc| alloc.modify_time));
         let Some(start) = starts.min() else { return holders };
         let recent = self.jobs_with(|alloc| {
@@ -127,10 +132,11 @@ impl JobChoice<'_> {
             }
         }
         for resource in Resource::ALL {
-            let held = demands
-                .iter()
-                .map(|(job, own)| (job.clone(), own.iter().map(|one| one.of(resource)).fold(0, i64::saturating_add)));
-            holders.extend(highest(held.filter(|(_, amount)| *amount > 0)));
+            let amounts = demands.iter().map(|(job, of_allocs)| {
+                let total = of_allocs.iter().map(|demand| demand.of(resource)).fold(0, i64::saturating_add);
+                (job.clone(), total)
+            });
+            holders.extend(highest(amounts.filter(|(_, amount)| *amount > 0)));
         }
         holders.extend(self.last_updated(|job| recent.contains(&job.key())));
         let live = self.jobs_with(ListedAlloc::is_live);
@@ -143,9 +149,12 @@ impl JobChoice<'_> {
         let with_issues = self.jobs_with(|alloc| {
             alloc.shows_issue() || (alloc.desired_status == DesiredStatus::Run && !alloc.is_running())
         });
-        &(&self.jobs_with(ListedAlloc::is_running) - &with_issues) - &self.lists.jobs_without_room()
+        let running = self.jobs_with(ListedAlloc::is_running);
+        let unplaced = self.lists.jobs_without_room();
+        running.into_iter().filter(|job| !with_issues.contains(job) && !unplaced.contains(job)).collect()
     }
 
+    /// Returns the possible providers that do not work, have the name of a needed Consul service, or were just updated.
     fn likely_providers(&self, needs: &[&DependencyNeed]) -> Jobs {
         let working = self.working();
         let is_possible = |job: &ListedJob| needs.iter().any(|need| can_provide(job, need));
@@ -164,16 +173,16 @@ impl JobChoice<'_> {
 
     /// Returns true if no further provider could change whether the service is down. The registrations of a Nomad
     /// service name every provider that works, whereas one in Consul is known to be down only if all jobs were read.
-    fn is_settled(&self, need: &DependencyNeed, known: &ReadDependencies) -> bool {
-        let providers = known.providers_of(need);
+    fn is_settled(&self, need: &DependencyNeed, dependencies: &ReadDependencies) -> bool {
+        let providers = dependencies.providers_of(need);
         match need.dependency {
             JobDependency::NomadService { .. } => !providers.is_empty(),
             _ if self.plan.scope.search == ProviderSearch::Exhaustive => false,
             _ => {
                 let working = self.working();
-                providers.iter().filter(|one| working.contains(&one.job)).any(|one| {
+                providers.iter().filter(|provider| working.contains(&provider.job)).any(|provider| {
                     let mut running = self.lists.allocs.iter().filter(|alloc| alloc.is_running());
-                    running.any(|alloc| alloc.task_group == one.offer.group && alloc.job() == one.job)
+                    running.any(|alloc| alloc.task_group == provider.offer.group && alloc.job() == provider.job)
                 })
             }
         }
@@ -186,8 +195,9 @@ fn can_provide(job: &ListedJob, need: &DependencyNeed) -> bool {
     job.kind.is_long_running() && !is_elsewhere
 }
 
+/// Returns the [`MAX_RANKED`] jobs with the highest ranks.
 fn highest<R: Ord + Copy>(ranked: impl Iterator<Item = (JobKey, R)>) -> Jobs {
-    let mut ranked: Vec<_> = ranked.into_iter().collect();
+    let mut ranked: Vec<_> = ranked.collect();
     ranked.sort_by_key(|(_, rank)| Reverse(*rank));
-    ranked.into_iter().take(MOST_RANKED).map(|(job, _)| job).collect()
+    ranked.into_iter().take(MAX_RANKED).map(|(job, _)| job).collect()
 }

@@ -1,4 +1,4 @@
-//! Asks clients through a server, without letting those that are frozen or slow hold up the answer.
+//! Sends requests to Nomad clients through a server, without letting frozen or slow clients hold up the answer.
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,7 +10,7 @@ use super::failure::LiveError;
 use crate::cluster::health::live_checks::TIME_FOR_CLIENTS;
 
 /// After this many clients have not answered, no further one is asked. That bounds the wait for a frozen rack.
-const MOST_SILENT_CLIENTS: usize = 4;
+const MAX_SILENT_CLIENTS: usize = 4;
 
 /// The IDs of the nodes whose clients are silent.
 #[derive(Default)]
@@ -26,24 +26,27 @@ impl SilentClients {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ClientFailure {
     Denied,
-    /// It has not answered in time, or the servers have no connection to it.
+    /// The client has not answered in time, or the servers have no connection to it.
     Silent,
-    /// It was not asked, because too many others were silent.
+    /// The client was not asked, because too many others were silent.
     Skipped,
     /// The client no longer has the allocation or its file.
     Gone,
     Refused,
-    /// It was not asked, because the others had used up the time.
+    /// The client was not asked, because the others had used up the time.
     OutOfTime,
 }
 
 impl ClientFailure {
     fn of(error: &LiveError) -> Self {
-        match error {
-            _ if error.is_denied() => ClientFailure::Denied,
-            _ if error.is_timeout() || error.is_lack_of_path() => ClientFailure::Silent,
-            _ if error.is_missing() => ClientFailure::Gone,
-            _ => ClientFailure::Refused,
+        if error.is_denied() {
+            ClientFailure::Denied
+        } else if error.is_timeout() || error.is_no_path() {
+            ClientFailure::Silent
+        } else if error.is_missing() {
+            ClientFailure::Gone
+        } else {
+            ClientFailure::Refused
         }
     }
 }
@@ -54,7 +57,8 @@ pub(super) struct ClientAnswer<'i, I, T> {
 }
 
 impl NomadApi {
-    /// Runs `ask` for each item. A client is asked only until it fails to answer, be it now or in an earlier call.
+    /// Runs `ask` for each item. A client that has failed to answer, in this call or an earlier one, is not asked
+    /// again.
     pub fn ask_clients<'i, I: Sync, T: Send>(
         &self,
         what: &'static str,
@@ -62,31 +66,34 @@ impl NomadApi {
         node_of: impl Fn(&I) -> String + Sync,
         ask: impl Fn(&I) -> Result<T, LiveError> + Sync,
     ) -> Result<Vec<ClientAnswer<'i, I, T>>, LiveError> {
-        // One request shows whether a client answers, before it gets the others together.
+        // Each client first gets one request, which shows whether it answers, and only then the others.
         let mut seen = HashSet::new();
         let (first, rest): (Vec<&I>, Vec<&I>) = items.into_iter().partition(|item| seen.insert(node_of(item)));
-        let timeouts = AtomicUsize::new(self.silent_clients.nodes().len().min(MOST_SILENT_CLIENTS - 1));
+        // Earlier calls count towards the limit, but leave room for one more timeout.
+        let timeouts = AtomicUsize::new(self.silent_clients.nodes().len().min(MAX_SILENT_CLIENTS - 1));
         let start = Instant::now();
         let answer = |node: &String, item: &I| {
             if self.silent_clients.nodes().contains(node) {
                 return Err(ClientFailure::Silent);
             }
-            if timeouts.load(Ordering::Relaxed) >= MOST_SILENT_CLIENTS {
+            if timeouts.load(Ordering::Relaxed) >= MAX_SILENT_CLIENTS {
                 return Err(ClientFailure::Skipped);
             }
             if start.elapsed() > TIME_FOR_CLIENTS {
                 return Err(ClientFailure::OutOfTime);
             }
-            ask(item).map_err(|error| {
-                let failure = ClientFailure::of(&error);
-                if failure == ClientFailure::Silent
-                    && self.silent_clients.nodes().insert(node.clone())
-                    && error.is_timeout()
-                {
+            let error = match ask(item) {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            let failure = ClientFailure::of(&error);
+            if failure == ClientFailure::Silent {
+                let is_newly_silent = self.silent_clients.nodes().insert(node.clone());
+                if is_newly_silent && error.is_timeout() {
                     timeouts.fetch_add(1, Ordering::Relaxed);
                 }
-                failure
-            })
+            }
+            Err(failure)
         };
         let read = |item: &&'i I| Ok(ClientAnswer { item: *item, result: answer(&node_of(item), item) });
         let mut answers = self.each(what, &first, read)?;

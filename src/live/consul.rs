@@ -1,4 +1,4 @@
-//! Turns what the shared reader of Consul has found into the results of each allocation.
+//! Reads the health checks that Consul runs, and converts them into the results of each allocation.
 
 use raftscope_client::consul::{
     AllocHealth, AllocPort, CheckOrigin, ConsulReader, ConsulStatus, PlacedService, ReadOptions, SeenCheck,
@@ -34,24 +34,29 @@ struct SharedPorts {
     ports: Option<Vec<AllocPort>>,
 }
 
-/// An allocation whose services have no checks gets results only if Consul has, or may have, something against it.
+/// Returns the results of the allocations that have services in Consul. If its services have no checks, an allocation
+/// gets a result only if Consul reports a failure that affects it, or could not be asked about one.
 pub(super) fn read<'a>(
     plan: &ReadPlan<'_>,
     allocs: &'a [RunningAlloc],
     warnings: &mut Vec<String>,
 ) -> Vec<(&'a RunningAlloc, AllocChecks)> {
     let allocs = allocs.iter().filter(|alloc| alloc.services_in(ServiceRegistry::Consul).next().is_some());
-    let allocs: Vec<_> = allocs.into_iter().collect();
+    let allocs: Vec<_> = allocs.collect();
     if allocs.is_empty() || !is_configured() {
         let checked = allocs.into_iter().filter(|alloc| alloc.has_checks_in(ServiceRegistry::Consul));
         return checked.map(|alloc| (alloc, AllocChecks::unread(UnreadChecks::ConsulNotSet))).collect();
     }
     warnings.extend(consul_warnings());
-    ask(plan, &allocs, warnings).unwrap_or_else(|error| {
-        warnings.push(error.to_string());
-        let reason = |alloc| if expects_results(alloc) { UnreadChecks::SilentConsul } else { UnreadChecks::UnseenNode };
-        allocs.into_iter().map(|alloc| (alloc, AllocChecks::unread(reason(alloc)))).collect()
-    })
+    match ask(plan, &allocs, warnings) {
+        Ok(results) => results,
+        Err(error) => {
+            warnings.push(error.to_string());
+            let reason =
+                |alloc| if expects_results(alloc) { UnreadChecks::SilentConsul } else { UnreadChecks::UnseenNode };
+            allocs.into_iter().map(|alloc| (alloc, AllocChecks::unread(reason(alloc)))).collect()
+        }
+    }
 }
 
 fn expects_results(alloc: &RunningAlloc) -> bool {
@@ -72,16 +77,19 @@ fn ask<'a>(
         let ports;
         let services: Vec<_> = alloc.services_in(ServiceRegistry::Consul).collect();
         let mut health = reader.health_of(&alloc.id, &services);
+        // The allocation's ports can resolve which check in Consul belongs to which declared one.
         if health.is_ambiguous() && requests_left > 0 {
             let answer = read_ports(plan, alloc);
-            // Each further request could take as long to fail.
+            // After one failure no more ports are read, because each request could take as long to fail.
             requests_left = if answer.is_ok() { requests_left - 1 } else { 0 };
             ports = answer.unwrap_or_default();
             let with_ports = services.into_iter().map(|service| PlacedService { ports: &ports, ..service });
-            health = reader.health_of(&alloc.id, &with_ports.into_iter().collect::<Vec<_>>());
+            health = reader.health_of(&alloc.id, &with_ports.collect::<Vec<_>>());
         }
         if health.seen.is_empty() && health.unseen.is_empty() {
-            results.extend(health.has_unseen_node.then(|| (*alloc, AllocChecks::unread(UnreadChecks::UnseenNode))));
+            if health.has_unseen_node {
+                results.push((*alloc, AllocChecks::unread(UnreadChecks::UnseenNode)));
+            }
             continue;
         }
         let reports: Vec<_> = health.seen.iter().map(|check| report(check, &health, &consul)).collect();
@@ -94,11 +102,13 @@ fn ask<'a>(
         };
         results.push((*alloc, AllocChecks { reports, unread }));
     }
-    warnings.extend(reader.take_failure().map(|error| error.to_string()));
+    if let Some(error) = reader.take_failure() {
+        warnings.push(error.to_string());
+    }
     Ok(results)
 }
 
-/// The list of a job's allocations lacks their ports.
+/// Reads an allocation's ports, which the list of a job's allocations lacks.
 fn read_ports(plan: &ReadPlan<'_>, alloc: &RunningAlloc) -> Result<Vec<AllocPort>, LiveError> {
     let whole: AllocWithPorts = plan.api.get(&alloc.path("allocation", ""))?;
     Ok(whole.allocated_resources.shared.ports.unwrap_or_default())

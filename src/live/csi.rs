@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::api::{ApiPath, ListedRow};
-use super::failure::{LiveError, unless};
+use super::failure::{LiveError, none_if};
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, ListedAlloc, OfJob};
 use super::others::{ReadTable, RowAddress};
@@ -25,7 +25,7 @@ struct CsiAnswer {
 
 struct CsiAnswers {
     answers: Vec<CsiAnswer>,
-    /// It is false if the cluster has refused to give a row.
+    /// False if the request for some row has failed.
     are_all: bool,
 }
 
@@ -59,18 +59,23 @@ impl ReadPlan<'_> {
         let listed = self.api.list::<RowAddress>("volumes", &path)?;
         let (detailed, stubs): (Vec<&ListedRow<_>>, Vec<_>) =
             listed.iter().partition(|volume| self.needs_claims(volume, specs));
-        let paths = detailed.iter().map(|one| ApiPath::of("volume/csi", &one.id, "").in_namespace(&*one.namespace));
-        let CsiAnswers { answers, are_all } = self.csi_answers("volumes", &paths.into_iter().collect::<Vec<_>>())?;
+        let paths: Vec<_> = detailed
+            .iter()
+            .map(|volume| ApiPath::of("volume/csi", &volume.id, "").in_namespace(&*volume.namespace))
+            .collect();
+        let CsiAnswers { answers, are_all } = self.csi_answers("volumes", &paths)?;
 
         let listed_allocs: HashSet<_> = lists.allocs.iter().map(|alloc| &*alloc.id).collect();
         let mut rows: Vec<_> = answers.into_iter().map(|answer| self.volume_row(answer, &listed_allocs)).collect();
         rows.extend(stubs.iter().map(|volume| volume.text().to_owned()));
-        // A diagnosis judges no volume without the allocations of its namespace, so the stubs need no mark there.
+        // A diagnosis judges no volume without the allocations of its namespace, so its coverage need not mention
+        // stubs.
         let stubs = !stubs.is_empty() && *self.purpose != LivePurpose::Diagnosis;
         let covered = if are_all { covered } else { TableCoverage::of(CoveredRows::Filtered) };
         Ok(ReadTable { rows, coverage: TableCoverage { stubs, ..covered } })
     }
 
+    /// Returns true if the volume must be read by itself, because its stub in the list lacks the claims.
     fn needs_claims(&self, volume: &RowAddress, specs: &JobSpecs) -> bool {
         if !self.access.details.covers(&volume.namespace) {
             return false;
@@ -81,9 +86,9 @@ impl ReadPlan<'_> {
         specs.csi.iter().any(|(job, csi)| *job.namespace == *volume.namespace && csi.may_ask_for(&volume.id))
     }
 
-    /// Leaves out the rows that have been deleted since they were listed.
+    /// Reads each row, and leaves out those that have been deleted since they were listed.
     fn csi_answers(&self, what: &'static str, paths: &[ApiPath]) -> Result<CsiAnswers, LiveError> {
-        let answers = self.api.each(what, paths, |path| match unless(self.api.get(path), LiveError::is_missing) {
+        let answers = self.api.each(what, paths, |path| match none_if(self.api.get(path), LiveError::is_missing) {
             Err(error) if error.is_denied() => Err(error),
             answer => self.tolerate(answer),
         })?;
@@ -91,14 +96,14 @@ impl ReadPlan<'_> {
         Ok(CsiAnswers { answers: answers.into_iter().flatten().flatten().collect(), are_all })
     }
 
-    /// Returns the row as a backup from the moment of the list of allocations would have it.
+    /// Returns the volume's row as a backup would have it, if that had been taken when the allocations were listed.
     fn volume_row(&self, answer: CsiAnswer, listed_allocs: &HashSet<&str>) -> String {
         let CsiAnswer { allocs, mut row } = answer;
         let holders: HashMap<_, _> = allocs.iter().flatten().map(|alloc| (&alloc.id, alloc)).collect();
         let is_newer_than_list = |alloc: &&ListedAlloc| {
             self.purpose.needs(TableName::Allocs) && self.is_listed(&alloc.job()) && !listed_allocs.contains(&*alloc.id)
         };
-        // The API omits how far a release has come. Nomad begins one as soon as the holder has ended.
+        // The API omits how far the release of a claim has come. Nomad begins it as soon as the holder has ended.
         let mut past_claims = Map::new();
         for mode in ["ReadAllocs", "WriteAllocs"] {
             let Some(Value::Object(claims)) = row.get_mut(mode) else { continue };

@@ -1,4 +1,5 @@
-//! Finds out which other jobs bear on the answer about a named job.
+//! Records which services the jobs offer and need, to find the *providers* of a named job. Those are the jobs that
+//! offer a service that it needs.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -16,7 +17,7 @@ pub(super) enum ProviderReach {
     AllNamespaces,
 }
 
-/// How many jobs are read to find the providers.
+/// How thoroughly other jobs are read to find the providers. The variants are in ascending order.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ProviderSearch {
     #[default]
@@ -73,7 +74,7 @@ impl ReadDependencies {
             .collect()
     }
 
-    /// Returns `None` if the job names no service.
+    /// Returns where the job's providers can be, or `None` if it needs no service.
     pub fn reach_of(&self, job: &JobKey) -> Option<ProviderReach> {
         let reach = |need: &DependencyNeed| match need.dependency {
             JobDependency::NomadService { .. } => ProviderReach::OwnNamespace,

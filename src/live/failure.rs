@@ -1,4 +1,4 @@
-//! Why a cluster could not be read, in one line that says what to try.
+//! The errors of reading a cluster. Each prints as one line that says what to try.
 
 use std::fmt;
 use std::io::{self, ErrorKind};
@@ -13,7 +13,7 @@ use crate::types::text::cut;
 /// What went wrong with one request.
 #[derive(Debug)]
 pub(super) enum RequestFailure {
-    /// No connection was made. The reason is the system's.
+    /// No connection was made. The reason comes from the operating system.
     Unreachable {
         reason: String,
         is_timeout: bool,
@@ -33,14 +33,17 @@ pub(super) enum RequestFailure {
     Truncated,
     /// The answer began, and then came too slowly.
     Stalled,
+    /// The answer exceeds the size limit, or repeats a row.
     Endless,
 }
 
 impl RequestFailure {
     pub fn of_connection(error: &io::Error) -> Self {
         use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
+        if is_timeout(error) && !is_connect_timeout(error) {
+            return RequestFailure::TimedOut;
+        }
         match error.kind() {
-            _ if is_timeout(error) && !is_connect_timeout(error) => RequestFailure::TimedOut,
             BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof => {
                 RequestFailure::Dropped(error.to_string())
             }
@@ -108,7 +111,7 @@ pub(super) enum LiveError {
 impl RoomError for LiveError {}
 
 impl From<serde_json::Error> for LiveError {
-    /// The parser's message can quote a secret.
+    /// Drops the parser's message, because it can quote a secret.
     fn from(_: serde_json::Error) -> Self {
         LiveError::Conversion(ErrorKind::InvalidData.into())
     }
@@ -119,17 +122,18 @@ impl LiveError {
         if let LiveError::Request(request) = self { Some(&request.failure) } else { None }
     }
 
+    /// Returns true if the server refused the request with a text that contains these words.
     pub fn says(&self, words: &str) -> bool {
         matches!(self.failure(), Some(RequestFailure::Refused { text, .. }) if text.contains(words))
     }
 
-    /// Some endpoints refuse a token with the status 500.
+    /// Returns true if the token was refused. Some endpoints do that with the status 500.
     pub fn is_denied(&self) -> bool {
         matches!(self.failure(), Some(RequestFailure::Refused { status: 403, .. })) || self.says("Permission denied")
     }
 
     /// Returns true if the same request may work a little later, as after an election or the restart of a server.
-    pub fn may_pass(&self) -> bool {
+    pub fn is_temporary(&self) -> bool {
         match self.failure() {
             None => matches!(self, LiveError::NoLeader | LiveError::JobChanged | LiveError::GivenUp),
             Some(RequestFailure::Refused { status, .. }) => {
@@ -154,12 +158,12 @@ impl LiveError {
         )
     }
 
-    pub fn is_lack_of_leader(&self) -> bool {
+    pub fn is_no_leader(&self) -> bool {
         self.says("No cluster leader")
     }
 
     /// Returns true if the servers have no connection to the client or the region in question.
-    pub fn is_lack_of_path(&self) -> bool {
+    pub fn is_no_path(&self) -> bool {
         self.says("No path to")
     }
 
@@ -169,7 +173,7 @@ impl LiveError {
 }
 
 /// Returns `None` in place of an error that is `expected`.
-pub(super) fn unless<T>(
+pub(super) fn none_if<T>(
     result: Result<T, LiveError>,
     expected: fn(&LiveError) -> bool,
 ) -> Result<Option<T>, LiveError> {

@@ -1,4 +1,7 @@
-//! Adds the jobs with their summaries, and reads the versions that the list of jobs lacks.
+//! Adds the jobs and their summaries to the state.
+//!
+//! Nomad's list of jobs has only *stubs*, which lack the specification. So the versions of each job that matters are
+//! read, and the other jobs are added as stubs. A *run* is a child of a periodic or parameterized job.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -11,7 +14,7 @@ use serde_json::{Map, Value, json};
 use super::api::{ApiPath, ListedRow};
 use super::choice::JobChoice;
 use super::dependencies::ReadDependencies;
-use super::failure::{LiveError, unless};
+use super::failure::{LiveError, none_if};
 use super::lists::{JobLists, ListedAlloc, ListedJob, OfJob};
 use super::rights::NamespaceRight;
 use super::submissions::VersionKey;
@@ -28,7 +31,7 @@ use crate::fsm::table::TableName;
 use crate::rows::Row;
 use crate::types::{ChildId, JobKey, LaunchKind};
 
-/// Of the runs of a parent that have succeeded, only this many of the newest are read. No check looks into the others.
+/// Only this many of the newest successful runs of a parent are read. No check looks into the others.
 const FINISHED_RUNS: usize = 3;
 
 /// The versions of this many jobs are in memory at once.
@@ -83,13 +86,55 @@ pub(super) struct JobSpecs {
     pub periodic: HashMap<JobKey, Row>,
     /// The jobs that ask for a CSI volume or run a plugin.
     pub csi: HashMap<JobKey, CsiUse>,
-    /// `None` unless one job is diagnosed, for which others may be read.
+    /// This is `None` unless one named job is diagnosed, and other jobs may be read for its sake.
     pub dependencies: Option<ReadDependencies>,
     pub region: Option<String>,
 }
 
 type AllocsByJob<'l> = HashMap<JobKey, Vec<&'l ListedRow<ListedAlloc>>>;
 
+fn allocs_of<'a, 'l>(allocs: &'a AllocsByJob<'l>, job: &ListedJob) -> &'a [&'l ListedRow<ListedAlloc>] {
+    allocs.get(&job.key()).map_or(&[], Vec::as_slice)
+}
+
+/// Reads the versions of jobs, and remembers how that went.
+struct VersionReader<'r> {
+    plan: &'r ReadPlan<'r>,
+    allocs: &'r AllocsByJob<'r>,
+    specs: JobSpecs,
+    /// The jobs that were updated or purged after they had been listed.
+    changed: Vec<JobKey>,
+    /// The jobs whose versions have not been read yet.
+    unread: BTreeSet<JobKey>,
+}
+
+impl VersionReader<'_> {
+    fn read(&mut self, jobs: &[&ListedRow<ListedJob>], state: &mut AnsweredState) -> Result<(), LiveError> {
+        let plan = self.plan;
+        for (batch, done) in jobs.chunks(BATCH).zip((0..).step_by(BATCH)) {
+            let answers = plan
+                .api
+                .each_in_batch("jobs", batch, done..jobs.len(), |job| plan.tolerate(read_versions(plan, job)))?;
+            for (job, versions) in batch.iter().zip(answers) {
+                let Some(versions) = versions else { continue };
+                self.unread.remove(&job.key());
+                let is_purged = versions.is_empty();
+                if is_purged || versions.iter().any(|version| version.job_modify_index > job.job_modify_index) {
+                    self.changed.push(job.key());
+                }
+                if is_purged {
+                    let mut fields = Map::new();
+                    fields.insert("Stop".into(), true.into());
+                    self.specs.add_stub(job, fields, state)?;
+                }
+                self.specs.add(job, &versions, allocs_of(self.allocs, job), state)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Adds every listed job to `state`, and notes in `lists` which jobs have changed and which were not read.
 pub(super) fn add(
     plan: &ReadPlan<'_>,
     lists: &mut JobLists,
@@ -100,7 +145,6 @@ pub(super) fn add(
     for alloc in &lists.allocs {
         allocs.entry(alloc.job()).or_default().push(alloc);
     }
-    let allocs_of = |job: &ListedJob| allocs.get(&job.key()).map_or(&[][..], Vec::as_slice);
     let skipped = older_finished_runs(plan, &lists.jobs, &allocs);
     let (detailed, stubs): (Vec<_>, Vec<_>) = lists.jobs.iter().partition(|job| {
         plan.purpose.needs_specifications()
@@ -110,55 +154,41 @@ pub(super) fn add(
     for job in lists.jobs.iter().filter(|job| job.job_summary.is_object()) {
         state.add(TableName::JobSummaries, &job.job_summary)?;
     }
-    let mut specs = JobSpecs { dependencies: plan.may_widen().then(ReadDependencies::default), ..JobSpecs::default() };
-    let mut changed = Vec::new();
-    let mut unread: BTreeSet<_> = detailed.iter().map(|job| job.key()).collect();
-    let mut read_all = |jobs: &[&ListedRow<ListedJob>], specs: &mut JobSpecs| {
-        for (batch, done) in jobs.chunks(BATCH).zip((0..).step_by(BATCH)) {
-            let read = |job: &&ListedRow<ListedJob>| plan.tolerate(read_versions(plan, job));
-            for (job, versions) in batch.iter().zip(plan.api.each_of_more("jobs", batch, done..jobs.len(), read)?) {
-                let Some(versions) = versions else { continue };
-                unread.remove(&job.key());
-                if versions.is_empty() || versions.iter().any(|own| own.job_modify_index > job.job_modify_index) {
-                    changed.push(job.key());
-                }
-                if versions.is_empty() {
-                    specs.add_stub(job, [("Stop".into(), true.into())].into_iter().collect::<Map<_, _>>(), state)?;
-                }
-                specs.add(job, &versions, allocs_of(job), state)?;
-            }
-        }
-        Ok::<_, LiveError>(())
+    let mut reader = VersionReader {
+        plan,
+        allocs: &allocs,
+        specs: JobSpecs { dependencies: plan.may_widen().then(ReadDependencies::default), ..JobSpecs::default() },
+        changed: Vec::new(),
+        unread: detailed.iter().map(|job| job.key()).collect(),
     };
     if let Some(root) = plan.scope.widened_root() {
         let mut choice = JobChoice { plan, lists, now, root, chosen: BTreeSet::new() };
         loop {
-            let next = choice.next(&specs)?;
+            let next = choice.next(&reader.specs)?;
             if next.is_empty() {
                 break;
             }
-            read_all(
-                &detailed.iter().copied().filter(|job| next.contains(&job.key())).collect::<Vec<_>>(),
-                &mut specs,
-            )?;
+            let jobs: Vec<_> = detailed.iter().copied().filter(|job| next.contains(&job.key())).collect();
+            reader.read(&jobs, state)?;
         }
     } else {
-        read_all(&detailed, &mut specs)?;
+        reader.read(&detailed, state)?;
     }
+    let VersionReader { specs, changed, unread, .. } = reader;
+
     for job in &stubs {
-        let more = if skipped.contains(&job.key()) { fields_of_finished_run(job, allocs_of(job)) } else { Map::new() };
-        specs.add_stub(job, more, state)?;
+        let fields = if skipped.contains(&job.key()) {
+            fields_of_finished_run(job, allocs_of(&allocs, job))
+        } else {
+            Map::new()
+        };
+        specs.add_stub(job, fields, state)?;
     }
     for job in detailed.iter().filter(|job| unread.contains(&job.key())) {
-        let mut groups = HashSet::new();
-        let newest = allocs_of(job).iter().filter(|alloc| alloc.is_live() && groups.insert(&alloc.task_group));
-        specs.add_stub(
-            job,
-            GroupOutline::job_fields(&newest.filter_map(|alloc| alloc.outline()).collect::<Vec<_>>()),
-            state,
-        )?;
+        specs.add_stub(job, fields_of_unread_job(allocs_of(&allocs, job)), state)?;
     }
-    // A diagnosis does not judge a job without its allocations, so the stubs need no mark there.
+
+    // A diagnosis does not judge a job without its allocations, so its coverage need not mention stubs.
     let has_stubs = !stubs.is_empty() && *plan.purpose != LivePurpose::Diagnosis;
     lists.changed.extend(changed);
     lists.unread = unread;
@@ -179,12 +209,13 @@ pub(super) fn add(
     Ok(specs)
 }
 
-/// Reads what will be needed after the lists of the named job, so that the answers are kept by then.
+/// Fills the cache with the answers that will be needed once the lists of the named job have been read.
 pub(super) fn read_ahead(plan: &ReadPlan<'_>, job: &ListedJob) {
     // A request that fails here is sent again, and reported, when its answer is needed.
     let is_read = plan.access.details.covers(&job.namespace) && read_versions(plan, job).is_ok();
     let mut groups = job.job_summary["Summary"].as_object().into_iter().flat_map(Map::values);
     if is_read && groups.any(|counts| counts["Failed"] != 0 || counts["Starting"] != 0) {
+        // The result is not needed yet, but the request for it is cached.
         plan.scope.is_cluster_small(plan.api);
     }
 }
@@ -192,7 +223,7 @@ pub(super) fn read_ahead(plan: &ReadPlan<'_>, job: &ListedJob) {
 /// Returns no versions if the job has been purged since it was listed.
 fn read_versions(plan: &ReadPlan<'_>, job: &ListedJob) -> Result<Vec<ListedRow<VersionFields>>, LiveError> {
     let path = ApiPath::of("job", &job.id, "/versions").in_namespace(&*job.namespace);
-    let answer = unless(plan.get_once::<JobVersions>(&path, job.modify_index), LiveError::is_missing)?;
+    let answer = none_if(plan.get_cached::<JobVersions>(&path, job.modify_index), LiveError::is_missing)?;
     let mut versions = answer.map(|answer| answer.versions).unwrap_or_default();
     // Jobs whose names differ only in case share their versions.
     versions.retain(|version| version.id == job.id && version.create_index == job.create_index);
@@ -200,17 +231,21 @@ fn read_versions(plan: &ReadPlan<'_>, job: &ListedJob) -> Result<Vec<ListedRow<V
 }
 
 impl JobSpecs {
+    /// Adds a job from its row in the list, with `extra_fields` that the list lacks.
     fn add_stub(
         &self,
         job: &ListedRow<ListedJob>,
-        mut more: Map<String, Value>,
+        mut extra_fields: Map<String, Value>,
         state: &mut AnsweredState,
     ) -> Result<(), LiveError> {
         // Suggested commands take their region from any job.
-        more.extend(self.region.as_deref().map(|region| ("Region".to_owned(), region.into())));
-        Ok(state.add_job_stub(serde_json::from_str(job.text())?, more)?)
+        if let Some(region) = &self.region {
+            extra_fields.insert("Region".to_owned(), region.as_str().into());
+        }
+        Ok(state.add_job_stub(serde_json::from_str(job.text())?, extra_fields)?)
     }
 
+    /// Adds a job with its versions, and keeps what other tables need from them.
     fn add(
         &mut self,
         job: &ListedJob,
@@ -221,7 +256,8 @@ impl JobSpecs {
         let in_use = self.in_use.entry(job.key()).or_default();
         // A version that is newer than the list would seem to have no evaluation and no deployment.
         let listed = versions.iter().filter(|version| version.job_modify_index <= job.job_modify_index);
-        let newest = listed.max_by_key(|own| own.version).or(versions.iter().min_by_key(|own| own.version));
+        let newest =
+            listed.max_by_key(|version| version.version).or(versions.iter().min_by_key(|version| version.version));
         let Some(newest) = newest else { return Ok(()) };
         self.region.get_or_insert_with(|| newest.region.clone());
         for version in versions {
@@ -241,13 +277,16 @@ impl JobSpecs {
         row.insert("ModifyIndex".into(), job.modify_index.max(newest.job_modify_index).into());
         let row = Value::Object(row);
         state.add(TableName::Jobs, &row)?;
-        self.csi.extend(CsiUse::of(&row).map(|csi| (job.key(), csi)));
+        if let Some(csi) = CsiUse::of(&row) {
+            self.csi.insert(job.key(), csi);
+        }
         if let Some(dependencies) = &mut self.dependencies {
             dependencies.add(job.key(), JobModel::of(&Row::from(row.clone())));
-            for other in
-                versions.iter().filter(|own| own.version != newest.version && in_use.contains_key(&own.version))
+            for version_in_use in versions
+                .iter()
+                .filter(|version| version.version != newest.version && in_use.contains_key(&version.version))
             {
-                let spec: Value = serde_json::from_str(other.text())?;
+                let spec: Value = serde_json::from_str(version_in_use.text())?;
                 dependencies.add_needs(job.key(), JobModel::of(&Row::from(spec)));
             }
         }
@@ -258,6 +297,7 @@ impl JobSpecs {
     }
 }
 
+/// Returns the successful runs that a diagnosis does not read, because their parent has newer ones.
 fn older_finished_runs(
     plan: &ReadPlan<'_>,
     jobs: &[ListedRow<ListedJob>],
@@ -278,7 +318,22 @@ fn older_finished_runs(
     by_parent.flat_map(|runs| runs.iter().skip(FINISHED_RUNS)).map(|job| job.key()).collect()
 }
 
-/// Returns what the record of health needs to know of a run that has succeeded, beyond its stub.
+/// Describes the groups of a job whose versions were not read, from the newest live allocation of each group.
+fn fields_of_unread_job(allocs: &[&ListedRow<ListedAlloc>]) -> Map<String, Value> {
+    let mut groups = HashSet::new();
+    let mut outlines = Vec::new();
+    for alloc in allocs {
+        if alloc.is_live()
+            && groups.insert(&alloc.task_group)
+            && let Some(outline) = alloc.outline()
+        {
+            outlines.push(outline);
+        }
+    }
+    GroupOutline::job_fields(&outlines)
+}
+
+/// Returns the fields that a diagnosis needs of a successful run, and that its stub lacks.
 fn fields_of_finished_run(job: &ListedJob, allocs: &[&ListedRow<ListedAlloc>]) -> Map<String, Value> {
     let names = job.job_summary["Summary"].as_object().into_iter().flat_map(Map::keys);
     let groups = names.map(|name| {
@@ -286,7 +341,8 @@ fn fields_of_finished_run(job: &ListedJob, allocs: &[&ListedRow<ListedAlloc>]) -
             allocs.iter().filter(|alloc| alloc.task_group == *name).map(|alloc| &alloc.name).collect();
         json!({"Name": name, "Count": slots.len().max(1)})
     });
-    let mut fields: Map<_, _> = [("TaskGroups".to_owned(), groups.collect())].into_iter().collect();
+    let mut fields = Map::new();
+    fields.insert("TaskGroups".to_owned(), groups.collect());
     if ChildId::with_parent(&job.id, &job.parent_id).is_some_and(|child| child.kind == LaunchKind::Dispatch) {
         fields.extend([("Dispatched".to_owned(), true.into()), ("ParameterizedJob".to_owned(), json!({}))]);
     }

@@ -1,7 +1,7 @@
 //! Infers the last launch of each periodic job, which no endpoint gives.
 //!
-//! The ID of a child has the time of its launch. But garbage collection removes children, so the newest one that is left
-//! counts only if there is no sign of a later one. Otherwise the launch stays unknown.
+//! The ID of a child has the time of its launch. But garbage collection removes children, so the newest one that is
+//! left counts only if there is no sign of a later one. Otherwise the launch stays unknown.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -26,7 +26,7 @@ pub(super) fn add(
     now: Timestamp,
     state: &mut AnsweredState,
 ) -> Result<(), LiveError> {
-    // The rows are not Nomad's own, so `state` does not print them.
+    // The rows are inferred, so only a diagnosis gets them, and `raftscope state` does not print them.
     if *plan.purpose != LivePurpose::Diagnosis {
         return Ok(());
     }
@@ -48,7 +48,10 @@ pub(super) fn add(
                 let row = json!({"ID": job.id, "Namespace": job.namespace, "Launch": time.to_string()});
                 state.add(TableName::PeriodicLaunches, &row)?;
             }
-            None => unknown.extend((!job.stop).then(|| job.key())),
+            None if job.stop => {}
+            None => {
+                unknown.insert(job.key());
+            }
         }
     }
     let mut coverage = plan.coverage_of(&plan.access.details, lists);
@@ -81,14 +84,17 @@ fn last_launch(
     let next = spec.periodic().launches_after(launched).next();
     let has_blocked_others = spec.periodic().prohibits_overlap();
     // A child that was still there when the next one was due can have outlived that one.
-    let ended = last_change(newest)
-        .filter(|_| newest.status() == JobStatus::Dead)
-        .and_then(|at| Timestamp::from_nanosecond(at.into()).ok());
-    let ended = ended.unwrap_or(now);
+    let mut ended = now;
+    if newest.status() == JobStatus::Dead
+        && let Some(nanos) = last_change(newest)
+    {
+        ended = Timestamp::from_nanosecond(nanos.into()).unwrap_or(now);
+    }
+    let ended_before_next = next.is_some_and(|next| next > ended);
     // Each launch and each end of a child changes the summary of its parent.
     let last_seen = children.iter().map(|child| child.modify_index).max()?;
     let is_last_change_seen = job.job_summary["ModifyIndex"].as_u64()? <= last_seen.max(job.modify_index);
     // Until the next launch is due, there cannot have been another.
     let is_not_due = next.is_none_or(|next| next > now);
-    (is_not_due || (is_last_change_seen && (has_blocked_others || next > Some(ended)))).then_some(launched)
+    (is_not_due || (is_last_change_seen && (has_blocked_others || ended_before_next))).then_some(launched)
 }

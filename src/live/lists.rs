@@ -1,7 +1,8 @@
-//! Reads the lists of jobs and of their rows, in an order in which changes between the requests do no harm.
+//! Reads the lists of jobs, evaluations, deployments and allocations, in an order in which changes between the requests
+//! do no harm.
 //!
-//! A row is read before the rows that it refers to, so that those are not missing. The jobs are read before and after the
-//! allocations, and a summary is compared with the allocations only if it stayed the same.
+//! A row is read before the rows that it refers to, so that those are not missing. The jobs are read before and after
+//! the allocations, and a summary is compared with the allocations only if it stayed the same.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -30,9 +31,9 @@ use crate::types::JobKey;
 const FEW_JOBS: usize = 8;
 
 /// The evaluations of at most this many jobs are read a second time.
-const MOST_RENEWED: usize = 50;
+const MAX_RENEWED: usize = 50;
 
-/// How often the rows of a named job are read, if it keeps changing meanwhile.
+/// The rows of a named job are read at most this many times if it keeps changing.
 const ATTEMPTS: usize = 3;
 
 /// Until an allocation has this age, it needs no explanation for not working yet.
@@ -182,7 +183,7 @@ impl ListedAlloc {
         self.deployment_status.as_ref()?.healthy
     }
 
-    /// Returns true unless the allocation has simply run or ended.
+    /// Returns true if the allocation has had a failure, or is neither running as desired nor complete.
     pub fn shows_issue(&self) -> bool {
         !(self.is_running() || self.client_status == ClientStatus::Complete) || self.has_had_failure()
     }
@@ -255,7 +256,7 @@ pub(super) struct JobLists {
 }
 
 impl JobLists {
-    /// `jobs` is a list that has just been read, and has all jobs of the scope.
+    /// Reads all lists. If the caller has just read a list with all jobs of the scope, it passes that as `jobs`.
     pub fn read(plan: &ReadPlan<'_>, mut jobs: Option<Vec<ListedRow<ListedJob>>>) -> Result<Self, LiveError> {
         for _ in 1..ATTEMPTS {
             let lists = JobLists::read_once(plan, jobs.take())?;
@@ -278,7 +279,7 @@ impl JobLists {
             let (services, read) = together(|| plan.services(), || lists.read_up_to_allocs(plan, jobs));
             lists.services = read.and(services)?;
         } else {
-            // All services take so long that many jobs would change between the lists.
+            // Reading all services takes so long that many jobs would change if it came between the other lists.
             lists.services = plan.services()?;
             lists.read_up_to_allocs(plan, jobs)?;
         }
@@ -288,9 +289,9 @@ impl JobLists {
             if let Some(later) = plan.tolerate(plan.jobs())? {
                 lists.compare_with(&later);
             } else {
-                let known: BTreeSet<_> = lists.jobs.iter().map(|job| job.key()).collect();
-                lists.retain_rows(|job| known.contains(&job));
-                lists.changed = known;
+                let listed: BTreeSet<_> = lists.jobs.iter().map(|job| job.key()).collect();
+                lists.retain_rows(|job| listed.contains(&job));
+                lists.changed = listed;
             }
             lists.renew_outdated_evals(plan)?;
         }
@@ -317,12 +318,14 @@ impl JobLists {
         table: TableName,
     ) -> Result<Vec<ListedRow<T>>, LiveError> {
         let answer = plan.rows_of(&self.jobs, table);
-        // The named job's own lists say more than a wider reading with a gap.
+        // If a wider reading fails, the caller falls back to the named job's lists, which is better than a gap.
         if plan.scope.widened_root().is_some() {
             return answer;
         }
         let rows = plan.tolerate(answer)?;
-        self.failed.extend(rows.is_none().then_some(table));
+        if rows.is_none() {
+            self.failed.push(table);
+        }
         Ok(rows.unwrap_or_default())
     }
 
@@ -333,27 +336,31 @@ impl JobLists {
         self.services.rows.retain(|service| keep(service.job()));
     }
 
+    /// Compares the jobs with a `later` list of them, to find those that changed while their rows were read.
     fn compare_with(&mut self, later: &[ListedRow<ListedJob>]) {
         let mut later: HashMap<_, _> = later.iter().map(|job| (job.key(), job)).collect();
-        let has_changed = |job: &&ListedRow<ListedJob>| {
-            let later = later.remove(&job.key());
-            later.is_none_or(|later| {
-                later.job_summary != job.job_summary || later.job_modify_index != job.job_modify_index
-            })
-        };
-        self.changed = self.jobs.iter().filter(has_changed).map(|job| job.key()).collect();
+        self.changed.clear();
+        for job in &self.jobs {
+            let is_same = later.remove(&job.key()).is_some_and(|later_job| {
+                later_job.job_summary == job.job_summary && later_job.job_modify_index == job.job_modify_index
+            });
+            if !is_same {
+                self.changed.insert(job.key());
+            }
+        }
         // The remaining jobs are new, and their rows would look like those of a purged job.
         self.retain_rows(|job| !later.contains_key(&job));
     }
 
-    /// An evaluation that has placed an allocation since it was read would say that there is no room for that one.
+    /// Reads a job's evaluations again if one has placed an allocation since it was read. The old row would still say
+    /// that there is no room for that allocation.
     fn renew_outdated_evals(&mut self, plan: &ReadPlan<'_>) -> Result<(), LiveError> {
         let unfinished =
             self.evals.iter().filter(|eval| eval.status == EvalStatus::Blocked || eval.status == EvalStatus::Pending);
         let unfinished: HashSet<&str> = unfinished.map(|eval| &*eval.id).collect();
         let placed = self.allocs.iter().filter(|alloc| unfinished.contains(&*alloc.eval_id)).map(|alloc| alloc.job());
         let jobs: BTreeSet<_> = placed.filter(|job| self.changed.contains(job)).collect();
-        let jobs: Vec<_> = jobs.into_iter().take(MOST_RENEWED).collect();
+        let jobs: Vec<_> = jobs.into_iter().take(MAX_RENEWED).collect();
         let read = |job: &JobKey| plan.tolerate(plan.api.list("evaluations", &path_of_rows(job, "/evaluations")));
         for (job, evals) in jobs.iter().zip(plan.api.each("evaluations", &jobs, read)?) {
             if let Some(evals) = evals {
@@ -382,14 +389,17 @@ impl JobLists {
 
     /// Returns true if a parent's count of live runs differs from the list. The repair for that affects every job.
     pub fn show_wrong_child_count(&self) -> bool {
-        self.jobs.iter().filter(|job| job.is_parent()).any(|parent| {
-            [("/Children/Pending", JobStatus::Pending), ("/Children/Running", JobStatus::Running)].into_iter().any(
-                |(field, status)| {
-                    let listed = self.jobs.iter().filter(|job| job.parent_id == parent.id && job.status() == status);
-                    parent.job_summary.pointer(field).is_some_and(|count| *count != listed.count())
-                },
-            )
-        })
+        for parent in self.jobs.iter().filter(|job| job.is_parent()) {
+            for (field, status) in
+                [("/Children/Pending", JobStatus::Pending), ("/Children/Running", JobStatus::Running)]
+            {
+                let listed = self.jobs.iter().filter(|job| job.parent_id == parent.id && job.status() == status);
+                if parent.job_summary.pointer(field).is_some_and(|count| *count != listed.count()) {
+                    return true;
+                }
+            }
+        }
+        false
     }
 
     /// Returns true if a batch job waits for an evaluation in a pool that can have a queue. The built-in pools cannot.
@@ -404,38 +414,40 @@ impl JobLists {
         self.jobs.iter().any(|job| job.kind.is_on_every_node())
     }
 
-    /// Unlike [`Self::show_issues`], this ignores failures that are long over, and a deployment that is going well.
+    /// Returns true if something fails now. Unlike [`Self::show_issues`], this ignores failures that are long over, and
+    /// a deployment that is going well.
     pub fn show_present_failure(&self, now: Timestamp) -> bool {
         let age = |nanos| now.as_duration().saturating_sub(SignedDuration::from_nanos(nanos));
-        let newest = self.deployments.iter().max_by_key(|deployment| deployment.create_index);
+        let newest_deployment = self.deployments.iter().max_by_key(|deployment| deployment.create_index);
         let is_last =
             |alloc: &ListedAlloc| alloc.desired_status == DesiredStatus::Run && alloc.next_allocation.is_empty();
-        let taken: HashSet<_> =
+        let names_in_use: HashSet<_> =
             self.allocs.iter().filter(|alloc| is_last(alloc) || alloc.is_running()).map(|alloc| &alloc.name).collect();
         let fails = |alloc: &ListedAlloc| {
             // An allocation that has outlived its replacement keeps the link, but no other has taken over its name.
             // Nomad never replaces a disconnected allocation of a system job.
             let is_kept = alloc.desired_status == DesiredStatus::Run
                 && !is_on_every_node(&alloc.job_type)
-                && !taken.contains(&alloc.name);
+                && !names_in_use.contains(&alloc.name);
             let is_wanted = is_last(alloc) || alloc.is_running() || is_kept;
-            let is_awaited = newest.is_some_and(|last| last.is_active() && last.job_version == alloc.job_version);
-            let works = alloc.has_succeeded() || (alloc.is_running() && alloc.is_healthy().unwrap_or(!is_awaited));
+            let needs_health =
+                newest_deployment.is_some_and(|last| last.is_active() && last.job_version == alloc.job_version);
+            let works = alloc.has_succeeded() || (alloc.is_running() && alloc.is_healthy().unwrap_or(!needs_health));
             (alloc.has_had_failure() && age(alloc.modify_time) < RECENT_CHANGE)
                 || (is_wanted && !works && age(alloc.create_time) > TIME_TO_START)
         };
-        newest.is_some_and(|last| last.status == DeploymentStatus::Failed)
+        newest_deployment.is_some_and(|last| last.status == DeploymentStatus::Failed)
             || self.allocs.iter().any(|alloc| fails(alloc))
     }
 
     pub fn show_issues(&self) -> bool {
-        let newest = self.deployments.iter().max_by_key(|deployment| deployment.create_index);
+        let newest_deployment = self.deployments.iter().max_by_key(|deployment| deployment.create_index);
         self.allocs.iter().any(|alloc| alloc.shows_issue())
-            || newest.is_some_and(|last| last.status != DeploymentStatus::Successful)
+            || newest_deployment.is_some_and(|last| last.status != DeploymentStatus::Successful)
     }
 }
 
-/// `all` includes the rows of a purged job that had the same name.
+/// Returns the path of a job's list. The parameter `all` includes the rows of a purged job that had the same name.
 fn path_of_rows(job: &JobKey, suffix: &'static str) -> ApiPath {
     ApiPath::of("job", &job.id, suffix).in_namespace(&*job.namespace).with("all", "true")
 }
@@ -461,7 +473,7 @@ impl ReadPlan<'_> {
         jobs
     }
 
-    /// `table` is that of the evaluations, the deployments or the allocations.
+    /// Reads the evaluations, the deployments or the allocations, as `table` says.
     fn rows_of<T: DeserializeOwned + OfJob + Send>(
         &self,
         jobs: &[ListedRow<ListedJob>],

@@ -1,9 +1,9 @@
-//! Reads a running cluster through Nomad's API, and makes partial evidence of the answers.
+//! Reads a running cluster through Nomad's API, and turns the answers into partial evidence.
 //!
-//! The lists come first, and details only where they can change the answer. Each table then gets a coverage, which says
-//! what the token could read and what was asked for. Everything after that works as it does for a printed state.
+//! The lists come first, and details only where they can change the answer. Each table then gets a *coverage*, which
+//! says what the token could read and what was asked for. Everything after that works as it does for a printed state.
 //!
-//! - `api.rs` sends the requests, `traffic.rs` paces them, `retries.rs` repeats them, and `failure.rs` says why one failed.
+//! - `api.rs` sends the requests, `traffic.rs` paces them, `retries.rs` repeats them, and `failure.rs` has the errors.
 //! - `rights.rs` learns what the token may read, `names.rs` what a name means, and `servers.rs` what is out of reach.
 //! - `scope.rs` decides which lists the question needs, and `choice.rs` which jobs, with the help of `dependencies.rs`.
 //! - `lists.rs` reads the lists of jobs and of their rows. `jobs.rs`, `launches.rs`, `services.rs` and `allocs.rs` add
@@ -11,7 +11,7 @@
 //! - `checks.rs` reads the results of health checks, and `output/` quotes what failing tasks have printed. Both ask
 //!   the clients through `clients.rs`. `consul.rs` adds the checks that Consul runs.
 //! - `owners.rs` finds the job behind an ID, and `submissions.rs` reads the files of jobs.
-//! - `wait.rs` reads one job until the gate has a verdict on its deploy, which `receipt.rs` can identify.
+//! - `wait.rs` polls one job until its deploy has succeeded or failed. `receipt.rs` can identify that deploy.
 
 mod allocs;
 mod api;
@@ -72,7 +72,7 @@ use traffic::{locked, together};
 pub use wait::{DeployRequest, JudgedDeploy, wait_for_deploy};
 
 /// Only this many failed requests get a warning of their own.
-const MOST_WARNINGS: usize = 5;
+const MAX_WARNINGS: usize = 5;
 
 /// What the rows are read for, which decides how many details are needed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -143,7 +143,7 @@ struct ReadPlan<'p> {
     rights: &'p TokenRights,
     scope: ReadScope,
     access: JobAccess,
-    /// The errors of the requests that the diagnosis does without.
+    /// The errors of the failed requests that the diagnosis can do without.
     failures: &'p Mutex<BTreeSet<String>>,
 }
 
@@ -156,7 +156,7 @@ struct Reading {
     scope_in_words: String,
     scope: ReadScope,
     /// The jobs that fail a health check.
-    unsound: BTreeSet<JobKey>,
+    failing_checks: BTreeSet<JobKey>,
 }
 
 /// Reads the cluster that the environment names, as the `nomad` command would find it.
@@ -174,10 +174,10 @@ fn read_in_mode(
     api: NomadApi,
     mut notes: impl Notes,
 ) -> Result<(Evidence, LiveCluster), Error> {
-    let asked = request.namespace.map(str::to_owned).or_else(|| variable("NOMAD_NAMESPACE"));
-    let asked = asked.filter(|namespace| namespace != "*");
-    let name = request.name.map(|text| TypedName { text, namespace: asked.as_deref() });
-    let Opening { first, rights, mut named, regions } = Opening::read(&api, name, mode)?;
+    let asked_namespace = request.namespace.map(str::to_owned).or_else(|| variable("NOMAD_NAMESPACE"));
+    let asked_namespace = asked_namespace.filter(|namespace| namespace != "*");
+    let name = request.name.map(|text| TypedName { text, namespace: asked_namespace.as_deref() });
+    let InitialAnswers { first, rights, mut named, regions } = InitialAnswers::read(&api, name, mode)?;
     let failures = &Mutex::new(rights.warning.clone().into_iter().collect::<BTreeSet<_>>());
     let mut regions = regions.unwrap_or_else(|error| {
         locked(failures).insert(format!("the cluster may have other regions, which were not read: {error}"));
@@ -197,33 +197,29 @@ fn read_in_mode(
     {
         named = name.among_unlisted(&plan)?;
     }
-    let scope = ReadScope::find(&api, &rights, request.name, &named, asked.clone())?;
-    if let (ReadMode::Polling, Some(name), None) = (mode, request.name, &scope.job) {
-        let (doubt, advice) = if rights.sees_all_namespaces() {
-            ("", "")
-        } else {
-            (" that the token may read", ", and check that the token's policy has its namespace")
-        };
-        let place = scope.namespace.map(|namespace| format!(" in the namespace {namespace}")).unwrap_or_default();
-        let name = name.strip_prefix("job:").unwrap_or(name);
-        let regions = servers::regions(&api).ok().flatten();
-        let regions = regions.map(|all| format!("; {}", regions_in_words(&all))).unwrap_or_default();
-        return Err(Error::Usage(format!(
-            "the cluster has no job `{name}`{place}{doubt}; give the whole ID of one{advice}; if it was a batch job \
-             that has ended, garbage collection may have removed it{regions}"
-        )));
+    let scope = ReadScope::find(&api, &rights, request.name, &named, asked_namespace.clone())?;
+    if mode == ReadMode::Polling
+        && scope.job.is_none()
+        && let Some(name) = request.name
+    {
+        return Err(missing_job_error(name, &scope, &rights, &api));
     }
-    if let Some((job, namespace)) = scope.job.as_ref().zip(request.namespace)
-        && ![&*job.namespace, "*"].contains(&namespace)
+    if let Some(job) = &scope.job
+        && let Some(namespace) = request.namespace
+        && namespace != "*"
+        && *job.namespace != *namespace
     {
         return Err(Error::Usage(format!("the job {job} is not in the namespace `{namespace}`")));
     }
     plan = plan.with_scope(scope)?;
-    if let (Some(name), None) = (request.name, &plan.scope.job) {
+    // The name is not the whole ID of a job, but it may be the beginning of one.
+    if plan.scope.job.is_none()
+        && let Some(name) = request.name
+    {
         match plan.meaning_of(name) {
             NameMeaning::Job(job) => {
                 named = TypedName { text: &job.to_string(), namespace: None }.among_listed(&api, &rights.namespaces)?;
-                plan = plan.with_scope(ReadScope::find(&api, &rights, request.name, &named, asked)?)?;
+                plan = plan.with_scope(ReadScope::find(&api, &rights, request.name, &named, asked_namespace)?)?;
             }
             NameMeaning::Nothing(error) => {
                 api.report(LiveProgress::Done);
@@ -246,8 +242,10 @@ fn read_in_mode(
     if let Some(stale) = state.coverage.stale {
         notes.warn(stale_read_in_words(stale));
     }
-    if let Some(regions) = &mut regions {
-        regions.read = regions.read.take().or(specs.region);
+    if let Some(regions) = &mut regions
+        && regions.read.is_none()
+    {
+        regions.read = specs.region;
     }
     let other_regions = regions.as_ref().map(regions_in_words);
     let origin = format!("{scope_in_words} from {}", api.address());
@@ -262,30 +260,48 @@ fn read_in_mode(
     Ok((evidence, LiveCluster { api, job, namespace, checks: Arc::new(checks), origin, other_regions, asked_id: None }))
 }
 
-/// What is known before the scope has been chosen.
-struct Opening {
+fn missing_job_error(name: &str, scope: &ReadScope, rights: &TokenRights, api: &NomadApi) -> Error {
+    let (doubt, advice) = if rights.sees_all_namespaces() {
+        ("", "")
+    } else {
+        (" that the token may read", ", and check that the token's policy has its namespace")
+    };
+    let in_namespace =
+        scope.namespace.as_ref().map(|namespace| format!(" in the namespace {namespace}")).unwrap_or_default();
+    let name = name.strip_prefix("job:").unwrap_or(name);
+    let regions = servers::regions(api).ok().flatten();
+    let regions = regions.map(|all| format!("; {}", regions_in_words(&all))).unwrap_or_default();
+    Error::Usage(format!(
+        "the cluster has no job `{name}`{in_namespace}{doubt}; give the whole ID of one{advice}; if it was a batch job \
+         that has ended, garbage collection may have removed it{regions}"
+    ))
+}
+
+/// The answers to the first requests, from which the scope is chosen.
+struct InitialAnswers {
     first: FirstAnswer,
     rights: TokenRights,
     named: NamedJobs,
     regions: Result<Option<FederatedRegions>, LiveError>,
 }
 
-impl Opening {
+impl InitialAnswers {
     fn read(api: &NomadApi, name: Option<TypedName<'_>>, mode: ReadMode) -> Result<Self, LiveError> {
         let is_once = mode == ReadMode::Once;
         let look_up = || {
-            let first =
-                api.greet().map_err(|error| if is_once { servers::explain_denial(api, error) } else { error })?;
+            let first = api
+                .first_request()
+                .map_err(|error| if is_once { servers::explain_denial(api, error) } else { error })?;
             let namespaces: BTreeSet<_> = first.namespaces.iter().map(|namespace| namespace.name.clone()).collect();
             let named = name.map(|name| name.among_listed(api, &namespaces)).transpose()?;
             Ok::<_, LiveError>((first, namespaces, named.unwrap_or_default()))
         };
         let regions = || if is_once { servers::regions(api) } else { Ok(None) };
-        let (found, (rights, regions)) = together(look_up, || together(|| TokenRights::read(api), regions));
-        let (first, namespaces, named) = found?;
+        let (looked_up, (rights, regions)) = together(look_up, || together(|| TokenRights::read(api), regions));
+        let (first, namespaces, named) = looked_up?;
         let mut rights = rights?;
         rights.namespaces = namespaces;
-        Ok(Opening { first, rights, named, regions })
+        Ok(InitialAnswers { first, rights, named, regions })
     }
 }
 
@@ -305,10 +321,11 @@ impl ReadPlan<'_> {
         self.is_tolerant() && self.scope.job.is_some() && !self.scope.is_unlisted
     }
 
-    /// Reads an object that a wider or later reading would ask for again. `revision` is its index in a list, or 0.
-    fn get_once<T: DeserializeOwned>(&self, path: &ApiPath, revision: u64) -> Result<T, LiveError> {
+    /// Reads an object, and caches it if a wider or later reading may ask again. `revision` is its index in a list, or
+    /// 0.
+    fn get_cached<T: DeserializeOwned>(&self, path: &ApiPath, revision: u64) -> Result<T, LiveError> {
         if self.may_widen() || self.mode == ReadMode::Polling {
-            self.api.keeping(path, revision, || self.api.get(path))
+            self.api.cached(path, revision, || self.api.get(path))
         } else {
             self.api.get(path)
         }
@@ -316,13 +333,14 @@ impl ReadPlan<'_> {
 
     /// Reads the scope, and widens it for as long as other jobs can explain the issues of a named one.
     fn read(&self, named: NamedJobs, first: &FirstAnswer) -> Result<Reading, LiveError> {
+        // The list in which a job without a parent was found has its whole family, and need not be read again.
         let has_family = self.scope.job.is_some() && self.scope.job == self.scope.root;
-        let known = has_family.then_some(named.answer);
+        let listed_jobs = has_family.then_some(named.answer);
         if !self.may_widen() {
-            return self.clone().read_details(JobLists::read(self, known)?, first);
+            return self.clone().read_details(JobLists::read(self, listed_jobs)?, first);
         }
         let (lists, ()) = together(
-            || JobLists::read(self, known),
+            || JobLists::read(self, listed_jobs),
             || {
                 for job in &named.jobs {
                     jobs::read_ahead(self, job);
@@ -336,8 +354,8 @@ impl ReadPlan<'_> {
             Some(reading) => reading,
             None => self.clone().read_details(lists, first)?,
         };
-        while (lists_show_failure || !reading.unsound.is_empty())
-            && let Some(scope) = reading.scope.widened_for_dependencies(&reading.specs, &reading.unsound)
+        while (lists_show_failure || !reading.failing_checks.is_empty())
+            && let Some(scope) = reading.scope.widened_for_dependencies(&reading.specs, &reading.failing_checks)
             && let Some(wider) = self.read_wider(scope, first)
         {
             reading = wider;
@@ -345,6 +363,7 @@ impl ReadPlan<'_> {
         Ok(reading)
     }
 
+    /// Reads a wider scope. If that fails, it notes a warning and returns `None`.
     fn read_wider(&self, scope: ReadScope, first: &FirstAnswer) -> Option<Reading> {
         let wider = self.with_scope(scope).and_then(|plan| {
             let lists = JobLists::read(&plan, None)?;
@@ -375,15 +394,19 @@ impl ReadPlan<'_> {
         self.add_listed_rows(&lists, &mut state)?;
         launches::add(&self, &lists, &specs, first.time, &mut state)?;
         warnings.extend(others::add(tables?, &mut state)?);
-        warnings.extend(submissions::add(&self, &specs.submitted, &mut state)?);
-        let is_unsound = |id: &str| checks.of(&Id::new(id)).is_some_and(|own| own.unsound().next().is_some());
-        let unsound = lists.allocs.iter().filter(|alloc| is_unsound(&alloc.id)).map(|alloc| alloc.job()).collect();
+        if let Some(warning) = submissions::add(&self, &specs.submitted, &mut state)? {
+            warnings.push(warning);
+        }
+        let fails_check = |id: &str| checks.of(&Id::new(id)).is_some_and(|results| results.unsound().next().is_some());
+        let failing_checks =
+            lists.allocs.iter().filter(|alloc| fails_check(&alloc.id)).map(|alloc| alloc.job()).collect();
         let scope_in_words = self.scope_in_words();
-        Ok(Reading { state, specs, checks, warnings, scope_in_words, scope: self.scope, unsound })
+        Ok(Reading { state, specs, checks, warnings, scope_in_words, scope: self.scope, failing_checks })
     }
 
-    /// Returns `None` in place of a request that has failed for good, which must not hide what the others show. Nomad
-    /// redirects the request for a job whose ID has two slashes in a row, for example.
+    /// Turns a request that has failed for good into a warning and `None`, if the plan tolerates gaps. One failure must
+    /// not hide what the other requests show. Nomad redirects the request for a job whose ID has two slashes in a row,
+    /// for example.
     fn tolerate<T>(&self, answer: Result<T, LiveError>) -> Result<Option<T>, LiveError> {
         match answer {
             Err(error @ (LiveError::Request(_) | LiveError::GivenUp)) if self.is_tolerant() => {
@@ -396,9 +419,9 @@ impl ReadPlan<'_> {
 
     fn failures_in_words(&self) -> Vec<String> {
         let mut lines: Vec<_> = locked(self.failures).iter().cloned().collect();
-        if lines.len() > MOST_WARNINGS {
-            let more = counted(lines.split_off(MOST_WARNINGS).len(), "further request");
-            lines.push(format!("at least {more} failed"));
+        if lines.len() > MAX_WARNINGS {
+            let further = counted(lines.split_off(MAX_WARNINGS).len(), "further request");
+            lines.push(format!("at least {further} failed"));
         }
         lines
     }
@@ -422,10 +445,14 @@ impl ReadPlan<'_> {
         }
     }
 
-    /// Adds the rows that the lists have whole.
+    /// Adds the evaluations and the deployments, whose lists have the whole rows.
     fn add_listed_rows(&self, lists: &JobLists, state: &mut AnsweredState) -> Result<(), LiveError> {
-        lists.evals.iter().try_for_each(|row| state.add_text(TableName::Evals, row.text()))?;
-        lists.deployments.iter().try_for_each(|row| state.add_text(TableName::Deployments, row.text()))?;
+        for eval in &lists.evals {
+            state.add_text(TableName::Evals, eval.text())?;
+        }
+        for deployment in &lists.deployments {
+            state.add_text(TableName::Deployments, deployment.text())?;
+        }
         for table in [TableName::Evals, TableName::Deployments] {
             if self.purpose.needs(table) && !lists.failed.contains(&table) {
                 state.coverage.set(table, self.coverage_of(&self.access.details, lists));

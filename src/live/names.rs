@@ -1,4 +1,4 @@
-//! Finds out from the lists what a name means, before any details are read.
+//! Resolves the name that the user typed from Nomad's lists, before any details are read.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::ReadPlan;
 use super::api::{ApiPath, ListedRow, NomadApi};
-use super::failure::{LiveError, RequestFailure, unless};
+use super::failure::{LiveError, RequestFailure, none_if};
 use super::lists::ListedJob;
 use super::rights::NamespaceRight;
 use super::traffic::together;
@@ -30,11 +30,11 @@ pub(super) struct TypedName<'n> {
     pub namespace: Option<&'n str>,
 }
 
-/// The jobs that have a name as their whole ID.
+/// The jobs whose whole ID is the typed name.
 #[derive(Default)]
 pub(super) struct NamedJobs {
     pub jobs: Vec<ListedJob>,
-    /// The answer in which they were found. It also has their runs.
+    /// The list in which the jobs were found. It also has their runs.
     pub answer: Vec<ListedRow<ListedJob>>,
     /// The token may read these jobs, but may not list them.
     pub are_unlisted: bool,
@@ -42,18 +42,28 @@ pub(super) struct NamedJobs {
 
 impl<'n> TypedName<'n> {
     /// Returns each ID and namespace that the name can stand for, the likeliest first.
-    fn readings(self, namespaces: &BTreeSet<String>) -> Vec<TypedName<'n>> {
+    fn interpretations(self, namespaces: &BTreeSet<String>) -> Vec<TypedName<'n>> {
         let text = self.text.strip_prefix("job:").unwrap_or(self.text);
-        let qualified = [text.split_once('/'), text.rsplit_once('@').map(|(id, namespace)| (namespace, id))];
-        let qualified = qualified.into_iter().flatten().filter(|(namespace, _)| namespaces.contains(*namespace));
-        let qualified = qualified.map(|(namespace, text)| TypedName { text, namespace: Some(namespace) });
-        qualified.chain([TypedName { text, ..self }]).collect()
+        let mut names = Vec::new();
+        if let Some((namespace, id)) = text.split_once('/')
+            && namespaces.contains(namespace)
+        {
+            names.push(TypedName { text: id, namespace: Some(namespace) });
+        }
+        if let Some((id, namespace)) = text.rsplit_once('@')
+            && namespaces.contains(namespace)
+        {
+            names.push(TypedName { text: id, namespace: Some(namespace) });
+        }
+        names.push(TypedName { text, ..self });
+        names
     }
 
+    /// Looks the name up in the lists of jobs that the token may read.
     pub fn among_listed(self, api: &NomadApi, namespaces: &BTreeSet<String>) -> Result<NamedJobs, LiveError> {
-        for TypedName { text, namespace } in self.readings(namespaces) {
+        for TypedName { text, namespace } in self.interpretations(namespaces) {
             let path = ApiPath::new("jobs").in_namespace(namespace).with("prefix", text);
-            let answer = unless(api.list::<ListedJob>("jobs", &path), LiveError::is_denied)?.unwrap_or_default();
+            let answer = none_if(api.list::<ListedJob>("jobs", &path), LiveError::is_denied)?.unwrap_or_default();
             let jobs: Vec<_> = answer.iter().filter(|job| job.id == text).map(|job| ListedJob::clone(job)).collect();
             if !jobs.is_empty() {
                 return Ok(NamedJobs { jobs, answer, are_unlisted: false });
@@ -66,12 +76,13 @@ impl<'n> TypedName<'n> {
     /// error, because the name could otherwise be taken for another job.
     pub fn among_unlisted(self, plan: &ReadPlan<'_>) -> Result<NamedJobs, LiveError> {
         let ReadPlan { api, rights, .. } = plan;
-        for TypedName { text, namespace } in self.readings(&rights.namespaces) {
-            let places = rights.namespaces.iter().filter(|own| namespace.is_none_or(|asked| asked == *own));
-            let places = places.filter(|own| !rights.has_in(own, NamespaceRight::ListJobs));
-            let keys: Vec<_> = places.map(|own| JobKey::new(&**own, text)).collect();
-            let found = api.each("jobs", &keys, |key| unless(unlisted_job(api, key), LiveError::is_denied))?;
-            let answer: Vec<_> = found.into_iter().flatten().flatten().collect();
+        for TypedName { text, namespace } in self.interpretations(&rights.namespaces) {
+            let candidates =
+                rights.namespaces.iter().filter(|candidate| namespace.is_none_or(|asked| asked == *candidate));
+            let candidates = candidates.filter(|candidate| !rights.has_in(candidate, NamespaceRight::ListJobs));
+            let keys: Vec<_> = candidates.map(|candidate| JobKey::new(&**candidate, text)).collect();
+            let answers = api.each("jobs", &keys, |key| none_if(unlisted_job(api, key), LiveError::is_denied))?;
+            let answer: Vec<_> = answers.into_iter().flatten().flatten().collect();
             if !answer.is_empty() {
                 let jobs = answer.iter().map(|job| ListedJob::clone(job)).collect();
                 return Ok(NamedJobs { jobs, answer, are_unlisted: true });
@@ -85,7 +96,7 @@ impl<'n> TypedName<'n> {
 pub(super) fn unlisted_job(api: &NomadApi, key: &JobKey) -> Result<Option<ListedRow<ListedJob>>, LiveError> {
     let get = |suffix| {
         let path = ApiPath::of("job", &key.id, suffix).in_namespace(&*key.namespace);
-        unless(api.get::<Map<String, Value>>(&path), LiveError::is_missing)
+        none_if(api.get::<Map<String, Value>>(&path), LiveError::is_missing)
     };
     // Only the summary shows that the job exists, because the path of the job `web/versions` has another meaning.
     let (job, summary) = together(|| get(""), || get("/summary"));
@@ -112,10 +123,11 @@ struct RowNames {
 
 /// What the lists say of a name that is not the whole ID of a job.
 pub(super) enum NameMeaning {
-    /// It is the beginning of this job's ID, and fits nothing else as well.
+    /// The name is the beginning of this job's ID, and fits nothing else as well.
     Job(JobKey),
     /// Only the whole state can decide.
     Undecided,
+    /// The name fits nothing, or is ambiguous.
     Nothing(Error),
 }
 
@@ -174,8 +186,8 @@ impl ReadPlan<'_> {
             error.is_denied() || error.is_missing() || matches!(error.failure(), Some(RequestFailure::Empty))
         };
         let (answers, services) = together(
-            || self.api.each("names", &lists, |(_, path)| unless(self.api.list::<RowNames>("names", path), is_hidden)),
-            || unless(self.service_names(), is_hidden),
+            || self.api.each("names", &lists, |(_, path)| none_if(self.api.list::<RowNames>("names", path), is_hidden)),
+            || none_if(self.service_names(), is_hidden),
         );
         let mut names = ClusterNames::default();
         for ((kind, _), rows) in lists.iter().zip(answers?) {

@@ -26,10 +26,13 @@ struct RowOwner {
 /// Returns the only job that has an allocation, an evaluation or a deployment whose ID begins like `text`.
 pub fn job_behind_id(text: &str, namespace: Option<&str>) -> Result<Option<JobKey>, Error> {
     let is_id = text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
-    let Some(prefix) = text.get(..SHORT_ID).filter(|prefix| is_id && !prefix.contains('-')) else { return Ok(None) };
+    let Some(prefix) = text.get(..SHORT_ID) else { return Ok(None) };
+    if !is_id || prefix.contains('-') {
+        return Ok(None);
+    }
     let namespace = namespace.map(str::to_owned).or_else(|| variable("NOMAD_NAMESPACE"));
     let api = NomadApi::from_environment(ReadMode::Once, Box::new(|_| {}))?;
-    api.greet()?;
+    api.first_request()?;
     let lists = api.each("IDs", &["allocations", "evaluations", "deployments"], |list| {
         let path = ApiPath::new(list).in_namespace(namespace.as_deref()).with("prefix", &prefix.to_lowercase());
         Ok(api.list::<RowOwner>(list, &path))
@@ -39,6 +42,9 @@ pub fn job_behind_id(text: &str, namespace: Option<&str>) -> Result<Option<JobKe
     if jobs.len() == 1 {
         return Ok(jobs.pop_first());
     }
-    let failure = lists.into_iter().filter_map(Result::err).find(|error| error.may_pass());
-    failure.map_or(Ok(None), |error| Err(error.into()))
+    // A list that failed only for the moment could have had the job.
+    match lists.into_iter().filter_map(Result::err).find(|error| error.is_temporary()) {
+        Some(error) => Err(error.into()),
+        None => Ok(None),
+    }
 }

@@ -1,4 +1,4 @@
-//! Reads what Nomad answered to the submission of a job.
+//! Reads a *receipt*: a file with Nomad's answer to the submission of a job, which identifies the deploy to wait for.
 
 use std::fs::File;
 use std::io::Read;
@@ -12,7 +12,7 @@ use crate::fsm::id::Id;
 use crate::support::encoding::decode_text;
 use crate::types::Index;
 
-const MOST_BYTES: u64 = 1 << 20;
+const MAX_BYTES: u64 = 1 << 20;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -23,7 +23,7 @@ struct RegisterAnswer {
 
 pub(super) fn read(path: &Path) -> Result<SubmissionReceipt, Error> {
     let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(MOST_BYTES).read_to_end(&mut bytes));
+    let read = File::open(path).and_then(|file| file.take(MAX_BYTES).read_to_end(&mut bytes));
     read.map_err(|error| Error::Usage(format!("cannot read {}: {error}", path.display())))?;
     // The receipt itself is ASCII, so a warning beside it may be in any code page.
     let text = decode_text(&bytes).unwrap_or_else(|| String::from_utf8_lossy(&bytes).into_owned());

@@ -1,5 +1,5 @@
-//! Decides whether a failed request is sent again. All requests of a reading share one budget, so that a cluster in
-//! trouble gets few more of them.
+//! Decides whether a failed request is sent again. All requests of one reading share a budget of retries, so that a
+//! struggling cluster gets little extra load.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,7 @@ const SUCCESSES_PER_RETRY: usize = 4;
 
 /// Nothing more is sent once every request has failed for this long, or once this many have timed out.
 const LONGEST_OUTAGE: Duration = Duration::from_secs(30);
-const MOST_TIMEOUTS: usize = 48;
+const MAX_TIMEOUTS: usize = 48;
 
 const fn millis(count: u64) -> Duration {
     Duration::from_millis(count)
@@ -21,20 +21,21 @@ const fn millis(count: u64) -> Duration {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum RetryPolicy {
-    /// The pauses outlast an election.
+    /// The pauses between attempts add up to more than a leader election takes.
     Patient,
     /// Another reading will follow, or the answer is optional, so only a brief fault is worth waiting for.
     Polling,
-    /// For clients and for Consul. Only a fault on the way to them is retried, and never their silence or their error.
+    /// The request is for a client or for Consul. It is retried only after a fault on the way there, and never after
+    /// their silence or their error.
     Forwarded,
 }
 
 impl RetryPolicy {
     /// Returns the pause before the next attempt, or `None` if there is to be none.
     pub fn pause_after(self, error: &LiveError, retries: usize) -> Option<Duration> {
-        let most = match (self, error.failure()?) {
+        let max_retries = match (self, error.failure()?) {
             // A server has already waited for a leader before it says that there is none.
-            _ if !error.may_pass() || error.is_lack_of_leader() || error.is_lack_of_path() => 0,
+            _ if !error.is_temporary() || error.is_no_leader() || error.is_no_path() => 0,
             (_, RequestFailure::Empty | RequestFailure::Endless) => 0,
             (RetryPolicy::Forwarded, RequestFailure::Refused { status: 500 | 504, .. }) => 0,
             (RetryPolicy::Forwarded, _) if error.is_timeout() => 0,
@@ -44,7 +45,7 @@ impl RetryPolicy {
             (_, RequestFailure::Refused { status: 500, .. }) => 4,
             _ => PAUSES.len(),
         };
-        if retries < most { PAUSES.get(retries).copied() } else { None }
+        if retries < max_retries { PAUSES.get(retries).copied() } else { None }
     }
 }
 
@@ -67,7 +68,7 @@ impl RetryBudget {
     pub fn note_failure(&mut self, is_timeout: bool, now: Instant) {
         self.timeouts += usize::from(is_timeout);
         let outage = now.saturating_duration_since(*self.failing_since.get_or_insert(now));
-        self.is_given_up |= outage >= LONGEST_OUTAGE || self.timeouts >= MOST_TIMEOUTS;
+        self.is_given_up |= outage >= LONGEST_OUTAGE || self.timeouts >= MAX_TIMEOUTS;
     }
 
     pub fn is_given_up(&self) -> bool {

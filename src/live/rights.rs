@@ -1,7 +1,7 @@
 //! Learns what the token may read. Nomad leaves rows out of a list without saying so, and only the token's own rules
 //! can prove that a list is whole.
 //!
-//! Every answer errs towards "no", which costs another request or a note, and never a false result.
+//! In doubt, a right counts as missing. That costs another request or a note, but never gives a false result.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ pub(super) enum NamespaceRight {
 }
 
 impl NamespaceRight {
-    /// The name in a policy.
+    /// Returns the name that the right has in a policy.
     pub fn name(self) -> &'static str {
         match self {
             NamespaceRight::ListJobs => "list-jobs",
@@ -45,9 +45,13 @@ struct NamespaceRule {
 
 impl NamespaceRule {
     fn grants(&self, right: NamespaceRight) -> bool {
-        let can_list = |own: &BTreeSet<String>| !own.contains("deny") && (own.contains("list") || own.contains("read"));
+        if self.policies.contains("deny") || self.capabilities.contains("deny") {
+            return false;
+        }
+        let can_list = |granted: &BTreeSet<String>| {
+            !granted.contains("deny") && (granted.contains("list") || granted.contains("read"))
+        };
         match right {
-            _ if self.policies.contains("deny") || self.capabilities.contains("deny") => false,
             NamespaceRight::ListVariables => self.variables.contains_key("*") && self.variables.values().all(can_list),
             _ => {
                 self.policies.contains("read")
@@ -65,7 +69,9 @@ impl NamespaceRules {
     fn add(&mut self, policy: ParsedPolicy) {
         for parsed in policy.namespaces.into_iter().flatten() {
             let rule = self.0.entry(parsed.name).or_default();
-            rule.policies.extend(parsed.policy);
+            if let Some(policy) = parsed.policy {
+                rule.policies.insert(policy);
+            }
             rule.capabilities.extend(parsed.capabilities.into_iter().flatten());
             for path in parsed.variables.and_then(|variables| variables.paths).into_iter().flatten() {
                 rule.variables.entry(path.path_spec).or_default().extend(path.capabilities.into_iter().flatten());
@@ -73,7 +79,8 @@ impl NamespaceRules {
         }
     }
 
-    /// Nomad takes the rule with the very name, or else the closest pattern. Here, every pattern that fits must agree.
+    /// Nomad uses the rule with the exact name, or else the closest pattern. To be safe, this requires the right from
+    /// every pattern that matches.
     fn grant_in(&self, namespace: &str, right: NamespaceRight) -> bool {
         if let Some(rule) = self.0.get(namespace) {
             return rule.grants(right);
@@ -143,7 +150,7 @@ pub(super) struct TokenRights {
     power: TokenPower,
     /// The namespaces in which the token has any right.
     pub namespaces: BTreeSet<String>,
-    /// Set if a failed request has left the rights unknown.
+    /// This is set if a failed request has left the rights unknown.
     pub warning: Option<String>,
 }
 
@@ -164,8 +171,8 @@ impl TokenRights {
         let power = match power {
             Err(error) if error.says("ACL support disabled") => TokenPower::Unchecked,
             // A workload identity cannot read its own rules, and a proxy may hide these endpoints.
-            Err(error) if error.may_pass() || matches!(error.failure(), Some(RequestFailure::Refused { .. })) => {
-                warning = error.may_pass().then(|| format!("the token's rights are unknown: {error}"));
+            Err(error) if error.is_temporary() || matches!(error.failure(), Some(RequestFailure::Refused { .. })) => {
+                warning = error.is_temporary().then(|| format!("the token's rights are unknown: {error}"));
                 TokenPower::Rules(NamespaceRules::default())
             }
             other => other?,
@@ -193,7 +200,7 @@ impl TokenRights {
 
 fn read_rules(api: &NomadApi, names: &[NamedRow]) -> Result<NamespaceRules, LiveError> {
     let read = |row: &NamedRow| Ok(api.get_of_token::<PolicyAnswer>(&ApiPath::of("acl/policy", &row.name, ""))?.rules);
-    // A policy without parsed rules could deny what the others grant.
+    // If any policy lacks parsed rules, none is used, because that one could deny what the others grant.
     let policies: Option<Vec<_>> = api.each("policies", names, read)?.into_iter().collect();
     let mut rules = NamespaceRules::default();
     for policy in policies.into_iter().flatten() {
@@ -239,9 +246,7 @@ mod tests {
     fn variables_are_whole_only_if_every_path_may_be_listed() {
         let with_paths = |paths: &[(&str, &str)]| {
             let paths = paths.iter().map(|(path, right)| json!({"PathSpec": path, "Capabilities": [right]}));
-            rules(&[
-                &json!({"Name": "*", "Policy": "read", "Variables": {"Paths": paths.into_iter().collect::<Vec<_>>()}}),
-            ])
+            rules(&[&json!({"Name": "*", "Policy": "read", "Variables": {"Paths": paths.collect::<Vec<_>>()}})])
         };
         assert!(with_paths(&[("*", "list")]).grant_in("shop", ListVariables));
         for paths in [&[][..], &[("app/*", "list")], &[("*", "list"), ("keys/*", "deny")]] {

@@ -1,4 +1,8 @@
 //! Decides which namespaces and jobs a question needs, and finds out which of them the token may read.
+//!
+//! A question about one job first reads only its *family*: the job or its parent, and all descendants of that. The
+//! scope is *widened* to other jobs if they may explain its issues, or if they are *providers* of services that it
+//! needs.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +12,7 @@ use serde::de::IgnoredAny;
 use super::ReadPlan;
 use super::api::{ApiPath, NomadApi};
 use super::dependencies::{ProviderReach, ProviderSearch, ReadDependencies};
-use super::failure::{LiveError, unless};
+use super::failure::{LiveError, none_if};
 use super::jobs::JobSpecs;
 use super::lists::JobLists;
 use super::names::NamedJobs;
@@ -30,14 +34,14 @@ pub(super) struct ReadScope {
     pub job: Option<JobKey>,
     /// The named job or its parent, which is read with all its descendants.
     pub root: Option<JobKey>,
-    /// The lists of the other jobs are read too.
+    /// True if the lists of the jobs outside the family are read too.
     is_widened: bool,
     /// The token may read the named job, but may not list the jobs beside it.
     pub is_unlisted: bool,
     pub search: ProviderSearch,
     /// The jobs that the named job depends on.
     providers: BTreeSet<JobKey>,
-    /// How far the reading has been extended to find them.
+    /// The namespaces to which the reading has been extended to find providers.
     reach: Option<ProviderReach>,
 }
 
@@ -69,7 +73,9 @@ impl ReadScope {
             }
         };
         // A name such as `shop/web` overrides the namespace of the environment.
-        namespace = namespace.map(|_| job.namespace.clone());
+        if namespace.is_some() {
+            namespace = Some(job.namespace.clone());
+        }
         // A run is judged together with its parent and the other runs.
         let root = if job.parent_id.is_empty() || named.are_unlisted { &*job.id } else { root_of(&job.parent_id) };
         let root = Some(JobKey::new(&*job.namespace, root));
@@ -86,7 +92,7 @@ impl ReadScope {
         if self.is_widened { self.root.as_ref() } else { None }
     }
 
-    /// The namespace whose lists are read; `None` stands for all.
+    /// Returns the namespace whose lists are read, or `None` for all namespaces.
     pub fn listed_namespace(&self) -> Option<&str> {
         match self.reach {
             Some(ProviderReach::AllNamespaces) => None,
@@ -103,7 +109,7 @@ impl ReadScope {
     pub fn is_cluster_small(&self, api: &NomadApi) -> bool {
         let path = ApiPath::new("jobs").in_namespace(self.namespace.as_deref());
         let path = path.with("per_page", &(SMALL_CLUSTER + 1).to_string());
-        api.keeping::<Vec<IgnoredAny>>(&path, 0, || api.get(&path)).is_ok_and(|page| page.len() <= SMALL_CLUSTER)
+        api.cached::<Vec<IgnoredAny>>(&path, 0, || api.get(&path)).is_ok_and(|page| page.len() <= SMALL_CLUSTER)
     }
 
     /// Returns a scope with the other jobs, if they can explain the issues in the lists of the named one.
@@ -117,35 +123,34 @@ impl ReadScope {
     }
 
     /// Returns the needs whose providers are to be found.
-    pub fn sought_needs<'k>(&self, known: &'k ReadDependencies) -> Vec<&'k DependencyNeed> {
+    pub fn sought_needs<'k>(&self, dependencies: &'k ReadDependencies) -> Vec<&'k DependencyNeed> {
         match &self.job {
-            Some(job) if self.search != ProviderSearch::Off => known.needs_behind(job),
+            Some(job) if self.search != ProviderSearch::Off => dependencies.needs_behind(job),
             _ => Vec::new(),
         }
     }
 
     pub fn note_providers(&mut self, specs: &JobSpecs) {
-        if let Some(known) = &specs.dependencies {
-            let providers = self.sought_needs(known).into_iter().flat_map(|need| known.providers_of(need));
+        if let Some(dependencies) = &specs.dependencies {
+            let providers =
+                self.sought_needs(dependencies).into_iter().flat_map(|need| dependencies.providers_of(need));
             self.providers = providers.map(|provider| provider.job.clone()).collect();
         }
     }
 
-    /// Returns a scope with more of the jobs that can provide the services behind the named one, if there are more.
-    /// `unsound` has the jobs that fail a health check.
-    pub fn widened_for_dependencies(&self, specs: &JobSpecs, unsound: &BTreeSet<JobKey>) -> Option<Self> {
+    /// Returns a scope that searches further for the providers of the named job, or `None` if that would find no more.
+    /// `failing_checks` has the jobs that fail a health check.
+    pub fn widened_for_dependencies(&self, specs: &JobSpecs, failing_checks: &BTreeSet<JobKey>) -> Option<Self> {
         let reach = specs.dependencies.as_ref()?.reach_of(self.job.as_ref()?)?;
         let is_in_consul = reach == ProviderReach::AllNamespaces;
-        let is_in_doubt = is_in_consul && !self.providers.is_disjoint(unsound);
+        let is_in_doubt = is_in_consul && !self.providers.is_disjoint(failing_checks);
         let search = if is_in_doubt { ProviderSearch::Exhaustive } else { ProviderSearch::UntilFound };
         let needs_other_lists = !self.is_widened || (is_in_consul && self.listed_namespace().is_some());
+        if !needs_other_lists && search <= self.search {
+            return None;
+        }
         let reach = if needs_other_lists { Some(reach) } else { self.reach };
-        (needs_other_lists || search > self.search).then(|| ReadScope {
-            is_widened: true,
-            reach,
-            search: search.max(self.search),
-            ..self.clone()
-        })
+        Some(ReadScope { is_widened: true, reach, search: search.max(self.search), ..self.clone() })
     }
 }
 
@@ -206,8 +211,9 @@ struct ProbedRight {
     has_unknown_namespace: bool,
 }
 
-/// Where the rules do not show the right, a short request for a `list` that needs it does. If that request fails for
-/// an unrelated namespace, a diagnosis leaves the namespace uncovered.
+/// Finds the namespaces in which the token has a right. Where its rules do not show that, this requests one row of a
+/// `list` that needs the right. If that request fails for an unrelated namespace, a diagnosis leaves the namespace
+/// uncovered.
 fn coverage_with(right: NamespaceRight, list: &'static str, plan: &ReadPlan<'_>) -> Result<ProbedRight, LiveError> {
     let ReadPlan { api, rights, scope, .. } = plan;
     let asked = scope.listed_namespace();
@@ -220,7 +226,7 @@ fn coverage_with(right: NamespaceRight, list: &'static str, plan: &ReadPlan<'_>)
             return Ok(Some(true));
         }
         let path = ApiPath::new(list).in_namespace(namespace.as_str()).with("per_page", "1");
-        let may_read = unless(api.get::<IgnoredAny>(&path), LiveError::is_denied).map(|page| page.is_some());
+        let may_read = none_if(api.get::<IgnoredAny>(&path), LiveError::is_denied).map(|page| page.is_some());
         let is_needed =
             wanted.len() == 1 || scope.job.as_ref().is_some_and(|job| &*job.namespace == namespace.as_str());
         if is_needed { may_read.map(Some) } else { plan.tolerate(may_read) }

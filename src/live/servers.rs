@@ -1,5 +1,5 @@
-//! Says which regions were not read, and which servers are alive if they have no leader. A request that fails here ends no
-//! reading.
+//! Finds out which regions were not read, and which servers are alive if they have no leader. This only adds to
+//! messages, so the reading goes on if a request here fails.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use serde::Deserialize;
 
 use super::api::{ApiPath, NomadApi};
-use super::failure::{LiveError, unless};
+use super::failure::{LiveError, none_if};
 use super::traffic::together;
 use crate::cluster::words::first_few;
 use crate::evidence::coverage::FederatedRegions;
@@ -33,7 +33,8 @@ impl Member {
         self.status == "alive"
     }
 
-    /// Raft has the port for RPC, with the address for either gossip or RPC.
+    /// Returns true if this member is the raft peer. A peer has the RPC port, with the address for either gossip or
+    /// RPC.
     fn is_at(&self, peer: &SocketAddr) -> bool {
         self.tags.get("port") == Some(&peer.port().to_string())
             && (self.addr == peer.ip() || self.tags.get("rpc_addr") == Some(&peer.ip().to_string()))
@@ -41,21 +42,22 @@ impl Member {
 }
 
 fn gossip(api: &NomadApi) -> Option<Gossip> {
-    api.get_aside(&ApiPath::new("agent/members"))
+    api.get_optional(&ApiPath::new("agent/members"))
 }
 
 /// Returns `None` unless there are several regions. Only a temporary failure is an error, because a proxy may hide the
 /// endpoint for good.
 pub(super) fn regions(api: &NomadApi) -> Result<Option<FederatedRegions>, LiveError> {
-    let all = unless(api.get_promptly::<Vec<String>>(&ApiPath::new("regions")), |error| !error.may_pass())?;
+    let all = none_if(api.get_promptly::<Vec<String>>(&ApiPath::new("regions")), |error| !error.is_temporary())?;
     let Some(all) = all.filter(|all| all.len() > 1) else { return Ok(None) };
     let read = api.region().map(str::to_owned).or_else(|| Some(gossip(api)?.server_region));
     Ok(Some(FederatedRegions { all, read }))
 }
 
-/// A server that has restarted without a leader knows only the tokens in its snapshot.
+/// Replaces a refusal of the token with a better error if the cluster has no leader. A server that has restarted
+/// without a leader knows only the tokens in its snapshot.
 pub(super) fn explain_denial(api: &NomadApi, error: LiveError) -> LiveError {
-    let has_no_leader = || api.get_aside::<String>(&ApiPath::new("status/leader")).is_some_and(|at| at.is_empty());
+    let has_no_leader = || api.get_optional::<String>(&ApiPath::new("status/leader")).is_some_and(|at| at.is_empty());
     if (error.is_denied() || error.says("ACL token")) && has_no_leader() {
         let servers = in_words(api).map(|words| format!("; {words}")).unwrap_or_default();
         return LiveError::UnverifiedToken { servers };
@@ -63,8 +65,10 @@ pub(super) fn explain_denial(api: &NomadApi, error: LiveError) -> LiveError {
     error
 }
 
+/// Describes the state of each server, and says how to regain a majority if raft lacks one.
 pub(super) fn in_words(api: &NomadApi) -> Option<String> {
-    let (gossip, peers) = together(|| gossip(api), || api.get_aside::<Vec<SocketAddr>>(&ApiPath::new("status/peers")));
+    let (gossip, peers) =
+        together(|| gossip(api), || api.get_optional::<Vec<SocketAddr>>(&ApiPath::new("status/peers")));
     let mut peers = peers.unwrap_or_default();
     peers.sort();
     let expected =
@@ -73,9 +77,10 @@ pub(super) fn in_words(api: &NomadApi) -> Option<String> {
         return (!peers.is_empty()).then(|| format!("{expected}, and `nomad server members` shows which are alive"));
     };
     let region = api.region().unwrap_or(&server_region);
-    members.retain(|member| member.tags.get("region").is_some_and(|own| own == region));
+    members.retain(|member| member.tags.get("region").is_some_and(|member_region| member_region == region));
     members.sort_by_key(|member| (!member.is_alive(), member.name.clone()));
-    let listed: Vec<_> = members.iter().map(|one| format!("{} at {} ({})", one.name, one.addr, one.status)).collect();
+    let listed: Vec<_> =
+        members.iter().map(|member| format!("{} at {} ({})", member.name, member.addr, member.status)).collect();
     let alive: Vec<_> = members.iter().filter(|member| member.is_alive()).collect();
     let mut words = format!("the last known states of the servers are {}", first_few(&listed));
     let present = peers.iter().filter(|peer| alive.iter().any(|member| member.is_at(peer))).count();

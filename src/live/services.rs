@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::ReadPlan;
 use super::api::{ApiPath, ListedRow};
 use super::dependencies::ReadDependencies;
-use super::failure::{LiveError, unless};
+use super::failure::{LiveError, none_if};
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, OfJob};
 use crate::cluster::model::dependencies::JobDependency;
@@ -48,7 +48,7 @@ impl OfJob for ListedService {
 #[derive(Default)]
 pub(super) struct ReadServices {
     pub rows: Vec<ListedRow<ListedService>>,
-    /// It is false if a request has failed.
+    /// False if a request has failed.
     pub are_all: bool,
 }
 
@@ -62,9 +62,14 @@ impl ReadPlan<'_> {
     pub(super) fn service_names(&self) -> Result<Vec<RowKey>, LiveError> {
         let path = ApiPath::new("services").in_namespace(self.scope.listed_namespace());
         // Nomad has had services of its own since 1.3.
-        let listed = unless(self.get_once::<Option<Vec<NamespaceServices>>>(&path, 0), LiveError::is_missing)?;
-        let readable = listed.iter().flatten().flatten().filter(|one| self.access.details.covers(&one.namespace));
-        Ok(readable.flat_map(|one| one.services.iter().map(|own| RowKey::new(&*one.namespace, &*own.name))).collect())
+        let listed = none_if(self.get_cached::<Option<Vec<NamespaceServices>>>(&path, 0), LiveError::is_missing)?;
+        let mut names = Vec::new();
+        for NamespaceServices { namespace, services } in listed.flatten().unwrap_or_default() {
+            if self.access.details.covers(&namespace) {
+                names.extend(services.iter().map(|service| RowKey::new(&*namespace, &*service.name)));
+            }
+        }
+        Ok(names)
     }
 
     fn registrations(
@@ -73,9 +78,16 @@ impl ReadPlan<'_> {
         get: impl Fn(&ApiPath) -> Result<ServiceAnswer, LiveError> + Sync,
     ) -> Result<ReadServices, LiveError> {
         let answers =
-            self.api.each("services", paths, |path| self.tolerate(unless(get(path), LiveError::is_missing)))?;
-        let are_all = answers.iter().all(Option::is_some);
-        Ok(ReadServices { rows: answers.into_iter().flatten().flatten().flatten().flatten().collect(), are_all })
+            self.api.each("services", paths, |path| self.tolerate(none_if(get(path), LiveError::is_missing)))?;
+        let mut services = ReadServices { rows: Vec::new(), are_all: true };
+        for answer in answers {
+            match answer {
+                // A service that is gone has no registrations.
+                Some(rows) => services.rows.extend(rows.flatten().unwrap_or_default()),
+                None => services.are_all = false,
+            }
+        }
+        Ok(services)
     }
 
     /// Reads the registrations of the named job, or all registrations if no job is named.
@@ -91,11 +103,12 @@ impl ReadPlan<'_> {
         self.registrations(&paths, |path| self.api.get(path))
     }
 
-    /// Reads the services that the named job needs, directly or not, and all others of their providers.
-    pub(super) fn services_of_providers(&self, known: &ReadDependencies) -> Result<ReadServices, LiveError> {
-        let needs = self.scope.sought_needs(known);
-        let providers = needs.iter().flat_map(|need| known.providers_of(need));
-        let offered = providers.flat_map(|provider| known.offered_by(&provider.job));
+    /// Reads the services that the named job needs, directly or not, and all other services of the jobs that offer
+    /// them.
+    pub(super) fn services_of_providers(&self, dependencies: &ReadDependencies) -> Result<ReadServices, LiveError> {
+        let needs = self.scope.sought_needs(dependencies);
+        let providers = needs.iter().flat_map(|need| dependencies.providers_of(need));
+        let offered = providers.flat_map(|provider| dependencies.offered_by(&provider.job));
         let mut wanted = BTreeSet::new();
         for dependency in needs.iter().map(|need| &need.dependency).chain(offered) {
             if let JobDependency::NomadService { namespace, name } = dependency {
@@ -107,7 +120,7 @@ impl ReadPlan<'_> {
         }
         let Some(names) = self.tolerate(self.service_names())? else { return Ok(ReadServices::default()) };
         let paths: Vec<_> = names.iter().filter(|name| wanted.contains(name)).map(path_of).collect();
-        self.registrations(&paths, |path| self.get_once(path, 0))
+        self.registrations(&paths, |path| self.get_cached(path, 0))
     }
 }
 
@@ -118,11 +131,16 @@ pub(super) fn add(
     state: &mut AnsweredState,
 ) -> Result<(), LiveError> {
     const TABLE: TableName = TableName::ServiceRegistrations;
-    lists.services.rows.iter().try_for_each(|row| state.add_text(TABLE, row.text()))?;
+    for row in &lists.services.rows {
+        state.add_text(TABLE, row.text())?;
+    }
     let mut coverage = plan.coverage_of(&plan.access.details, lists);
-    if let Some((root, known)) = plan.scope.widened_root().zip(specs.dependencies.as_ref()) {
-        let later = plan.services_of_providers(known)?;
-        // These are newer than the list of allocations, so one without its allocation need not be stale.
+    if let Some(root) = plan.scope.widened_root()
+        && let Some(dependencies) = &specs.dependencies
+    {
+        let later = plan.services_of_providers(dependencies)?;
+        // These rows are newer than the list of allocations. One whose allocation is not listed would look stale
+        // although it may be new, so it is left out.
         let allocs: HashSet<&str> = lists.allocs.iter().map(|alloc| &*alloc.id).collect();
         for row in later.rows.iter().filter(|row| row.job() != *root && allocs.contains(&*row.alloc_id)) {
             state.add_text(TABLE, row.text())?;

@@ -3,7 +3,7 @@
 use serde_json::value::RawValue;
 
 use super::api::ApiPath;
-use super::failure::{LiveError, unless};
+use super::failure::{LiveError, none_if};
 use super::{LivePurpose, ReadPlan};
 use crate::evidence::answers::AnsweredState;
 use crate::fsm::table::TableName;
@@ -27,7 +27,7 @@ pub(super) fn add(
     }
     let files = plan.api.each("job files", versions, |VersionKey { job, version }| {
         let path = ApiPath::of("job", &job.id, "/submission").in_namespace(&*job.namespace);
-        unless(plan.api.get::<Box<RawValue>>(&path.with("version", &version.to_string())), LiveError::is_missing)
+        none_if(plan.api.get::<Box<RawValue>>(&path.with("version", &version.to_string())), LiveError::is_missing)
     });
     let files = match files {
         Ok(files) => files,

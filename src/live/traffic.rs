@@ -24,6 +24,7 @@ fn result_of<T>(thread: ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| resume_unwind(panic))
 }
 
+/// Runs two functions at the same time, and returns both results.
 pub(super) fn together<A, B: Send>(first: impl FnOnce() -> A, second: impl FnOnce() -> B + Send) -> (A, B) {
     thread::scope(|scope| {
         let second = scope.spawn(second);
@@ -31,8 +32,8 @@ pub(super) fn together<A, B: Send>(first: impl FnOnce() -> A, second: impl FnOnc
     })
 }
 
-/// Begins the items in their order, and no further one after an error. A pool that steals work would not keep that
-/// order, and would let a thread that waits for an answer hold up others.
+/// Runs `read` on the items on several threads. It begins them in order, and begins no more after an error. A
+/// work-stealing pool would not keep that order, and would let a thread that waits for an answer hold up others.
 pub(super) fn each_together<I: Sync, T: Send, E: Send>(
     items: &[I],
     read: impl Fn(&I) -> Result<T, E> + Sync,
@@ -64,7 +65,9 @@ fn visit_positions(count: usize, visit: &(dyn Fn(usize) -> ControlFlow<()> + Syn
     thread::scope(|scope| {
         let workers: Vec<_> = (1..count.min(MOST_CONNECTIONS)).map(|_| scope.spawn(work)).collect();
         work();
-        workers.into_iter().for_each(result_of);
+        for worker in workers {
+            result_of(worker);
+        }
     });
 }
 
@@ -74,7 +77,7 @@ struct Pace {
     withheld: usize,
     spacing: Duration,
     successes: usize,
-    /// The requests are numbered, and are sent in that order.
+    /// The number of requests that have asked for a connection. Each gets the next number, and is sent in that order.
     queued: usize,
     sent: usize,
     ended: usize,
@@ -161,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn overload_takes_connections_and_then_adds_pauses_and_successes_undo_that() {
+    fn overload_slows_the_pace_and_successes_restore_it() {
         let throttle = Throttle::default();
         let connections = || locked(&throttle.pace).connections();
         let at_once: Vec<_> = (0..MOST_CONNECTIONS).map(|_| throttle.acquire()).collect();

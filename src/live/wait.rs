@@ -1,7 +1,8 @@
-//! Reads one job again and again, until the gate has a verdict on its deploy.
+//! Polls one job until its deploy has succeeded or failed. The *gate* is the part of the doctor that gives this
+//! verdict.
 //!
-//! A diagnosis needs more rows than the gate does. So when a poll gives a verdict, the gate reads those too and judges
-//! again. The verdict and the diagnosis then describe the same moment.
+//! A diagnosis needs more rows than the gate does. So when a poll gives a verdict, those rows are read too, and the
+//! gate judges again. The verdict and the diagnosis then describe the same moment.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use jiff::SignedDuration;
 
-use super::api::{KeptAnswers, NomadApi};
+use super::api::{AnswerCache, NomadApi};
 use super::failure::LiveError;
 use super::{LiveCluster, LivePurpose, LiveRequest, ReadMode, read_in_mode, receipt};
 use crate::cluster::acts::job_name;
@@ -26,8 +27,8 @@ use crate::types::{Index, JobKey};
 const SHORTEST_PAUSE: Duration = Duration::from_secs(2);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
-/// Once the cluster has been reached or has been down, any error may last this long. A server that has just started
-/// refuses every token, and a proxy without a server can answer anything.
+/// After a successful poll or a temporary error, any other error is retried for this long. A server that has just
+/// started refuses every token, and a proxy without a server can answer anything.
 const TIME_TO_RECOVER: Duration = Duration::from_secs(30);
 
 pub struct DeployRequest<'r> {
@@ -51,14 +52,14 @@ struct JobReading {
     moment: DeployMoment,
     evidence: Evidence,
     cluster: LiveCluster,
-    notes: HeldNotes,
+    notes: BufferedNotes,
 }
 
 /// The notes of a reading, which are passed on only if it is the last one.
 #[derive(Default)]
-struct HeldNotes(Vec<(Level, String)>);
+struct BufferedNotes(Vec<(Level, String)>);
 
-impl Notes for HeldNotes {
+impl Notes for BufferedNotes {
     fn add(&mut self, level: Level, text: String) {
         self.0.push((level, text));
     }
@@ -67,15 +68,16 @@ impl Notes for HeldNotes {
 struct JobReader<'r> {
     name: String,
     namespace: Option<&'r str>,
-    kept: KeptAnswers,
+    cache: AnswerCache,
 }
 
-/// Notes each change of state once. It fails if the job cannot be read, and never decides from a stale read.
+/// Waits for the verdict, and notes each change of state once. It fails if the job cannot be read, and never decides
+/// from a stale read.
 pub fn wait_for_deploy(request: &DeployRequest<'_>, mut notes: impl Notes) -> Result<JudgedDeploy, Error> {
     let signed = |time: Duration| SignedDuration::try_from(time).unwrap_or(SignedDuration::MAX);
     let mut memory = GateMemory::new(request.submitted.map(receipt::read).transpose()?);
     let mut reader =
-        JobReader { name: request.name.to_owned(), namespace: request.namespace, kept: KeptAnswers::default() };
+        JobReader { name: request.name.to_owned(), namespace: request.namespace, cache: AnswerCache::default() };
     let start = Instant::now();
     let mut last_line = None;
     let mut is_introduced = false;
@@ -95,10 +97,10 @@ pub fn wait_for_deploy(request: &DeployRequest<'_>, mut notes: impl Notes) -> Re
                 }
                 if step.verdict(&name).is_some() {
                     match reader.read(ReadMode::Once) {
-                        Ok(whole) => {
-                            if let Some(next) = step.judged_again(&whole.moment, clock) {
+                        Ok(full_reading) => {
+                            if let Some(next) = step.judged_again(&full_reading.moment, clock) {
                                 step = next;
-                                reading = whole;
+                                reading = full_reading;
                             }
                         }
                         Err(error) => notes
@@ -117,9 +119,9 @@ pub fn wait_for_deploy(request: &DeployRequest<'_>, mut notes: impl Notes) -> Re
             }
             Err(error) => {
                 // The token or the cluster may have changed.
-                reader.kept = KeptAnswers::default();
+                reader.cache = AnswerCache::default();
                 let cause = if let Error::Room(cause) = &error { cause.downcast_ref::<LiveError>() } else { None };
-                if cause.is_some_and(LiveError::may_pass) {
+                if cause.is_some_and(LiveError::is_temporary) {
                     recovery_start = Some(Instant::now());
                 } else if recovery_start.is_none_or(|start| start.elapsed() >= TIME_TO_RECOVER) {
                     return Err(error);
@@ -130,8 +132,11 @@ pub fn wait_for_deploy(request: &DeployRequest<'_>, mut notes: impl Notes) -> Re
                 Some(format!("trying again: {error}"))
             }
         };
-        if let Some(line) = line.filter(|line| last_line.as_ref() != Some(line)) {
-            notes.note(&*last_line.insert(line));
+        if let Some(line) = line
+            && last_line.as_ref() != Some(&line)
+        {
+            notes.note(&line);
+            last_line = Some(line);
         }
         let took = start.elapsed().saturating_sub(elapsed);
         std::thread::sleep(took.saturating_mul(4).clamp(SHORTEST_PAUSE, LONGEST_PAUSE));
@@ -144,21 +149,23 @@ impl JobReader<'_> {
         let name = &*self.name;
         let request = LiveRequest { purpose: LivePurpose::Diagnosis, name: Some(name), namespace: self.namespace };
         let mut api = NomadApi::from_environment(ReadMode::Polling, Box::new(|_| {}))?;
-        // A diagnosis can read every job, and those would only fill the memory.
+        // Only polls use the cache. A diagnosis can read every job, and caching those would only fill the memory.
         if mode == ReadMode::Polling {
-            api.reuse(&self.kept);
+            api.reuse(&self.cache);
         }
-        let mut notes = HeldNotes::default();
+        let mut notes = BufferedNotes::default();
         let (evidence, cluster) = read_in_mode(&request, mode, api, &mut notes)?;
-        let lack = evidence.coverage().and_then(|coverage| coverage.of(TableName::Allocs).missing_right.clone());
-        if let Some(right) = lack {
+        let missing_right =
+            evidence.coverage().and_then(|coverage| coverage.of(TableName::Allocs).missing_right.clone());
+        if let Some(right) = missing_right {
             return Err(Error::Usage(format!(
                 "the token may not read the job `{name}`; it needs the right \"{right}\""
             )));
         }
         let source = ReplaySource { evidence, proven: Index(0), altered: Vec::new() };
         let plan = ReplayPlan { purpose: Purpose::History, ..ReplayPlan::default() };
-        let (job, replay) = cluster.job.clone().zip(source.replay(&plan, ())?).ok_or(LiveError::JobChanged)?;
+        let replay = source.replay(&plan, ())?.ok_or(LiveError::JobChanged)?;
+        let job = cluster.job.clone().ok_or(LiveError::JobChanged)?;
         let evidence = replay.evidence.clone();
         let moment = moment_of(&job, replay, &cluster)?;
         let evidence = Arc::into_inner(evidence).ok_or(LiveError::JobChanged)?;

@@ -1,4 +1,4 @@
-//! Finds the failed allocation that somebody has asked about, although no open problem quotes it.
+//! Finds a failed allocation whose output the user wants to see, although no open problem quotes it.
 
 use super::runs::source_in;
 use crate::cluster::health::stored::StoredValues;
@@ -19,10 +19,9 @@ pub(super) fn output_source(
     state: &State,
     stored: &StoredValues<'_>,
 ) -> Option<OutputSource> {
-    let own = state.allocs().filter(|alloc| is_in_family(&alloc.job_key, key));
-    let mut own: Vec<_> = own.into_iter().collect();
+    let mut family_allocs: Vec<_> = state.allocs().filter(|alloc| is_in_family(&alloc.job_key, key)).collect();
     if let Some(id) = id
-        && let Some(asked) = own.iter().find(|alloc| alloc.id.to_string().starts_with(id))
+        && let Some(asked) = family_allocs.iter().find(|alloc| alloc.id.to_string().starts_with(id))
     {
         return failure_in(asked, stored);
     }
@@ -30,14 +29,14 @@ pub(super) fn output_source(
         return None;
     }
     // An attempt that was replaced matters less, because its run may have succeeded afterwards.
-    own.sort_by_key(|alloc| {
+    family_allocs.sort_by_key(|alloc| {
         let is_last = !has_replacement(alloc, |id| state.alloc(id));
         (alloc.client_status() == ClientStatus::Failed, is_last, alloc.indexes.create, alloc.id.clone())
     });
-    own.iter().rev().find_map(|alloc| failure_in(alloc, stored))
+    family_allocs.iter().rev().find_map(|alloc| failure_in(alloc, stored))
 }
 
-/// A task can crash and be restarted in an allocation that does not fail.
+/// Returns the output to quote if the allocation has failed, or if one of its tasks has crashed and was restarted.
 fn failure_in(alloc: &Alloc, stored: &StoredValues<'_>) -> Option<OutputSource> {
     let source = source_in(alloc, stored)?;
     (source.run == QuotedRun::LastFailed || alloc.client_status() == ClientStatus::Failed).then_some(source)

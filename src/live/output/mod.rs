@@ -32,10 +32,10 @@ use crate::support::task_output::{BothStreams, LONGEST_READ, OutputHider, decode
 use quoter::AllocQuoter;
 
 /// The output is read for at most this many problems.
-const MOST_PROBLEMS: usize = 100;
-/// This many bytes at the end of a log are read first.
+const MAX_PROBLEMS: usize = 100;
+/// The first request for a log reads this many bytes from its end.
 const TAIL: usize = 8 << 10;
-const MOST_RESPONSES: usize = 2;
+const MAX_RESPONSES: usize = 2;
 
 /// What a failed allocation of the named job printed, if no open problem quotes it.
 pub struct FailedAllocOutput {
@@ -48,7 +48,7 @@ pub struct FailedAllocOutput {
 
 /// The part of the answer that gets a quotation.
 #[derive(Clone, Copy)]
-enum QuotePlace {
+enum QuoteTarget {
     /// The problem at this position in the report.
     Problem(usize),
     RolledBack,
@@ -56,8 +56,8 @@ enum QuotePlace {
 }
 
 /// An allocation whose output is wanted.
-struct Question<'r> {
-    place: QuotePlace,
+struct OutputRequest<'r> {
+    target: QuoteTarget,
     alloc: &'r Alloc,
     source: OutputSource,
 }
@@ -73,13 +73,14 @@ impl LiveCluster {
     ) -> Result<Option<FailedAllocOutput>, Error> {
         let bodies = LogBodies::of(&replay.evidence);
         let stored = StoredValues::new(&bodies);
-        let mut questions = self.questions(report, replay, &stored);
-        if questions.len() > MOST_PROBLEMS {
-            let more = counted(questions.split_off(MOST_PROBLEMS).len(), "further problem");
+        let mut requests = self.requests(report, replay, &stored);
+        if requests.len() > MAX_PROBLEMS {
+            let more = counted(requests.split_off(MAX_PROBLEMS).len(), "further problem");
             notes.warn(format!("the output for {more} was not read; name a job to see its own"));
         }
-        let node_of = |question: &Question<'_>| question.alloc.node_id.to_string();
-        let answers = self.api.ask_clients("logs of clients", &questions, node_of, |one| logs_of(&self.api, one))?;
+        let node_of = |request: &OutputRequest<'_>| request.alloc.node_id.to_string();
+        let answers =
+            self.api.ask_clients("logs of clients", &requests, node_of, |request| logs_of(&self.api, request))?;
         self.api.report(LiveProgress::Done);
         // This sends no request. It only gives the token for Consul, which a task can print too.
         let consul = ApiEndpoint::from_environment(ApiOwner::Consul).ok();
@@ -87,10 +88,10 @@ impl LiveCluster {
         let mut failures = BTreeMap::<String, Vec<String>>::new();
         let mut earlier = None;
         let mut has_quotes = false;
-        for ClientAnswer { item: Question { place, alloc, source }, result: logs } in answers {
+        for ClientAnswer { item: OutputRequest { target, alloc, source }, result: logs } in answers {
             // Without the job, its secrets could not be hidden.
-            let Some(of_alloc) = &alloc.job else { continue };
-            let Some(job) = stored.job(of_alloc.origin) else { continue };
+            let Some(alloc_job) = &alloc.job else { continue };
+            let Some(job) = stored.job(alloc_job.origin) else { continue };
             if source.tasks.iter().any(|task| JobModel::of(&job).task(&alloc.task_group, task).is_none()) {
                 let reason = "its job was not read, so its secrets could not be hidden";
                 failures.entry(reason.to_owned()).or_default().push(job_name(&alloc.job_key));
@@ -98,7 +99,7 @@ impl LiveCluster {
             }
             let hider = (secret_values == SecretValues::Hidden).then(|| OutputHider::for_job(&job));
             let mut quoter = AllocQuoter { endpoints: &endpoints, hider, alloc: &alloc.id };
-            let checks = self.checks.of(&alloc.id).into_iter().flat_map(|checks| checks.unsound()).take(MOST_RESPONSES);
+            let checks = self.checks.of(&alloc.id).into_iter().flat_map(|checks| checks.unsound()).take(MAX_RESPONSES);
             let mut tasks = Vec::new();
             for (task, streams) in source.tasks.iter().zip(logs.iter().flatten()) {
                 tasks.extend(quoter.quote_task(task, streams, runs::period(&stored, alloc, task, source.run)));
@@ -109,19 +110,19 @@ impl LiveCluster {
             let command = QuotedOutput::logs_command(&quotes, region, &alloc.job_key.namespace);
             let next = command.map(|command| command.line());
             has_quotes |= !quotes.is_empty();
-            match place {
-                QuotePlace::Problem(position) => {
+            match target {
+                QuoteTarget::Problem(position) => {
                     let Some(problem) = report.problems.get_mut(*position) else { continue };
                     problem.quote(quotes, region);
                     if matches!(logs, Err(ClientFailure::Gone)) {
                         problem.note_deleted_logs(&alloc.id);
                     }
                 }
-                QuotePlace::RolledBack => {
+                QuoteTarget::RolledBack => {
                     report.answer.rolled_back =
-                        next.map(|next| RolledBackOutput { version: of_alloc.version, output: quotes, next });
+                        next.map(|next| RolledBackOutput { version: alloc_job.version, output: quotes, next });
                 }
-                QuotePlace::EarlierFailure => {
+                QuoteTarget::EarlierFailure => {
                     earlier =
                         next.map(|next| FailedAllocOutput { job: alloc.job_key.id.to_string(), output: quotes, next });
                 }
@@ -142,7 +143,7 @@ impl LiveCluster {
             && failures.is_empty()
             && report.answer.gate.is_none()
         {
-            let reason = if questions.is_empty() {
+            let reason = if requests.is_empty() {
                 earlier::reason_for_no_source(job, replay.state())
             } else {
                 "none could be found"
@@ -152,37 +153,50 @@ impl LiveCluster {
         for (reason, jobs) in failures {
             notes.warn(format!("the output of {} is unknown, because {reason}", first_few(&jobs)));
         }
-        let earlier_quotes = earlier.as_mut().map(|own| own.output.as_mut_slice()).unwrap_or_default();
+        let earlier_quotes = earlier.as_mut().map(|failure| failure.output.as_mut_slice()).unwrap_or_default();
         report.limit_quotes(self.job.is_some() || report.answer.condition.is_some(), earlier_quotes);
         report.suggest(CommandSource::Cluster { has_output: true });
         Ok(earlier)
     }
 
-    fn questions<'r>(&self, report: &DoctorReport, replay: &'r Replay, stored: &StoredValues<'_>) -> Vec<Question<'r>> {
-        let of_problems = report.problems.iter().enumerate();
-        let of_problems =
-            of_problems.filter_map(|(at, problem)| Some((QuotePlace::Problem(at), problem.output_source()?.clone())));
-        let rolled_back = self.job.as_ref().and_then(|job| rollback::output_source(job, replay.state(), stored));
+    /// Chooses the allocations to quote, each at most once.
+    fn requests<'r>(
+        &self,
+        report: &DoctorReport,
+        replay: &'r Replay,
+        stored: &StoredValues<'_>,
+    ) -> Vec<OutputRequest<'r>> {
+        let mut sources = Vec::new();
+        for (position, problem) in report.problems.iter().enumerate() {
+            if let Some(source) = problem.output_source() {
+                sources.push((QuoteTarget::Problem(position), source.clone()));
+            }
+        }
+        if let Some(job) = &self.job
+            && let Some(source) = rollback::output_source(job, replay.state(), stored)
+        {
+            sources.push((QuoteTarget::RolledBack, source));
+        }
         let mut seen = HashSet::new();
-        let mut questions = Vec::new();
-        for (place, source) in of_problems.chain(rolled_back.map(|source| (QuotePlace::RolledBack, source))) {
+        let mut requests = Vec::new();
+        for (target, source) in sources {
             if let Some(alloc) = replay.state().alloc(&source.alloc)
                 && seen.insert(&alloc.id)
             {
-                questions.push(Question { place, alloc, source });
+                requests.push(OutputRequest { target, alloc, source });
             }
         }
-        let quoted: Vec<_> = questions.iter().map(|question| question.alloc).collect();
-        // A gate judges one deploy, which the failures before it do not explain.
+        let quoted: Vec<_> = requests.iter().map(|request| request.alloc).collect();
+        // When the user waits for one deploy, earlier failures do not explain its result.
         if report.answer.gate.is_none()
             && let Some(job) = &self.job
             && let Some(source) = earlier::output_source(job, self.asked_id.as_deref(), &quoted, replay.state(), stored)
             && let Some(alloc) = replay.state().alloc(&source.alloc)
             && seen.insert(&alloc.id)
         {
-            questions.push(Question { place: QuotePlace::EarlierFailure, alloc, source });
+            requests.push(OutputRequest { target: QuoteTarget::EarlierFailure, alloc, source });
         }
-        questions
+        requests
     }
 }
 
@@ -198,12 +212,12 @@ fn failure_words(failure: ClientFailure, node: &str) -> String {
     words.to_owned()
 }
 
-/// Returns the logs of each task of a question. A stream that the client refuses does not cost the other one.
-fn logs_of(api: &NomadApi, question: &Question<'_>) -> Result<Vec<BothStreams<String>>, LiveError> {
+/// Reads the logs of each task of a request. If only stdout is refused, stderr is still returned unless it is blank.
+fn logs_of(api: &NomadApi, request: &OutputRequest<'_>) -> Result<Vec<BothStreams<String>>, LiveError> {
     let mut logs = Vec::new();
-    for task in &question.source.tasks {
-        let stderr = end_of_log(api, question.alloc, task, "stderr")?;
-        let stdout = match end_of_log(api, question.alloc, task, "stdout") {
+    for task in &request.source.tasks {
+        let stderr = end_of_log(api, request.alloc, task, "stderr")?;
+        let stdout = match end_of_log(api, request.alloc, task, "stdout") {
             Err(error) if !error.is_timeout() && !stderr.trim().is_empty() => String::new(),
             other => other?,
         };
@@ -212,6 +226,7 @@ fn logs_of(api: &NomadApi, question: &Question<'_>) -> Result<Vec<BothStreams<St
     Ok(logs)
 }
 
+/// Reads the end of a log, and asks again for more if that part is too short to quote from.
 fn end_of_log(api: &NomadApi, alloc: &Alloc, task: &str, stream: &str) -> Result<String, LiveError> {
     let read = |length: usize| {
         let path = ApiPath::of("client/fs/logs", &alloc.id.to_string(), "").in_namespace(&*alloc.job_key.namespace);

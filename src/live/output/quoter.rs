@@ -1,4 +1,4 @@
-//! Makes the quotations of one allocation.
+//! Makes the quotations from one allocation's logs and check responses, with their secrets hidden.
 
 use crate::cluster::acts::short;
 use crate::doctor::{OutputOrigin, QuotedOutput};
@@ -11,7 +11,7 @@ use crate::support::task_output::{
 const RESPONSE_LINES: usize = 4;
 
 pub(super) struct AllocQuoter<'q> {
-    /// Their tokens are always hidden.
+    /// The tokens that raftscope sends to these endpoints are always hidden.
     pub endpoints: &'q [&'q ApiEndpoint],
     /// `None` if the user has asked to see secrets.
     pub hider: Option<OutputHider>,
@@ -29,7 +29,10 @@ impl AllocQuoter<'_> {
         let BothStreams { stderr, stdout } = choose_excerpt(logs.as_strs(), run);
         let mut streams = vec![(OutputOrigin::Stderr, stderr), (OutputOrigin::Stdout, stdout)];
         streams.retain(|(_, excerpt)| !excerpt.last_lines.is_empty());
-        streams.into_iter().map(|(origin, own)| QuotedOutput::new(short(self.alloc), origin, task, own)).collect()
+        streams
+            .into_iter()
+            .map(|(origin, excerpt)| QuotedOutput::new(short(self.alloc), origin, task, excerpt))
+            .collect()
     }
 
     pub fn quote_response(&mut self, check: &str, response: &str) -> Option<QuotedOutput> {

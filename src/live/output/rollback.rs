@@ -18,7 +18,7 @@ pub(super) fn output_source(key: &JobKey, state: &State, stored: &StoredValues<'
         return None;
     }
     let allocs = state.allocs_of(key).filter(|alloc| {
-        alloc.job.as_ref().is_some_and(|own| own.version == previous && own.create_index == job.indexes.create)
+        alloc.job.as_ref().is_some_and(|copy| copy.version == previous && copy.create_index == job.indexes.create)
             && !alloc.client_status().is_out_of_contact()
     });
     let sources = allocs.filter_map(|alloc| Some((alloc, source_in(alloc, stored)?)));
@@ -31,15 +31,16 @@ pub(super) fn output_source(key: &JobKey, state: &State, stored: &StoredValues<'
 
 /// Returns true if Nomad has rolled the previous version back, or if somebody has restored a version before it.
 fn undoes(job: &Job, previous: u64, state: &State, stored: &StoredValues<'_>) -> bool {
-    let mut deployments = state.deployments_of(&job.key).filter(|own| own.job_create_index == job.indexes.create.0);
+    let mut deployments =
+        state.deployments_of(&job.key).filter(|deployment| deployment.job_create_index == job.indexes.create.0);
     if deployments.any(|deployment| deployment.job_version == previous && rollback_target(deployment).is_some()) {
         return true;
     }
     // A scaling or a start can repeat an older version too, but it undoes no update.
     let unscaled = |version: &Job| Some(JobModel::of(&*stored.job(version.origin)?).unscaled());
     let Some(current) = unscaled(job) else { return false };
-    let is_same = |version: &Job| unscaled(version).is_some_and(|own| changes(&own, &current).is_empty());
+    let is_same = |version: &Job| unscaled(version).is_some_and(|spec| changes(&spec, &current).is_empty());
     let versions = state.versions(&fold(&job.key));
-    versions.iter().any(|own| own.version == previous && !own.stop && !is_same(own))
-        && versions.iter().any(|own| own.version < previous && is_same(own))
+    versions.iter().any(|version| version.version == previous && !version.stop && !is_same(version))
+        && versions.iter().any(|version| version.version < previous && is_same(version))
 }

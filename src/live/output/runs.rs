@@ -1,4 +1,5 @@
-//! Finds the runs of a task in its events. Their times are by the client's clock, as are those that the task prints.
+//! Finds the runs of a task in its events. A *run* lasts from one start of the task to its exit. The events have the
+//! times of the client's clock, as do the lines that the task prints.
 
 use crate::cluster::health::stored::StoredValues;
 use crate::doctor::{OutputSource, QuotedRun};
@@ -17,6 +18,7 @@ pub(super) fn source_in(alloc: &Alloc, stored: &StoredValues<'_>) -> Option<Outp
     (!tasks.is_empty()).then(|| OutputSource { alloc: alloc.id.clone(), tasks, run })
 }
 
+/// Returns the time of the run that is to be quoted, in Unix seconds.
 pub(super) fn period(stored: &StoredValues<'_>, alloc: &Alloc, task: &str, run: QuotedRun) -> Option<RunPeriod> {
     let value = stored.value(alloc.task_states);
     let tasks: AllocTasks<'_> = value.read();
