@@ -18,7 +18,7 @@ pub const DEFAULT_ADDRESS: &str = "http://127.0.0.1:4646";
 
 /// A program sends at most this many requests at once, and keeps as many connections open. Nomad allows 100 from one
 /// address.
-pub const MOST_CONNECTIONS: usize = 16;
+pub const MAX_CONNECTIONS: usize = 16;
 
 #[derive(clap::Args, Clone)]
 pub struct Tls {
@@ -94,7 +94,7 @@ pub fn parse_boolean(text: &str) -> Option<bool> {
 pub fn connect(address: &str, setting: &str, options: &Tls) -> Result<Connection, String> {
     // Redirects are not followed: they would take the token elsewhere.
     let config = ureq::Agent::config_builder().http_status_as_error(false).max_redirects(0);
-    let config = config.max_idle_connections(MOST_CONNECTIONS).max_idle_connections_per_host(MOST_CONNECTIONS);
+    let config = config.max_idle_connections(MAX_CONNECTIONS).max_idle_connections_per_host(MAX_CONNECTIONS);
     if let Some(path) = address.strip_prefix("unix://") {
         let agent = socket::agent(config.proxy(None).build(), path)?;
         return Ok(Connection { agent, base: "http://localhost".into(), shown: address.into(), route: address.into() });

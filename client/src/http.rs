@@ -130,7 +130,7 @@ impl Client {
 impl ConsulTransport for Client {
     type Error = Error;
 
-    fn says(error: &Error, words: &str) -> bool {
+    fn is_refusal_with(error: &Error, words: &str) -> bool {
         matches!(error, Error::Refused { text, .. } if text.contains(words))
     }
 

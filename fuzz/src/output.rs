@@ -4,7 +4,7 @@ use raftscope::rows::Row;
 use raftscope::support::task_output::{
     BothStreams, LONGEST_LINE, MOST_LINES, OutputHider, RunPeriod, choose_excerpt, decode_log,
 };
-use raftscope::types::text::is_tricky;
+use raftscope::types::text::is_unsafe_to_print;
 
 const SECRET: &str = "otter-quartz-meadow";
 
@@ -23,6 +23,6 @@ pub fn run(data: &[u8]) {
     let chosen = [stderr.lines, stdout.lines].concat();
     assert!(chosen.len() <= MOST_LINES && (0..chosen.len()).all(|rank| chosen.iter().any(|line| line.rank == rank)));
     for line in chosen.iter().map(|line| &line.text).chain(&stderr.last_lines).chain(&stdout.last_lines) {
-        assert!(line.chars().count() <= LONGEST_LINE && !line.contains(is_tricky), "{line:?}");
+        assert!(line.chars().count() <= LONGEST_LINE && !line.contains(is_unsafe_to_print), "{line:?}");
     }
 }

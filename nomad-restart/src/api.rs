@@ -265,7 +265,7 @@ impl Api {
     /// Fails if the server has no variables at all. Nomad 1.3 answers 404 for every variable, without a text. A proxy
     /// can also drop the text, so a request for the list of variables decides.
     fn require_variables(&self, missing: &Error) -> Result<(), Error> {
-        if Client::says(missing, "variable not found") {
+        if Client::is_refusal_with(missing, "variable not found") {
             return Ok(());
         }
         match self.send("GET", &with_query("vars", "prefix", Some(record::FOLDER)), None, TIMEOUT) {
@@ -286,8 +286,8 @@ impl Api {
         let body = json!({ "Path": path, "Items": { "size": "x".repeat(VARIABLE_BYTES) } });
         // No variable has the index 1, so the write also fails if a later Nomad allows its size.
         let bytes = match self.request("PUT", &format!("var/{path}?cas=1"), Some(body), TIMEOUT) {
-            Err(e) if Client::says(&e, "limited to 16KiB") => OLD_VARIABLE_BYTES,
-            Err(e) if e.is_transient() && !Client::says(&e, "limited to") => return Err(e),
+            Err(e) if Client::is_refusal_with(&e, "limited to 16KiB") => OLD_VARIABLE_BYTES,
+            Err(e) if e.is_transient() && !Client::is_refusal_with(&e, "limited to") => return Err(e),
             _ => VARIABLE_BYTES,
         };
         Ok(*self.variable_bytes.get_or_init(|| bytes))

@@ -71,7 +71,7 @@ impl ConsulTransport for &dyn Source {
             .map_err(|e| Error::Other(format!("Consul answered with something else: {e}")))
     }
 
-    fn says(error: &Error, words: &str) -> bool {
-        Client::says(error, words)
+    fn is_refusal_with(error: &Error, words: &str) -> bool {
+        Client::is_refusal_with(error, words)
     }
 }

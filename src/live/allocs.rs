@@ -17,11 +17,13 @@ use super::failure::{LiveError, none_if};
 use super::jobs::{JobSpecs, VersionSpec};
 use super::lists::{JobLists, ListedAlloc, ListedDeployment, OfJob};
 use super::{LivePurpose, ReadPlan};
+use crate::cluster::health::traces::alloc_with_node_count;
 use crate::cluster::model::outline::GroupOutline;
 use crate::cluster::model::statuses::DesiredStatus;
 use crate::evidence::answers::{AnsweredState, EncodedFields};
 use crate::evidence::coverage::TableCoverage;
 use crate::fsm::table::TableName;
+use crate::types::Index;
 use crate::types::JobKey;
 
 /// At most this many allocations are read one by one, apart from those that are the only source of their job version.
@@ -178,7 +180,7 @@ fn node_counter<'l>(lists: &'l JobLists, plan: &ReadPlan<'_>) -> Option<&'l str>
         return None;
     }
     let allocs = lists.allocs.iter().filter(|alloc| alloc.job() == job.key());
-    allocs.max_by_key(|alloc| (alloc.create_index, &alloc.id)).map(|alloc| &*alloc.id)
+    alloc_with_node_count(allocs, |alloc| (Index(alloc.create_index), &alloc.id)).map(|alloc| &*alloc.id)
 }
 
 /// Adds every listed allocation to `state`, and returns the running ones whose health checks are to be read.

@@ -235,8 +235,8 @@ impl ApiEndpoint {
 impl ConsulTransport for &ApiEndpoint {
     type Error = LiveError;
 
-    fn says(error: &LiveError, words: &str) -> bool {
-        error.says(words)
+    fn is_refusal_with(error: &LiveError, words: &str) -> bool {
+        error.is_refusal_with(words)
     }
 
     fn object<T: DeserializeOwned>(&self, path: &str) -> Result<T, LiveError> {

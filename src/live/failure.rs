@@ -123,13 +123,14 @@ impl LiveError {
     }
 
     /// Returns true if the server refused the request with a text that contains these words.
-    pub fn says(&self, words: &str) -> bool {
+    pub fn is_refusal_with(&self, words: &str) -> bool {
         matches!(self.failure(), Some(RequestFailure::Refused { text, .. }) if text.contains(words))
     }
 
     /// Returns true if the token was refused. Some endpoints do that with the status 500.
     pub fn is_denied(&self) -> bool {
-        matches!(self.failure(), Some(RequestFailure::Refused { status: 403, .. })) || self.says("Permission denied")
+        matches!(self.failure(), Some(RequestFailure::Refused { status: 403, .. }))
+            || self.is_refusal_with("Permission denied")
     }
 
     /// Returns true if the same request may work a little later, as after an election or the restart of a server.
@@ -137,7 +138,9 @@ impl LiveError {
         match self.failure() {
             None => matches!(self, LiveError::NoLeader | LiveError::JobChanged | LiveError::GivenUp),
             Some(RequestFailure::Refused { status, .. }) => {
-                [408, 429, 500, 502, 503, 504].contains(status) && !self.is_denied() && !self.says("ACL token")
+                [408, 429, 500, 502, 503, 504].contains(status)
+                    && !self.is_denied()
+                    && !self.is_refusal_with("ACL token")
             }
             Some(RequestFailure::Redirected | RequestFailure::Foreign) => false,
             Some(_) => true,
@@ -159,16 +162,17 @@ impl LiveError {
     }
 
     pub fn is_no_leader(&self) -> bool {
-        self.says("No cluster leader")
+        self.is_refusal_with("No cluster leader")
     }
 
     /// Returns true if the servers have no connection to the client or the region in question.
     pub fn is_no_path(&self) -> bool {
-        self.says("No path to")
+        self.is_refusal_with("No path to")
     }
 
     pub fn is_missing(&self) -> bool {
-        matches!(self.failure(), Some(RequestFailure::Refused { status: 404, .. })) || self.says("Unknown allocation")
+        matches!(self.failure(), Some(RequestFailure::Refused { status: 404, .. }))
+            || self.is_refusal_with("Unknown allocation")
     }
 }
 

@@ -169,7 +169,7 @@ impl TokenRights {
         };
         let mut warning = None;
         let power = match power {
-            Err(error) if error.says("ACL support disabled") => TokenPower::Unchecked,
+            Err(error) if error.is_refusal_with("ACL support disabled") => TokenPower::Unchecked,
             // A workload identity cannot read its own rules, and a proxy may hide these endpoints.
             Err(error) if error.is_temporary() || matches!(error.failure(), Some(RequestFailure::Refused { .. })) => {
                 warning = error.is_temporary().then(|| format!("the token's rights are unknown: {error}"));

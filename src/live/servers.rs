@@ -58,7 +58,7 @@ pub(super) fn regions(api: &NomadApi) -> Result<Option<FederatedRegions>, LiveEr
 /// without a leader knows only the tokens in its snapshot.
 pub(super) fn explain_denial(api: &NomadApi, error: LiveError) -> LiveError {
     let has_no_leader = || api.get_optional::<String>(&ApiPath::new("status/leader")).is_some_and(|at| at.is_empty());
-    if (error.is_denied() || error.says("ACL token")) && has_no_leader() {
+    if (error.is_denied() || error.is_refusal_with("ACL token")) && has_no_leader() {
         let servers = in_words(api).map(|words| format!("; {words}")).unwrap_or_default();
         return LiveError::UnverifiedToken { servers };
     }

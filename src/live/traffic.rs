@@ -10,7 +10,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, ScopedJoinHandle};
 use std::time::Duration;
 
-use raftscope_client::connect::MOST_CONNECTIONS;
+use raftscope_client::connect::MAX_CONNECTIONS;
 
 const SUCCESSES_PER_CONNECTION: usize = 4;
 const SHORTEST_SPACING: Duration = Duration::from_millis(25);
@@ -63,7 +63,7 @@ fn visit_positions(count: usize, visit: &(dyn Fn(usize) -> ControlFlow<()> + Syn
         }
     };
     thread::scope(|scope| {
-        let workers: Vec<_> = (1..count.min(MOST_CONNECTIONS)).map(|_| scope.spawn(work)).collect();
+        let workers: Vec<_> = (1..count.min(MAX_CONNECTIONS)).map(|_| scope.spawn(work)).collect();
         work();
         for worker in workers {
             result_of(worker);
@@ -87,7 +87,7 @@ struct Pace {
 
 impl Pace {
     fn connections(&self) -> usize {
-        MOST_CONNECTIONS - self.withheld
+        MAX_CONNECTIONS - self.withheld
     }
 
     fn slow_down(&mut self) {
@@ -167,11 +167,11 @@ mod tests {
     fn overload_slows_the_pace_and_successes_restore_it() {
         let throttle = Throttle::default();
         let connections = || locked(&throttle.pace).connections();
-        let at_once: Vec<_> = (0..MOST_CONNECTIONS).map(|_| throttle.acquire()).collect();
+        let at_once: Vec<_> = (0..MAX_CONNECTIONS).map(|_| throttle.acquire()).collect();
         for permit in at_once {
             permit.note_overload();
         }
-        assert_eq!(connections(), MOST_CONNECTIONS / 2);
+        assert_eq!(connections(), MAX_CONNECTIONS / 2);
         for _ in 0..5 {
             throttle.acquire().note_overload();
         }
@@ -179,7 +179,7 @@ mod tests {
         for _ in 0..100 {
             throttle.acquire().note_success();
         }
-        assert_eq!((connections(), throttle.acquire().spacing), (MOST_CONNECTIONS, Duration::ZERO));
+        assert_eq!((connections(), throttle.acquire().spacing), (MAX_CONNECTIONS, Duration::ZERO));
     }
 
     #[test]
@@ -192,7 +192,7 @@ mod tests {
             let others = active.fetch_add(1, Ordering::SeqCst);
             thread::sleep(Duration::from_millis(2));
             active.fetch_sub(1, Ordering::SeqCst);
-            if others < MOST_CONNECTIONS { Ok(*item) } else { Err(others) }
+            if others < MAX_CONNECTIONS { Ok(*item) } else { Err(others) }
         };
         let both = together(|| each_together(&items, read), || each_together(&items, read));
         assert_eq!(both, (Ok(items.clone()), Ok(items)));

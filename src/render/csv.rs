@@ -10,7 +10,7 @@ use super::text::is_printable_ascii;
 use super::{io, member_of};
 use crate::entry::json_text::members;
 use crate::error::Error;
-use crate::types::text::is_tricky;
+use crate::types::text::is_unsafe_to_print;
 
 /// Writes a column for each key of the rows' JSON objects.
 pub struct CsvRows<'w> {
@@ -78,7 +78,7 @@ fn text_cell(text: &str) -> String {
         cell.push('\'');
     }
     for c in text.chars() {
-        if is_tricky(c) && !matches!(c, '\n' | '\t') { cell.extend(c.escape_default()) } else { cell.push(c) }
+        if is_unsafe_to_print(c) && !matches!(c, '\n' | '\t') { cell.extend(c.escape_default()) } else { cell.push(c) }
     }
     cell
 }
@@ -94,7 +94,7 @@ fn is_formula(text: &str) -> bool {
 fn json_cell(json: &str) -> String {
     let mut cell = String::with_capacity(json.len());
     for c in json.chars() {
-        if is_tricky(c) {
+        if is_unsafe_to_print(c) {
             cell.extend(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
         } else {
             cell.push(c);

@@ -8,7 +8,7 @@ use textwrap::wrap_algorithms::wrap_first_fit;
 use unicode_width::UnicodeWidthStr;
 
 use crate::cluster::words::times::TimeStyle;
-use crate::types::text::is_tricky;
+use crate::types::text::is_unsafe_to_print;
 
 /// Returns true if all bytes are printable ASCII. It has no early exit, so that the compiler can check many bytes at
 /// once.
@@ -24,12 +24,12 @@ pub(super) fn columns_of(text: &str) -> usize {
 /// Writes the control, invisible and bidirectional characters of `text` as escapes, so that it can neither control a
 /// terminal nor look like another text. Backslashes in the text stay as they are.
 pub fn visible(text: &str) -> Cow<'_, str> {
-    if is_printable_ascii(text.as_bytes()) || !text.contains(is_tricky) {
+    if is_printable_ascii(text.as_bytes()) || !text.contains(is_unsafe_to_print) {
         return Cow::Borrowed(text);
     }
     let mut out = String::with_capacity(text.len() + 16);
     for c in text.chars() {
-        if is_tricky(c) {
+        if is_unsafe_to_print(c) {
             out.extend(c.escape_default());
         } else {
             out.push(c);
@@ -132,7 +132,7 @@ mod tests {
         for c in '\0'..'\u{400}' {
             let text = format!("a{c}b");
             assert_eq!(columns_of(&text), text.width(), "{c:?}");
-            assert_eq!(visible(&text) != text, is_tricky(c), "{c:?}");
+            assert_eq!(visible(&text) != text, is_unsafe_to_print(c), "{c:?}");
         }
     }
 

@@ -206,7 +206,7 @@ impl<'b> PersonActReader<'b> {
         self.note_waiting_acts();
         self.runs.extend(self.history.stretches().into_iter().map(|run| run.act));
         let runs = Summaries::new(self.runs, self.folding);
-        for act in self.possible_steps.iter().chain(&self.history.acts).filter(|act| !runs.stand_for(act)) {
+        for act in self.possible_steps.iter().chain(&self.history.acts).filter(|act| !runs.sums_up(act)) {
             self.acts.add(act);
         }
         for run in &runs.acts {

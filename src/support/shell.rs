@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::evidence::Evidence;
-use crate::types::text::is_tricky;
+use crate::types::text::is_unsafe_to_print;
 
 /// Returns `text` as one word of a shell command. Ordinary names and paths stay as they are.
 ///
 /// Control and invisible characters are written as `$'\033'`, so that the command is safe to print and to paste.
 pub fn quote(text: &str) -> Cow<'_, str> {
     match shlex::try_quote(text) {
-        Ok(word) if !text.contains(is_tricky) => word,
+        Ok(word) if !text.contains(is_unsafe_to_print) => word,
         // shlex passes control characters through, and a terminal would obey them.
         _ => Cow::Owned(format!("$'{}'", text.chars().map(escape).collect::<String>())),
     }
@@ -34,7 +34,7 @@ pub fn backup_options(evidence: &Evidence) -> String {
 
 /// Escapes a character for use inside `$'…'`.
 fn escape(character: char) -> String {
-    if is_tricky(character) || matches!(character, '\'' | '\\' | '!') {
+    if is_unsafe_to_print(character) || matches!(character, '\'' | '\\' | '!') {
         character.to_string().bytes().map(|byte| format!("\\{byte:03o}")).collect()
     } else {
         character.to_string()

@@ -182,11 +182,8 @@ impl Moment {
     /// Also runs `also` while the log stands still. Raft writes an empty entry every minute, which spoils an attempt, so
     /// `also` must be safe to repeat.
     fn record_with(agent: &Agent, turn: usize, further_lines: &str, also: impl Fn()) -> Self {
-        let lines = agent
-            .share_of(EVERY_MOMENT.lines().chain(further_lines.lines()), turn)
-            .into_iter()
-            .collect::<Vec<_>>()
-            .join("\n");
+        let lines =
+            agent.share_of(EVERY_MOMENT.lines().chain(further_lines.lines()), turn).collect::<Vec<_>>().join("\n");
         let attempt = |_| {
             let index = eventually(|| {
                 let index = agent.last_index();
@@ -226,7 +223,7 @@ impl Moment {
 
 fn populate(agent: &Agent) {
     act(agent, "namespace apply -description Shop shop");
-    for name in ["crash", "web", "huge", "nightly", "export", "cart"].iter() {
+    for name in &["crash", "web", "huge", "nightly", "export", "cart"] {
         submit(agent, name, "");
     }
     agent.write("payload", "hush");

@@ -30,7 +30,7 @@ fn brings_the_jobs_up(version: &str) {
         include_str!("jobs/huge.hcl").replace("\"web-huge\" {", "\"it's/odd\" {\nnode_pool = \"edge\""),
     );
     act(&lost, "job run -detach odd.hcl");
-    for name in ["crash", "nightly", "export", "cart"].iter() {
+    for name in &["crash", "nightly", "export", "cart"] {
         submit(&lost, name, "");
     }
     submit(&lost, "web", "-var release=7");

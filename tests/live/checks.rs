@@ -161,7 +161,7 @@ impl<'a> Checks<'a> {
     /// The ledger has every act, and the run met the cases that this suite exists for.
     pub fn coverage(&self, acts: &[Act]) {
         let events = history(&[&self.ledger()]);
-        for act in acts.iter() {
+        for act in acts {
             assert_once(act, &events, u64::MAX);
         }
         let Checks { acts_before_base, named_in_snapshots, summaries, .. } = *self;

@@ -27,7 +27,7 @@ fn start_jobs(cluster: &Cluster) {
     let cart = cluster.with_check(JobFile::service("cart", "echo the pool is empty; exec sleep 9999"), "/cart");
     let web = cluster.with_check(JobFile::service("web", "exec sleep 9999"), "/ok");
     let deployed = [api(1), pay("/ok"), typo("/bin/sh"), huge(32), cart, web];
-    for job in deployed.iter() {
+    for job in &deployed {
         cluster.submit(job);
     }
 
@@ -50,14 +50,14 @@ fn start_jobs(cluster: &Cluster) {
     cluster.agent.send("DELETE", "job/sweep?namespace=shop&purge=true", &Value::Null).unwrap();
     cluster.submit(&sweep);
 
-    for job in deployed.iter() {
+    for job in &deployed {
         cluster.await_deployment(job.name, "successful");
     }
-    for job in [api(2), pay("/moved"), typo("/bin/shh"), huge(900_000)].iter() {
+    for job in &[api(2), pay("/moved"), typo("/bin/shh"), huge(900_000)] {
         cluster.submit(job);
     }
     cluster.break_cart();
-    for job in ["api", "pay", "typo", "mailer"].iter() {
+    for job in &["api", "pay", "typo", "mailer"] {
         cluster.await_deployment(job, "failed");
     }
 }

@@ -65,7 +65,7 @@ fn every_act_is_recorded_once() {
     let mut users = Users::new(&cluster);
     for round in 1..=rounds {
         let killed = (round == rounds / 2 - 1).then(|| cluster.leader());
-        for leader in killed {
+        if let Some(leader) = killed {
             cluster.kill(leader);
         }
         if round == rounds * 3 / 4 {
@@ -82,7 +82,7 @@ fn every_act_is_recorded_once() {
         } else {
             users.perform(ACTS_PER_ROUND - early, &cluster, &mut dice);
         }
-        for leader in killed {
+        if let Some(leader) = killed {
             cluster.spawn(leader);
         }
         recorder.wait_for(&cluster, users.acts.last().unwrap().index);

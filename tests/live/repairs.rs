@@ -40,7 +40,7 @@ fn every_kind_of_repair_works_as_printed() {
         }
     });
     for kind in global {
-        for fault in faults::repaired_by(kind).iter() {
+        for fault in faults::repaired_by(kind) {
             suffer_and_repair(agent, kind, fault);
         }
     }

@@ -54,12 +54,12 @@ fn texts_below(value: &Value, field: &str, is_below: bool, found: &mut Vec<Strin
     match value {
         Value::String(text) if is_below && !text.is_empty() => found.push(text.clone()),
         Value::Array(items) => {
-            for item in items.iter() {
+            for item in items {
                 texts_below(item, field, is_below, found);
             }
         }
         Value::Object(fields) => {
-            for (key, value) in fields.iter() {
+            for (key, value) in fields {
                 texts_below(value, field, is_below || key == field, found);
             }
         }
@@ -78,7 +78,7 @@ fn tables_with_rows(log: &str) -> Vec<String> {
 /// Writes a copy of the log in which the letter after each [`PLANTED`] is another one.
 fn with_other_secrets(agent: &Agent, log: &str) -> String {
     let mut bolt = std::fs::read(format!("{log}/raft.db")).unwrap();
-    for at in memchr::memmem::find_iter(&bolt, PLANTED).into_iter().collect::<Vec<_>>() {
+    for at in memchr::memmem::find_iter(&bolt, PLANTED).collect::<Vec<_>>() {
         bolt[at + PLANTED.len()] = b'x';
     }
     agent.write("altered.db", bolt);
@@ -174,7 +174,7 @@ fn no_output_shows_a_planted_secret(version: &str) {
     assert_eq!(missing, [ENCRYPTED], "these did not reach the log");
     for (field, _) in MADE_BY_CLUSTER.iter().filter(|(_, is_old)| *is_old || version != "1.7.7") {
         let mut found = Vec::new();
-        for entry in entries.iter() {
+        for entry in &entries {
             texts_below(entry, field, false, &mut found);
         }
         assert!(!found.is_empty(), "the log has no {field}");
@@ -207,7 +207,7 @@ fn no_output_shows_a_planted_secret(version: &str) {
         let output = output_of(line);
         // A part of a planted secret counts too.
         let parts = output.match_indices(PLANTED).map(|(at, _)| output[at..].chars().take(40).collect());
-        let whole = made.iter().filter(|secret| output.contains(**secret)).map(|secret| secret.to_string());
+        let whole = made.iter().filter(|secret| output.contains(**secret)).map(|secret| (*secret).clone());
         let leaks: BTreeSet<String> = parts.chain(whole).collect();
         (!leaks.is_empty()).then(|| format!("{:.120}: {leaks:?}", line.join(" ")))
     };
@@ -216,7 +216,7 @@ fn no_output_shows_a_planted_secret(version: &str) {
     assert!(leaks.is_empty(), "{} command lines show secrets:\n{}", leaks.len(), leaks.join("\n"));
 
     let diagnosis = output_of(&words(&format!("doctor --all {}", evidence.log)));
-    for words in DIAGNOSES.iter() {
+    for words in &DIAGNOSES {
         assert!(diagnosis.contains(words), "{words} is not in\n{diagnosis}");
     }
 }

@@ -37,7 +37,7 @@ pub trait ConsulTransport {
     fn object<T: DeserializeOwned>(&self, path: &str) -> Result<T, Self::Error>;
 
     /// Returns true if the error is a refusal by Consul whose text contains these words.
-    fn says(error: &Self::Error, words: &str) -> bool;
+    fn is_refusal_with(error: &Self::Error, words: &str) -> bool;
 
     fn list<T: DeserializeOwned>(&self, path: &str) -> Result<Vec<T>, Self::Error> {
         self.object(path)
@@ -212,7 +212,7 @@ impl<T: ConsulTransport> ConsulReader<T> {
         let results = match self.fetch(scope) {
             Ok(results) => results,
             Err(error) => {
-                if is_local && !T::says(&error, "Enterprise feature") {
+                if is_local && !T::is_refusal_with(&error, "Enterprise feature") {
                     self.failure = Some(error);
                 }
                 ScopeResults::default()

@@ -39,7 +39,7 @@ struct Answers<F>(F);
 impl<F: Fn(&str) -> Value> ConsulTransport for Answers<F> {
     type Error = serde_json::Error;
 
-    fn says(error: &serde_json::Error, words: &str) -> bool {
+    fn is_refusal_with(error: &serde_json::Error, words: &str) -> bool {
         error.to_string().contains(words)
     }
 

@@ -194,7 +194,7 @@ fn environment_value(KeyedText { before, key, separator, rest }: KeyedText<'_>) 
         _ if LogLevel::named(key).is_some() || is_among(key, "message msg level") => None,
         Colon | SpacedColon if is_in_map || before.ends_with("  ") => match quotation(rest) {
             Some(quoted) => Some(quoted.inside),
-            None if is_in_map && (separator == Colon || !TextSigns::of(lookahead(rest)).reports_trouble()) => {
+            None if is_in_map && (separator == Colon || !TextSigns::of(lookahead(rest)).reports_failure()) => {
                 argument(rest)
             }
             None => None,
@@ -215,7 +215,7 @@ fn query_value(KeyedText { before, separator, rest, .. }: KeyedText<'_>) -> Opti
 /// Returns true if the key is a file or a host, as in `auth.py:12`, `token-api:8080` and `/secrets/token: is empty`.
 fn is_file_or_host(KeyedText { before, key, separator, rest }: KeyedText<'_>, meaning: KeyMeaning) -> bool {
     if separator == SpacedColon {
-        return before.ends_with('/') && TextSigns::of(lookahead(rest)).reports_trouble();
+        return before.ends_with('/') && TextSigns::of(lookahead(rest)).reports_failure();
     }
     let number = until(rest, |c| !c.is_alphanumeric() && c != '-');
     meaning == KeyMeaning::Ambiguous
@@ -241,7 +241,7 @@ fn continues_sentence(KeyedText { before, key, rest, .. }: KeyedText<'_>, meanin
     let word = bare_word(line);
     let (_, after_word) = around(line, word);
     let is_only_word = !after_word.trim_start_matches([',', ';']).starts_with(' ');
-    let reports_failure = TextSigns::of(line).reports_trouble();
+    let reports_failure = TextSigns::of(line).reports_failure();
 
     // An example is `token: 403`.
     let is_status = meaning != KeyMeaning::Password && word.len() <= 3 && word.parse::<u16>().is_ok();
@@ -266,7 +266,7 @@ fn value_in_sentence(KeyedText { before, key, rest, .. }: KeyedText<'_>, meaning
     // This finds the value in `password for alice: x`.
     if meaning > KeyMeaning::Ambiguous && rest.starts_with("for ") {
         let (_, value) = lookahead(rest).split_once(": ")?;
-        return if value.contains(' ') && TextSigns::of(value).reports_trouble() {
+        return if value.contains(' ') && TextSigns::of(value).reports_failure() {
             None
         } else {
             argument(rest.get(range_in(rest, value).start..)?)
@@ -354,7 +354,7 @@ fn enclosed_value(rest: &str) -> Option<&str> {
 fn printed_struct(rest: &str) -> Option<&str> {
     let after_name = rest.trim_start_matches('&').trim_start_matches(is_in_key);
     let opened = if after_name.starts_with(" {") { after_name.trim_start() } else { after_name };
-    if TextSigns::of(lookahead(opened)).reports_trouble() {
+    if TextSigns::of(lookahead(opened)).reports_failure() {
         return None;
     }
     let after = brackets(opened)?.after;
@@ -390,7 +390,7 @@ fn bare_phrase(rest: &str) -> &str {
     }
     let later_words = rest[first.len()..end].trim_start();
     let is_sentence =
-        is_sentence_word(bare_word(later_words)) && TextSigns::of(lookahead(later_words)).reports_trouble();
+        is_sentence_word(bare_word(later_words)) && TextSigns::of(lookahead(later_words)).reports_failure();
     if is_sentence { first } else { extend_over_punctuation(rest, end) }
 }
 
@@ -398,7 +398,7 @@ fn bare_phrase(rest: &str) -> &str {
 /// closing quote or bracket, and before a key, a long flag or the words of an error.
 fn extend_over_punctuation(text: &str, mut end: usize) -> &str {
     let mut rest = &text[end..];
-    if TextSigns::of(lookahead(rest)).reports_trouble() {
+    if TextSigns::of(lookahead(rest)).reports_failure() {
         return &text[..end];
     }
     while let Some(next) = rest.trim_start_matches([',', ';']).strip_prefix(' ') {

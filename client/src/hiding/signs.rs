@@ -116,7 +116,7 @@ impl TextSigns {
     }
 
     /// Returns true if the text says that something is wrong.
-    pub fn reports_trouble(self) -> bool {
+    pub fn reports_failure(self) -> bool {
         self.has(WordSign::Fault) || self.has(WordSign::Failure)
     }
 }

@@ -43,7 +43,7 @@ impl Txn<'_> {
 impl Fsm {
     /// Returns a state machine that applies the last of these rules, and has the others as its alternatives. Returns
     /// `None` if the list is empty.
-    pub(crate) fn for_all(mut all: Vec<Rules>, state: impl FnOnce() -> State) -> Option<Self> {
+    pub(crate) fn with_alternatives(mut all: Vec<Rules>, state: impl FnOnce() -> State) -> Option<Self> {
         let rules = all.pop()?;
         let alternatives =
             all.into_iter().map(|rules| Alternative { rules, has_diverged: AtomicBool::new(false) }).collect();
@@ -66,7 +66,9 @@ impl Fsm {
     /// Moves the versions that diverged in the last step to a new state machine, which has the state before that step.
     pub(crate) fn split_off(&mut self, step: &FsmStep) -> Option<Fsm> {
         let diverged = self.alternatives.extract_if(.., |alternative| *alternative.has_diverged.get_mut());
-        Fsm::for_all(diverged.map(|alternative| alternative.rules).collect(), || self.state.before(&step.changes))
+        Fsm::with_alternatives(diverged.map(|alternative| alternative.rules).collect(), || {
+            self.state.before(&step.changes)
+        })
     }
 
     /// Takes over the versions of a state machine that has the same state.

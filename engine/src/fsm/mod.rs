@@ -65,7 +65,7 @@ pub struct Fsm {
     rules: Rules,
     /// True if the rows that an entry refers to may be missing only because they are older than the log, as in a replay
     /// without a snapshot. A missing row is then usually no reason to refuse the entry.
-    pub(crate) blind: bool,
+    pub(crate) may_lack_rows: bool,
     /// The rules that apply later, each with the index of its first entry. The next upgrade is the last item.
     pub(crate) upgrades: Vec<(Index, Rules)>,
     /// The other versions that this state machine also stands for.
@@ -80,11 +80,11 @@ impl Fsm {
     }
 
     pub fn from_state(rules: Rules, state: State) -> Self {
-        Fsm { state, rules, blind: false, upgrades: Vec::new(), alternatives: Vec::new() }
+        Fsm { state, rules, may_lack_rows: false, upgrades: Vec::new(), alternatives: Vec::new() }
     }
 
     /// Continues from another state, and returns the old one. The doubts so far are kept, and count as settled.
-    pub(crate) fn go_on_from(&mut self, mut state: State) -> State {
+    pub(crate) fn continue_from(&mut self, mut state: State) -> State {
         self.settle_doubts();
         state.doubts = std::mem::take(&mut self.state.doubts);
         std::mem::replace(&mut self.state, state)
@@ -103,7 +103,7 @@ impl Fsm {
     pub(crate) fn reload(&mut self, state: State) {
         // The new state comes from a replay of the same entries, so their doubts stay open.
         let doubts = std::mem::take(&mut self.state.doubts);
-        let before = self.go_on_from(state);
+        let before = self.continue_from(state);
         self.state.doubts = doubts;
         self.state.journal_changes_since(&before);
     }
@@ -167,7 +167,8 @@ impl Fsm {
             Ok(message) => {
                 let index = record.index;
                 let txn = Txn::new(&mut self.state, &self.rules, Source::Entry(index), record.data);
-                let mut txn = Txn { alternatives: &self.alternatives, lookup, may_lack_rows: self.blind, ..txn };
+                let mut txn =
+                    Txn { alternatives: &self.alternatives, lookup, may_lack_rows: self.may_lack_rows, ..txn };
                 let outcome = txn.message(message);
                 if let Some(doubt) = txn.doubt
                     && !matches!(outcome, Outcome::Refused(_) | Outcome::Crashed(_))

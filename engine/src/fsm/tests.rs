@@ -898,7 +898,7 @@ fn a_snapshot_with_more_versions_raises_the_limit() {
     for number in 0..9 {
         restore.record(record_type::JOB_VERSION, 0, &version(number));
     }
-    server.fsm.go_on_from(restore.finish().state);
+    server.fsm.continue_from(restore.finish().state);
     server.register(&job(json!({"Name": "g"})));
     assert!(server.fsm.state().versions(&shop()).iter().map(|row| row.version).eq(1..=9));
     assert_eq!(server.doubt(), None);

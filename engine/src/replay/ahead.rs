@@ -111,7 +111,9 @@ pub(super) fn scan(
                 if !batch.is_full() {
                     return ControlFlow::Continue(());
                 }
-                applied_batches.try_iter().for_each(drop);
+                for batch in applied_batches.try_iter() {
+                    drop(batch);
+                }
                 let is_hole = batch.damage.as_ref().is_some_and(|damage| damage.kind != DamageKind::UndecodableEntry);
                 // Sending fails if the replay has ended.
                 let is_sent = to_replay.send(mem::replace(&mut batch, Batch::new()).decoded(rules)).is_ok();

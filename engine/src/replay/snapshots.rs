@@ -57,7 +57,7 @@ impl DecodedSnapshot {
             Ok(length)
         })?;
         if let Some(coverage) = snapshot.coverage() {
-            restore.state.limit_to(coverage);
+            restore.state.set_coverage(coverage);
         }
         let Restore { state, mut unknown, undecodable, .. } = restore.finish();
         community.retain(|kind, _| !unknown.contains_key(kind));

@@ -133,7 +133,7 @@ pub(super) fn under(
 /// A state machine with the state after entry `index` of a replay from `base`.
 pub(super) fn with_state(chosen: &Chosen, base: Base, state: State, index: Index) -> Fsm {
     let mut fsm = Fsm::from_state(chosen.rules_at(index), state);
-    fsm.blind = matches!(base, Base::Nothing(_));
+    fsm.may_lack_rows = matches!(base, Base::Nothing(_));
     let upgrades = chosen.upgrades().rev().filter(|first| *first > index);
     fsm.upgrades = upgrades.map(|first| (first, chosen.rules_at(first))).collect();
     fsm

@@ -312,7 +312,7 @@ pub(super) fn resume(
         let is_restore = checkpoints.is_restore(&hole);
         let snapshot = match checkpoint_after(&hole, last, checkpoints) {
             Some((state, index, term)) if is_restore && hole.last == Some(index) => {
-                let before = fsm.go_on_from(state);
+                let before = fsm.continue_from(state);
                 let restored = Rebased { before: &before, state: fsm.state(), index, term, differences: &[] };
                 for subscriber in subscribers.iter_mut() {
                     subscriber.restore(restored);
@@ -495,7 +495,7 @@ fn compare_with_checkpoints(
         state.keep_unsaved_tables(fsm.state(), fsm.rules());
         if differences(fsm.state(), &state).is_empty() {
             // Statuses and counts agree, so subscribers have nothing to correct.
-            fsm.go_on_from(state);
+            fsm.continue_from(state);
         } else {
             let unexplained = if is_expected { Vec::new() } else { fsm.state().unexplained_differences(&state) };
             rebase_onto((state, index, term), &unexplained, fsm, subscribers);
@@ -509,7 +509,7 @@ fn rebase_onto(
     fsm: &mut Fsm,
     subscribers: &mut [&mut dyn Subscriber],
 ) {
-    let before = fsm.go_on_from(state);
+    let before = fsm.continue_from(state);
     let rebased = Rebased { before: &before, state: fsm.state(), index, term, differences };
     for subscriber in subscribers.iter_mut() {
         subscriber.rebase(rebased);

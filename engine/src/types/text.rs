@@ -15,7 +15,7 @@ pub fn cut(text: &str, max_chars: usize) -> Cow<'_, str> {
 
 /// Returns true for a character that moves the cursor, hides text or reverses its direction.
 #[doc(hidden)]
-pub fn is_tricky(c: char) -> bool {
+pub fn is_unsafe_to_print(c: char) -> bool {
     matches!(c,
         '\0'..='\x1f' | '\x7f'..='\u{9f}'      // C0, DEL and C1 controls
         | '\u{ad}'                             // soft hyphen

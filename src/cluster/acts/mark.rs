@@ -30,7 +30,7 @@ impl Mark {
     }
 
     /// Returns the mark as an upper bound.
-    pub(crate) fn at_the_latest(self) -> Self {
+    pub(crate) fn as_upper_bound(self) -> Self {
         Mark { or_earlier: true, ..self }
     }
 

@@ -11,13 +11,13 @@ use crate::rows::Bodies;
 
 /// An event that changed whether a node can take work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeTurn {
-    pub kind: NodeTurnKind,
+pub struct NodeTransition {
+    pub kind: NodeTransitionKind,
     pub at: Mark,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum NodeTurnKind {
+pub enum NodeTransitionKind {
     Joined,
     MissedHeartbeat,
     Returned,
@@ -28,34 +28,34 @@ pub enum NodeTurnKind {
     MadeEligible,
 }
 
-impl NodeTurnKind {
+impl NodeTransitionKind {
     fn of(message: &str) -> Option<Self> {
         Some(match message {
-            "Node registered" => NodeTurnKind::Joined,
-            "Node heartbeat missed" => NodeTurnKind::MissedHeartbeat,
-            "Node reregistered by heartbeat" | "Node re-registered" => NodeTurnKind::Returned,
-            "Node drain strategy set" => NodeTurnKind::DrainStarted,
-            "Node drain complete" => NodeTurnKind::DrainFinished,
-            _ if message.starts_with("Node drain") => NodeTurnKind::DrainChanged,
-            _ if message.starts_with("Node marked as ineligible") => NodeTurnKind::MadeIneligible,
-            _ if message.starts_with("Node marked as eligible") => NodeTurnKind::MadeEligible,
+            "Node registered" => NodeTransitionKind::Joined,
+            "Node heartbeat missed" => NodeTransitionKind::MissedHeartbeat,
+            "Node reregistered by heartbeat" | "Node re-registered" => NodeTransitionKind::Returned,
+            "Node drain strategy set" => NodeTransitionKind::DrainStarted,
+            "Node drain complete" => NodeTransitionKind::DrainFinished,
+            _ if message.starts_with("Node drain") => NodeTransitionKind::DrainChanged,
+            _ if message.starts_with("Node marked as ineligible") => NodeTransitionKind::MadeIneligible,
+            _ if message.starts_with("Node marked as eligible") => NodeTransitionKind::MadeEligible,
             _ => return None,
         })
     }
 }
 
-/// Reads one event of a node. It returns `None` if the event is of no [`NodeTurnKind`], or cannot be read.
-pub fn turn(node: &Node, event: &NodeEvent, bodies: &dyn Bodies) -> Option<NodeTurn> {
+/// Reads one event of a node. It returns `None` if the event is of no [`NodeTransitionKind`], or cannot be read.
+pub fn turn(node: &Node, event: &NodeEvent, bodies: &dyn Bodies) -> Option<NodeTransition> {
     let (kind, time, index) = match event {
         NodeEvent::Made { message, timestamp, create_index, .. } => {
-            (NodeTurnKind::of(message.as_str())?, timestamp.unwrap_or_default(), create_index)
+            (NodeTransitionKind::of(message.as_str())?, timestamp.unwrap_or_default(), create_index)
         }
         NodeEvent::Carried { origin, create_index } => {
             let body = bodies.body(*origin).ok()?;
             let event = NodeEventDetails::read(&mut Reader::at(&body.bytes, body.offset)).ok()?;
-            (NodeTurnKind::of(&event.message)?, event.timestamp, create_index)
+            (NodeTransitionKind::of(&event.message)?, event.timestamp, create_index)
         }
     };
     // The first event of a node has no index, so it gets the index at which the node was created.
-    Some(NodeTurn { kind, at: Mark::of_go_time(node.indexes.create.max(*index), time) })
+    Some(NodeTransition { kind, at: Mark::of_go_time(node.indexes.create.max(*index), time) })
 }

@@ -253,7 +253,7 @@ impl TaskWait {
 
 /// A step of a task, with its time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct TaskNews {
+pub(crate) struct TimedStep {
     /// The time by the client's clock, in Unix nanoseconds.
     pub time: i64,
     pub step: TaskStep,
@@ -277,7 +277,7 @@ pub(crate) struct TaskReader {
 
 impl TaskReader {
     /// Returns the steps in this report that the earlier reports did not have.
-    pub fn read(&mut self, task: &TaskState<'_>) -> Vec<TaskNews> {
+    pub fn read(&mut self, task: &TaskState<'_>) -> Vec<TimedStep> {
         let mut news = Vec::new();
         let last_read = task.events.iter().rposition(|event| Some(event.time) == self.last_event);
         if last_read.is_none()
@@ -285,7 +285,7 @@ impl TaskReader {
             && first.kind != "Received"
         {
             *self = TaskReader::default();
-            news.push(TaskNews { time: first.time, step: TaskStep::Missed, is_final: false });
+            news.push(TimedStep { time: first.time, step: TaskStep::Missed, is_final: false });
         }
         // A task that runs has started, even if later events have pushed the start out of the list.
         let is_start_lost =
@@ -295,13 +295,13 @@ impl TaskReader {
             && let Some(first) = task.events.first()
         {
             self.is_asked_to_end = Some(false);
-            news.push(TaskNews { time: first.time, step: TaskStep::Started, is_final: false });
+            news.push(TimedStep { time: first.time, step: TaskStep::Started, is_final: false });
         }
         let first_unread = last_read.map_or(0, |position| position + 1);
         for event in task.events.iter().skip(first_unread) {
             let is_final = event.kind == "Not Restarting";
             if let Some(step) = self.step(event) {
-                news.push(TaskNews { time: event.time, step, is_final });
+                news.push(TimedStep { time: event.time, step, is_final });
             }
             self.last_event = Some(event.time);
         }
@@ -310,7 +310,7 @@ impl TaskReader {
             if exit == Some(TaskFailure::CLEAN_EXIT) {
                 self.is_cleaning_up = true;
                 if let Some(time) = self.last_event {
-                    news.push(TaskNews { time, step: TaskStep::Finished, is_final: true });
+                    news.push(TimedStep { time, step: TaskStep::Finished, is_final: true });
                 }
             }
         }
@@ -431,7 +431,7 @@ mod tests {
         TaskState { events: events.collect(), ..Default::default() }
     }
 
-    fn kills(news: &[TaskNews]) -> usize {
+    fn kills(news: &[TimedStep]) -> usize {
         news.iter().filter(|news| matches!(news.step, TaskStep::Interrupted(Interruption::Kill(_)))).count()
     }
 
@@ -440,7 +440,7 @@ mod tests {
         let mut reader = TaskReader::default();
         let news = reader.read(&task);
         assert_eq!(reader.read(&task), []);
-        let words = |news: TaskNews| match news.step {
+        let words = |news: TimedStep| match news.step {
             TaskStep::Failed(failure) => Some(TaskIssue::of_failure(&failure, || None).words()),
             _ => None,
         };

@@ -226,7 +226,7 @@ impl<'s> KnownState<'s> {
     }
 
     /// Returns the keys of the table's rows in the namespace of a job.
-    pub fn keys_beside(&self, table: TableName, job: &JobKey) -> Vec<&'s RowKey> {
+    pub fn keys_in_namespace_of(&self, table: TableName, job: &JobKey) -> Vec<&'s RowKey> {
         self.depend_on_job(table, job);
         self.state.rows(table).map(|(key, _)| key).filter(|key| key.namespace == job.namespace).collect()
     }

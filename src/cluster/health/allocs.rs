@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::Mark;
 use super::counts::AllocPhase;
 use super::live_checks::{AllocChecks, CheckHealth};
-use super::nodes::NodeTurnKind;
+use super::nodes::NodeTransitionKind;
 use super::recount::is_finished_run;
 use super::stored::{StoredValue, StoredValues, read_at};
 use super::tasks::{EventContext, TrackedTask};
@@ -102,7 +102,7 @@ impl TrackedAlloc {
         {
             return started;
         }
-        now.at_the_latest()
+        now.as_upper_bound()
     }
 
     /// Returns true if it has never been healthy, and still has time to pass its checks. An update in place erases
@@ -301,7 +301,7 @@ impl TrackedAlloc {
 
     /// Completes the record from the allocation's row in a snapshot.
     fn load_row(&mut self, row: &Alloc, value: &StoredValue, details: &AllocDetails<'_>, stored: &StoredValues<'_>) {
-        let changed = Mark::at(row.indexes.modify, row.modify_time).at_the_latest();
+        let changed = Mark::at(row.indexes.modify, row.modify_time).as_upper_bound();
         self.read_details(details);
         self.job = row.job.as_ref().map(|job| job.origin);
         self.version = row.job.as_ref().map_or(0, |job| job.version);
@@ -563,7 +563,7 @@ impl HealthRecord {
     /// Returns true if an allocation in a snapshot is marked for migration, and its node's last drain began between
     /// its placement and its last change.
     fn is_migrated_by_drain(&self, alloc: &Alloc) -> bool {
-        let drain = self.nodes.get(&alloc.node_id).and_then(|node| node.last(&[NodeTurnKind::DrainStarted]));
+        let drain = self.nodes.get(&alloc.node_id).and_then(|node| node.last(&[NodeTransitionKind::DrainStarted]));
         alloc.transition.migrate == Some(true)
             && drain.is_some_and(|drain| (alloc.indexes.create..=alloc.indexes.modify).contains(&drain.at.index))
     }

@@ -51,7 +51,7 @@ fn end_of_work(row: &Alloc, allocs: &HashMap<Id, TrackedAlloc>, now: Mark) -> Op
 fn move_back(mark: &mut Mark, changes: impl IntoIterator<Item = Mark>, submitted: Mark, now: Mark) {
     if *mark == now {
         let last_change = changes.into_iter().chain([submitted]).max_by_key(|change| change.time);
-        *mark = last_change.filter(|last| last.time.is_some()).unwrap_or(now).at_the_latest();
+        *mark = last_change.filter(|last| last.time.is_some()).unwrap_or(now).as_upper_bound();
     }
 }
 
@@ -92,7 +92,7 @@ impl HealthRecord {
                 return Some(since);
             }
             // A stop does not show that the allocation had worked until then.
-            is_unreplaced.then(|| since.at_the_latest())
+            is_unreplaced.then(|| since.as_upper_bound())
         });
         losses.min_by_key(|loss| (loss.time.is_none(), loss.time, loss.index))
     }
@@ -115,7 +115,7 @@ impl HealthRecord {
             let Some(tracked) = self.allocs.get_mut(&row.id) else { continue };
             let has_restarted = tracked.tasks.iter().any(|task| task.restarts > 0);
             if has_restarted && tracked.phase.is_some_and(AllocPhase::is_starting) {
-                tracked.interrupted.get_or_insert(Mark::at(row.indexes.modify, row.modify_time).at_the_latest());
+                tracked.interrupted.get_or_insert(Mark::at(row.indexes.modify, row.modify_time).as_upper_bound());
             }
         }
     }
@@ -198,7 +198,7 @@ impl HealthRecord {
         let is_start_shown = tracked.allocs.has_every_slot(job) || state.evals_of(&job.key).any(is_unanswered);
         let short_since = match tracked.allocs.short_since() {
             Some(since) if is_start_shown => since,
-            _ => now.at_the_latest(),
+            _ => now.as_upper_bound(),
         };
         let has_nothing_working = tracked.timeline.capacity().is_some_and(|capacity| capacity.working == 0);
         let downtimes = tracked.allocs.groups.iter().filter_map(|group| Some(group.downtime?.from));

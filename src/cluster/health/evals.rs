@@ -95,7 +95,7 @@ impl TrackedJob {
         match status {
             EvalStatus::Failed => self.note_failure(id, at),
             EvalStatus::Blocked | EvalStatus::Complete if has_failed_groups => {
-                self.note_failed_placement(id, status, at)
+                self.note_failed_placement(id, status, at);
             }
             EvalStatus::Complete => {
                 if let Some(unplaced) = &mut self.unplaced {

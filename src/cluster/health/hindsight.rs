@@ -18,7 +18,7 @@ use super::Mark;
 use super::allocs::TrackedAlloc;
 use super::counts::AllocPhase;
 use super::losses::{Loss, LossKind};
-use super::tasks::{FailureRun, TrackedTask};
+use super::tasks::{FailureStreak, TrackedTask};
 use super::thresholds::{TIME_TO_REPORT, UNRELATED_FAILURES};
 use super::timeline::AllocAvailability::{NotWorking, Unknown, Working};
 use super::timeline::{AllocAvailability, Correction};
@@ -87,14 +87,14 @@ impl AllocUpdate<'_> {
     }
 
     /// Returns the tasks that have failed in this allocation since a moment, by the servers' clock.
-    fn failures_since(&self, since: Mark) -> impl Iterator<Item = (&TrackedTask, &FailureRun)> {
+    fn failures_since(&self, since: Mark) -> impl Iterator<Item = (&TrackedTask, &FailureStreak)> {
         let runs = self.tracked.tasks.iter().filter_map(|task| Some((task, task.run.as_deref()?)));
         runs.filter(move |(task, run)| task.has_failed_here && run.latest.index > since.index)
     }
 
     /// Returns true if this entry reports a failure that happened a while ago. A client that starts again dates the
     /// ends of its tasks by the moment at which it notices them.
-    fn is_reported_late(&self, run: &FailureRun) -> bool {
+    fn is_reported_late(&self, run: &FailureStreak) -> bool {
         run.latest.index == self.now.index && self.now.elapsed(run.latest).is_some_and(|delay| delay > TIME_TO_REPORT)
     }
 

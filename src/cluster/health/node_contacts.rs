@@ -1,4 +1,4 @@
-//! Records when each node fell silent, and when it was back. Each of those two changes is a [`NodeTurn`].
+//! Records when each node fell silent, and when it was back. Each of those two changes is a [`NodeTransition`].
 //!
 //! A node's own events are not enough. Nomad keeps only ten, writes none when a disconnected node returns, and writes
 //! another one for each heartbeat that a disconnected node goes on missing. So this record merges the events with what
@@ -10,8 +10,8 @@ use std::ops::Range;
 use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
-use super::nodes::NodeTurnKind::{MissedHeartbeat, Returned};
-use super::nodes::{NodeTurn, TrackedNode};
+use super::nodes::NodeTransitionKind::{MissedHeartbeat, Returned};
+use super::nodes::{NodeTransition, TrackedNode};
 use super::series::EventSeries;
 use super::stored::{StoredValues, read_at};
 use super::thresholds::NODE_FAILURES;
@@ -39,7 +39,7 @@ pub struct NodeContacts {
 #[derive(Default, Serialize, Deserialize)]
 struct NodeContact {
     /// The starts and ends of the last silences, oldest first.
-    turns: Vec<NodeTurn>,
+    turns: Vec<NodeTransition>,
     /// The last series of silences, which can be much longer than `turns`.
     silences: Option<EventSeries>,
     /// Silences before this moment may be missing. It is `None` if all of them are known.
@@ -71,10 +71,10 @@ impl NodeContacts {
             if let Some(offset) = update.event.0 {
                 let event: NodeEventDetails<'_> = read_at(request.data, offset);
                 let at = Mark::of_go_time(now.index, event.timestamp);
-                contact.merge(&[NodeTurn { kind: MissedHeartbeat, at }], Vec::new());
+                contact.merge(&[NodeTransition { kind: MissedHeartbeat, at }], Vec::new());
             }
         } else if contact.turns.is_empty() {
-            contact.first_sign.get_or_insert(now.at_the_latest());
+            contact.first_sign.get_or_insert(now.as_upper_bound());
         } else {
             contact.merge(&[], vec![sign_of_life(now)]);
         }
@@ -87,7 +87,7 @@ impl NodeContacts {
 
     /// Merges the events of a node that has just been read with the known and the `inferred` turns, and gives the node
     /// the result in place of its missed heartbeats and returns.
-    fn complete(&mut self, row: &Node, node: &mut TrackedNode, mut inferred: Vec<NodeTurn>, now: Mark) {
+    fn complete(&mut self, row: &Node, node: &mut TrackedNode, mut inferred: Vec<NodeTransition>, now: Mark) {
         let horizon = horizon_of_events(row, node, now);
         let (events, mut turns): (Vec<_>, Vec<_>) = node.turns.iter().copied().partition(is_about_contact);
         let contact = self.contact(&row.id, now);
@@ -105,8 +105,8 @@ impl NodeContacts {
 
 impl NodeContact {
     /// Adds Nomad's `events` and the `inferred` turns. An event takes the place of any other turn at the same entry.
-    fn merge(&mut self, events: &[NodeTurn], inferred: Vec<NodeTurn>) {
-        let has_event = |turn: &NodeTurn| events.iter().any(|event| event.at.index == turn.at.index);
+    fn merge(&mut self, events: &[NodeTransition], inferred: Vec<NodeTransition>) {
+        let has_event = |turn: &NodeTransition| events.iter().any(|event| event.at.index == turn.at.index);
         let recorded = std::mem::take(&mut self.turns);
         let mut all = events.to_vec();
         all.extend(recorded.into_iter().chain(inferred).filter(|turn| !has_event(turn)));
@@ -162,12 +162,12 @@ impl HealthRecord {
     }
 }
 
-fn is_about_contact(turn: &NodeTurn) -> bool {
+fn is_about_contact(turn: &NodeTransition) -> bool {
     matches!(turn.kind, MissedHeartbeat | Returned)
 }
 
-fn sign_of_life(at: Mark) -> NodeTurn {
-    NodeTurn { kind: Returned, at }
+fn sign_of_life(at: Mark) -> NodeTransition {
+    NodeTransition { kind: Returned, at }
 }
 
 /// Returns the entry at which a node that is down or disconnected became so. Older versions of Nomad do not store it.
@@ -176,7 +176,7 @@ fn start_of_absence(row: &Node, node: &TrackedNode) -> Option<Index> {
 }
 
 /// Returns each pair of missed heartbeats among the events that has no event of a return between them.
-fn successive_misses(events: &[NodeTurn]) -> impl Iterator<Item = (Mark, Mark)> {
+fn successive_misses(events: &[NodeTransition]) -> impl Iterator<Item = (Mark, Mark)> {
     let contacts = events.iter().filter(|turn| is_about_contact(turn));
     let pairs = contacts.clone().zip(contacts.skip(1));
     pairs.filter(|(a, b)| a.kind == MissedHeartbeat && b.kind == MissedHeartbeat).map(|(a, b)| (a.at, b.at))
@@ -197,39 +197,39 @@ fn horizon_of_events(row: &Node, node: &TrackedNode, now: Mark) -> Option<Mark> 
 }
 
 /// Returns the turns that follow from the status of a node in a snapshot.
-fn turns_in_status(row: &Node, node: &TrackedNode, now: Mark) -> Vec<NodeTurn> {
+fn turns_in_status(row: &Node, node: &TrackedNode, now: Mark) -> Vec<NodeTransition> {
     if !node.is_down {
         // A plan writes this time in another unit, which puts it far into the future.
         let updated = Mark::at(row.indexes.modify, row.status_updated_at.saturating_mul(1_000_000_000));
         let is_plausible = now.since(updated).is_some_and(|nanos| nanos >= 0);
         let bound = if is_plausible { updated } else { now };
-        return vec![sign_of_life(bound.at_the_latest())];
+        return vec![sign_of_life(bound.as_upper_bound())];
     }
     let Some(start) = start_of_absence(row, node) else { return Vec::new() };
-    let mut turns = vec![sign_of_life(Mark::at(start.prev(), 0).at_the_latest())];
+    let mut turns = vec![sign_of_life(Mark::at(start.prev(), 0).as_upper_bound())];
     // The further misses of a disconnected node can have pushed the first one out of the events.
     if let Some(later) = node.silences().find(|at| at.index > start) {
-        turns.push(NodeTurn { kind: MissedHeartbeat, at: Mark { index: start, ..later }.at_the_latest() });
+        turns.push(NodeTransition { kind: MissedHeartbeat, at: Mark { index: start, ..later }.as_upper_bound() });
     }
     turns
 }
 
 /// Returns the signs of life between two missed heartbeats of each node. Only a ready node gets a new allocation.
-fn placements_between_misses(nodes: &[(&Node, TrackedNode)], state: &State) -> HashMap<Id, Vec<NodeTurn>> {
+fn placements_between_misses(nodes: &[(&Node, TrackedNode)], state: &State) -> HashMap<Id, Vec<NodeTransition>> {
     let mut spans: HashMap<&Id, Vec<Range<Index>>> = HashMap::default();
     for (row, node) in nodes {
         for (first, second) in successive_misses(&node.turns) {
             spans.entry(&row.id).or_default().push(first.index..second.index);
         }
     }
-    let mut signs: HashMap<Id, Vec<NodeTurn>> = HashMap::default();
+    let mut signs: HashMap<Id, Vec<NodeTransition>> = HashMap::default();
     if spans.is_empty() {
         return signs;
     }
     for alloc in state.allocs() {
         let placed = alloc.indexes.create;
         if spans.get(&alloc.node_id).is_some_and(|spans| spans.iter().any(|span| span.contains(&placed))) {
-            signs.entry(alloc.node_id.clone()).or_default().push(sign_of_life(Mark::at(placed, 0).at_the_latest()));
+            signs.entry(alloc.node_id.clone()).or_default().push(sign_of_life(Mark::at(placed, 0).as_upper_bound()));
         }
     }
     signs

@@ -1,6 +1,6 @@
 //! Reads a node's properties, drivers and resources, and what its last ten events say.
 //!
-//! A [`NodeTurn`] is a change of the node's availability, such as a missed heartbeat or the start of a drain.
+//! A [`NodeTransition`] is a change of the node's availability, such as a missed heartbeat or the start of a drain.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::Mark;
 use super::stored::StoredValues;
 use crate::cluster::acts::node_changes::{is_version, shown_meta};
-pub use crate::cluster::acts::node_events::{NodeTurn, NodeTurnKind};
+pub use crate::cluster::acts::node_events::{NodeTransition, NodeTransitionKind};
 use crate::cluster::acts::{message, node_events, short};
 use crate::cluster::model::constraints::resolve;
 use crate::cluster::model::resources::ResourceAmounts;
@@ -52,7 +52,7 @@ pub struct TrackedNode {
     #[serde(skip)]
     pub usage: UsageCache,
     /// The turns, the oldest first. `node_contacts.rs` corrects and completes the missed heartbeats and the returns.
-    pub turns: Vec<NodeTurn>,
+    pub turns: Vec<NodeTransition>,
 }
 
 /// A node's properties by their names in constraints, such as `meta.rack`.
@@ -184,8 +184,8 @@ impl TrackedNode {
     }
 
     /// Returns the last turn by which the node began to take work, among those whose entry is known.
-    pub fn last_arrival(&self) -> Option<NodeTurn> {
-        use NodeTurnKind::{DrainChanged, Joined, MadeEligible, Returned};
+    pub fn last_arrival(&self) -> Option<NodeTransition> {
+        use NodeTransitionKind::{DrainChanged, Joined, MadeEligible, Returned};
         let mut exact = self.turns.iter().filter(|turn| !turn.at.or_earlier);
         exact.rfind(|turn| matches!(turn.kind, Joined | Returned | MadeEligible | DrainChanged)).copied()
     }
@@ -193,18 +193,18 @@ impl TrackedNode {
     /// Returns since when a ready node has taken work. It is a bound if a snapshot shows only that the node has
     /// returned.
     pub fn ready_since(&self) -> Option<Mark> {
-        let turns = [self.last_arrival(), self.last(&[NodeTurnKind::Returned])].into_iter().flatten();
+        let turns = [self.last_arrival(), self.last(&[NodeTransitionKind::Returned])].into_iter().flatten();
         turns.map(|turn| turn.at).reduce(|arrival, back| if back.is_after(arrival) { back } else { arrival })
     }
 
     /// Returns the newest turn of one of these kinds.
-    pub fn last(&self, kinds: &[NodeTurnKind]) -> Option<NodeTurn> {
+    pub fn last(&self, kinds: &[NodeTransitionKind]) -> Option<NodeTransition> {
         self.turns.iter().rfind(|turn| kinds.contains(&turn.kind)).copied()
     }
 
     /// Returns the last moments at which the node fell silent.
     pub fn silences(&self) -> impl Iterator<Item = Mark> {
-        self.turns.iter().filter(|turn| turn.kind == NodeTurnKind::MissedHeartbeat).map(|turn| turn.at)
+        self.turns.iter().filter(|turn| turn.kind == NodeTransitionKind::MissedHeartbeat).map(|turn| turn.at)
     }
 }
 

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::series::EventSeries;
-use super::tasks::FailureRun;
+use super::tasks::FailureStreak;
 use super::thresholds::{RESTARTS, ROUTINE_TEMPLATE_RESTARTS, TIME_TO_START};
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::tasks::RestartReason;
@@ -88,7 +88,7 @@ impl RestartTrigger {
         RestartTrigger { reason, at, issue: None, memory: None, is_repeated_failure: false }
     }
 
-    pub(super) fn of_failure(reason: RestartReason, run: &FailureRun, at: Mark) -> Self {
+    pub(super) fn of_failure(reason: RestartReason, run: &FailureStreak, at: Mark) -> Self {
         let issue = Some(run.issue.clone());
         RestartTrigger { reason, at, issue, memory: run.memory, is_repeated_failure: run.count > 1 }
     }

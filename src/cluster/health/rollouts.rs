@@ -102,12 +102,12 @@ impl Rollout {
         self.progressed = if progress(last) == 0 {
             self.started
         } else if written.time.is_some() {
-            written.at_the_latest()
+            written.as_upper_bound()
         } else {
-            now.at_the_latest()
+            now.as_upper_bound()
         };
         for ended in deployments.into_iter().filter(|deployment| deployment.is_terminal()) {
-            self.note_end(ended, Mark::at(ended.indexes.modify, ended.modify_time).at_the_latest());
+            self.note_end(ended, Mark::at(ended.indexes.modify, ended.modify_time).as_upper_bound());
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Follows one task through the events that its client reports: its starts, its failures and its restarts.
 //!
 //! A *run* lasts from a start of the task to its end, and is *steady* if it is long enough to show that the task works.
-//! After a failure, that length is the task's *probation*. A [`FailureRun`] is not one run, but a streak of failures
+//! After a failure, that length is the task's *probation*. A [`FailureStreak`] is a streak of failures
 //! without a steady run between them.
 //!
 //! The task of a replacement takes over the record of the task before it, in two steps. `for_replacement` runs at the
@@ -24,7 +24,7 @@ use super::thresholds::{FIRST_ATTEMPT, SHORTEST_WORK, SIGNAL_EFFECT, STEADY_RUN,
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::job_secrets::JobSecrets;
 use crate::cluster::acts::tasks::{
-    ClientMessage, Interruption, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep, TaskWait,
+    ClientMessage, Interruption, RestartReason, TaskFailure, TaskReader, TaskStep, TaskWait, TimedStep,
 };
 use crate::cluster::model::memory::TaskMemory;
 use crate::cluster::model::statuses::{HasStatus, TaskStatus};
@@ -45,7 +45,7 @@ pub struct TrackedTask {
     /// The last run that did not fail.
     pub good: Option<TaskRun>,
     /// The task's latest failures, in this allocation and those before it.
-    pub run: Option<Box<FailureRun>>,
+    pub run: Option<Box<FailureStreak>>,
     /// The task has failed in this allocation, not only in those before it.
     pub has_failed_here: bool,
     /// When the task last failed in this allocation. Unlike `run`, this outlasts a recovery.
@@ -106,7 +106,7 @@ impl TaskRun {
 
 /// Failures of a task without a steady run between them.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct FailureRun {
+pub struct FailureStreak {
     pub first: Mark,
     pub count: usize,
     /// The last failure.
@@ -140,7 +140,7 @@ pub struct CheckFailure {
     pub refuted_start: Option<Mark>,
 }
 
-impl FailureRun {
+impl FailureStreak {
     pub(super) fn note_memory(&mut self, memory: impl FnOnce() -> Option<TaskMemory>) {
         self.memory = if self.failure == TaskFailure::OutOfMemory { memory() } else { None };
     }
@@ -227,7 +227,7 @@ impl TrackedTask {
             }
             has_run |= matches!(news.step, TaskStep::Started | TaskStep::Missed);
             let happened = Mark::at(context.at.index, self.clock.server_time(news.time));
-            let at = if context.at.or_earlier { happened.at_the_latest() } else { context.at };
+            let at = if context.at.or_earlier { happened.as_upper_bound() } else { context.at };
             if news.step == TaskStep::Missed && matches!(lost_runs, Some(LostRuns::None | LostRuns::Brief)) {
                 continue;
             }
@@ -300,7 +300,7 @@ impl TrackedTask {
             message.redact(|message| Some(message.without_secrets(&secrets()?)));
         }
         // The failure can be that of an earlier version of the job, whose secrets its task issue already hides.
-        if let Some(FailureRun { failure, issue, .. }) = self.run.as_deref_mut()
+        if let Some(FailureStreak { failure, issue, .. }) = self.run.as_deref_mut()
             && let TaskFailure::Killed(message) | TaskFailure::Start { message, .. } = failure
         {
             message.redact(|_| issue.message().map(str::to_owned));
@@ -359,7 +359,7 @@ impl TrackedTask {
     }
 
     /// Takes one event of the task.
-    fn note(&mut self, TaskNews { time, step, is_final }: TaskNews, context: &EventContext<'_>) {
+    fn note(&mut self, TimedStep { time, step, is_final }: TimedStep, context: &EventContext<'_>) {
         let time_since = |earlier: i64| SignedDuration::from_nanos(time.saturating_sub(earlier));
         let placed = context.placed.index;
         let lasted = Some(time_since(self.started));
@@ -462,10 +462,15 @@ impl TrackedTask {
         let version = context.version;
         let latest = Mark { time: Mark::at(context.at.index, self.clock.server_time(time)).time, ..context.at };
         let mut run = match earlier {
-            Some(run) => {
-                FailureRun { count: run.count + 1, longest: run.longest.max(lasted), failure, version, latest, ..*run }
-            }
-            None => FailureRun {
+            Some(run) => FailureStreak {
+                count: run.count + 1,
+                longest: run.longest.max(lasted),
+                failure,
+                version,
+                latest,
+                ..*run
+            },
+            None => FailureStreak {
                 first: context.at,
                 count: 1,
                 issue: TaskIssue::of_failure(&failure, || None),

@@ -359,7 +359,7 @@ impl<'a> JobTraces<'a> {
             // allocations were complete to have filled the vacant slots, or if none was and nothing was tried again.
             let needed_successes = surely_vacant.max(self.has_tried_only_once().into());
             if collected.complete < needed_successes {
-                let at = self.health.now.at_the_latest();
+                let at = self.health.now.as_upper_bound();
                 return GroupPast::Failed(Box::new(RunEnd::new(RunOutcome::Failed(None), at, Id::default())));
             }
             if self.job.job_type() == JobType::Batch {

@@ -5,7 +5,7 @@ use jiff::SignedDuration;
 
 use super::Mark;
 use super::allocs::TrackedAlloc;
-use super::tasks::{FailureRun, TaskRun, TrackedTask};
+use super::tasks::{FailureStreak, TaskRun, TrackedTask};
 use super::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, JobType};
 use crate::fsm::row::Alloc;
@@ -29,7 +29,7 @@ pub enum Probation {
     Relapse,
 }
 
-impl FailureRun {
+impl FailureStreak {
     pub fn probation(&self, policy: Probation) -> SignedDuration {
         let window = self.check.map(|check| check.window).unwrap_or_default();
         let recovery = self.longest.saturating_mul(3).clamp(STEADY_RUN, UNRELATED_FAILURES).max(window);

@@ -3,7 +3,7 @@
 use super::AdviceInputs;
 use super::symptoms::JobSymptoms;
 use crate::cluster::acts::{message, short};
-use crate::cluster::health::nodes::NodeTurnKind::{DrainFinished, DrainStarted, MadeIneligible};
+use crate::cluster::health::nodes::NodeTransitionKind::{DrainFinished, DrainStarted, MadeIneligible};
 use crate::cluster::health::thresholds::ROLLOUT_PAUSE;
 use crate::cluster::model::statuses::{HasStatus, NodeStatus};
 use crate::doctor::causes::cause::ProblemCause;

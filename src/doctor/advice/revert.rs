@@ -11,7 +11,7 @@ use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::job_changes::{JobChange, JobField};
 use crate::cluster::health::counts::AllocPhase;
 use crate::cluster::health::runs::FailedTaskFacts;
-use crate::cluster::health::tasks::FailureRun;
+use crate::cluster::health::tasks::FailureStreak;
 use crate::cluster::health::thresholds::{SOON_AFTER_DEPLOY, STEADY_RUN, UNRELATED_FAILURES};
 use crate::cluster::health::track_record::Probation;
 use crate::cluster::model::JobModel;
@@ -150,7 +150,7 @@ impl RevertCandidate {
 }
 
 /// A task that only waits for an outside system until its timeout runs for much less time than before the fault.
-fn runs_as_long_as_before(run: &FailureRun) -> bool {
+fn runs_as_long_as_before(run: &FailureStreak) -> bool {
     let first = run.first_attempt.and_then(|attempt| attempt.lasted);
     first.is_some_and(|first| run.longest >= STEADY_RUN.max(first - first / 4))
 }

@@ -104,7 +104,7 @@ fn collected<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             failure: failing.map(FailingTask::facts),
             unhealthy: None,
         };
-        Diagnosis::new(job.cluster.now.at_the_latest(), DeploymentFailed { deployment, works_anyway: false })
+        Diagnosis::new(job.cluster.now.as_upper_bound(), DeploymentFailed { deployment, works_anyway: false })
             .effect(SymptomEffect::Stuck)
             .with_counts()
             .with_error(failing.map(|failing| job.error_of(failing)))

@@ -65,7 +65,7 @@ impl Check for DriverUnhealthy {
                     at
                 }
             });
-            let since = act.as_ref().map_or(reported.unwrap_or(node.cluster.now).at_the_latest(), |act| act.at());
+            let since = act.as_ref().map_or(reported.unwrap_or(node.cluster.now).as_upper_bound(), |act| act.at());
             let states = NameList::of(drivers.iter().map(|driver| BrokenDriver {
                 name: driver.name.clone(),
                 is_detected: driver.is_detected,

@@ -1,7 +1,7 @@
 //! A node sends no heartbeats.
 
 use super::*;
-use crate::cluster::health::nodes::NodeTurnKind::{DrainFinished, MadeEligible};
+use crate::cluster::health::nodes::NodeTransitionKind::{DrainFinished, MadeEligible};
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus, NodeEligibility};
 use crate::doctor::cluster::acts::KnownAct;
 use crate::fsm::table::TableName;

@@ -1,7 +1,7 @@
 //! A node is up, but the scheduler may not use it.
 
 use super::*;
-use crate::cluster::health::nodes::NodeTurnKind::{DrainChanged, DrainFinished, MadeIneligible};
+use crate::cluster::health::nodes::NodeTransitionKind::{DrainChanged, DrainFinished, MadeIneligible};
 use crate::cluster::model::statuses::NodeEligibility;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

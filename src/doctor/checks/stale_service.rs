@@ -74,5 +74,5 @@ fn overdue_since(key: &RowKey, row: &TableRow, alloc: &Alloc, cluster: &ClusterV
     let returned = node.and_then(|node| if node.is_down { Some(seen) } else { Some(node.last_arrival()?.at) });
     returned
         .is_none_or(|at| cluster.has_passed(TIME_TO_DEREGISTER, at))
-        .then_some(Mark { index: row.indexes.create, ..seen.at_the_latest() })
+        .then_some(Mark { index: row.indexes.create, ..seen.as_upper_bound() })
 }

@@ -11,7 +11,7 @@ use crate::cluster::acts::tasks::TaskFailure;
 use crate::cluster::health::Mark;
 use crate::cluster::health::counts::AllocPhase;
 use crate::cluster::health::runs::FailedTaskFacts;
-use crate::cluster::health::tasks::{FailureRun, TrackedTask};
+use crate::cluster::health::tasks::{FailureStreak, TrackedTask};
 use crate::cluster::health::thresholds::{FAIL_AFTER, TIME_TO_START, USUAL_RETRIES};
 use crate::cluster::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::fsm::id::Id;
@@ -21,7 +21,7 @@ use crate::fsm::id::Id;
 pub(crate) struct FailingTask<'e> {
     pub alloc: CheckedAlloc<'e>,
     pub task: &'e TrackedTask,
-    pub run: &'e FailureRun,
+    pub run: &'e FailureStreak,
 }
 
 impl FailingTask<'_> {

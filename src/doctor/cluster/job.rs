@@ -462,6 +462,6 @@ pub(crate) struct OpenProblems {
 pub fn csi_volumes(job: &CheckedJob<'_>, group: &str) -> Vec<RowKey> {
     let needs = job.needs();
     let Some(needs) = needs.group(group).filter(|needs| !needs.csi_volumes.is_empty()) else { return Vec::new() };
-    let keys = job.cluster.state.keys_beside(TableName::CsiVolumes, &job.row.key).into_iter();
+    let keys = job.cluster.state.keys_in_namespace_of(TableName::CsiVolumes, &job.row.key).into_iter();
     keys.filter(|key| needs.csi_volumes.iter().any(|need| need.is_met_by(&key.id))).cloned().collect()
 }

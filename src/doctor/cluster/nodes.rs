@@ -6,7 +6,9 @@ use super::view::{CheckedNode, ClusterView};
 use crate::cluster::acts::node_changes::{DriverState, NodeChange, NodeValue};
 use crate::cluster::health::Mark;
 use crate::cluster::health::acts::{ActReason, ActTarget, RecentAct};
-use crate::cluster::health::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible, Returned};
+use crate::cluster::health::nodes::NodeTransitionKind::{
+    DrainChanged, DrainStarted, MadeEligible, MadeIneligible, Returned,
+};
 use crate::cluster::health::nodes::TrackedNode;
 use crate::cluster::model::needs::GroupNeeds;
 use crate::cluster::placement::{NodeNeed, property_name};

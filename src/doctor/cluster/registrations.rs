@@ -76,7 +76,7 @@ impl<'e> CheckedJob<'e> {
         } else if let Some(silence) = silence.filter(|act| act.at().is_after(started)) {
             // The servers delete the registrations of a node that goes down. A snapshot shows only that it did.
             if absent.since.or_earlier {
-                missing.since = silence.at().at_the_latest();
+                missing.since = silence.at().as_upper_bound();
             } else if absent.since.is_within(TIME_TO_DEREGISTER, silence.at()) {
                 missing.deletion = Some(silence);
             }

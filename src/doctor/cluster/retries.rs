@@ -209,6 +209,6 @@ impl<'e> CheckedJob<'e> {
     /// Returns when the scheduler replaced the failed allocations that came before this one.
     pub fn reschedule_times(&self, alloc: CheckedAlloc<'_>) -> Vec<Mark> {
         let reschedules = self.cluster.stored.reschedules(alloc.row.origin);
-        reschedules.iter().map(|own| Mark::at(alloc.row.indexes.create, own.replaced).at_the_latest()).collect()
+        reschedules.iter().map(|own| Mark::at(alloc.row.indexes.create, own.replaced).as_upper_bound()).collect()
     }
 }

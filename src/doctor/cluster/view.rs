@@ -104,7 +104,7 @@ impl<'e> ClusterView<'e> {
 
     /// Whether a state has lasted for `time`. If a snapshot shows the state but not its start, it may have.
     pub fn has_lasted(&self, time: SignedDuration, since: Mark) -> bool {
-        since == self.health.replayed_from.at_the_latest() || self.has_passed(time, since)
+        since == self.health.replayed_from.as_upper_bound() || self.has_passed(time, since)
     }
 
     /// Returns true if the replay has had a state since before this entry, so that it has missed no act since.
@@ -115,7 +115,7 @@ impl<'e> ClusterView<'e> {
     /// When a problem that is new to the doctor began: now, or in a snapshot, by the last change of its row.
     pub fn onset(&self, changed: Index, nanos: i64) -> Mark {
         match self.change_source {
-            ChangeSource::Snapshot => Mark::at(changed, nanos).at_the_latest(),
+            ChangeSource::Snapshot => Mark::at(changed, nanos).as_upper_bound(),
             _ => self.now,
         }
     }

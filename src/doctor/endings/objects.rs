@@ -3,7 +3,7 @@
 use super::EndedProblem;
 use super::decision::{EndingCandidate, EndingEvidence};
 use crate::cluster::health::acts::{ActReason, ActTarget};
-use crate::cluster::health::nodes::NodeTurnKind;
+use crate::cluster::health::nodes::NodeTransitionKind;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::doctor::cluster::targets::CheckTarget;
@@ -61,9 +61,9 @@ pub fn on_node(ended: EndedProblem<'_>, node: KnownNode<'_>) -> Option<KnownAct>
 fn arrival(node: KnownNode<'_>) -> Option<KnownAct> {
     let turn = node.tracked.last_arrival()?;
     let change = match turn.kind {
-        NodeTurnKind::Joined => ActChange::Created,
-        NodeTurnKind::Returned => ActChange::Returned,
-        NodeTurnKind::MadeEligible => ActChange::MadeEligible,
+        NodeTransitionKind::Joined => ActChange::Created,
+        NodeTransitionKind::Returned => ActChange::Returned,
+        NodeTransitionKind::MadeEligible => ActChange::MadeEligible,
         _ if node.cluster.state.node(node.id)?.drain.is_none() => ActChange::DrainEnded,
         _ => return None,
     };

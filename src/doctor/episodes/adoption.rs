@@ -169,7 +169,7 @@ impl Episodes {
             && cluster.tracker.heard_after <= known_through
             && acts.iter().all(|act| act.at.index <= known_through.min(replayed_from))
         {
-            episode.job_collected.get_or_insert(cluster.now.at_the_latest());
+            episode.job_collected.get_or_insert(cluster.now.as_upper_bound());
         }
         Some(())
     }

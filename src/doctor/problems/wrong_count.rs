@@ -44,7 +44,7 @@ pub fn problem(fault: &Fault) -> Problem {
         namespace: Some(fault.namespace.to_string()),
         until: fault.until.as_ref().map(|until| match until {
             FaultEnd::Entry(entry) => mark(entry),
-            FaultEnd::Between { .. } => Mark::at(until.index(), 0).at_the_latest(),
+            FaultEnd::Between { .. } => Mark::at(until.index(), 0).as_upper_bound(),
         }),
         text: words::headline(fault),
         count_explanation: sentences.join(" "),

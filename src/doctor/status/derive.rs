@@ -96,7 +96,7 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStatus {
     let runs = tracked.runs();
     // A snapshot does not show the runs that were collected.
     let is_older = tracked.submitted.index <= replayed_from.index;
-    let submitted = if is_older { replayed_from.at_the_latest() } else { tracked.submitted };
+    let submitted = if is_older { replayed_from.as_upper_bound() } else { tracked.submitted };
     let failed =
         runs.last_failed.as_ref().map(|run| FailedChild { id: run.child.id.to_string(), end: run.end.clone() });
     let last_ended = runs.last_failed.iter().map(|run| run.launch).fold(runs.last_success, Index::max);
@@ -204,7 +204,7 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
     let recovery = outage.and_then(|outage| outage.recovery).filter(|recovery| recovery.probation.is_positive());
     let rollback = deployment_reverted::rolled_back(&job).map(|failed| DeploymentReverted::of(&job, failed));
     HealthStatus::Working(Box::new(Working {
-        since: tracked.allocs.whole_since.unwrap_or(cluster.now.at_the_latest()),
+        since: tracked.allocs.whole_since.unwrap_or(cluster.now.as_upper_bound()),
         steady: recovery.map(|recovery| recovery.at.after(recovery.probation.unsigned_abs())),
         working_count,
         is_resubmitted: rollback.is_some() && tracked.rollout.resubmitted > row.job_modify_index,
@@ -357,7 +357,7 @@ pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStatus {
             let arrival = node.tracked.ready_since();
             let base = cluster.health.replayed_from;
             let is_backdated = arrival.is_some_and(|at| !cluster.has_seen_all_since(at.index));
-            HealthStatus::ReadyNode { since: arrival.unwrap_or(base.at_the_latest()), is_backdated }
+            HealthStatus::ReadyNode { since: arrival.unwrap_or(base.as_upper_bound()), is_backdated }
         }
         _ => HealthStatus::UnreadyNode { status: node.row.status.to_string(), is_retired: node.is_down() },
     }

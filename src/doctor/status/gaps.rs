@@ -79,7 +79,7 @@ impl StateGap {
             .map_or(self.last_known, |end| end.max_by_entry(problem.since));
         problem.ending = None;
         problem.earliest_end = Some(Mark { or_earlier: false, ..earliest });
-        problem.until = Some(problem.until.filter(|_| presumed.is_none()).unwrap_or(self.snapshot).at_the_latest());
+        problem.until = Some(problem.until.filter(|_| presumed.is_none()).unwrap_or(self.snapshot).as_upper_bound());
         if let Some(lowest) = &mut problem.links.lowest {
             lowest.end(self.last_known);
             lowest.mark_partial();

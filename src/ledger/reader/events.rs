@@ -108,7 +108,7 @@ impl LedgerFile {
         let others = others.chain(silences).map(|act| PlacedAct { place: act.at.index, act });
         more.splice(0..0, others.filter(|other| (from..=to).contains(&other.place)));
         self.each_page(subject, wanted.scope(), from..=to, more, &mut |mut page| {
-            page.retain(|act| act.validity != ActValidity::Current || !summaries.stand_for(act));
+            page.retain(|act| act.validity != ActValidity::Current || !summaries.sums_up(act));
             for act in page.iter_mut().filter(|act| act.validity == ActValidity::Current && !act.is_gap()) {
                 if unproven.contains(act.at.index) {
                     act.validity = ActValidity::Unproven;

@@ -32,7 +32,7 @@ impl LedgerFile {
             ),
         };
         let examined = self.first_examined()?;
-        let since = start.map(mark).filter(|start| start.index > examined.index).unwrap_or(examined.at_the_latest());
+        let since = start.map(mark).filter(|start| start.index > examined.index).unwrap_or(examined.as_upper_bound());
         Ok(idle.or((!acts.is_empty()).then_some(HealthStatus::Unrecorded { since })))
     }
 }

@@ -25,12 +25,12 @@ pub(super) struct StoredSummaries {
 }
 
 impl StoredSummaries {
-    pub fn stand_for(&self, act: &Act) -> bool {
+    pub fn sums_up(&self, act: &Act) -> bool {
         let is_step = match &act.action {
             Action::Released(event) => RESTART_STEPS.contains(&&*event.kind),
             action => matches!(action, Action::Alloc(_, AllocAction::Stopped | AllocAction::Restarted)),
         };
-        self.listed.stand_for(act) || (is_step && self.older_restarts.iter().any(|all| all.contains(&act.at.index)))
+        self.listed.sums_up(act) || (is_step && self.older_restarts.iter().any(|all| all.contains(&act.at.index)))
     }
 }
 

@@ -23,7 +23,7 @@ use crate::error::Error;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
 use crate::ledger::{Durability, FindingBatch, Ledger, LedgerSummary, LedgerWriter, ReportedFindings, Retention};
-use crate::query::history::{ActHistory, SummedUp};
+use crate::query::history::{ActHistory, StretchAct};
 use crate::replay::base::Base;
 use crate::replay::notes::Notes;
 use crate::replay::reconstruct::Reconstruction;
@@ -237,7 +237,7 @@ impl<'b> Recorder<'b> {
     }
 
     /// Gives the writer the job restarts and shortfalls that have become final, and returns the others.
-    fn settle_stretches(&mut self, state: &State) -> Vec<SummedUp> {
+    fn settle_stretches(&mut self, state: &State) -> Vec<StretchAct> {
         let drained = self.history.drain_stretches(state);
         if let Some(revisions) = &mut self.history.revisions {
             self.writer.settle_stretches(drained.settled, revisions);

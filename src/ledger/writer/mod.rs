@@ -57,7 +57,7 @@ use crate::cluster::words::Event;
 use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StatusChange};
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::excerpt::Excerpt;
-use crate::query::history::SummedUp;
+use crate::query::history::StretchAct;
 use crate::query::history::revisions::SummaryRevisions;
 use crate::replay::Replay;
 use crate::rows::Bodies;
@@ -213,12 +213,12 @@ impl<'b> LedgerWriter<'b> {
     }
 
     /// Takes the restarts and shortfalls that have become final, and saves and removes the superseded `revisions`.
-    pub(crate) fn settle_stretches(&mut self, settled: Vec<SummedUp>, revisions: &mut SummaryRevisions) {
+    pub(crate) fn settle_stretches(&mut self, settled: Vec<StretchAct>, revisions: &mut SummaryRevisions) {
         self.attempt(|writer| Ok(writer.stretches.settle(&writer.run, settled, revisions)?));
     }
 
     /// Saves the restarts and shortfalls before a commit. `open` replace those of the last call.
-    pub(crate) fn write_stretches(&mut self, open: Vec<SummedUp>, revisions: &SummaryRevisions) {
+    pub(crate) fn write_stretches(&mut self, open: Vec<StretchAct>, revisions: &SummaryRevisions) {
         self.attempt(|writer| Ok(writer.stretches.write(&writer.run, open, revisions)?));
     }
 

@@ -12,7 +12,7 @@ use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::ledger::sql::{CachedQueries, indexes, int, stored};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::query::questions::spec::{JobPasts, JobSpec, SpecCaveat, SpecKeeper};
+use crate::query::questions::spec::{JobSpec, JobVersionHistory, SpecCaveat, SpecKeeper};
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 
@@ -23,7 +23,7 @@ const UNKNOWN_VERSION: i64 = -1;
 pub(super) struct SpecWriter {
     pub is_enabled: bool,
     /// The specifications in the entries without a state.
-    pasts: JobPasts,
+    pasts: JobVersionHistory,
 }
 
 impl SpecWriter {

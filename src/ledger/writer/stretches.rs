@@ -26,7 +26,7 @@ use rusqlite::Result as Sqlite;
 
 use super::restart_writes;
 use super::run::Run;
-use crate::query::history::SummedUp;
+use crate::query::history::StretchAct;
 use crate::query::history::revisions::{SummaryRevision, SummaryRevisions};
 use crate::types::{Index, JobKey};
 use job::JobStretches;
@@ -56,7 +56,7 @@ struct BegunStretches {
 
 impl StretchWriter {
     /// Takes the stretches that have become final, each once, and saves and removes the superseded `revisions`.
-    pub fn settle(&mut self, run: &Run<'_>, settled: Vec<SummedUp>, revisions: &mut SummaryRevisions) -> Sqlite<()> {
+    pub fn settle(&mut self, run: &Run<'_>, settled: Vec<StretchAct>, revisions: &mut SummaryRevisions) -> Sqlite<()> {
         for summary in settled {
             let known = revisions.known_since(&summary.act);
             revisions.forget(&summary.act);
@@ -94,7 +94,7 @@ impl StretchWriter {
     }
 
     /// Saves the stretches before a commit. `open` replace those of the last call.
-    pub fn write(&mut self, run: &Run<'_>, open: Vec<SummedUp>, revisions: &SummaryRevisions) -> Sqlite<()> {
+    pub fn write(&mut self, run: &Run<'_>, open: Vec<StretchAct>, revisions: &SummaryRevisions) -> Sqlite<()> {
         let mut found = std::mem::take(&mut self.settled);
         if !run.has_changes() {
             return Ok(());

@@ -154,7 +154,7 @@ impl<'b> ActHistory<'b> {
     pub fn finish(&mut self) -> Vec<Act> {
         let summaries = self.summaries();
         let mut acts = std::mem::take(&mut self.acts);
-        acts.retain(|act| !summaries.stand_for(act));
+        acts.retain(|act| !summaries.sums_up(act));
         if let Some(best) = self.error_fits.values().max() {
             acts.retain(|act| self.error_fits.get(&act.index()) == Some(best));
         }

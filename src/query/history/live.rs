@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::ActHistory;
 use super::shortfalls::ShortfallLine;
-use super::stretches::SummedUp;
+use super::stretches::StretchAct;
 use crate::cluster::acts::{Act, Scope};
 use crate::cluster::health::counts::AllocPhase;
 use crate::cluster::health::losses::LossKind;
@@ -16,9 +16,9 @@ use crate::types::{Index, JobKey};
 
 pub(crate) struct DrainedStretches {
     /// Restarts and shortfalls that have become final.
-    pub settled: Vec<SummedUp>,
+    pub settled: Vec<StretchAct>,
     /// The restarts and shortfalls that later entries can still change.
-    pub open: Vec<SummedUp>,
+    pub open: Vec<StretchAct>,
 }
 
 /// The restarts that [`ActHistory::news`] has already returned.
@@ -35,7 +35,7 @@ impl ActHistory<'_> {
         let mut settled = Vec::new();
         if self.forget_settled(state) {
             settled = std::mem::replace(&mut open, self.stretches());
-            let mut by_entry: HashMap<Index, Vec<&SummedUp>> = HashMap::new();
+            let mut by_entry: HashMap<Index, Vec<&StretchAct>> = HashMap::new();
             for stretch in &open {
                 by_entry.entry(stretch.act.index()).or_default().push(stretch);
             }

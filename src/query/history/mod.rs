@@ -50,5 +50,5 @@ pub use fold::{Folded, fold};
 #[doc(hidden)]
 pub use operations::OperationList;
 pub use rendered::{Drained, History, Stretch};
-pub(crate) use stretches::{Folding, Summaries, SummedUp};
+pub(crate) use stretches::{Folding, StretchAct, Summaries};
 pub use wanted::{EventTest, Wanted};

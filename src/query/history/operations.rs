@@ -53,7 +53,7 @@ impl OperationList {
 
     /// True if the line of an operation says all that the act's own line would. It does not say that an act is
     /// unproven, or that a lost node is back.
-    pub fn stands_for(&self, act: &Act) -> bool {
+    pub fn sums_up(&self, act: &Act) -> bool {
         let is_return = matches!(act.action, Action::Node(_, NodeAction::Rejoined { is_back: true, .. }));
         act.validity == ActValidity::Current && !is_return && self.of(act).is_some()
     }

@@ -4,16 +4,16 @@
 //! batch to its last, and no part covers the time between two parts. So a joined restart has a lowest count (`least`)
 //! only if one replay has seen all of it. Otherwise it has only the lowest count of its parts (`least_in_parts`).
 
-use super::SummedUp;
+use super::StretchAct;
 use crate::cluster::acts::{
     Act, ActSummary, Action, RecordWrites, RestartSummary, RunningCount, ShortfallCause, ShortfallOutcome,
     ShortfallSummary,
 };
 use crate::cluster::words::Event;
-use crate::query::restarts::{PATIENCE, RestartStatus};
+use crate::query::restarts::{DEFAULT_MAX_WAIT, RestartStatus};
 use crate::types::Index;
 
-impl SummedUp {
+impl StretchAct {
     pub fn restart(&self) -> Option<&RestartSummary> {
         match &self.act.action {
             Action::Summary(_, ActSummary::Restarted(restart)) => Some(restart),
@@ -29,19 +29,19 @@ impl SummedUp {
     }
 
     /// Returns true if two stretches overlap. A stretch that begins with the entry that ends another does not.
-    pub fn overlaps(&self, other: &SummedUp) -> bool {
+    pub fn overlaps(&self, other: &StretchAct) -> bool {
         let first = self.act.index();
         let other_first = other.act.index();
         first == other_first || (first < other.last && other_first < self.last)
     }
 
     /// Returns true if both are of one kind, and they overlap.
-    pub fn repeats(&self, other: &SummedUp) -> bool {
+    pub fn repeats(&self, other: &StretchAct) -> bool {
         self.overlaps(other) && self.is_same_kind(other)
     }
 
     /// Two restarts of a job can run at once, one in place and one by replacement. Only `nomad-restart` mixes the two.
-    fn is_same_kind(&self, other: &SummedUp) -> bool {
+    fn is_same_kind(&self, other: &StretchAct) -> bool {
         match self.restart().zip(other.restart()) {
             Some((restart, other)) => {
                 restart.replaced.is_some() == other.replaced.is_some() || (restart.is_driven && other.is_driven)
@@ -52,7 +52,7 @@ impl SummedUp {
 
     /// Returns true if this is a restart, and its line replaces that of a shortfall that began during it. If only parts
     /// of the restart were seen, it does not replace a shortfall that is worse than those parts.
-    pub fn covers_shortfall(&self, other: &SummedUp) -> bool {
+    pub fn covers_shortfall(&self, other: &StretchAct) -> bool {
         let Some(restart) = self.restart() else { return false };
         let Action::Summary(_, ActSummary::Shortfall(shortfall)) = &other.act.action else { return false };
         let is_counted =
@@ -61,13 +61,13 @@ impl SummedUp {
     }
 
     /// Returns the restart if its lowest count also holds for the entries of another part.
-    fn counted_with(&self, other: &SummedUp) -> Option<&RestartSummary> {
+    fn counted_with(&self, other: &StretchAct) -> Option<&RestartSummary> {
         let spans_other = self.act.index() <= other.act.index() && other.last <= self.last;
         self.restart().filter(|restart| spans_other && restart.least.is_some())
     }
 
     /// Returns true if two replays have seen parts of one stretch. Both parts must be of the same job.
-    pub fn is_same_stretch(&self, other: &SummedUp) -> bool {
+    pub fn is_same_stretch(&self, other: &StretchAct) -> bool {
         let (earlier, later) = in_order(self, other);
         let Some((first, second)) = earlier.restart().zip(later.restart()) else {
             return self.repeats(other);
@@ -79,12 +79,13 @@ impl SummedUp {
         let is_continuation = first.may_go_on()
             && !second.is_driven
             && second.steps.iter().all(|step| !first.has_restarted(&step.object))
-            && nanos_between(&earlier.act, &later.act).is_some_and(|time| time / PATIENCE < first.steps.len() as i64);
+            && nanos_between(&earlier.act, &later.act)
+                .is_some_and(|time| time / DEFAULT_MAX_WAIT < first.steps.len() as i64);
         self.is_same_kind(other) && (is_continuation || later.act.index() <= earlier.last)
     }
 
     /// Takes the start from the part that begins first, and the end from the part that ends last.
-    pub fn joined(&self, other: &SummedUp) -> SummedUp {
+    pub fn joined(&self, other: &StretchAct) -> StretchAct {
         let (earlier, later) = in_order(self, other);
         let mut whole = earlier.clone();
         let (Action::Summary(_, first), Action::Summary(_, second)) = (&mut whole.act.action, &later.act.action) else {
@@ -112,8 +113,8 @@ impl SummedUp {
 }
 
 /// Returns the earlier part first. If both begin at one entry, a part that has seen its real start is the earlier.
-fn in_order<'s>(a: &'s SummedUp, b: &'s SummedUp) -> (&'s SummedUp, &'s SummedUp) {
-    let start = |part: &SummedUp| {
+fn in_order<'s>(a: &'s StretchAct, b: &'s StretchAct) -> (&'s StretchAct, &'s StretchAct) {
+    let start = |part: &StretchAct| {
         let is_partial = matches!(&part.act.action, Action::Summary(_, ActSummary::Shortfall(line)) if line.is_partial);
         (part.act.index(), is_partial)
     };

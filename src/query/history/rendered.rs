@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::stretches::SummedUp;
+use super::stretches::StretchAct;
 use super::{ActHistory, Wanted};
 use crate::cluster::acts::senders::Namesakes;
 use crate::cluster::acts::{Act, ActReader, Scope};
@@ -86,7 +86,7 @@ impl<'b> History<'b> {
     /// Takes the events for a store that can replace what it has saved. `state` is the state of the replay.
     pub fn drain(&mut self, state: &State) -> Drained {
         let stretches = self.source.drain_stretches(state);
-        let stretch = |SummedUp { act, last }: SummedUp| Stretch { event: Event::from(&act), last };
+        let stretch = |StretchAct { act, last }: StretchAct| Stretch { event: Event::from(&act), last };
         let [settled, open] = [stretches.settled, stretches.open].map(|list| list.into_iter().map(stretch).collect());
         Drained { acts: std::mem::take(&mut self.events), settled, open }
     }

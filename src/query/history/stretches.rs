@@ -22,7 +22,7 @@ use crate::types::{Index, JobKey};
 
 /// A restart or a shortfall. Its act is at its first entry.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct SummedUp {
+pub(crate) struct StretchAct {
     pub act: Act,
     /// The last entry of the stretch so far.
     pub last: Index,
@@ -94,7 +94,7 @@ impl Summaries {
     }
 
     /// Returns true if one of the restarts sums up this act.
-    pub fn stand_for(&self, act: &Act) -> bool {
+    pub fn sums_up(&self, act: &Act) -> bool {
         !self.steps.is_empty() && self.has_step(act.scope(), act.at.index, &act.target().object)
     }
 
@@ -257,13 +257,13 @@ impl ActHistory<'_> {
     }
 
     /// The restarts of all jobs, and the shortfalls outside of them.
-    pub(crate) fn stretches(&self) -> Vec<SummedUp> {
+    pub(crate) fn stretches(&self) -> Vec<StretchAct> {
         if !self.has_summaries() {
             return Vec::new();
         }
         let restarts = self.wanted_restarts();
-        let mut stretches: Vec<SummedUp> =
-            restarts.iter().map(|restart| SummedUp { act: self.restarted(restart), last: restart.last }).collect();
+        let mut stretches: Vec<StretchAct> =
+            restarts.iter().map(|restart| StretchAct { act: self.restarted(restart), last: restart.last }).collect();
         if self.reader.scope < Scope::Job {
             return stretches;
         }
@@ -279,13 +279,13 @@ impl ActHistory<'_> {
         stretches
     }
 
-    pub(super) fn summed_up(&self, job: &JobKey, line: &ShortfallLine) -> SummedUp {
+    pub(super) fn summed_up(&self, job: &JobKey, line: &ShortfallLine) -> StretchAct {
         let outcome = match line.until {
             Some(_) => ShortfallOutcome::Lasted { nanos: line.lasted },
             None => ShortfallOutcome::Open(self.horizon),
         };
         let last = line.until.map_or(self.restarts.now().index, |until| until.index);
-        SummedUp { act: self.shortfall(job, line, outcome), last }
+        StretchAct { act: self.shortfall(job, line, outcome), last }
     }
 
     /// An act for each beginning and each end of a shortfall since the last call.

@@ -14,7 +14,7 @@ use crate::fsm::id::Id;
 use crate::types::{Index, JobKey};
 
 /// If the wait between batches is unknown, a command is assumed to wait this long for its next batch.
-pub(crate) const PATIENCE: i64 = 600 * SECOND;
+pub(crate) const DEFAULT_MAX_WAIT: i64 = 600 * SECOND;
 
 /// An allocation that is not back after this will not come back.
 const FAILED_AFTER: i64 = 3600 * SECOND;
@@ -176,7 +176,7 @@ impl RestartJudge<'_> {
         if !left_out.iter().any(|alloc| self.counts.ran_until(alloc, self.end.index)) {
             return (RestartStatus::Cancelled, false);
         }
-        let max_wait = wait.map_or(PATIENCE, |w| w.saturating_mul(3).max(5 * SECOND));
+        let max_wait = wait.map_or(DEFAULT_MAX_WAIT, |w| w.saturating_mul(3).max(5 * SECOND));
         // The other allocations may have had their turn before the snapshot.
         let lead = batches.first().and_then(|first| Some(first.started?.saturating_sub(self.began?)));
         let may_lack_start = lead.is_some_and(|lead| lead <= max_wait);

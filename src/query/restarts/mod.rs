@@ -48,7 +48,7 @@ pub mod threshold;
 pub use crate::compat::restarts::*;
 pub use collect::Collector;
 pub(crate) use driven::WriteLabel;
-pub(crate) use judge::PATIENCE;
+pub(crate) use judge::DEFAULT_MAX_WAIT;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]

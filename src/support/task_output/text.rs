@@ -3,7 +3,7 @@
 use raftscope_client::hiding::signs::names_fault;
 use raftscope_client::hiding::without_colours;
 
-use crate::types::text::{cut, is_tricky};
+use crate::types::text::{cut, is_unsafe_to_print};
 
 /// Only this many bytes at the end of a stream are examined.
 pub const LONGEST_READ: usize = 64 << 10;
@@ -49,7 +49,7 @@ pub(super) fn printable(line: &str) -> String {
     for c in line.trim_end().chars() {
         match c {
             '\t' => chars.extend([' '; 4]),
-            _ if is_tricky(c) => chars.extend(c.escape_default()),
+            _ if is_unsafe_to_print(c) => chars.extend(c.escape_default()),
             _ => chars.push(c),
         }
     }

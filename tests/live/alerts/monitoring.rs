@@ -110,10 +110,8 @@ impl Monitoring {
     /// Waits until a query with one result has this value.
     #[track_caller]
     pub fn wait_for(&self, query: &str, expected: f64) {
-        let path = format!(
-            "/api/v1/query?query={}",
-            form_urlencoded::byte_serialize(query.as_bytes()).into_iter().collect::<String>()
-        );
+        let path =
+            format!("/api/v1/query?query={}", form_urlencoded::byte_serialize(query.as_bytes()).collect::<String>());
         let value = || {
             let answer: Value = serde_json::from_str(&get(self.prometheus_port, &path)?).ok()?;
             answer["data"]["result"][0]["value"][1].as_str()?.parse::<f64>().ok()
@@ -174,7 +172,7 @@ impl Monitoring {
     pub fn check_metrics(&self, port: u16, secrets: &[&str]) {
         let metrics = get(port, "/metrics").expect("no metrics");
         check_metrics(&self.dir, metrics.as_bytes());
-        for secret in secrets.iter() {
+        for secret in secrets {
             assert!(!metrics.contains(secret), "{secret} is in\n{metrics}");
         }
     }

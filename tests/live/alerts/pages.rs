@@ -175,14 +175,14 @@ fn break_four_jobs(site: &Site) {
     site.submit(jobs::on_node("ash", jobs::periodic("nightly", "exit 9")));
     site.submit(jobs::on_node("ash", jobs::job("migrate", "batch", "exit 5")));
     let words = site.page("default", "pay")["annotations"].to_string();
-    for word in ["exit code 42", "release-bot"].iter() {
+    for word in &["exit code 42", "release-bot"] {
         assert!(words.contains(word), "{word}: {words}");
     }
-    for job in ["ledger", "nightly", "migrate"].iter() {
+    for job in &["ledger", "nightly", "migrate"] {
         site.page("default", job);
     }
     site.wait_for_deployment("pay", 2, "failed");
-    for port in site.ports.iter() {
+    for port in &site.ports {
         site.monitoring.check_metrics(*port, &["hush-", text(&site.token, "SecretID")]);
     }
 }
@@ -202,7 +202,7 @@ fn break_more_during_a_gap(site: &mut Site, birch: &str) {
     site.cluster.kill(0);
     site.submit(jobs::on_node("ash", jobs::job("backfill", "batch", "exit 6")));
     site.drain(birch);
-    for word in ["backfill", "birch"].iter() {
+    for word in &["backfill", "birch"] {
         site.page("default", word);
     }
     site.page("dev", "birch");
@@ -236,7 +236,7 @@ fn repair(site: &Site, birch: &str) {
     site.submit(jobs::deployed("pay", "sleep 3602"));
     site.submit(jobs::job("ledger", "service", SERVES));
     site.submit(jobs::periodic("nightly", "true"));
-    for job in ["migrate", "backfill"].iter() {
+    for job in &["migrate", "backfill"] {
         site.submit(jobs::job(job, "batch", "true"));
     }
     site.make_eligible(birch);

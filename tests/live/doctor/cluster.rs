@@ -95,7 +95,7 @@ pub fn start_server() -> Agent {
 pub fn start_clients(server: &Agent) -> Vec<Client> {
     let new = |spec| Client { spec, node: String::new(), ports: Ports::free(), process: None, is_frozen: false };
     let mut clients: Vec<Client> = CLIENTS.iter().map(new).collect();
-    for client in clients.iter_mut() {
+    for client in &mut clients {
         client.start(server);
     }
     for client in &mut clients {

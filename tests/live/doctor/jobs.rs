@@ -296,7 +296,7 @@ impl JobSpec {
             Rollout::Rolling { auto_revert } => update["AutoRevert"] = json!(auto_revert),
             Rollout::QuickRevert => (update["AutoRevert"], update["ProgressDeadline"]) = (json!(true), json!(0)),
             Rollout::Canary { auto_promote } => {
-                (update["Canary"], update["AutoPromote"]) = (json!(1), json!(auto_promote))
+                (update["Canary"], update["AutoPromote"]) = (json!(1), json!(auto_promote));
             }
         }
         update

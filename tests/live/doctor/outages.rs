@@ -70,7 +70,7 @@ impl<'r> Outages<'r> {
         let mut seen = BTreeSet::new();
         let in_group = self.failures.iter().filter(|failure| failure.allocation.task_group == group.name);
         let losses: Vec<_> =
-            in_group.filter(may_begin_outage).filter(|loss| seen.insert(&loss.allocation.id)).into_iter().collect();
+            in_group.filter(may_begin_outage).filter(|loss| seen.insert(&loss.allocation.id)).collect();
         losses.iter().any(|loss| {
             let times: Vec<_> =
                 losses.iter().filter(|other| loss.is_alike_in_group(other)).map(|one| one.time).collect();

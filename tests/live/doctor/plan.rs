@@ -380,7 +380,7 @@ impl Planner {
             7 => {
                 let spec = &mut self.plan.jobs[job];
                 let input = Some(Input::Variable(format!("nomad/jobs/{}", spec.key.id)));
-                for group in spec.groups.iter_mut() {
+                for group in &mut spec.groups {
                     group.input.clone_from(&input);
                 }
                 fault(vec![Act::DeleteVariables(job), Act::ReplaceAllocation(job)], Act::WriteVariables(job))

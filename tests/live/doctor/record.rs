@@ -283,7 +283,7 @@ impl Allocation {
     fn has_outlived_replacements(&self, sample: &Sample) -> bool {
         let namesakes =
             sample.allocations.iter().filter(|row| row.namespace == self.namespace && row.name == self.name);
-        let later: Vec<_> = namesakes.filter(|row| row.create_index > self.create_index).into_iter().collect();
+        let later: Vec<_> = namesakes.filter(|row| row.create_index > self.create_index).collect();
         if later.is_empty() {
             return self.task_states.values().flat_map(|task| &task.events).any(|event| event.kind == "Reconnected");
         }

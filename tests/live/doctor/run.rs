@@ -107,7 +107,7 @@ impl Run<'_> {
                 self.put(&format!("client/allocation/{}/restart", self.first_working(job)?), json!({}))?;
             }
             Act::ReplaceAllocation(job) => {
-                self.put(&format!("allocation/{}/stop", self.first_working(job)?), json!({}))?
+                self.put(&format!("allocation/{}/stop", self.first_working(job)?), json!({}))?;
             }
             Act::KillTask(job) => self.kill_task(self.first_working(job)?)?,
             Act::Stop { job, purge } => self.delete(&format!("{}&purge={purge}", self.job_path(job, "")))?,

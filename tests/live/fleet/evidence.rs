@@ -37,7 +37,7 @@ impl Evidence {
         match self {
             Evidence::WholeLog => {
                 // The score is taken at the last moment, so a sample must include it.
-                let mut chosen: Vec<_> = sampling::every_nth(2, moments.rev()).map(Some).into_iter().collect();
+                let mut chosen: Vec<_> = sampling::every_nth(2, moments.rev()).map(Some).collect();
                 chosen.reverse();
                 chosen
             }

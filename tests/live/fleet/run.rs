@@ -79,7 +79,7 @@ pub fn record(seed: u64, dir: &Path) {
     let mut second = 0;
     let mut seconds_left = AFTERMATH;
     while seconds_left > 0 {
-        for script in scripts.iter_mut() {
+        for script in &mut scripts {
             run.advance_script(script);
         }
         run.pass_second();
@@ -113,7 +113,7 @@ impl Run {
     /// Returns when all jobs that exist from the start work.
     fn start(plan: Plan, heartbeat_grace: u32) -> Self {
         let mut server = Server::start(heartbeat_grace);
-        for name in plan.senders.iter() {
+        for name in &plan.senders {
             server.add_token(name);
         }
         for name in &plan.namespaces {

@@ -152,7 +152,7 @@ impl<'a> Planter<'a> {
         };
         await_event("script", "Task started");
         self.nomad(&format!("var put nomad/jobs/quoted-script key={ENCRYPTED}"));
-        for (name, _, words) in FAILING_TASKS.iter() {
+        for (name, _, words) in &FAILING_TASKS {
             await_event(name, words);
         }
         // For `restarts` to have something to print.

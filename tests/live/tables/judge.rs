@@ -186,10 +186,10 @@ pub fn judge(dir: &Path, version: Version) -> Verdict {
         ..Verdict::default()
     };
     let mut trial = Trial { dir, version, record, writes, seen: BTreeSet::new(), verdict };
-    for write in writes.iter() {
+    for write in writes {
         trial.compare_reply(write);
     }
-    for backup in record.backups.iter() {
+    for backup in &record.backups {
         trial.compare_backup(backup);
     }
     trial.check_audit();

@@ -80,7 +80,7 @@ impl Operator<'_> {
                     "PUT",
                     &format!("node/{id}/drain"),
                     json!({"MarkEligible": true, "Meta": meta}),
-                )
+                );
             }
             5 => {
                 let request = json!({"Eligibility": self.pick(&["eligible", "eligible", "ineligible"])});

@@ -16,7 +16,7 @@ impl Operator<'_> {
     pub(super) fn one_of_everything(&mut self) {
         login_token(self.agent);
         self.send("write a namespace", "PUT", "namespace/shop", json!({"Name": "shop"}));
-        for name in JOBS.iter() {
+        for name in &JOBS {
             self.register(name, "default");
         }
         self.scale("default", Some(3));

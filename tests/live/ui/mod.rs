@@ -49,7 +49,7 @@ fn populate(agent: &Agent) {
     agent.write("host.hcl", format!("name = \"scratch\"\ntype = \"host\"\nplugin_id = \"mkdir\"\n{CAPABILITY}"));
     act(agent, "namespace apply shop");
     act(agent, "node pool apply pool.hcl");
-    for name in ["crash", "web", "huge", "nightly", "cart", "plugin"].iter() {
+    for name in &["crash", "web", "huge", "nightly", "cart", "plugin"] {
         submit(agent, name, "");
     }
     act(agent, "volume register csi.hcl");

@@ -162,7 +162,7 @@ fn the_examples_that_read_a_cluster_work() {
         // A recording never changes, so there is nothing to wait for.
         let line = line.replace("--wait 10m", "--wait 0s");
         let words = if line.starts_with("spec") { "TaskGroups" } else { "exit code 1" };
-        assert!(cluster.run(line.starts_with("doctor").into(), &line).stdout.contains(words), "{line}");
+        assert!(cluster.run_line(line.starts_with("doctor").into(), &line).stdout.contains(words), "{line}");
     }
 }
 

@@ -123,14 +123,14 @@ fn the_update_of_a_parent_explains_a_run_that_cannot_be_placed() {
     let snapshot = story.submit(&periodic("backup", YEARLY).memory(99_000)).wait(1.minute()).snapshot(&["backup"]);
     let run = story.launch("backup");
     story.find_no_memory(&run).wait(10.minutes());
-    for answer in [story.ask(DOCTOR), story.ask_compacted(first, &snapshot, DOCTOR)] {
+    for answer in [story.answer_to(DOCTOR), story.ask_compacted(first, &snapshot, DOCTOR)] {
         assert_eq!(verdicts(list(&answer.json()["problems"])), [json!(["unplaceable", "backup", "error", update])]);
     }
 }
 
 /// Starts the services, each with a deployment, and returns their allocations.
 fn healthy_services(story: &mut Story) -> [Alloc; 4] {
-    SERVICES.map(|name| story.run(&service(name).update(json!({}))))
+    SERVICES.map(|name| story.start_job(&service(name).update(json!({}))))
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn a_job_that_was_registered_again_leaves_the_burst() {
         story.wait(10.minutes()).submit(&service(name)).purge(name);
     }
     let expected = ["stopped_in_bulk search", "stopped_in_bulk shop"];
-    assert_eq!(names(list(&story.ask(DOCTOR).json()["problems"])), expected);
+    assert_eq!(names(list(&story.answer_to(DOCTOR).json()["problems"])), expected);
     assert_eq!(names(&problems_after_compaction(&mut story, first, &[])), expected);
 }
 
@@ -172,7 +172,7 @@ fn a_kill_long_after_a_purge_does_not_confirm_that_the_purged_job_was_working() 
     let mut story = Story::new();
     let [cart, mail, search, shop] = healthy_services(&mut story);
     story.stop_job(shop).shut_down(shop);
-    let slow = story.run(&service("slow").update(json!({})));
+    let slow = story.start_job(&service("slow").update(json!({})));
     let first = story.purge("slow").next_index();
     for (name, alloc) in SERVICES.into_iter().zip([cart, mail, search]) {
         story.purge(name).shut_down(alloc).wait(3.seconds());

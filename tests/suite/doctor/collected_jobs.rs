@@ -59,7 +59,7 @@ fn a_sysbatch_job_succeeds_if_it_runs_again_where_it_had_failed() {
     let failed = story.submit(&batch("patch").job(json!({"Type": "sysbatch"}))).place("patch", "ash");
     let slow = story.place("patch", "birch");
     story.start(failed).start(slow).fail(failed).wait(1.hour()).collect(&[failed]);
-    assert_eq!(names(list(&story.ask(&["doctor", "--json"]).json()["problems"])), ["task_failed patch"]);
+    assert_eq!(names(list(&story.answer_to(&["doctor", "--json"]).json()["problems"])), ["task_failed patch"]);
 
     let again = story.evaluate("patch").place("patch", "ash");
     story.start(again).succeed(again).wait(1.hour()).collect(&[again]).succeed(slow).complete_evals("patch");
@@ -77,9 +77,9 @@ fn problems_after_snapshot(story: &Story, first: u64, hours: i64) -> Vec<Value> 
 fn a_failed_job_that_was_collected_before_the_oldest_snapshot_is_listed() {
     let mut story = Story::new();
     let first = story.next_index();
-    let failed = story.run(&batch("backfill"));
-    let succeeded = story.run(&batch("migrate"));
-    let purged = story.run(&batch("scratch"));
+    let failed = story.start_job(&batch("backfill"));
+    let succeeded = story.start_job(&batch("migrate"));
+    let purged = story.start_job(&batch("scratch"));
     story.fail(failed).succeed(succeeded).fail(purged).purge("scratch").wait(4.hours());
     story.collect(&[failed, succeeded]).collect_job("backfill").collect_job("migrate");
 
@@ -89,7 +89,7 @@ fn a_failed_job_that_was_collected_before_the_oldest_snapshot_is_listed() {
     assert_eq!(problems[0]["severity"], "error");
     assert_eq!(names(&problems_after_snapshot(&story, first, 25)), [""; 0]);
 
-    let again = story.run(&batch("backfill"));
+    let again = story.start_job(&batch("backfill"));
     story.succeed(again).collect(&[again]).collect_job("backfill");
     assert_eq!(names(&problems_after_snapshot(&story, first, 1)), [""; 0]);
 }
@@ -98,7 +98,7 @@ fn a_failed_job_that_was_collected_before_the_oldest_snapshot_is_listed() {
 fn an_allocation_that_was_updated_in_place_fails_for_the_new_version() {
     let mut story = Story::new();
     let first = story.next_index();
-    let updated = story.run(&batch("backfill"));
+    let updated = story.start_job(&batch("backfill"));
     let added = story.submit(&batch("backfill").count(2)).update_in_place(updated).place_number("backfill", 1, "ash");
     story.start(added).succeed(added).fail(updated).wait(4.hours());
     story.collect(&[updated, added]).collect_job("backfill");

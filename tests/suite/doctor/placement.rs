@@ -12,7 +12,7 @@ use crate::support::transcript::{snapshot, transcript};
 const UNMET_NEEDS: &str = "reports/unmet-needs/raft.tar.xz";
 
 fn open_problems(story: &Story) -> Vec<Value> {
-    let report = story.ask(&["doctor", "-v", "--json"]).json();
+    let report = story.answer_to(&["doctor", "-v", "--json"]).json();
     check_schema("doctor", &report);
     report["problems"].as_array().unwrap().clone()
 }
@@ -100,7 +100,7 @@ fn the_scheduler_is_quoted_if_a_node_seems_to_fit() {
 #[test]
 fn a_preempted_allocation_holds_its_room_until_it_has_ended() {
     let mut story = Story::new();
-    let crawler = story.make_ineligible("birch").run(&service("crawler").memory(3000));
+    let crawler = story.make_ineligible("birch").start_job(&service("crawler").memory(3000));
     story.submit(&service("urgent").memory(2000)).preempt(crawler, "urgent");
     snapshot!(reason(&mut story, &service("web").memory(500)));
 }
@@ -119,7 +119,7 @@ fn the_table_folds_equal_nodes_and_hides_secret_values() {
 fn a_system_job_without_nodes_is_an_error_only_if_an_update_stopped_it() {
     let mut story = Story::new();
     let logs = system("logs").constraint("${node.unique.name}", "ash");
-    let alloc = story.run(&logs);
+    let alloc = story.start_job(&logs);
     let elsewhere = json!({"Datacenters": ["hom"]});
     story.wait(5.minutes()).submit(&logs.job(elsewhere.clone())).stop(alloc).complete_evals("logs").shut_down(alloc);
     story.submit(&system("proxy").job(elsewhere)).complete_evals("proxy").wait(1.hour());
@@ -139,7 +139,7 @@ fn a_system_job_without_nodes_is_an_error_only_if_an_update_stopped_it() {
 #[test]
 fn a_system_job_whose_node_is_only_down_still_fits_it() {
     let mut story = Story::new();
-    let alloc = story.run(&system("logs").constraint("${node.unique.name}", "ash"));
+    let alloc = story.start_job(&system("logs").constraint("${node.unique.name}", "ash"));
     story.go_down("ash").mark_lost(alloc).wait(10.minutes());
     assert!(open_problems(&story).iter().all(|problem| problem["object"] == "ash"));
 }
@@ -156,7 +156,7 @@ fn a_large_node_is_named_although_a_small_one_lacks_less() {
 #[test]
 fn a_node_that_has_just_become_eligible_gets_time_for_its_evaluation() {
     let mut story = Story::new();
-    let old = story.make_ineligible("birch").run(&system("logs"));
+    let old = story.make_ineligible("birch").start_job(&system("logs"));
     story.wait(5.minutes()).stop(old).shut_down(old).replace(old, "ash");
     story.wait(20.seconds()).make_eligible("birch");
     assert!(open_problems(&story).iter().all(|problem| problem["severity"] == "warning"));
@@ -226,7 +226,7 @@ fn distinct_hosts_is_off_if_its_first_value_is_false() {
         story.submit(&service("web").count(3).memory(3000).group(json!({"Constraints": rules})));
         story.place_number("web", 0, "ash");
         story.place_number("web", 1, "birch");
-        let text = story.find_no_memory("web").ask(&["doctor", "web"]).stdout;
+        let text = story.find_no_memory("web").answer_to(&["doctor", "web"]).stdout;
         assert_eq!(text.contains("distinct_hosts"), is_on, "{values:?}: {text}");
     }
 }
@@ -243,7 +243,7 @@ fn the_free_room_is_that_of_the_last_refusal() {
 #[test]
 fn only_json_has_the_holders_for_a_job_that_is_larger_than_every_node() {
     let mut story = Story::new();
-    story.run(&service("filler"));
+    story.start_job(&service("filler"));
     snapshot!(story.submit(&service("big").memory(5000)).find_no_memory("big").printed("doctor big"));
     assert_eq!(open_problems(&story)[0]["room"]["holders"][0]["job"], "filler");
 }

@@ -29,8 +29,8 @@ fn a_batch_job_that_waits_in_a_pool_with_an_unknown_setting_is_a_warning() {
     let mut text = String::new();
     for pool in [queue(), json!({"SchedulerConfiguration": queue()})] {
         let mut story = waiting(batch("train"), pool);
-        text += &first_problem(&story.ask(&["doctor", "--json"]).expect_code(0));
-        story.configure_pool("gpu", json!({})).ask(&["doctor"]).expect_code(1);
+        text += &first_problem(&story.answer_to(&["doctor", "--json"]).expect_code(0));
+        story.configure_pool("gpu", json!({})).answer_to(&["doctor"]).expect_code(1);
     }
     snapshot!(text);
 }
@@ -39,11 +39,11 @@ fn a_batch_job_that_waits_in_a_pool_with_an_unknown_setting_is_a_warning() {
 fn other_waits_remain_errors() {
     let known =
         json!({"Meta": {"a": "b"}, "SchedulerConfiguration": {"SchedulerAlgorithm": "spread"}, "MadeUpQueue": null});
-    waiting(batch("train"), known).ask(&["doctor"]).expect_code(1);
-    waiting(service("web"), queue()).ask(&["doctor"]).expect_code(1);
-    waiting(batch("train"), queue()).find_no_memory("train").wait(1.hour()).ask(&["doctor"]).expect_code(1);
+    waiting(batch("train"), known).answer_to(&["doctor"]).expect_code(1);
+    waiting(service("web"), queue()).answer_to(&["doctor"]).expect_code(1);
+    waiting(batch("train"), queue()).find_no_memory("train").wait(1.hour()).answer_to(&["doctor"]).expect_code(1);
     let pause = json!({"PauseEvalBroker": true});
-    waiting(batch("train"), queue()).configure_scheduler(pause).wait(1.hour()).ask(&["doctor"]).expect_code(1);
+    waiting(batch("train"), queue()).configure_scheduler(pause).wait(1.hour()).answer_to(&["doctor"]).expect_code(1);
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn a_queue_does_not_explain_the_wait_of_other_evaluations() {
         .submit(&batch("train").job(json!({"NodePool": "gpu"})))
         .complete_evals("train");
     story.evaluate_for("train", "node-drain");
-    snapshot!(story.wait(1.hour()).ask(&["doctor"]).expect_code(1));
+    snapshot!(story.wait(1.hour()).answer_to(&["doctor"]).expect_code(1));
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn a_backlog_of_queued_evaluations_is_a_warning() {
     for _ in 0..1000 {
         story.evaluate_for("train", "job-register");
     }
-    let report = story.wait(5.hours()).ask(&["doctor", "--json"]).expect_code(0).stdout;
+    let report = story.wait(5.hours()).answer_to(&["doctor", "--json"]).expect_code(0).stdout;
     assert!(report.contains("eval_flood"), "{report}");
 }
 
@@ -75,9 +75,9 @@ fn a_printed_state_shows_the_setting() {
     for (pool, code) in [(queue(), 0), (json!({}), 1)] {
         let mut story = waiting(batch("train"), pool);
         // The newest row gives a printed state its time.
-        story.run(&service("web"));
+        story.start_job(&service("web"));
         let print = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&print, story.ask(&["state", "--json"]).stdout).unwrap();
+        std::fs::write(&print, story.answer_to(&["state", "--json"]).stdout).unwrap();
         text +=
             &first_problem(&run_to(code, &["doctor", "--json", "--allow-incomplete", print.path().to_str().unwrap()]));
     }
@@ -92,7 +92,7 @@ fn a_running_cluster_is_asked_for_its_pools() {
 
     let mut text = String::new();
     for (pool, code) in [(queue(), 0), (json!({}), 1)] {
-        let state = waiting(batch("train"), pool).ask(&["state", "--json", "--unsafe-show-secrets"]).json();
+        let state = waiting(batch("train"), pool).answer_to(&["state", "--json", "--unsafe-show-secrets"]).json();
         let mut stub = state["Jobs"][0].clone();
         stub["Periodic"] = false.into();
         stub["ParameterizedJob"] = false.into();
@@ -108,7 +108,7 @@ fn a_running_cluster_is_asked_for_its_pools() {
             };
             answer.set(200, &body.to_string());
         });
-        text += &first_problem(&cluster.run(code, "doctor --json"));
+        text += &first_problem(&cluster.run_line(code, "doctor --json"));
     }
     snapshot!(text);
 }

@@ -27,7 +27,7 @@ fn alternating_runs(failures: usize) -> Story {
 #[test]
 fn a_job_is_named_while_its_problem_keeps_returning() {
     let mut story = alternating_runs(3);
-    let returning = story.ask(&["doctor"]).expect_code(0).to_string();
+    let returning = story.answer_to(&["doctor"]).expect_code(0).to_string();
     let hours_later = story.wait(7.hours()).printed("doctor");
     let only_twice = alternating_runs(2).printed("doctor");
     snapshot!([returning, hours_later, only_twice].concat());
@@ -38,11 +38,11 @@ fn a_job_is_named_while_its_problem_keeps_returning() {
 fn a_job_that_was_purged_after_its_last_problem_is_not_named() {
     let mut story = alternating_runs(3);
     let before_purge = (story.next_index() - 1).to_string();
-    let of_log = story.purge("etl").ask(&["doctor"]).expect_code(0);
+    let of_log = story.purge("etl").answer_to(&["doctor"]).expect_code(0);
 
     let folder = tempfile::tempdir().unwrap();
     let ledger = folder.path().join("ledger.db").display().to_string();
-    story.ask(&["audit", "--db", &ledger]).expect_code(0);
+    story.answer_to(&["audit", "--db", &ledger]).expect_code(0);
     let of_ledger = run_to(0, &["doctor", &ledger]);
     let earlier = run_to(0, &["doctor", "--until", &before_purge, &ledger]);
     snapshot!(format!("{of_log}{of_ledger}{earlier}"));

@@ -25,7 +25,7 @@ fn a_write_reaches_a_later_allocation_through_a_template_with_once() {
     for is_replaced in [false, true] {
         let mut story = Story::new();
         story.add_root_key("key").put_variable("config/db", "key");
-        let mut alloc = story.run(&service("web").task(json!({"Templates": [template]})));
+        let mut alloc = story.start_job(&service("web").task(json!({"Templates": [template]})));
         story.wait(1.hour()).put_variable("config/db", "key").wait(10.seconds());
         if is_replaced {
             alloc = story.stop(alloc).shut_down(alloc).replace(alloc, "ash");
@@ -33,7 +33,7 @@ fn a_write_reaches_a_later_allocation_through_a_template_with_once() {
         } else {
             story.restart_on_request(alloc);
         }
-        let text = story.fail(alloc).wait(2.minutes()).ask(&["doctor", "web"]).stdout;
+        let text = story.fail(alloc).wait(2.minutes()).answer_to(&["doctor", "web"]).stdout;
         assert_eq!(text.contains("config/db"), is_replaced, "{text}");
     }
 }

@@ -116,7 +116,7 @@ fn a_restart_by_a_workload_names_the_workload() {
         "IdempotencyToken": "nomad-restart:1:running:0:web",
     });
     log.command("VarApplyStateRequestType", write);
-    log.ask(0, "alloc-stop");
+    log.request_move(0, "alloc-stop");
     let restarts = run_to(0, &["restarts", "--format", "ndjson", &log.path()]).ndjson();
     assert_eq!(restarts[0]["by"], "job cron, task run, allocation 1a2b3c4d");
 }

@@ -37,7 +37,7 @@ impl StoryLedger {
     fn of(story: &Story) -> Self {
         let dir = tempdir().unwrap();
         let path = dir.path().join("ledger.db").display().to_string();
-        story.ask(&["audit", "--exit-zero", "--db", &path]).expect_code(0);
+        story.answer_to(&["audit", "--exit-zero", "--db", &path]).expect_code(0);
         StoryLedger { path, _dir: dir }
     }
 
@@ -48,8 +48,8 @@ impl StoryLedger {
 
 #[test]
 fn history_lists_a_dispatch_under_its_parent() {
-    let histories =
-        PREFIXES.map(|prefix| with_running_child(prefix).0.ask(&["history", "--all", "build"]).expect_code(0).stdout);
+    let histories = PREFIXES
+        .map(|prefix| with_running_child(prefix).0.answer_to(&["history", "--all", "build"]).expect_code(0).stdout);
     snapshot!(histories.join("\n"));
 }
 
@@ -59,9 +59,9 @@ fn the_name_that_history_prints_finds_the_child() {
     for prefix in PREFIXES {
         let (story, child) = with_running_child(prefix);
         let ledger = StoryLedger::of(&story);
-        let expected = story.ask(&["history", &child]).expect_code(0).stdout;
+        let expected = story.answer_to(&["history", &child]).expect_code(0).stdout;
         assert!(expected.contains(without_parent(&child)), "{expected}");
-        assert_eq!(story.ask(&["history", without_parent(&child)]).stdout, expected);
+        assert_eq!(story.answer_to(&["history", without_parent(&child)]).stdout, expected);
         // The first line says where the log or the ledger begins.
         let table = |answer: &str| answer.split_once('\n').unwrap().1.to_owned();
         assert_eq!(table(&ledger.answer(&["history", &child])), table(&expected));
@@ -72,7 +72,7 @@ fn the_name_that_history_prints_finds_the_child() {
 #[test]
 fn a_mistyped_name_with_a_slash_gets_a_suggestion() {
     let mut story = Story::new();
-    snapshot!(story.submit(&service("team/frontend")).ask(&["history", "team/frontned"]).expect_code(2));
+    snapshot!(story.submit(&service("team/frontend")).answer_to(&["history", "team/frontned"]).expect_code(2));
 }
 
 #[test]
@@ -80,12 +80,12 @@ fn a_mistyped_name_with_a_slash_gets_a_suggestion() {
 fn a_filter_for_the_parent_selects_the_child() {
     for prefix in PREFIXES {
         let (story, child) = with_running_child(prefix);
-        let state = story.ask(&["state", "--json", "--filter", "parent=build"]).expect_code(0).json();
+        let state = story.answer_to(&["state", "--json", "--filter", "parent=build"]).expect_code(0).json();
         assert_eq!(state["Allocs"][0]["JobID"], child);
-        let entries = |filter: &str| story.ask(&["logs", "--json", "--filter", filter]).expect_code(0).json();
+        let entries = |filter: &str| story.answer_to(&["logs", "--json", "--filter", filter]).expect_code(0).json();
         assert_eq!(entries("parent=build"), entries(&format!("job={child}")));
         let arguments = ["history", "--all", "--filter", "parent=build", "--format", "ndjson"];
-        let of_log = story.ask(&arguments).expect_code(0).ndjson();
+        let of_log = story.answer_to(&arguments).expect_code(0).ndjson();
         // The act of an allocation has only the ID of its job, and this prefix lets that ID name two parents.
         assert!(of_log.iter().any(|event| event["kind"] == "placed") || prefix.contains("/dispatch-"), "{of_log:?}");
         for events in [of_log, parse_ndjson(&StoryLedger::of(&story).answer(&arguments))] {
@@ -114,10 +114,10 @@ fn every_answer_about_a_wrong_count_has_the_whole_name_of_the_child() {
         // A leader before Nomad 1.0.6 gives each child the status of its parent.
         let mut story = Story::new();
         let child = story.submit(&build().job(json!({"Status": "running"}))).dispatch("build", prefix);
-        let audit: Value = story.ask(&["audit", "--json"]).expect_code(1).json();
+        let audit: Value = story.answer_to(&["audit", "--json"]).expect_code(1).json();
         let entry = audit["faults"][0]["since"]["index"].to_string();
         for arguments in [&["audit"][..], &["doctor"], &["why", &entry], &["report", "--format", "markdown"]] {
-            let text = story.ask(arguments).stdout;
+            let text = story.answer_to(arguments).stdout;
             let names: Vec<_> = text.split_whitespace().filter(|word| word.contains("-1767225600-")).collect();
             assert!(!names.is_empty(), "{arguments:?}: {text}");
             assert!(names.iter().all(|name| name.contains(without_parent(&child))), "{arguments:?}: {text}");
@@ -139,7 +139,7 @@ fn doctor_names_the_overdue_run_that_holds_the_capacity() {
     let alloc = story.place(&later, "birch");
     story.complete_evals(&later).start(alloc).wait(30.minutes());
     story.submit(&service("web").memory(2000)).find_no_memory("web").wait(10.minutes());
-    snapshot!(story.ask(&["doctor"]).expect_code(1).grep(without_parent(&slow)));
+    snapshot!(story.answer_to(&["doctor"]).expect_code(1).grep(without_parent(&slow)));
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::support::transcript::snapshot;
 #[test]
 #[ignore = "runs in CI"]
 fn every_problem_of_the_backup_is_found_with_its_cause_and_its_repair() {
-    let live = diagnosis(&PlayedCluster::new(Token::Recommended).run(1, "doctor --json"));
+    let live = diagnosis(&PlayedCluster::new(Token::Recommended).run_line(1, "doctor --json"));
     let backup = run_to(1, &["doctor", "--json", &recorded("backup.snap")]).json();
     let problems = backup["problems"].as_array().unwrap();
     assert_eq!(problems.len(), 4);
@@ -49,7 +49,7 @@ fn a_named_job_gets_the_cause_and_the_repair_of_the_backup() {
         }
     });
     for job in ["api", "pay", "ranker", "sweep"] {
-        let named = diagnosis(&cluster.run(1, &format!("doctor --json {job}")));
+        let named = diagnosis(&cluster.run_line(1, &format!("doctor --json {job}")));
         for field in ["/check", "/severity", "/cause/index", "/cause/basis", "/repair"] {
             assert_eq!(problem(&named, job).pointer(field), problem(&backup, job).pointer(field), "{field} of {job}");
         }
@@ -60,22 +60,22 @@ fn a_named_job_gets_the_cause_and_the_repair_of_the_backup() {
 #[ignore = "runs in CI"]
 fn every_suggested_command_works_without_a_log() {
     let cluster = PlayedCluster::new(Token::Recommended);
-    let report = diagnosis(&cluster.run(1, "doctor --json"));
+    let report = diagnosis(&cluster.run_line(1, "doctor --json"));
     assert_eq!(problem(&report, "api")["next"], "raftscope doctor --live --task-logs shop/api");
     assert_eq!(problem(&report, "sweep")["next"], "raftscope audit --live");
     assert_eq!(problem(&report, "ranker")["next"], "nomad job status -namespace=shop ranker");
-    let markdown = cluster.run(0, "report --format markdown").stdout;
+    let markdown = cluster.run_line(0, "report --format markdown").stdout;
     assert!(markdown.contains("shop/cart") && !markdown.contains("PATH") && !markdown.contains("raftscope history"));
-    assert!(cluster.run(0, "report -o -").stdout.contains("fails a health check"));
+    assert!(cluster.run_line(0, "report -o -").stdout.contains("fails a health check"));
 }
 
 #[test]
 fn an_audit_finds_the_negative_count_in_the_lists_alone() {
     let cluster = PlayedCluster::new(Token::Recommended);
-    let report = cluster.run(1, "audit --json").json();
+    let report = cluster.run_line(1, "audit --json").json();
     check_schema("audit", &report);
     assert_eq!([&report["wrong_now"], &report["evidence"]["store"]], [&json!(1), &json!("live")]);
-    snapshot!(reproducible([cluster.run(1, "audit")]));
+    snapshot!(reproducible([cluster.run_line(1, "audit")]));
     let is_detail =
         |request: &String| ["/v1/job/", "/v1/node", "/v1/client/"].iter().any(|part| request.contains(part));
     assert_eq!(cluster.requests().into_iter().find(is_detail), None);
@@ -88,19 +88,19 @@ fn baselines_and_the_reports_for_pipelines_agree_with_those_of_a_backup() {
     let backup = recorded("backup.snap");
     let dir = tempfile::tempdir().unwrap();
     let [of_live, of_backup] = ["live.json", "backup.json"].map(|name| dir.path().join(name).display().to_string());
-    cluster.run(1, &format!("audit --write-baseline {of_live}"));
+    cluster.run_line(1, &format!("audit --write-baseline {of_live}"));
     run_to(1, &["audit", "--write-baseline", &of_backup, &backup]);
-    cluster.run(0, &format!("audit --baseline {of_backup}"));
+    cluster.run_line(0, &format!("audit --baseline {of_backup}"));
     run_to(0, &["audit", "--baseline", &of_live, &backup]);
 
-    let sarif = [cluster.run(1, "audit --format sarif"), run_to(1, &["audit", "--format=sarif", &backup])]
+    let sarif = [cluster.run_line(1, "audit --format sarif"), run_to(1, &["audit", "--format=sarif", &backup])]
         .map(|run| run.json());
     check_sarif(&sarif[0]);
     for field in ["ruleId", "level", "partialFingerprints"] {
         let [live, whole] = sarif.each_ref().map(|log| &log["runs"][0]["results"][0][field]);
         assert!(live == whole && !live.is_null(), "{field}: {live} {whole}");
     }
-    let junit = [cluster.run(1, "audit --format junit"), run_to(1, &["audit", "--format=junit", &backup])];
+    let junit = [cluster.run_line(1, "audit --format junit"), run_to(1, &["audit", "--format=junit", &backup])];
     assert_eq!(junit.map(|run| run.stdout.matches("<failure ").count()), [1, 1]);
 }
 
@@ -119,7 +119,7 @@ fn a_summary_that_changes_between_the_lists_is_not_judged() {
                 answer.edit(|jobs| of_web(jobs, "ID", |job| job["JobSummary"]["ModifyIndex"] = json!(9999)));
             }
         });
-        cluster.run(1, "audit")
+        cluster.run_line(1, "audit")
     };
     snapshot!(reproducible([audit(false), audit(true)]));
 }
@@ -127,10 +127,10 @@ fn a_summary_that_changes_between_the_lists_is_not_judged() {
 #[test]
 fn a_healthy_job_needs_only_its_own_rows() {
     let cluster = PlayedCluster::new(Token::Recommended);
-    let output = cluster.run(0, "doctor --json web");
+    let output = cluster.run_line(0, "doctor --json web");
     snapshot!("summary_of_a_healthy_job", text(&diagnosis(&output)["summary"]));
     assert_eq!(diagnosis(&output)["standing"], "healthy");
-    snapshot!(reproducible([cluster.run(0, "doctor web")]));
+    snapshot!(reproducible([cluster.run_line(0, "doctor web")]));
     let is_whole_list = |request: &String| {
         ["allocations", "evaluations", "nodes"].iter().any(|list| request.starts_with(&format!("GET /v1/{list}")))
     };
@@ -140,7 +140,7 @@ fn a_healthy_job_needs_only_its_own_rows() {
 #[test]
 fn a_failing_job_needs_no_details_of_healthy_ones() {
     let cluster = PlayedCluster::new(Token::Recommended);
-    cluster.run(1, "doctor shop/api");
+    cluster.run_line(1, "doctor shop/api");
     assert_eq!(
         ["job/api/versions", "job/pay/versions", "job/web/", "service/"].map(|start| cluster.count(start)),
         [1, 1, 0, 0]
@@ -157,7 +157,7 @@ fn no_revert_is_advised_while_an_unread_job_may_be_a_provider() {
             }
             answer.body = answer.body.replace(r#""DB_PORT":"#, r#""DB_HOST":"db.service.consul","DB_PORT":"#);
         });
-        let report = diagnosis(&cluster.run(1, "doctor --json shop/api"));
+        let report = diagnosis(&cluster.run_line(1, "doctor --json shop/api"));
         assert_eq!(problem(&report, "api")["repair"].is_object(), is_readable, "{}", problem(&report, "api"));
     }
 }
@@ -170,11 +170,11 @@ fn a_name_is_resolved_from_the_lists() {
             answer.set(200, "[]");
         }
     });
-    let mut shown = vec![cluster.run(2, "doctor rankre"), cluster.run(2, "doctor w")];
+    let mut shown = vec![cluster.run_line(2, "doctor rankre"), cluster.run_line(2, "doctor w")];
     assert_eq!(["job/", "node/", "service/"].map(|start| cluster.count(start)), [0; 3]);
-    shown.push(cluster.run(0, "doctor we"));
+    shown.push(cluster.run_line(0, "doctor we"));
     assert_eq!(cluster.count("allocations"), 0);
-    assert!(cluster.run(1, "doctor node-1").stdout.contains("shop/cart"));
+    assert!(cluster.run_line(1, "doctor node-1").stdout.contains("shop/cart"));
     snapshot!(reproducible(shown));
 }
 
@@ -186,10 +186,10 @@ fn a_job_that_cannot_be_read_is_unknown_and_hides_no_other() {
             answer.set(301, "");
         }
     });
-    let report = diagnosis(&cluster.run(1, "doctor --json"));
+    let report = diagnosis(&cluster.run_line(1, "doctor --json"));
     assert!(problem(&report, "web").is_null() && problem(&report, "api").is_object());
     snapshot!(reproducible([text(&report["coverage"]["text"])]));
-    assert!(diagnosis(&cluster.run(3, "doctor --json web"))["summary"].is_null());
+    assert!(diagnosis(&cluster.run_line(3, "doctor --json web"))["summary"].is_null());
 }
 
 #[test]
@@ -205,12 +205,12 @@ fn a_version_that_is_newer_than_the_lists_is_not_judged_by_them() {
             });
         }
     });
-    snapshot!(reproducible([cluster.run(0, "doctor web")]));
+    snapshot!(reproducible([cluster.run_line(0, "doctor web")]));
 }
 
 #[test]
 fn a_narrow_token_is_told_what_it_lacks() {
-    let output = PlayedCluster::new(Token::Shop).run(1, "doctor --json --task-logs");
+    let output = PlayedCluster::new(Token::Shop).run_line(1, "doctor --json --task-logs");
     let report = diagnosis(&output);
     assert_eq!(report["complete"], false);
     assert_eq!(
@@ -230,14 +230,14 @@ fn a_list_is_whole_only_if_the_rules_prove_it() {
             });
         }
     });
-    let coverage = &cluster.run(1, "audit --json").json()["coverage"];
+    let coverage = &cluster.run_line(1, "audit --json").json()["coverage"];
     snapshot!(reproducible([text(&coverage["text"])]));
 }
 
 #[test]
 fn the_metrics_show_a_token_that_can_see_no_job() {
     let answered = |cluster: PlayedCluster| {
-        Metrics::parse(&cluster.run(0, "doctor -q --format prometheus").stdout).value("answered")
+        Metrics::parse(&cluster.run_line(0, "doctor -q --format prometheus").stdout).value("answered")
     };
     assert_eq!(answered(PlayedCluster::new(Token::Recommended)), Some(1.0));
     let without_policy = PlayedCluster::changed(Token::Recommended, |path, answer| {
@@ -257,16 +257,16 @@ fn the_metrics_show_a_token_that_can_see_no_job() {
 fn a_misspelt_namespace_is_no_empty_cluster() {
     let cluster = PlayedCluster::new(Token::Recommended);
     snapshot!(reproducible([
-        cluster.run(2, "doctor --namespace shpo"),
+        cluster.run_line(2, "doctor --namespace shpo"),
         cluster.run_with(&[("NOMAD_NAMESPACE", "shpo")], "audit").expect_code(2),
-        cluster.run(2, "doctor --namespace default shop/api")
+        cluster.run_line(2, "doctor --namespace default shop/api")
     ]));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_state_has_the_rows_of_the_backup_without_their_secrets() {
-    let output = PlayedCluster::new(Token::Recommended).run(0, "state");
+    let output = PlayedCluster::new(Token::Recommended).run_line(0, "state");
     let live = output.json();
     let backup = run_to(0, &["state", &recorded("backup.snap")]).json();
     check_schema("state", &live);
@@ -287,8 +287,8 @@ fn without_a_leader_the_answer_says_so_first_and_gives_no_all_clear() {
             answer.set(500, "No cluster leader");
         }
     });
-    let output = cluster.run(3, "doctor --json web");
+    let output = cluster.run_line(3, "doctor --json web");
     assert_eq!(diagnosis(&output)["coverage"]["stale"]["age_seconds"], 42);
-    snapshot!(reproducible([messages_of(output), cluster.run(1, "audit").to_string()]));
+    snapshot!(reproducible([messages_of(output), cluster.run_line(1, "audit").to_string()]));
     assert!(cluster.requests().iter().all(|request| request.contains("stale")));
 }

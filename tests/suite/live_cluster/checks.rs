@@ -13,7 +13,7 @@ fn is_checks(path: &str) -> bool {
 
 #[test]
 fn a_failing_check_is_named_with_its_status() {
-    let report = diagnosis(&PlayedCluster::new(Token::Recommended).run(1, "doctor --json"));
+    let report = diagnosis(&PlayedCluster::new(Token::Recommended).run_line(1, "doctor --json"));
     let mut shown = Vec::new();
     for (job, check, severity) in
         [("cart", "check_failing", "error"), ("search", "check_failing", "error"), ("warm", "check_warning", "warning")]
@@ -91,7 +91,7 @@ fn an_update_in_place_gives_no_new_grace_to_an_allocation_that_was_healthy() {
             });
         }
     });
-    assert_eq!(problem(&diagnosis(&cluster.run(1, "doctor --json web")), "web")["check"], "check_failing");
+    assert_eq!(problem(&diagnosis(&cluster.run_line(1, "doctor --json web")), "web")["check"], "check_failing");
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn the_check_of_an_allocation_that_was_stopped_meanwhile_does_not_count() {
         })
     };
     let check_of_cart =
-        |cluster: PlayedCluster| problem(&diagnosis(&cluster.run(1, "doctor --json")), "cart")["check"].clone();
+        |cluster: PlayedCluster| problem(&diagnosis(&cluster.run_line(1, "doctor --json")), "cart")["check"].clone();
     assert!(check_of_cart(with("DesiredStatus", json!("stop"))).is_null());
     assert_eq!(check_of_cart(with("ModifyIndex", json!(9999))), "check_failing");
 }
@@ -121,7 +121,7 @@ fn a_client_that_does_not_answer_is_asked_once_and_gives_unknown() {
             answer.delivery = Delivery::Never;
         }
     });
-    let report = diagnosis(&cluster.run(3, "doctor --json --task-logs web"));
+    let report = diagnosis(&cluster.run_line(3, "doctor --json --task-logs web"));
     assert!(report["standing"].is_null() && report["summary"].is_null());
     snapshot!(reproducible([text(&report["coverage"]["text"])]));
     assert_eq!(cluster.requests().iter().filter(|request| request.contains("/client/")).count(), 1);
@@ -140,12 +140,12 @@ fn checks_in_consul_are_unknown_without_its_address() {
 #[ignore = "runs in CI"]
 fn task_logs_quote_the_reason_without_the_secrets_of_the_job() {
     let cluster = PlayedCluster::new(Token::Recommended);
-    cluster.run(1, "doctor");
+    cluster.run_line(1, "doctor");
     assert!(!cluster.requests().iter().any(|request| request.contains("/fs/")));
-    let output = cluster.run(1, "doctor --task-logs");
+    let output = cluster.run_line(1, "doctor --task-logs");
     assert!(!output.stdout.contains("hunter2"), "{output}");
     snapshot!(reproducible([output]));
-    let report = diagnosis(&cluster.run(1, "doctor --json --task-logs"));
+    let report = diagnosis(&cluster.run_line(1, "doctor --json --task-logs"));
     assert_eq!(problem(&report, "api")["output"][0]["origin"], "stderr");
     assert!(text(&problem(&report, "api")["next"]).starts_with("nomad alloc logs -stderr"));
 }
@@ -161,7 +161,7 @@ fn quoted_output_is_bounded_escaped_and_searched_before_it_is_shortened() {
             answer.set(200, if path.contains("stderr") { " \n" } else { &log });
         }
     });
-    let printed = cluster.run(1, "doctor --task-logs").stdout;
+    let printed = cluster.run_line(1, "doctor --task-logs").stdout;
     assert!(printed.contains("From the stdout of task api:") && printed.contains("https://[Credential#"), "{printed}");
     let of_api: Vec<_> =
         printed.lines().skip_while(|line| !line.contains("stdout of task api")).skip(1).take(3).collect();

@@ -14,7 +14,7 @@ use crate::support::transcript::snapshot;
 fn only_get_is_sent_and_never_for_the_content_of_a_variable() {
     let cluster = PlayedCluster::new(Token::Recommended);
     for (code, line) in [(1, "doctor --task-logs"), (1, "audit"), (0, "state --tables Variables"), (0, "report -o -")] {
-        cluster.run(code, line);
+        cluster.run_line(code, line);
     }
     let requests = cluster.requests();
     assert!(requests.iter().any(|request| request.starts_with("GET /v1/vars?")));
@@ -53,7 +53,7 @@ fn what_needs_a_log_is_refused_before_any_request() {
         "audit --backup backup.snap",
         "doctor ./server/raft",
     ];
-    snapshot!(reproducible(lines.map(|line| cluster.run(2, line))));
+    snapshot!(reproducible(lines.map(|line| cluster.run_line(2, line))));
     assert_eq!(cluster.requests(), [""; 0]);
 }
 
@@ -80,7 +80,7 @@ fn each_wrong_answer_gets_one_clear_line() {
                 change(answer);
             }
         });
-        let output = cluster.run(2, "doctor");
+        let output = cluster.run_line(2, "doctor");
         assert!(output.stdout.is_empty() && output.stderr.lines().count() == 1, "{}", output.stderr);
         shown.push(output.stderr);
     }
@@ -95,7 +95,7 @@ fn a_redirect_is_not_followed() {
         answer.status = 307;
         answer.headers.push(location.clone());
     });
-    snapshot!(reproducible([cluster.run(2, "audit")]));
+    snapshot!(reproducible([cluster.run_line(2, "audit")]));
     assert_eq!(elsewhere.requests(), [""; 0]);
 }
 
@@ -120,7 +120,7 @@ fn a_request_is_sent_again_after_the_status_429() {
             answer.set(429, "Your IP is issuing too many concurrent connections");
         }
     });
-    cluster.run(1, "audit");
+    cluster.run_line(1, "audit");
     assert_eq!(cluster.requests().iter().filter(|request| request.contains("/allocations")).count(), 2);
 }
 
@@ -130,8 +130,8 @@ fn an_error_names_the_option_that_has_overridden_a_variable() {
     let cluster = refusing(500, "No path to region");
     let other = refusing(404, "no such page");
     snapshot!(reproducible([
-        cluster.run(2, "doctor --region mars"),
-        cluster.run(2, &format!("doctor --address {}", other.address))
+        cluster.run_line(2, "doctor --region mars"),
+        cluster.run_line(2, &format!("doctor --address {}", other.address))
     ]));
 }
 

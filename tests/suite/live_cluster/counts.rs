@@ -12,5 +12,5 @@ fn the_verdict_on_one_job_is_only_about_its_counts() {
         let own = &recording["answers"][plain(path)];
         answer.set(own["status"].as_u64().unwrap_or(501) as u16, text(&own["body"]));
     });
-    snapshot!(reproducible([cluster.run(0, "audit good")]));
+    snapshot!(reproducible([cluster.run_line(0, "audit good")]));
 }

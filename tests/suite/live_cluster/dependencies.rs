@@ -39,7 +39,7 @@ fn root_of<'r>(report: &'r Value, job: &str) -> &'r str {
 
 #[test]
 fn each_chain_is_one_incident_that_leads_with_its_root() {
-    let report = diagnosis(&cluster().run(1, "doctor --json"));
+    let report = diagnosis(&cluster().run_line(1, "doctor --json"));
     for (root, users, headline) in [
         ("orders-db", &["orders-api", "frontend"][..], "shop/orders-db "),
         ("cart-api", &["basket-web"], "shop/cart-api "),
@@ -63,7 +63,7 @@ fn each_chain_is_one_incident_that_leads_with_its_root() {
 #[ignore = "runs in CI"]
 fn the_answer_about_one_job_has_its_chain() {
     let cluster = cluster();
-    let shown = reproducible(["doctor frontend", "doctor basket-web"].map(|line| cluster.run(1, line)));
+    let shown = reproducible(["doctor frontend", "doctor basket-web"].map(|line| cluster.run_line(1, line)));
     assert!(!shown.contains("lab-only-pw"), "{shown}");
     snapshot!(shown);
 }
@@ -71,7 +71,7 @@ fn the_answer_about_one_job_has_its_chain() {
 #[test]
 fn the_search_for_providers_reads_nothing_twice_and_no_unrelated_job() {
     let cluster = cluster();
-    cluster.run(1, "doctor basket-web");
+    cluster.run_line(1, "doctor basket-web");
     let paths = ["job/basket-web/versions", "job/cart-redis/versions", "node/", "job/pg-spare/", "service/newsletter"];
     assert_eq!(paths.map(|start| cluster.count(start)), [1, 1, 1, 0, 0]);
 }
@@ -107,7 +107,7 @@ fn a_missing_registration_may_be_a_restart_that_waits_for_its_shutdown_delay() {
                     .edit(|job| job["Versions"][0]["TaskGroups"][0]["ShutdownDelay"] = json!(seconds * 1_000_000_000));
             }
         });
-        shown.push(format!("With a delay of {seconds} s:\n{}", cluster.run(0, "doctor web")));
+        shown.push(format!("With a delay of {seconds} s:\n{}", cluster.run_line(0, "doctor web")));
     }
     snapshot!(reproducible(shown));
 }
@@ -119,7 +119,7 @@ fn a_service_is_not_called_down_while_a_possible_provider_is_unread() {
             answer.set(200, "");
         }
     });
-    let report = diagnosis(&cluster.run(1, "doctor --json"));
+    let report = diagnosis(&cluster.run_line(1, "doctor --json"));
     assert!(problem(&report, "reader").is_object());
     assert_eq!([root_of(&report, "reader"), root_of(&report, "basket-web")], ["", "cart-api"]);
 }

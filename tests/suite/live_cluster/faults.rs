@@ -22,7 +22,7 @@ const BAD_GATEWAY: Fault = |answer| answer.set(502, "<html>Bad Gateway</html>");
 const OVERLOAD: Fault = |answer| answer.set(503, "<html>Unavailable</html>");
 
 fn problems(cluster: &PlayedCluster, line: &str) -> Vec<Value> {
-    cluster.run(1, line).json()["problems"].as_array().unwrap().clone()
+    cluster.run_line(1, line).json()["problems"].as_array().unwrap().clone()
 }
 
 fn failing(start: &'static str, fault: Fault) -> PlayedCluster {
@@ -37,7 +37,7 @@ fn failing(start: &'static str, fault: Fault) -> PlayedCluster {
 }
 
 fn assert_recovery(faults: &[(&'static str, Fault)]) {
-    let answer_of = |cluster: &PlayedCluster| cluster.run(1, "doctor").stdout.replace(&cluster.address, "ADDRESS");
+    let answer_of = |cluster: &PlayedCluster| cluster.run_line(1, "doctor").stdout.replace(&cluster.address, "ADDRESS");
     let undisturbed = answer_of(&PlayedCluster::new(Token::Recommended));
     for &(start, fault) in faults {
         let has_failed = AtomicBool::new(false);
@@ -77,7 +77,7 @@ fn a_denial_or_an_unknown_object_is_not_asked_for_again() {
         [|answer| answer.set(403, "no"), |answer| answer.set(404, "no"), |answer| answer.set(500, "Permission denied")];
     for fault in faults {
         let cluster = failing("node/", fault);
-        cluster.run(1, "doctor");
+        cluster.run_line(1, "doctor");
         assert_eq!(cluster.count("node/"), 1);
     }
 }
@@ -85,9 +85,9 @@ fn a_denial_or_an_unknown_object_is_not_asked_for_again() {
 #[test]
 #[ignore = "slow"]
 fn a_part_that_cannot_be_read_is_unknown_and_the_rest_is_answered() {
-    let whole = diagnosis(&PlayedCluster::new(Token::Recommended).run(1, "doctor --json"));
+    let whole = diagnosis(&PlayedCluster::new(Token::Recommended).run_line(1, "doctor --json"));
     for start in ["job/web/versions", "evaluations", "deployments", "allocations", "service", "node/", "acl/"] {
-        let output = failing(start, EMPTY).run(1, "doctor --json");
+        let output = failing(start, EMPTY).run_line(1, "doctor --json");
         let report = diagnosis(&output);
         assert!(report["complete"] == false && output.stderr.contains(start), "{start}: {}", output.stderr);
         for own in report["problems"].as_array().unwrap() {
@@ -100,7 +100,7 @@ fn a_part_that_cannot_be_read_is_unknown_and_the_rest_is_answered() {
 #[test]
 fn a_gateway_or_an_election_is_not_taken_for_a_wrong_setting() {
     let election: Fault = |answer| answer.set(500, "No cluster leader");
-    let answer_after = |fault| failing("jobs", fault).run(2, "doctor --wait 0s web");
+    let answer_after = |fault| failing("jobs", fault).run_line(2, "doctor --wait 0s web");
     let shown = reproducible([BAD_GATEWAY, election, DROP].map(answer_after));
     assert!(!shown.contains("NOMAD_"), "{shown}");
     snapshot!(shown);
@@ -110,7 +110,7 @@ fn a_gateway_or_an_election_is_not_taken_for_a_wrong_setting() {
 #[ignore = "slow"]
 fn a_lasting_502_leaves_only_its_part_unknown() {
     let cluster = failing("job/web/versions", BAD_GATEWAY);
-    let output = cluster.run(1, "doctor --json");
+    let output = cluster.run_line(1, "doctor --json");
     let report = diagnosis(&output);
     snapshot!(reproducible([&output.stderr]));
     assert!(report["complete"] == false && problem(&report, "cart").is_object());
@@ -120,7 +120,7 @@ fn a_lasting_502_leaves_only_its_part_unknown() {
 #[test]
 fn unknown_regions_get_a_warning() {
     let cluster = failing("regions", BAD_GATEWAY);
-    snapshot!(reproducible([messages_of(cluster.run(0, "doctor web"))]));
+    snapshot!(reproducible([messages_of(cluster.run_line(0, "doctor web"))]));
     assert_eq!(cluster.count("regions"), 3);
 }
 
@@ -145,7 +145,7 @@ fn a_failed_request_about_rights_ends_no_diagnosis_and_is_not_a_missing_right() 
             answer.set(200, "[]");
         }
     });
-    let report = diagnosis(&cluster.run(1, "doctor --json"));
+    let report = diagnosis(&cluster.run_line(1, "doctor --json"));
     assert!(report["complete"] == false && problem(&report, "cart").is_object());
     assert_eq!(report["coverage"]["missing_rights"], Value::Null);
     assert_eq!(report["coverage"]["answered"], false);
@@ -158,7 +158,7 @@ fn an_unread_node_leaves_the_nodes_of_an_unrelated_job_known() {
     let cluster = failing("nodes", |answer| {
         answer.edit(|nodes| nodes.as_array_mut().unwrap().push(json!({"ID": "other"})));
     });
-    let report = diagnosis(&cluster.run(1, "doctor --json shop/api"));
+    let report = diagnosis(&cluster.run_line(1, "doctor --json shop/api"));
     assert_eq!(cluster.count("node/other"), 1);
     assert!(!report["coverage"]["unchecked"].as_array().unwrap().contains(&json!("nodes")), "{report}");
 }

@@ -168,7 +168,7 @@ fn no_mistake_repeats_a_token() {
 fn the_address_and_the_region_override_the_environment() {
     let usual = PlayedCluster::new(Token::Recommended);
     let other = PlayedCluster::new(Token::Recommended);
-    let notes = usual.run(1, &format!("audit --address {}", other.address)).stderr;
+    let notes = usual.run_line(1, &format!("audit --address {}", other.address)).stderr;
     assert!(notes.contains(&format!("`export NOMAD_ADDR={}`", other.address)), "{notes}");
     assert_eq!(usual.requests(), [""; 0]);
     usual.run_with(&[("NOMAD_REGION", "us")], "audit -region=eu");

@@ -46,12 +46,12 @@ fn a_named_answer_does_not_speak_for_the_cluster() {
         (0, "report -o - good"),
         (0, "report --format md --filter node=vm bad"),
     ] {
-        let printed = cluster.run(code, line).stdout;
+        let printed = cluster.run_line(code, line).stdout;
         for claim in ["No problem is open", "Not listed", "limit leaves out", "Every count is right."] {
             assert!(!printed.contains(claim), "{line}: {printed}");
         }
     }
-    assert!(cluster.run(0, "doctor --filter job=go*").stdout.contains("Not listed: 2 open problems"));
+    assert!(cluster.run_line(0, "doctor --filter job=go*").stdout.contains("Not listed: 2 open problems"));
 }
 
 #[test]
@@ -59,11 +59,11 @@ fn a_named_answer_does_not_speak_for_the_cluster() {
 fn the_last_line_of_the_text_names_the_cluster_and_other_formats_have_a_note() {
     let cluster = cluster();
     let origin = format!("the namespace default from {}", cluster.address);
-    let table = cluster.run(1, "doctor");
+    let table = cluster.run_line(1, "doctor");
     assert!(table.stdout.ends_with(&format!("Read {origin}.\n")), "{}", table.stdout);
     assert!(!table.stderr.contains(&origin), "{}", table.stderr);
     for (code, line) in [(1, "doctor --json"), (0, "doctor --format prometheus"), (0, "report -o -")] {
-        assert_eq!(cluster.run(code, line).stderr.matches(&origin).count(), 1, "{line}");
+        assert_eq!(cluster.run_line(code, line).stderr.matches(&origin).count(), 1, "{line}");
     }
 }
 
@@ -75,9 +75,9 @@ fn unread_root_keys_do_not_make_a_report_incomplete() {
                 .edit(|rows| rows.as_array_mut().unwrap().retain(|row| row["ID"] == "good" || row["JobID"] == "good"));
         }
     });
-    assert_eq!(diagnosis(&cluster.run(0, "doctor --json"))["coverage"]["unchecked"], json!(["root_keys"]));
+    assert_eq!(diagnosis(&cluster.run_line(0, "doctor --json"))["coverage"]["unchecked"], json!(["root_keys"]));
     for line in ["report --format md", "report -o -"] {
-        let report = cluster.run(0, line).stdout;
+        let report = cluster.run_line(0, line).stdout;
         assert!(report.contains("No problem was found"), "{report}");
         assert!(!report.contains("is incomplete") && !report.contains("could hide"), "{report}");
     }
@@ -93,7 +93,7 @@ fn a_history_without_a_log_is_in_the_order_of_time() {
     for job in ["web", "prices"] {
         let of_files =
             [&backup, state.path().to_str().unwrap()].map(|path| run_to(0, &["history", "--json", job, path]));
-        for output in of_files.into_iter().chain([cluster.run(0, &format!("history --json {job}"))]) {
+        for output in of_files.into_iter().chain([cluster.run_line(0, &format!("history --json {job}"))]) {
             let events = output.json();
             let times =
                 events.as_array().unwrap().iter().map(|event| text(&event["time"]).parse::<jiff::Timestamp>().unwrap());
@@ -107,8 +107,8 @@ fn a_history_without_a_log_is_in_the_order_of_time() {
 fn an_earlier_run_is_quoted_by_its_name_its_parent_or_its_allocation() {
     let cluster = cluster();
     for (name, alloc) in [(FAILED_RUN, "0fbb7b45"), ("prices", "0fbb7b45"), ("1989da24", "1989da24")] {
-        assert!(cluster.run(0, &format!("doctor --task-logs {name}")).stdout.contains(FEED_ERROR), "{name}");
-        let failure = &diagnosis(&cluster.run(0, &format!("doctor --json --task-logs {name}")))["earlier_failure"];
+        assert!(cluster.run_line(0, &format!("doctor --task-logs {name}")).stdout.contains(FEED_ERROR), "{name}");
+        let failure = &diagnosis(&cluster.run_line(0, &format!("doctor --json --task-logs {name}")))["earlier_failure"];
         assert_eq!(failure["output"][0]["excerpt"], json!([FEED_ERROR]));
         assert_eq!(failure["next"], format!("nomad alloc logs -stderr {alloc} main"));
     }
@@ -124,13 +124,13 @@ fn a_named_job_without_a_quotation_gets_the_reason() {
                 answer.set(status, "");
             }
         });
-        shown.push(messages_of(cluster.run(0, &format!("doctor --task-logs {name}"))));
+        shown.push(messages_of(cluster.run_line(0, &format!("doctor --task-logs {name}"))));
     }
     snapshot!(reproducible(shown));
 }
 
 #[test]
 fn the_name_of_a_missing_script_is_readable() {
-    let printed = cluster().run(1, "doctor --task-logs hello").stdout;
+    let printed = cluster().run_line(1, "doctor --task-logs hello").stdout;
     assert!(printed.contains("/bin/bash: ./start.sh: No such file"), "{printed}");
 }

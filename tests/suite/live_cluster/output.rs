@@ -32,8 +32,8 @@ fn quoted_lines(report: &Value, job: &str) -> usize {
 #[ignore = "runs in CI"]
 fn a_named_job_gets_eight_lines_and_a_listed_one_three() {
     let cluster = printing(WARNING, &('a'..='z').map(|step| format!("step {step}\n")).collect::<String>());
-    assert_eq!(quoted_lines(&diagnosis(&cluster.run(1, "doctor --json --task-logs shop/api")), "api"), 8);
-    let list = diagnosis(&cluster.run(1, "doctor --json --task-logs"));
+    assert_eq!(quoted_lines(&diagnosis(&cluster.run_line(1, "doctor --json --task-logs shop/api")), "api"), 8);
+    let list = diagnosis(&cluster.run_line(1, "doctor --json --task-logs"));
     assert_eq!([quoted_lines(&list, "api"), quoted_lines(&list, "cart")], [3, 3]);
 }
 
@@ -41,20 +41,20 @@ fn a_named_job_gets_eight_lines_and_a_listed_one_three() {
 #[ignore = "runs in CI"]
 fn the_next_command_names_the_stream_with_the_reason() {
     let cluster = printing(WARNING, REASON);
-    let report = diagnosis(&cluster.run(1, "doctor --json --task-logs"));
+    let report = diagnosis(&cluster.run_line(1, "doctor --json --task-logs"));
     let api = problem(&report, "api");
     assert!(text(&api["next"]).starts_with("nomad alloc logs -stdout -namespace=shop "), "{api}");
     assert_eq!(api["output"][1]["excerpt"], json!([REASON]));
     assert_eq!(api["output"][0]["last_lines"], json!([WARNING.trim()]));
-    assert!(!cluster.run(1, "doctor --task-logs shop/api").stdout.contains(WARNING));
-    assert!(cluster.run(1, "doctor --task-logs -v shop/api").stdout.contains(WARNING));
+    assert!(!cluster.run_line(1, "doctor --task-logs shop/api").stdout.contains(WARNING));
+    assert!(cluster.run_line(1, "doctor --task-logs -v shop/api").stdout.contains(WARNING));
 }
 
 #[test]
 fn the_key_lines_has_the_condensed_end_of_each_stream_whatever_the_excerpt_is() {
     let frames: String = ('a'..='z').map(|name| format!("\tat {name}.run\n")).collect();
     let cluster = printing("INFO try 1\nINFO try 2\n", &format!("{REASON}\n{frames}"));
-    let report = diagnosis(&cluster.run(1, "doctor --json --task-logs"));
+    let report = diagnosis(&cluster.run_line(1, "doctor --json --task-logs"));
     let output = &problem(&report, "api")["output"];
     assert_eq!(output[0]["excerpt"], json!([]));
     assert_eq!(output[0]["lines"], json!(["INFO try 2"]));
@@ -66,7 +66,7 @@ fn the_key_lines_has_the_condensed_end_of_each_stream_whatever_the_excerpt_is() 
 fn the_cause_is_not_called_unknown_after_a_quoted_error() {
     let cluster = printing(REASON, "");
     let is_unknown_beside = |words: &str, line: &str| {
-        let printed = cluster.run(1, line).stdout;
+        let printed = cluster.run_line(1, line).stdout;
         printed.split("\n\n").any(|incident| incident.contains(words) && incident.contains("The cause is unknown"))
     };
     assert!(is_unknown_beside("--task-logs", "doctor") && !is_unknown_beside(REASON, "doctor --task-logs"));
@@ -75,7 +75,7 @@ fn the_cause_is_not_called_unknown_after_a_quoted_error() {
 #[test]
 fn more_is_read_if_a_stack_trace_fills_the_first_read() {
     let log = format!("{REASON}\n{}", "\tat shop.App.main(App.java:3)\n".repeat(300));
-    assert!(printing(&log, "").run(1, "doctor --task-logs shop/api").stdout.contains(REASON));
+    assert!(printing(&log, "").run_line(1, "doctor --task-logs shop/api").stdout.contains(REASON));
 }
 
 #[test]

@@ -42,13 +42,13 @@ fn a_cluster_gives_the_answers_of_its_backup() {
     let cluster = cluster();
     for question in ["history", "history shop/api", "history web", "why shop/api", "why web"] {
         let line = format!("{question} --format ndjson --jq [.time,.index,.text]");
-        let live = cluster.run(0, &line).stdout;
+        let live = cluster.run_line(0, &line).stdout;
         assert!(!live.is_empty(), "{question}");
         assert_eq!(live, of_backup(&line).replace(", before the log begins", ""), "{question}");
     }
     let job = |text: String| serde_json::from_str::<Value>(&text).unwrap();
     for line in ["spec --json web", "spec --json --version 0 shop/api"] {
-        assert_eq!(job(cluster.run(0, line).stdout), job(of_backup(line)), "{line}");
+        assert_eq!(job(cluster.run_line(0, line).stdout), job(of_backup(line)), "{line}");
     }
 }
 
@@ -59,7 +59,7 @@ fn why_prefers_a_crashed_allocation_to_one_that_was_stopped_later() {
             answer.edit(|alloc| alloc["ModifyIndex"] = 999.into());
         }
     });
-    snapshot!(reproducible([cluster.run(0, "why shop/api")]));
+    snapshot!(reproducible([cluster.run_line(0, "why shop/api")]));
 }
 
 /// Returns the notes of `why JOB` after a change to one allocation.
@@ -69,7 +69,7 @@ fn why_after(job: &str, id: &'static str, change: fn(&mut Value)) -> String {
             answer.edit(change);
         }
     });
-    cluster.run(0, &format!("why {job}")).stderr
+    cluster.run_line(0, &format!("why {job}")).stderr
 }
 
 #[test]
@@ -107,13 +107,13 @@ fn why_prefers_a_restarting_allocation_to_a_healthy_one() {
 #[test]
 fn the_id_of_an_allocation_reads_only_its_job() {
     let cluster = cluster();
-    snapshot!(reproducible([cluster.run(0, "why 87b4f799")]));
+    snapshot!(reproducible([cluster.run_line(0, "why 87b4f799")]));
     assert!(cluster.requests().iter().all(|request| !request.contains("job/web")));
 }
 
 #[test]
 fn a_token_that_may_not_list_tokens_is_not_told_that_there_are_none() {
-    snapshot!(reproducible([messages_of(cluster().run(0, "why web"))]));
+    snapshot!(reproducible([messages_of(cluster().run_line(0, "why web"))]));
 }
 
 #[test]

@@ -35,11 +35,11 @@ fn case_failing(name: &'static str, fails: fn(&str) -> bool) -> PlayedCluster {
 fn the_failures_of_a_system_job_need_no_right_to_read_nodes() {
     let cluster = case("system-job-team-token");
     snapshot!(reproducible([
-        cluster.run(1, "doctor --task-logs ingress"),
-        cluster.run(1, "doctor --task-logs half"),
+        cluster.run_line(1, "doctor --task-logs ingress"),
+        cluster.run_line(1, "doctor --task-logs half"),
         // The start of this problem varies by a second from run to run.
-        cluster.run(1, "doctor --task-logs -r --jq .problems[].text patch"),
-        cluster.run(3, "doctor agent")
+        cluster.run_line(1, "doctor --task-logs -r --jq .problems[].text patch"),
+        cluster.run_line(3, "doctor agent")
     ]));
 }
 
@@ -55,10 +55,10 @@ fn the_whole_id_of_a_job_needs_no_right_to_list_jobs() {
         (0, "doctor fine"),
         (3, "doctor crsah"),
     ] {
-        shown.push(cluster.run(code, line));
+        shown.push(cluster.run_line(code, line));
     }
     snapshot!(reproducible(shown));
-    let parent = diagnosis(&cluster.run(3, "doctor --json sweep"));
+    let parent = diagnosis(&cluster.run_line(3, "doctor --json sweep"));
     assert!(problem(&parent, "sweep").is_null());
     assert!(text(&parent["coverage"]["text"]).contains("list-jobs"), "{parent}");
 }
@@ -66,24 +66,24 @@ fn the_whole_id_of_a_job_needs_no_right_to_list_jobs() {
 #[test]
 fn a_failed_request_for_a_job_does_not_mean_that_there_is_none() {
     let cluster = case_failing("token-without-list-jobs", |path| path.starts_with("job/crash"));
-    snapshot!(reproducible([cluster.run(2, "doctor crash")]));
+    snapshot!(reproducible([cluster.run_line(2, "doctor crash")]));
 }
 
 #[test]
 fn a_policy_is_taken_as_nomad_has_parsed_it() {
-    assert_eq!(case("policy-with-commas").run(0, "audit --json").json()["coverage"]["text"], json!(""));
+    assert_eq!(case("policy-with-commas").run_line(0, "audit --json").json()["coverage"]["text"], json!(""));
 }
 
 #[test]
 #[ignore = "runs in CI"]
 fn a_dead_client_is_named_and_is_not_asked_again() {
     let cluster = case("dead-client");
-    let far = cluster.run(1, "doctor --task-logs far");
+    let far = cluster.run_line(1, "doctor --task-logs far");
     assert_eq!(cluster.count("client/"), 1);
     snapshot!(reproducible([
         messages_of(far),
-        cluster.run(3, "doctor checked").to_string(),
-        messages_of(cluster.run(1, "doctor --task-logs mute"))
+        cluster.run_line(3, "doctor checked").to_string(),
+        messages_of(cluster.run_line(1, "doctor --task-logs mute"))
     ]));
 }
 
@@ -91,16 +91,16 @@ fn a_dead_client_is_named_and_is_not_asked_again() {
 fn the_regions_that_were_not_read_are_named() {
     let cluster = case("other-region");
     snapshot!(reproducible([
-        cluster.run(0, "doctor"),
-        cluster.run(2, "doctor crash"),
-        cluster.run(2, "doctor --wait 0s crash")
+        cluster.run_line(0, "doctor"),
+        cluster.run_line(2, "doctor crash"),
+        cluster.run_line(2, "doctor --wait 0s crash")
     ]));
 }
 
 #[test]
 fn without_a_leader_the_servers_are_compared_with_the_peers() {
     snapshot!(reproducible([
-        case("no-leader-new-addresses").run(3, "doctor"),
-        case("no-leader-new-token").run(2, "doctor")
+        case("no-leader-new-addresses").run_line(3, "doctor"),
+        case("no-leader-new-token").run_line(2, "doctor")
     ]));
 }

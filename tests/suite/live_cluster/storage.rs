@@ -29,7 +29,7 @@ fn refusing(start: &'static str, status: u16) -> PlayedCluster {
 
 #[test]
 fn an_unhealthy_plugin_and_a_stuck_claim_are_found_as_in_the_backup() {
-    let live = diagnosis(&PlayedCluster::new(Token::OfCsiCluster).run(1, "doctor --json"));
+    let live = diagnosis(&PlayedCluster::new(Token::OfCsiCluster).run_line(1, "doctor --json"));
     let whole = run_to(1, &["doctor", "--json", &backup()]).json();
     snapshot!(text(&problem(&whole, "orders-data")["text"]));
     for (object, check) in [("nfs", "plugin_unhealthy"), ("orders-data", "claim_stuck"), ("orders", "unplaceable")] {
@@ -46,8 +46,8 @@ fn an_unhealthy_plugin_and_a_stuck_claim_are_found_as_in_the_backup() {
 #[ignore = "runs in CI"]
 fn the_tables_equal_those_of_the_backup_and_hide_their_secrets() {
     let cluster = PlayedCluster::new(Token::OfCsiCluster);
-    assert!(!cluster.run(0, "state").stdout.contains("hush-volume"));
-    let shown = cluster.run(0, "state --unsafe-show-secrets");
+    assert!(!cluster.run_line(0, "state").stdout.contains("hush-volume"));
+    let shown = cluster.run_line(0, "state --unsafe-show-secrets");
     assert!(shown.stdout.contains("hush-volume-parameter"));
     let live = shown.json();
     let whole = run_to(0, &["state", "--unsafe-show-secrets", &backup()]).json();
@@ -56,7 +56,7 @@ fn the_tables_equal_those_of_the_backup_and_hide_their_secrets() {
         let values = |state: &Value| [0, 1, 2].map(|position| state["CSIVolumes"][position][field].clone());
         assert_eq!(values(&live), values(&whole), "{field}");
     }
-    let claims = cluster.run(0, "state --claims --format csv").stdout;
+    let claims = cluster.run_line(0, "state --claims --format csv").stdout;
     assert!(claims.lines().any(|line| line.contains("orders-data") && line.ends_with("unpublishing")), "{claims}");
 }
 
@@ -69,7 +69,7 @@ fn a_named_job_gets_the_plugins_and_its_own_volumes() {
     assert!(paths_for("doctor --json nfs-nodes").contains(&"plugin/csi/nfs".into()));
 
     let without_csi = PlayedCluster::new(Token::Recommended);
-    assert!(!without_csi.run(0, "doctor web").stdout.contains("CSI"));
+    assert!(!without_csi.run_line(0, "doctor web").stdout.contains("CSI"));
     assert!(!without_csi.requests().iter().any(|request| request.contains("csi")));
 }
 
@@ -94,7 +94,7 @@ fn a_table_that_is_refused_in_whole_or_in_part_is_unknown() {
         assert_eq!(report["coverage"]["missing_rights"], json!(["plugin read"]), "{line}");
         assert_eq!(report["coverage"]["unchecked"], json!(["csi_plugins"]), "{line}");
     }
-    let report = diagnosis(&refusing("volume/csi/ledger-data", 500).run(1, "doctor --json"));
+    let report = diagnosis(&refusing("volume/csi/ledger-data", 500).run_line(1, "doctor --json"));
     snapshot!(reproducible([text(&report["coverage"]["text"])]));
     assert_eq!(problem(&report, "orders-data")["check"], "claim_stuck");
 }
@@ -110,7 +110,7 @@ fn the_claim_of_an_allocation_that_is_newer_than_the_list_is_not_stuck() {
             });
         }
     });
-    let report = diagnosis(&cluster.run(1, "doctor --json"));
+    let report = diagnosis(&cluster.run_line(1, "doctor --json"));
     assert!(problem(&report, "ledger-data").is_null() && problem(&report, "orders-data").is_object());
 }
 

@@ -20,10 +20,10 @@ fn by_reading(change: impl Fn(usize, &mut Answer) + Send + Sync + 'static) -> Pl
 #[ignore = "runs in CI"]
 fn a_failed_deploy_ends_with_its_diagnosis_and_the_output_of_its_task() {
     let cluster = PlayedCluster::new(Token::Recommended);
-    let report = diagnosis(&cluster.run(1, "doctor --wait 0s --task-logs --json shop/api"));
+    let report = diagnosis(&cluster.run_line(1, "doctor --wait 0s --task-logs --json shop/api"));
     assert!(report["gate"]["outcome"] == "failed" && report["gate"]["version"] == 1, "{}", report["gate"]);
     assert_eq!(problem(&report, "api")["output"][0]["origin"], "stderr");
-    let output = cluster.run(1, "doctor --wait 0s shop/api");
+    let output = cluster.run_line(1, "doctor --wait 0s shop/api");
     assert!(output.stdout.starts_with(text(&report["gate"]["text"])), "{output}");
     snapshot!(reproducible([output]));
 }
@@ -44,13 +44,13 @@ fn a_check_in_consul_fails_the_deploy_and_is_never_read_from_a_stale_server() {
             answer.set(200, "[]");
         }
     });
-    snapshot!(reproducible([cluster.run(1, "doctor --wait 0s shop/search")]));
+    snapshot!(reproducible([cluster.run_line(1, "doctor --wait 0s shop/search")]));
     assert!(!cluster.requests().iter().find(|request| request.contains("/health/")).unwrap().contains("stale"));
 }
 
 #[test]
 fn an_output_that_ends_early_does_not_pass_a_failed_deploy() {
-    PlayedCluster::new(Token::Recommended).run(1, "doctor --wait 0s --jq halt shop/api");
+    PlayedCluster::new(Token::Recommended).run_line(1, "doctor --wait 0s --jq halt shop/api");
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn the_last_poll_gives_the_diagnosis_if_no_more_can_be_read() {
             answer.set(500, "the server is leaving");
         }
     });
-    let output = cluster.run(1, "doctor --wait 0s --json shop/api");
+    let output = cluster.run_line(1, "doctor --wait 0s --json shop/api");
     let report = diagnosis(&output);
     assert_eq!(report["gate"]["outcome"], "failed");
     snapshot!(reproducible([&output.stderr, text(&problem(&report, "api")["text"])]));
@@ -83,7 +83,7 @@ fn a_job_that_cannot_be_read_at_the_time_limit_gets_no_verdict() {
                 change(answer);
             }
         });
-        let output = cluster.run(2, "doctor --wait 0s web");
+        let output = cluster.run_line(2, "doctor --wait 0s web");
         assert_eq!(output.stdout, "");
         shown.push(output);
         assert!(!cluster.requests().iter().any(|request| request.contains("stale")));
@@ -99,7 +99,7 @@ fn it_waits_through_the_restart_of_a_server_and_says_each_state_once() {
         2 => answer.set(403, "ACL token not found"),
         _ => {}
     });
-    let output = cluster.run(0, "doctor --wait 10m web");
+    let output = cluster.run_line(0, "doctor --wait 10m web");
     assert!(output.stdout.starts_with("The deploy of web passes with version 0."), "{}", output.stdout);
     assert_eq!(cluster.count("job/web/versions"), 2, "only the first poll and the diagnosis need the versions");
     assert!(cluster.count("acl/token/self") <= 5, "only those two and the three failed polls need the token");
@@ -111,7 +111,7 @@ fn it_waits_through_the_restart_of_a_server_and_says_each_state_once() {
 #[test]
 fn it_does_not_wait_for_a_token_or_for_a_job() {
     let refusing = by_reading(|_, answer| answer.set(403, "ACL token not found"));
-    let refused = refusing.run(2, "doctor --wait 10m web");
+    let refused = refusing.run_line(2, "doctor --wait 10m web");
     assert_eq!(refusing.count("namespaces"), 1);
     // Both `nomad` and `doctor` would take `we` for a prefix of `web`.
     let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
@@ -119,7 +119,7 @@ fn it_does_not_wait_for_a_token_or_for_a_job() {
             answer.set(200, "[]");
         }
     });
-    snapshot!(reproducible([refused, cluster.run(2, "doctor --wait 10m we")]));
+    snapshot!(reproducible([refused, cluster.run_line(2, "doctor --wait 10m we")]));
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn wrong_arguments_are_refused_before_any_request() {
         "doctor --wait=-1m web",
         "doctor --wait 10m --format prometheus web",
     ];
-    snapshot!(reproducible(lines.map(|line| cluster.run(2, line))));
+    snapshot!(reproducible(lines.map(|line| cluster.run_line(2, line))));
     assert_eq!(cluster.requests(), [""; 0]);
 }
 
@@ -143,7 +143,7 @@ fn a_replaced_submission_fails_with_the_diagnosis() {
     let receipt = concat!("\u{feff}", r#"{"EvalCreateIndex":47,"JobModifyIndex":47}"#, "\r\n");
     std::fs::write(&file, receipt.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).unwrap();
     let line = format!("doctor --wait 10m --submitted {} shop/api", file.path().display());
-    snapshot!(reproducible([PlayedCluster::new(Token::Recommended).run(1, &line)]));
+    snapshot!(reproducible([PlayedCluster::new(Token::Recommended).run_line(1, &line)]));
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn a_fault_that_begins_after_the_last_poll_fails_the_deploy() {
             answer.body = answer.body.replace("\"success\"", "\"failure\"");
         }
     });
-    let output = cluster.run(1, "doctor --wait 0s --json web");
+    let output = cluster.run_line(1, "doctor --wait 0s --json web");
     let report = diagnosis(&output);
     assert!(output.stderr.contains("watching web") && text(&report["gate"]["text"]).contains("alive"), "{report}");
     assert_eq!(problem(&report, "web")["check"], "check_failing");

@@ -84,7 +84,7 @@ fn the_report_on_a_namespace_folds_the_writes_of_unrelated_variables() {
     for number in 0..30 {
         story.put_variable(&format!("cache/{number}"), "key");
     }
-    let report = story.ask(&["report", "--format=markdown", "--namespace=default"]).expect_code(0).stdout;
+    let report = story.answer_to(&["report", "--format=markdown", "--namespace=default"]).expect_code(0).stdout;
     assert_eq!(report.matches("cache/").count(), 1, "{report}");
     snapshot!(section(&report, "Timeline"));
 }

@@ -80,12 +80,12 @@ fn a_wait_for_a_template_is_not_called_a_failure() {
 #[test]
 fn only_the_list_mentions_a_job_whose_name_is_unknown() {
     let mut story = Story::new();
-    let old = story.run(&service("old"));
+    let old = story.start_job(&service("old"));
     let first = story.next_index();
     let report = report_after_compaction(story.wait(1.second()).crash_and_restart(old), first);
     snapshot!(title(&report));
 
-    let new = story.run(&service("new"));
+    let new = story.start_job(&service("new"));
     let report = report_after_compaction(story.crash_and_restart(new), first);
     snapshot!([title(&report), section(&report, LIST)].join("\n"));
 }

@@ -427,7 +427,7 @@ fn a_restart_below_the_threshold_is_a_finding() {
 #[test]
 fn a_restart_is_followed_until_it_ends() {
     let mut log = RestartLog::new("web", 2, 2);
-    log.ask(0, "alloc-stop");
+    log.request_move(0, "alloc-stop");
     let new = log.replace(0);
     let path = log.path();
     let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_raftscope"))
@@ -444,7 +444,7 @@ fn a_restart_is_followed_until_it_ends() {
     log.status(0, "complete");
     log.status(new, "running");
     log.now += 1.0;
-    log.ask(1, "alloc-stop");
+    log.request_move(1, "alloc-stop");
     let last = log.replace(1);
     log.now += 1.0;
     log.status(1, "complete");

@@ -24,7 +24,7 @@ fn random_restarts(seed: u64) -> RestartLog {
         }
         for alloc in &mut running[left_out..] {
             if replaces {
-                log.ask(*alloc, "alloc-stop");
+                log.request_move(*alloc, "alloc-stop");
                 let new = log.replace(*alloc);
                 log.now += 1.0;
                 log.status(*alloc, "complete");

@@ -85,7 +85,7 @@ fn one_allocation_of_several_is_no_restart_of_the_job() {
     log.now += 1.0;
     log.report(&[1]);
     log.tick(30.0);
-    log.ask(2, "alloc-stop");
+    log.request_move(2, "alloc-stop");
     let new = log.replace(2);
     log.now += 1.0;
     log.status(2, "complete");
@@ -113,7 +113,7 @@ fn the_only_allocation_of_a_job_is_a_single_one() {
 fn drains_and_scale_downs_are_no_restarts() {
     let mut log = RestartLog::new("web", 4, 4);
     for i in [0, 1] {
-        log.ask(i, "node-drain");
+        log.request_move(i, "node-drain");
         let new = log.replace(i);
         log.now += 1.0;
         log.status(i, "complete");
@@ -129,19 +129,19 @@ fn drains_and_scale_downs_are_no_restarts() {
 #[test]
 fn a_batch_that_begins_before_the_one_before_runs_is_told() {
     let mut log = RestartLog::new("web", 3, 3);
-    let first = log.ask(0, "alloc-stop");
+    let first = log.request_move(0, "alloc-stop");
     let new = [log.replace(0)];
     log.now += 1.0;
     log.status(0, "complete");
     log.now += 1.0;
-    let second = log.ask(1, "alloc-stop");
+    let second = log.request_move(1, "alloc-stop");
     let new = [new[0], log.replace(1)];
     log.now += 1.0;
     let down = log.status(1, "complete");
     let runs = log.status(new[0], "running");
     log.status(new[1], "running");
     log.now += 0.1;
-    log.ask(2, "alloc-stop");
+    log.request_move(2, "alloc-stop");
     let last = log.replace(2);
     log.now += 1.0;
     log.status(2, "complete");
@@ -224,7 +224,7 @@ fn a_restart_cut_off_by_the_end_of_the_log_is_running_and_said() {
 #[test]
 fn a_first_stop_at_the_end_of_the_log_is_single_and_cut_off() {
     let mut log = RestartLog::new("web", 3, 3);
-    log.ask(0, "alloc-stop");
+    log.request_move(0, "alloc-stop");
     log.replace(0);
     assert_eq!(found(&log).0, Vec::<Value>::new());
     let (restarts, _) = found_with(&log, &["--single"]);
@@ -236,7 +236,7 @@ fn a_first_stop_at_the_end_of_the_log_is_single_and_cut_off() {
 fn a_replacement_that_fails_makes_it_failed() {
     let mut log = RestartLog::new("web", 2, 2);
     for i in 0..2 {
-        log.ask(i, "alloc-stop");
+        log.request_move(i, "alloc-stop");
         let new = log.replace(i);
         log.now += 1.0;
         log.status(i, "complete");
@@ -253,7 +253,7 @@ fn a_log_without_clocks_still_tells_batches_and_order() {
     let mut log = RestartLog::new("web", 2, 2);
     log.clocks = false;
     for i in 0..2 {
-        log.ask(i, "alloc-stop");
+        log.request_move(i, "alloc-stop");
         let new = log.replace(i);
         log.status(i, "complete");
         log.status(new, "running");

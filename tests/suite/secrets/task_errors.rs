@@ -9,6 +9,6 @@ fn a_labelled_credential_is_hidden_in_either_kind_of_quotes() {
     for login in [r#"password: "sesame""#, "password: 'sesame'", "{'token': 'sesame'}"] {
         story.fail_to_start(web, &format!("the login with {login} was refused"));
     }
-    let printed = story.ask(&["logs", "--json"]).stdout;
+    let printed = story.answer_to(&["logs", "--json"]).stdout;
     assert!(printed.contains("was refused") && !printed.contains("sesame"), "{printed}");
 }

@@ -86,7 +86,7 @@ const WRAPPED_KEYS: Version = Version::new(1, 9, 0);
 /// Returns the writer of a JobRegister from its body, or `None` if the body carries no job or cannot be decoded.
 pub fn of_register(body: &[u8]) -> Option<WriterRelease> {
     let signs = signs_of_register(body)?;
-    if signs.include_a_job() { Some(signs.possible()) } else { None }
+    if signs.has_job_keys() { Some(signs.possible()) } else { None }
 }
 
 /// Returns the writer of a JobRegister from which somebody may have removed keys.
@@ -184,17 +184,17 @@ impl WriterSigns {
     }
 
     /// Returns true if any key was seen to be present or missing.
-    pub fn include_keys(&self) -> bool {
+    pub fn has_keys(&self) -> bool {
         self.has | self.lacks != 0
     }
 
     /// Returns true if the keys of a job were read.
-    pub fn include_a_job(&self) -> bool {
+    pub fn has_job_keys(&self) -> bool {
         changes(self.has | self.lacks).any(|(_, change)| change.part == Part::Job)
     }
 
     /// Returns true if no single release can have left both sets of signs.
-    pub fn contradict(&self, other: &WriterSigns) -> bool {
+    pub fn contradicts(&self, other: &WriterSigns) -> bool {
         // A change counts only if the signs on each side agree about it.
         let is_ahead = |a: &WriterSigns, b: &WriterSigns| (a.has & !a.lacks) & (b.lacks & !b.has) != 0;
         is_ahead(self, other) || is_ahead(other, self) || self.possible().intersection(other.possible()).is_none()
@@ -207,7 +207,7 @@ impl WriterSigns {
 
     /// Returns true if the writer is older than [`Version::OLDEST`]. A client's version can show that, unless a key
     /// contradicts it.
-    pub fn predate_known_rules(&self) -> bool {
+    pub fn predates_known_rules(&self) -> bool {
         let writer = self.possible();
         writer.before.is_some_and(|before| before <= Version::OLDEST)
             || self.newest_client.is_some_and(|client| client < Version::OLDEST && writer.contains(client))

@@ -19,7 +19,7 @@ use crate::types::JobKey;
 impl State {
     /// Sets the coverage of a state that was restored from partial evidence. It is the `declared` one, with the tables
     /// marked that turn out to be filtered.
-    pub(crate) fn limit_to(&mut self, declared: &StateCoverage) {
+    pub(crate) fn set_coverage(&mut self, declared: &StateCoverage) {
         let mut coverage = declared.clone();
         let filtered = match declared.source {
             PartialSource::Print => {

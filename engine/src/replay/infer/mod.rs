@@ -44,7 +44,7 @@ pub(super) fn infer(
 pub(super) fn writers_at(evidence: &Evidence, index: Index) -> Result<Vec<Version>, EvidenceError> {
     let survey = Survey::of(evidence, LogSurvey::new(&MessageTypes::new()))?;
     match survey.eras.iter().rfind(|era| era.first <= index) {
-        Some(era) if era.signs.include_keys() => Ok(candidates(&era.signs)),
+        Some(era) if era.signs.has_keys() => Ok(candidates(&era.signs)),
         _ => Ok(Vec::new()),
     }
 }
@@ -58,7 +58,7 @@ pub(super) fn likely_rules(snapshot: &Snapshot) -> Rules {
 /// Returns the releases that can leave these signs, oldest first. The clients' version is a candidate too, because
 /// Enterprise continues a line after its last community release.
 fn candidates(signs: &WriterSigns) -> Vec<Version> {
-    if signs.predate_known_rules() {
+    if signs.predates_known_rules() {
         return vec![Version::OLDEST];
     }
     let client = signs.newest_client.filter(|client| (Version::OLDEST..=Version::NEWEST).contains(client));
@@ -145,7 +145,7 @@ impl Inference<'_> {
         let version = likeliest(&fitting, &era.signs);
         let from = if probe.narrowed_by_snapshot || !era.has_entries() {
             RulesFrom::Snapshot
-        } else if era.signs.include_keys() {
+        } else if era.signs.has_keys() {
             RulesFrom::Writer
         } else {
             RulesFrom::Default
@@ -154,7 +154,7 @@ impl Inference<'_> {
         let is_between =
             |index: &Index| is_after_narrowing(*index) && probe.conflict.is_some_and(|conflict| *index <= conflict);
         let client = era.signs.newest_client.filter(|client| *client < Version::OLDEST);
-        let too_old = era.signs.predate_known_rules().then_some(OldWriter { client });
+        let too_old = era.signs.predates_known_rules().then_some(OldWriter { client });
         let dissents = probe.dissents(version);
         exclusions.append(&mut probe.exclusions);
         let term_signs: Vec<&TermSigns> = era.terms.iter().filter(|term| stretch.contains(&term.first)).collect();

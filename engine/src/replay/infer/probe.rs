@@ -59,14 +59,14 @@ impl Probe {
     pub fn new(mut candidates: Vec<Rules>, likeliest: Version, first: Index) -> Self {
         // A state machine applies the last of its rules.
         candidates.sort_by_key(|rules| rules.version == likeliest);
-        let branch = Fsm::for_all(candidates, State::default).map(|fsm| Branch { fsm, disputed: Vec::new() });
+        let branch = Fsm::with_alternatives(candidates, State::default).map(|fsm| Branch { fsm, disputed: Vec::new() });
         Probe { branches: branch.into_iter().collect(), first, ..Probe::default() }
     }
 
-    pub fn go_on_from(&mut self, state: State) {
+    pub fn continue_from(&mut self, state: State) {
         let copies = std::iter::repeat_n(state, self.branches.len());
         for (branch, state) in self.branches.iter_mut().zip(copies) {
-            branch.fsm.go_on_from(state);
+            branch.fsm.continue_from(state);
         }
     }
 
@@ -133,7 +133,7 @@ impl Probe {
         self.narrowed_by_snapshot |= self.branches.len() < before;
         let is_in_doubt = |branch: &Branch| branch.fsm.state().doubts.iter().any(|entry| !entry.is_settled);
         if !testimonies.contains(&Testimony::Confirms) || self.branches.iter().any(is_in_doubt) {
-            self.go_on_from(snapshot.clone());
+            self.continue_from(snapshot.clone());
         }
     }
 

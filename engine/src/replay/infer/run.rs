@@ -79,7 +79,7 @@ impl Inference<'_> {
         if let Some(base) = base
             && position < end
         {
-            probe.go_on_from(self.snapshots.state(self.evidence, base, &rules)?);
+            probe.continue_from(self.snapshots.state(self.evidence, base, &rules)?);
         }
         Ok(ProbeRun { probe, stretch, rules, unable_to_read, base, position, end })
     }
@@ -132,7 +132,7 @@ impl Inference<'_> {
     fn pass_snapshot(&mut self, run: &mut ProbeRun, index: Index) -> Result<(), EvidenceError> {
         let snapshot = self.snapshots.get(self.evidence, index, &run.rules)?;
         if run.position != index || self.survey.foreign_snapshots.contains(&index) {
-            run.probe.go_on_from(snapshot.state.clone());
+            run.probe.continue_from(snapshot.state.clone());
         } else if snapshot.damage.is_none() {
             run.probe.snapshot(index, &snapshot.state);
         }

@@ -88,7 +88,7 @@ impl Survey {
             let signs = signs_of(snapshot)?;
             survey.last_witness = survey.last_witness.max(info.index);
             match terms.iter_mut().find(|known| known.term == info.term) {
-                Some(term) if term.has_entries && term.signs.contradict(&signs) => {
+                Some(term) if term.has_entries && term.signs.contradicts(&signs) => {
                     survey.foreign_snapshots.push(info.index);
                 }
                 Some(term) => {
@@ -101,7 +101,7 @@ impl Survey {
         terms.sort_by_key(|term| term.first);
         for term in terms {
             match survey.eras.last_mut() {
-                Some(era) if !era.signs.contradict(&term.signs) => {
+                Some(era) if !era.signs.contradicts(&term.signs) => {
                     era.signs.add(&term.signs);
                     era.terms.push(term);
                 }
@@ -182,7 +182,7 @@ pub(super) fn signs_of(snapshot: &Snapshot) -> Result<WriterSigns, EvidenceError
             return ControlFlow::Continue(());
         }
         signs.read_record(record.kind, record.value);
-        if signs.include_a_job() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        if signs.has_job_keys() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     })?;
     Ok(signs)
 }

@@ -46,7 +46,7 @@ impl TermFit {
     fn add_signs(&mut self, shared: &[Version], signs: &WriterSigns) {
         let writer = signs.possible();
         self.narrow(shared, |version| writer.contains(version));
-        self.has_job |= signs.include_a_job();
+        self.has_job |= signs.has_job_keys();
     }
 
     fn narrow(&mut self, shared: &[Version], is_allowed: impl Fn(Version) -> bool) {

@@ -194,7 +194,7 @@ impl<'s> Scanner<'s> {
         self.scanned.names.push(EntryRef { index, term, entry: entry_name(record, &self.types), time });
 
         let Some(Ok(message)) = &decoded else { return true };
-        self.fsm.blind = false;
+        self.fsm.may_lack_rows = false;
         self.may_be_refused = false;
         self.note_touches(message, record);
         let touched = std::mem::take(&mut self.touched);
@@ -388,7 +388,7 @@ impl<'s> Scanner<'s> {
     /// The garbage collector deletes only rows that have ended, and computes the statuses of their jobs again. That
     /// changes none, unless a filter has left one stale. An operator can also delete rows that have not ended.
     fn delete_evals(&mut self, request: &EvalDelete<'_>) {
-        self.fsm.blind = true;
+        self.fsm.may_lack_rows = true;
         self.deleted_allocs.extend(request.allocs.iter().map(|id| Id::new(id)));
         self.has_stale_statuses |= !request.filter.is_empty();
         if request.user_initiated || self.has_stale_statuses {
@@ -406,7 +406,7 @@ impl<'s> Scanner<'s> {
                 self.learn_job_of_alloc(Id::new(&alloc.id), &job);
             }
             // The state machine lacks the rows of a service, whose plan can still preempt a child.
-            self.fsm.blind = !self.may_be_child(&job);
+            self.fsm.may_lack_rows = !self.may_be_child(&job);
             if !copy.parent_id.is_empty() {
                 let start = self.scanned.span.first;
                 self.scanned.trail(&job).add_copy(copy, JobKey::canonical(&copy.namespace, &copy.parent_id), start);

@@ -201,7 +201,7 @@ impl<'p> EventLines<'p> {
         operations: &OperationList,
         namesakes: &Namesakes,
     ) -> Result<(), Error> {
-        acts.retain(|act| self.takes(act) && !(self.operation_lines.is_some() && operations.stands_for(act)));
+        acts.retain(|act| self.takes(act) && !(self.operation_lines.is_some() && operations.sums_up(act)));
         if self.is_table() {
             self.print_lines(fold(acts), operations, namesakes)
         } else {

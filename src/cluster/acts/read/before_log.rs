@@ -10,7 +10,7 @@ use super::task_steps::{ReportedTask, TimedAction};
 use super::{ActReader, deployments, object_acts};
 use crate::cluster::acts::Subject;
 use crate::cluster::acts::issue::TaskEventFacts;
-use crate::cluster::acts::node_events::{NodeTurn, NodeTurnKind, turn};
+use crate::cluster::acts::node_events::{NodeTransition, NodeTransitionKind, turn};
 use crate::cluster::acts::object::{ClusterObject, ObjectId, ObjectKind};
 use crate::cluster::acts::placement;
 use crate::cluster::acts::senders::Sender;
@@ -253,15 +253,17 @@ impl ActReader<'_> {
     fn add_older_node(&mut self, node: &Node) {
         self.add_older(node.indexes.create, 0, Sender::Client, Action::Node(self.node(&node.id), NodeAction::Joined));
         let bodies = self.bodies;
-        for NodeTurn { kind, at } in node.events.iter().filter_map(|event| turn(node, event, bodies)) {
+        for NodeTransition { kind, at } in node.events.iter().filter_map(|event| turn(node, event, bodies)) {
             let (sender, action) = match kind {
-                NodeTurnKind::Joined | NodeTurnKind::DrainChanged => continue,
-                NodeTurnKind::MissedHeartbeat => (Sender::Server, NodeAction::MissedHeartbeat),
-                NodeTurnKind::Returned => (Sender::Client, NodeAction::Registered),
-                NodeTurnKind::DrainStarted => (Sender::Unnamed, NodeAction::DrainStarted { message: None }),
-                NodeTurnKind::DrainFinished => (Sender::Server, NodeAction::DrainFinished),
-                NodeTurnKind::MadeIneligible => (Sender::Unnamed, NodeAction::Eligibility(Word::new("ineligible"))),
-                NodeTurnKind::MadeEligible => (Sender::Unnamed, NodeAction::Eligibility(Word::new("eligible"))),
+                NodeTransitionKind::Joined | NodeTransitionKind::DrainChanged => continue,
+                NodeTransitionKind::MissedHeartbeat => (Sender::Server, NodeAction::MissedHeartbeat),
+                NodeTransitionKind::Returned => (Sender::Client, NodeAction::Registered),
+                NodeTransitionKind::DrainStarted => (Sender::Unnamed, NodeAction::DrainStarted { message: None }),
+                NodeTransitionKind::DrainFinished => (Sender::Server, NodeAction::DrainFinished),
+                NodeTransitionKind::MadeIneligible => {
+                    (Sender::Unnamed, NodeAction::Eligibility(Word::new("ineligible")))
+                }
+                NodeTransitionKind::MadeEligible => (Sender::Unnamed, NodeAction::Eligibility(Word::new("eligible"))),
             };
             self.add_older(at.index, at.nanos().unwrap_or(0), sender, Action::Node(self.node(&node.id), action));
         }

@@ -10,7 +10,7 @@ use super::task_steps::{self, ReportedTask};
 use crate::cluster::acts::issue::TaskIssue;
 use crate::cluster::acts::job_secrets::JobSecrets;
 use crate::cluster::acts::senders::Sender;
-use crate::cluster::acts::tasks::{Interruption, TaskNews, TaskReader, TaskStep};
+use crate::cluster::acts::tasks::{Interruption, TaskReader, TaskStep, TimedStep};
 use crate::cluster::acts::{
     Act, Action, AllocAction, JobAction, JobPart, JobTarget, ReportedIssue, RunEnding, StopCause,
 };
@@ -215,7 +215,7 @@ impl ActReader<'_> {
     ) -> Vec<ReportedIssue> {
         let mut reader = TaskReader::default();
         // A failure from before the log has no act, so later failures must not count as its repeats.
-        let is_in_log = |news: &TaskNews| self.is_in_log(news.time);
+        let is_in_log = |news: &TimedStep| self.is_in_log(news.time);
         let mut last = before.and_then(|task| reader.read(task).into_iter().rfind(is_issue)).filter(is_in_log);
         // The first report about an allocation that is older than the log repeats events from before it.
         let is_first_report = earlier.tasks.is_none() && earlier.job.is_none();
@@ -244,7 +244,7 @@ impl ActReader<'_> {
 
     /// Returns how the work ended, from the last step of each task that is not a sidecar.
     fn ending(&self, work: &EndedWork<'_>) -> RunEnding {
-        let is_end = |news: &TaskNews| match news.step {
+        let is_end = |news: &TimedStep| match news.step {
             TaskStep::Failed(_) | TaskStep::Finished => true,
             TaskStep::Interrupted(Interruption::Kill(_)) => !work.has_failed,
             _ => false,
@@ -282,12 +282,12 @@ fn is_end_after_loss(alloc: &JobPart, request: &Request<'_>) -> bool {
     before.client_status() == ClientStatus::Lost && after.client_status() != ClientStatus::Lost
 }
 
-fn is_issue(news: &TaskNews) -> bool {
+fn is_issue(news: &TimedStep) -> bool {
     matches!(news.step, TaskStep::Failed(_) | TaskStep::Waiting(_))
 }
 
 /// Returns true if a task has the same issue again within an hour.
-fn repeats(news: &TaskNews, previous: &TaskNews) -> bool {
+fn repeats(news: &TimedStep, previous: &TimedStep) -> bool {
     const HOUR: i64 = 3_600_000_000_000;
     let is_same = match (&news.step, &previous.step) {
         (TaskStep::Failed(failure), TaskStep::Failed(earlier)) => failure.is_like(earlier),

@@ -10,7 +10,7 @@ use crate::cluster::acts::issue::{TaskIssue, quoted};
 use crate::cluster::acts::job_secrets::JobSecrets;
 use crate::cluster::acts::object::{ClusterObject, ObjectKind};
 use crate::cluster::acts::tasks::{
-    Interruption, RESTART_SIGNAL, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep,
+    Interruption, RESTART_SIGNAL, RestartReason, TaskFailure, TaskReader, TaskStep, TimedStep,
 };
 use crate::cluster::acts::{Act, AllocAction, Effect, ObjectAction, Scope, TaskMessage, TaskRestart, VariableWrite};
 use crate::cluster::model::JobModel;
@@ -70,7 +70,7 @@ pub(super) struct TimedAction {
 
 /// Returns false if the events of a task can give no act, neither in this file nor as a failure or a wait.
 pub(super) fn is_eventful(task: &TaskState<'_>, scope: Scope) -> bool {
-    let gives_act = |news: &TaskNews| match news.step {
+    let gives_act = |news: &TimedStep| match news.step {
         TaskStep::Failed(_) | TaskStep::Waiting(_) | TaskStep::Unhealthy(_) => true,
         TaskStep::Interrupted(Interruption::Kill(_)) => scope == Scope::Object,
         _ => false,
@@ -99,7 +99,7 @@ impl ActReader<'_> {
         let mut actions = Vec::new();
         for (position, event) in task.state.events.iter().enumerate() {
             if event.kind == RESTARTING && is_new(event.time) {
-                let until_then: Vec<&TaskNews> = news.iter().filter(|news| news.time <= event.time).collect();
+                let until_then: Vec<&TimedStep> = news.iter().filter(|news| news.time <= event.time).collect();
                 // A restart signal comes two events before the restart. If those have dropped out of the list, an exit
                 // may not be the real reason, so no reason is given.
                 let restart = self.describe_restart(task, if position < 2 { &[] } else { &until_then });
@@ -124,9 +124,9 @@ impl ActReader<'_> {
     }
 
     /// Describes a restart with its reason. `news` has the steps of the task up to that restart.
-    fn describe_restart(&self, task: ReportedTask<'_>, news: &[&TaskNews]) -> TaskRestart {
+    fn describe_restart(&self, task: ReportedTask<'_>, news: &[&TimedStep]) -> TaskRestart {
         let mut restart = TaskRestart { task: task.name.to_owned(), reason: None, issue: None, after: None };
-        let is_reason = |news: &&TaskNews| {
+        let is_reason = |news: &&TimedStep| {
             matches!(news.step, TaskStep::Failed(_) | TaskStep::Interrupted(Interruption::Restart(_)))
         };
         let last = news.iter().rposition(|news| is_reason(news) || news.step == TaskStep::Started);

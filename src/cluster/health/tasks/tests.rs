@@ -39,7 +39,7 @@ fn read_snapshot(task: &mut TrackedTask, placed: u32, crashes: &[u32]) {
         ..TaskState::default()
     };
     let context = EventContext {
-        at: mark(crashes.last().unwrap() + 1).at_the_latest(),
+        at: mark(crashes.last().unwrap() + 1).as_upper_bound(),
         placed: mark(placed),
         was_never_healthy: false,
         version: 0,

@@ -235,7 +235,7 @@ impl Timeline {
     }
 
     /// Adds the steps after `seen` to a measure. Returns false, and adds nothing, if the earlier steps have changed.
-    pub fn deepen(&self, depth: &mut OutageDepth, seen: TimelinePosition) -> bool {
+    pub fn extend_depth(&self, depth: &mut OutageDepth, seen: TimelinePosition) -> bool {
         let is_unchanged = seen == TimelinePosition { steps: seen.steps, ..self.position };
         if is_unchanged {
             let first = self.steps.len().saturating_sub(self.position.steps.saturating_sub(seen.steps));

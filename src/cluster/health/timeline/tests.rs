@@ -168,11 +168,11 @@ fn a_reader_adds_new_steps_until_the_past_changes() {
     let mut depth = timeline.depth(Index(10), Index(10));
     let seen = timeline.position();
     timeline.advance(step(20, &[[1, 1, 0]]), &[]);
-    assert!(timeline.deepen(&mut depth, seen));
+    assert!(timeline.extend_depth(&mut depth, seen));
     assert_eq!(depth.measure.as_ref().unwrap().job.downtime_by(at(99)), 10 * SECOND);
     let seen = timeline.position();
     timeline.advance(step(30, &[[1, 0, 0]]), &[correction(20, Working, NotWorking)]);
-    assert!(!timeline.deepen(&mut depth, seen));
+    assert!(!timeline.extend_depth(&mut depth, seen));
 }
 
 #[test]

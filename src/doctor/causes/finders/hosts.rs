@@ -5,7 +5,7 @@ use foldhash::HashSet;
 use super::tasks::{IssueKind, TaskSymptom};
 use crate::cluster::acts::node_changes::{NodeChange, NodeField, NodeValue, is_version};
 use crate::cluster::health::counts::AllocPhase;
-use crate::cluster::health::nodes::NodeTurnKind;
+use crate::cluster::health::nodes::NodeTransitionKind;
 use crate::cluster::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY};
 use crate::cluster::model::JobModel;
 use crate::cluster::placement::property_name;
@@ -50,7 +50,7 @@ fn new_versions<'e>(
     let cluster = job.cluster;
     let node = job.cluster.known_node(&alloc.row.node_id)?;
     let upgraded = upgrade(node).filter(|act| !act.at().is_after(symptom.since));
-    let joined = node.tracked.last(&[NodeTurnKind::Joined]).filter(|turn| turn.at.index > job.row.indexes.create);
+    let joined = node.tracked.last(&[NodeTransitionKind::Joined]).filter(|turn| turn.at.index > job.row.indexes.create);
     if upgraded.is_none() && joined.is_none() {
         return None;
     }

@@ -95,7 +95,7 @@ impl Tracker {
             !allocs.is_empty()
         });
         for alloc in state.allocs() {
-            self.compare_registrations(alloc, self.health.now().at_the_latest(), None, state, stored);
+            self.compare_registrations(alloc, self.health.now().as_upper_bound(), None, state, stored);
         }
     }
 }

@@ -30,7 +30,7 @@ pub struct TrackedScheduler {
 
 impl TrackedScheduler {
     pub(super) fn configure(&mut self, config: &SchedulerDetails<'_>, at: Mark, by: Option<Sender>) {
-        let at = if std::mem::replace(&mut self.is_known, true) { at } else { at.at_the_latest() };
+        let at = if std::mem::replace(&mut self.is_known, true) { at } else { at.as_upper_bound() };
         let act = RecentAct { by, ..RecentAct::anonymous(at) };
         for (switch, is_on) in [(&mut self.paused, config.is_paused), (&mut self.rejecting, config.rejects_jobs)] {
             *switch = is_on.then(|| switch.take().unwrap_or_else(|| act.clone()));
@@ -40,7 +40,7 @@ impl TrackedScheduler {
     pub(super) fn load(&mut self, state: &State, stored: &StoredValues<'_>) {
         let row = state.row(TableName::SchedulerConfig, &global(""));
         let written = Mark::at(row.map(|row| row.indexes.modify).unwrap_or_default(), 0);
-        self.configure(&stored.value(row.and_then(|row| row.origin)).read(), written.at_the_latest(), None);
+        self.configure(&stored.value(row.and_then(|row| row.origin)).read(), written.as_upper_bound(), None);
         let mut pending: Vec<_> = state.evals().filter(|eval| is_pending(eval)).collect();
         self.pending_evals = pending.len();
         pending.sort_by_key(|eval| eval.indexes.create);

@@ -99,7 +99,7 @@ impl Tracker {
             let alloc = state.alloc(id);
             let mut claim = old.remove(id).unwrap_or_else(|| TrackedClaim {
                 taken: if at.or_earlier && alloc.is_some() {
-                    self.health.alloc(id).changed.at_the_latest()
+                    self.health.alloc(id).changed.as_upper_bound()
                 } else {
                     at
                 },
@@ -118,7 +118,7 @@ impl Tracker {
                     .map(|_| self.health.alloc(id).changed)
                     .or(written)
                     .filter(|ended| at.or_earlier && ended.time.is_some());
-                claim.ended.get_or_insert(ended.map_or(at, Mark::at_the_latest));
+                claim.ended.get_or_insert(ended.map_or(at, Mark::as_upper_bound));
             }
             self.storage.volumes_of.entry(id.clone()).or_default().insert(key.clone());
             claims.insert(id.clone(), claim);
@@ -164,7 +164,7 @@ impl Tracker {
     }
 
     pub(super) fn load_storage(&mut self, state: &State) {
-        let at = self.health.now().at_the_latest();
+        let at = self.health.now().as_upper_bound();
         let keys = |table| state.rows(table).map(|(key, _)| key);
         for key in keys(TableName::CsiVolumes).chain(self.storage.claims.keys()).cloned().collect::<Vec<_>>() {
             self.volume_changed(&key, state, at);
@@ -175,7 +175,7 @@ impl Tracker {
                 .plugin()
                 .and_then(|plugin| plugin.times)
                 .map(|(_, modified)| Mark::at(row.indexes.modify, modified));
-            self.plugin_changed(key, state, written.filter(|at| at.time.is_some()).map_or(at, Mark::at_the_latest));
+            self.plugin_changed(key, state, written.filter(|at| at.time.is_some()).map_or(at, Mark::as_upper_bound));
         }
     }
 }

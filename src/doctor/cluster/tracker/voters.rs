@@ -63,7 +63,7 @@ impl TrackedVoters {
             return;
         }
         if snapshot.configuration_index > self.written {
-            self.configure(&snapshot.servers, Mark::at(snapshot.configuration_index, 0).at_the_latest());
+            self.configure(&snapshot.servers, Mark::at(snapshot.configuration_index, 0).as_upper_bound());
         } else if snapshot.index >= self.written {
             // A snapshot of another cluster can have other voters, although its configuration has a lower index.
             self.voters = voters_among(&snapshot.servers);

@@ -71,7 +71,7 @@ impl OutageReading {
         if self.seen.is_some_and(|seen| !seen.is_of_same_timeline(timeline.position())) {
             self.earlier = std::mem::take(&mut self.earlier).and_then(&self.depth);
         }
-        if !self.seen.is_some_and(|seen| timeline.deepen(&mut self.depth, seen)) {
+        if !self.seen.is_some_and(|seen| timeline.extend_depth(&mut self.depth, seen)) {
             self.depth = timeline.depth(since.index, until);
         }
         self.seen = Some(timeline.position());

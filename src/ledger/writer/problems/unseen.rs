@@ -46,7 +46,7 @@ impl<'r> UnseenProblems<'r> {
             *own = own.continued(&rest);
             chain.stored.push(later);
         } else if let Some(ended) = ended {
-            own.close(mark(self.run.conn(), ended)?.at_the_latest());
+            own.close(mark(self.run.conn(), ended)?.as_upper_bound());
         }
         Ok(())
     }
@@ -71,7 +71,7 @@ impl<'r> UnseenProblems<'r> {
         }
         // A stop or a purge ends the problem, so only garbage collection can have removed the job earlier.
         let Some(gone) = signs::job_gone(conn, problem, run_end, ended.unwrap_or(NEVER))? else { return Ok(ended) };
-        let collection = mark(conn, gone)?.at_the_latest();
+        let collection = mark(conn, gone)?.as_upper_bound();
         if !problem.outlasts_collection(collection) {
             return Ok(Some(gone));
         }

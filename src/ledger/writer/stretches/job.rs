@@ -7,7 +7,7 @@ use super::rows::{self, DueRow, StretchRow};
 use super::stretch::KnownStretch;
 use crate::ledger::writer::restart_writes;
 use crate::ledger::writer::run::{Run, RunRanges};
-use crate::query::history::SummedUp;
+use crate::query::history::StretchAct;
 use crate::query::history::revisions::SummaryRevision;
 use crate::types::Index;
 
@@ -35,7 +35,7 @@ impl JobStretches {
 
     /// Returns true if a revision describes only the rest of a stored stretch that had begun by the entry `base`.
     pub fn has_start_of(&self, revision: &SummaryRevision, base: Index) -> bool {
-        let rest = SummedUp { act: revision.act.clone(), last: revision.superseded };
+        let rest = StretchAct { act: revision.act.clone(), last: revision.superseded };
         self.parts.iter().any(|part| part.first() <= base && part.summary.overlaps(&rest))
     }
 

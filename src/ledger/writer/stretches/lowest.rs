@@ -12,7 +12,7 @@ use crate::cluster::health::timeline::WorkingCount;
 use crate::ledger::reader::problems::mark;
 use crate::ledger::sql::{CachedQueries, index, json_in, stored, time_text};
 use crate::ledger::writer::run::NEVER;
-use crate::query::restarts::PATIENCE;
+use crate::query::restarts::DEFAULT_MAX_WAIT;
 use crate::types::{Index, JobKey};
 
 const WORKING_COUNTS: &str = "
@@ -59,7 +59,8 @@ pub(super) fn end_of_shortfall(conn: &Connection, job: &JobKey, at: Index) -> Sq
                       AND coalesce(working >= wanted, 1)
                     UNION ALL SELECT min(idx) FROM snapshot WHERE idx > ?1 AND role IN ('base', 'gap', 'restored'))";
     let end = conn.find_index(sql, values)?.unwrap_or(NEVER);
-    let deadline = mark(conn, at)?.time.and_then(|time| time.checked_add(SignedDuration::from_nanos(PATIENCE)).ok());
+    let deadline =
+        mark(conn, at)?.time.and_then(|time| time.checked_add(SignedDuration::from_nanos(DEFAULT_MAX_WAIT)).ok());
     let sql = "SELECT min(idx) FROM entry WHERE idx > ? AND idx < ? AND appended_at > ?";
     let too_late = conn.find_index(sql, params![stored(at), stored(end), deadline.map(time_text)])?;
     Ok(too_late.unwrap_or(end).prev())

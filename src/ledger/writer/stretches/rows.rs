@@ -9,7 +9,7 @@ use crate::ledger::act_row::{self, ActRow, ActTable};
 use crate::ledger::sql::{CachedQueries, stored};
 use crate::ledger::writer::events::insert_act;
 use crate::ledger::writer::run::Run;
-use crate::query::history::SummedUp;
+use crate::query::history::StretchAct;
 use crate::query::history::revisions::SummaryRevision;
 use crate::types::Index;
 
@@ -43,7 +43,7 @@ pub(super) fn read(run: &Run<'_>, begun_by: Option<Index>) -> Sqlite<Vec<Stretch
     let rows = run.conn().rows(&sql, params![stored(run.ranges.base), begun_by.map(stored)], |row| {
         let ActRow { id: Some(id), act, until: Some(until), known } = act_row::read(row)? else { return Ok(None) };
         let lasts = row.get::<_, Option<bool>>("lasts")? == Some(true);
-        let summary = SummedUp { act, last: until.prev() };
+        let summary = StretchAct { act, last: until.prev() };
         Ok(Some(StretchRow { id, stretch: KnownStretch { summary, known, lasts } }))
     })?;
     Ok(rows.into_iter().flatten().collect())

@@ -2,13 +2,13 @@
 
 use crate::cluster::acts::{Act, RestartSummary};
 use crate::ledger::writer::run::RunRanges;
-use crate::query::history::SummedUp;
+use crate::query::history::StretchAct;
 use crate::query::restarts::RestartStatus;
 use crate::types::{Index, JobKey};
 
 #[derive(Clone, PartialEq)]
 pub(super) struct KnownStretch {
-    pub summary: SummedUp,
+    pub summary: StretchAct,
     /// The entry since which the stretch has had these facts.
     pub known: Option<Index>,
     /// True if later entries can revise the stretch.

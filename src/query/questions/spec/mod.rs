@@ -19,7 +19,7 @@ mod unproven;
 pub use current::{RunnableJob, runnable_jobs};
 pub use fidelity::FileFlaw;
 pub use folder::write_jobs;
-pub(crate) use past::JobPasts;
+pub(crate) use past::JobVersionHistory;
 #[doc(hidden)]
 pub use unproven::UnprovenEntries;
 
@@ -35,7 +35,7 @@ use crate::types::{Index, JobKey, Term};
 /// has removed.
 pub struct SpecKeeper {
     key: JobKey,
-    pasts: JobPasts,
+    pasts: JobVersionHistory,
     has_base: bool,
 }
 
@@ -92,7 +92,7 @@ pub enum SpecCaveat {
 
 impl SpecKeeper {
     pub fn new(key: JobKey) -> Self {
-        SpecKeeper { pasts: JobPasts::of(key.clone()), key, has_base: false }
+        SpecKeeper { pasts: JobVersionHistory::of(key.clone()), key, has_base: false }
     }
 
     /// Returns the wanted version, or the newest, at the state that the replay has reached. It is `None` if there is no
@@ -124,7 +124,7 @@ impl SpecKeeper {
 pub fn in_older_snapshot(key: &JobKey, version: Option<u64>, replay: &Replay) -> Result<Option<FoundSpec>, Error> {
     let first = replay.holdings.bounds.map_or(replay.base.index(), |(first, _)| first.min(replay.base.index()));
     for &index in replay.holdings.snapshots.iter().rev().filter(|index| **index < first) {
-        let mut pasts = JobPasts::default();
+        let mut pasts = JobVersionHistory::default();
         pasts.keep_stored(key, replay.again(Some(index))?.0.state());
         if let Some(mut found) = pasts.find(key, version, None, &LogBodies::of(&replay.evidence))? {
             if version.is_none() {

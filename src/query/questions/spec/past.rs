@@ -19,7 +19,7 @@ use crate::types::{Index, JobKey};
 
 /// The lives of the job `only`, or by default of all jobs except children.
 #[derive(Default)]
-pub(crate) struct JobPasts {
+pub(crate) struct JobVersionHistory {
     only: Option<JobKey>,
     lives: BTreeMap<JobKey, Vec<Life>>,
     /// The first entry after the last gap.
@@ -27,9 +27,9 @@ pub(crate) struct JobPasts {
     last: Option<Index>,
 }
 
-impl JobPasts {
+impl JobVersionHistory {
     pub(super) fn of(key: JobKey) -> Self {
-        JobPasts { only: Some(key), ..JobPasts::default() }
+        JobVersionHistory { only: Some(key), ..JobVersionHistory::default() }
     }
 
     /// Reads an entry that has no state. It must be called for all such entries, in order.

@@ -308,7 +308,7 @@ impl JudgedLine {
 
 fn weigh(level: Option<LogLevel>, signs: TextSigns, has_exception: bool) -> LineWeight {
     let is_marked_as_error = has_exception || level.is_some_and(|level| level >= LogLevel::Error);
-    if !is_marked_as_error && !signs.reports_trouble() {
+    if !is_marked_as_error && !signs.reports_failure() {
         return LineWeight::Plain;
     }
     let has_fault = signs.has(WordSign::Fault);
@@ -356,7 +356,7 @@ fn level_at<'l>(line: &'l str, word: &'l str) -> Option<(LogLevel, &'l str)> {
     let is_label =
         has_punctuation || before.ends_with("level=") || (level == LogLevel::Fatal && after.starts_with(" error"));
     // In `cannot load the user info: timeout`, the word is a part of the message.
-    let is_in_message = TextSigns::of(before).reports_trouble() || names_exception(before);
+    let is_in_message = TextSigns::of(before).reports_failure() || names_exception(before);
     ((is_in_capitals || is_label) && !is_in_message).then_some((level, after))
 }
 

@@ -120,7 +120,7 @@ pub fn first_lines(response: &str, max_lines: usize) -> Vec<RankedLine> {
     let lines = response.lines().filter(|line| !line.trim().is_empty()).take(max_lines);
     let mut lines: Vec<_> = lines.map(|line| RankedLine { text: printable(line), rank: 0 }).collect();
     let mut best_first: Vec<_> = lines.iter_mut().collect();
-    best_first.sort_by_key(|line| !TextSigns::of(&line.text).reports_trouble());
+    best_first.sort_by_key(|line| !TextSigns::of(&line.text).reports_failure());
     for (rank, line) in best_first.into_iter().enumerate() {
         line.rank = rank;
     }

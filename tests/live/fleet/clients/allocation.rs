@@ -127,7 +127,7 @@ impl Allocation {
         let was_unknown = std::mem::replace(&mut self.is_unknown, status == "unknown");
         let reconnects = self.is_unknown && !was_unknown;
         if reconnects {
-            for task in self.tasks.iter_mut() {
+            for task in &mut self.tasks {
                 task.emit(events::reconnected());
             }
             self.is_registered = false;
@@ -174,20 +174,20 @@ impl Allocation {
     }
 
     pub fn crash_in(&mut self, seconds: u32) {
-        for task in self.tasks.iter_mut() {
+        for task in &mut self.tasks {
             task.crash_in(seconds);
         }
     }
 
     pub fn crash_once(&mut self) {
-        for task in self.tasks.iter_mut() {
+        for task in &mut self.tasks {
             task.crash_once();
         }
     }
 
     pub fn restart_for_template(&mut self) {
         if !self.is_ending {
-            for task in self.tasks.iter_mut() {
+            for task in &mut self.tasks {
                 task.restart_for_template();
             }
         }
@@ -196,7 +196,7 @@ impl Allocation {
     pub fn stop(&mut self) {
         if !self.is_ending {
             self.is_ending = true;
-            for task in self.tasks.iter_mut() {
+            for task in &mut self.tasks {
                 task.kill();
             }
         }

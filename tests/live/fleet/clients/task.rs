@@ -106,8 +106,16 @@ impl Task {
         let Some(Timer { transition, .. }) = self.timer.take_if(|timer| timer.seconds_left == 0) else { return false };
         match (transition, failure) {
             (Transition::Prepare, Some(failure @ (Failure::Setup(_) | Failure::Template(_))))
-            | (Transition::Start, Some(failure @ (Failure::Pull(_) | Failure::RegistryLogin | Failure::DeadDocker)))
-            | (Transition::Start, Some(failure @ (Failure::CreateContainer(_) | Failure::StartContainer(_))))
+            | (
+                Transition::Start,
+                Some(
+                    failure @ (Failure::Pull(_)
+                    | Failure::RegistryLogin
+                    | Failure::DeadDocker
+                    | Failure::CreateContainer(_)
+                    | Failure::StartContainer(_)),
+                ),
+            )
             | (Transition::Crash | Transition::GiveUpTemplate, Some(failure)) => {
                 self.suffer(failure);
                 return true;

@@ -95,10 +95,10 @@ impl Change {
             Change::Env { key, value } => group["Tasks"][0]["Env"][key] = json!(value),
             Change::Memory(megabytes) => group["Tasks"][0]["Resources"]["MemoryMB"] = json!(megabytes),
             Change::StaticPort(port) => {
-                group["Networks"][0]["ReservedPorts"] = json!([{"Label": "rpc", "Value": port}])
+                group["Networks"][0]["ReservedPorts"] = json!([{"Label": "rpc", "Value": port}]);
             }
             Change::DynamicPort(label) => {
-                list_mut(&mut group["Networks"][0]["DynamicPorts"]).push(json!({"Label": label}))
+                list_mut(&mut group["Networks"][0]["DynamicPorts"]).push(json!({"Label": label}));
             }
             Change::Config { key, value } => group["Tasks"][0]["Config"][key] = value.clone(),
             Change::Template(text) => {

@@ -110,7 +110,7 @@ impl Run {
                 self.note_request(actor, ActKind::Purge, node, &answer["NodeModifyIndex"]);
             }
             Action::SetConnected { nodes, is_connected } => {
-                for node in nodes.iter() {
+                for node in nodes {
                     self.client(node).set_connected(*is_connected);
                 }
             }

@@ -36,7 +36,7 @@ pub fn record(seed: u64, dir: &Path) {
             Some(_) => {}
             None => assert!(second < FIRST_HARM_LIMIT, "the fault of seed {seed} does no harm"),
         }
-        for script in scripts.iter_mut() {
+        for script in &mut scripts {
             run.advance_script(script);
         }
     }

@@ -189,7 +189,7 @@ impl Plan {
         let image = self.new_image(dice);
         match mistake {
             Mistake::MissingTag => {
-                self.add_defect(image, Failure::Pull("Error response from daemon: manifest unknown".into()))
+                self.add_defect(image, Failure::Pull("Error response from daemon: manifest unknown".into()));
             }
             Mistake::CrashingImage => self.add_defect(image, Failure::Exit { code: 1, after: 1 }),
             Mistake::LateCrash => self.add_defect(image, Failure::Exit { code: 1, after: LATEST_CRASH }),
@@ -198,7 +198,7 @@ impl Plan {
                 self.add_defect(change, Failure::Exit { code: 78, after: 2 });
             }
             Mistake::LoweredMemory => {
-                self.add_defect(Change::Memory(32 + dice.below(64) as u32), Failure::OutOfMemory { after: 2 })
+                self.add_defect(Change::Memory(32 + dice.below(64) as u32), Failure::OutOfMemory { after: 2 });
             }
             Mistake::ImpossibleMemory => self.job.apply(&Change::Memory(2 * AMPLE_SLOTS * SLOT)),
             Mistake::ImpossibleConstraint => {
@@ -227,7 +227,7 @@ impl Plan {
         self.node_memory = vec![large * SLOT, small * SLOT + SLOT / 2];
         match shortage {
             Shortage::ForgottenDrain => {
-                self.steps.extend([Step::Drain { node: 0, message: "reboot" }, Step::AwaitDrain { node: 0 }])
+                self.steps.extend([Step::Drain { node: 0, message: "reboot" }, Step::AwaitDrain { node: 0 }]);
             }
             Shortage::IneligibleNode => {
                 self.steps.push_back(Step::SetEligible { node: 0, is_eligible: false });

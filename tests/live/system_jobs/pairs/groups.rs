@@ -114,14 +114,14 @@ impl Wish {
             }
             Wish::NetworkMode(mode) => network["Mode"] = json!(mode),
             Wish::HostNetwork { name, port } => {
-                push(&mut network["ReservedPorts"], json!({"Label": name, "Value": port, "HostNetwork": name}))
+                push(&mut network["ReservedPorts"], json!({"Label": name, "Value": port, "HostNetwork": name}));
             }
             Wish::Port(port) => push(&mut network["ReservedPorts"], json!({"Label": "fixed", "Value": port})),
             Wish::TaskPort(port) => {
-                task["Resources"]["Networks"] = json!([{"ReservedPorts": [{"Label": "old", "Value": port}]}])
+                task["Resources"]["Networks"] = json!([{"ReservedPorts": [{"Label": "old", "Value": port}]}]);
             }
             Wish::DynamicPorts(count) => {
-                network["DynamicPorts"] = (0..*count).map(|n| json!({"Label": format!("p{n}")})).collect()
+                network["DynamicPorts"] = (0..*count).map(|n| json!({"Label": format!("p{n}")})).collect();
             }
             Wish::Device { name, count, constraint } => {
                 task["Resources"]["Devices"] =

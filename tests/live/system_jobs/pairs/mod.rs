@@ -52,7 +52,7 @@ impl Tally {
     fn judge_pairs(&mut self, Trial { job, fitting }: &Trial, problem: &Value) {
         for set in list(&problem["node_tables"][0]["sets"]) {
             let needs = list(&set["unmet"]).iter().map(|unmet| &unmet["need"]);
-            let unmet: Vec<_> = needs.filter(|need| need["value"] != NO_NODE).into_iter().collect();
+            let unmet: Vec<_> = needs.filter(|need| need["value"] != NO_NODE).collect();
             self.unmet_kinds.extend(unmet.iter().map(|need| text(need, "kind").to_owned()));
             for node in list(&set["nodes"]) {
                 let fits = fitting.contains(&node.as_str().unwrap());
@@ -161,7 +161,7 @@ fn register_jobs(cluster: &Cluster, dice: &mut Dice) -> Vec<Trial> {
         (0..count).map(|number| Job::generate(number, dice)).chain(fixed_jobs()).filter(|job| cluster.accepts(job))
     {
         let names = cluster.nodes.iter().map(|node| node.name);
-        let fitting: Vec<_> = names.filter(|node| cluster.would_place(&job.on(node))).into_iter().collect();
+        let fitting: Vec<_> = names.filter(|node| cluster.would_place(&job.on(node))).collect();
         cluster.register(&if fitting.is_empty() { job.clone() } else { job.on(NO_NODE) });
         trials.push(Trial { job, fitting });
     }

@@ -15,7 +15,7 @@ struct Answer(Value);
 
 impl Answer {
     fn of(story: &Story) -> Self {
-        let output = story.ask(&["doctor", "--all", "--json"]);
+        let output = story.answer_to(&["doctor", "--all", "--json"]);
         assert!(!output.stdout.contains("hunter2"));
         Answer(output.json())
     }
@@ -69,7 +69,7 @@ fn crash_in_turn(story: &mut Story, allocs: &[Alloc]) -> Answer {
 #[test]
 fn a_chain_leads_to_its_root_even_while_that_runs_between_two_crashes() {
     let mut story = Story::new();
-    let [old, api, web] = [db(), user("api", "pg"), user("web", "api")].map(|job| story.run(&job));
+    let [old, api, web] = [db(), user("api", "pg"), user("web", "api")].map(|job| story.start_job(&job));
     let new = story.deploy(old, &db().command("/bin/broken"));
     story.start(new).crash_and_restart(new);
     let answer = crash_in_turn(&mut story, &[api, web, new]);
@@ -82,7 +82,7 @@ fn a_chain_leads_to_its_root_even_while_that_runs_between_two_crashes() {
 fn the_update_of_a_provider_that_works_is_a_suspect_for_some_minutes() {
     for (minutes, root) in [(1, "db"), (20, "")] {
         let mut story = Story::new();
-        let [old, api] = [db(), user("api", "pg")].map(|job| story.run(&job));
+        let [old, api] = [db(), user("api", "pg")].map(|job| story.start_job(&job));
         let new = story.deploy(old, &db().command("/bin/with-password"));
         let answer = crash_in_turn(story.start(new).wait(minutes.minutes()), &[api]);
         assert_eq!(answer.root_of("api"), root);
@@ -93,7 +93,7 @@ fn the_update_of_a_provider_that_works_is_a_suspect_for_some_minutes() {
 #[test]
 fn a_job_that_failed_first_stays_apart() {
     let mut story = Story::new();
-    let [db, api] = [db(), user("api", "pg")].map(|job| story.run(&job));
+    let [db, api] = [db(), user("api", "pg")].map(|job| story.start_job(&job));
     story.crash(api).wait(5.seconds()).crash(db).wait(10.seconds()).start(api);
     let answer = crash_in_turn(&mut story, &[api]);
     assert_eq!((answer.root_of("api"), &*answer.incidents()), ("", "api | db"));
@@ -102,7 +102,7 @@ fn a_job_that_failed_first_stays_apart() {
 #[test]
 fn the_root_of_a_cycle_is_the_job_that_failed_first() {
     let mut story = Story::new();
-    let allocs = [user("a", "c"), user("b", "a"), user("c", "b")].map(|job| story.run(&job));
+    let allocs = [user("a", "c"), user("b", "a"), user("c", "b")].map(|job| story.start_job(&job));
     let answer = crash_in_turn(&mut story, &allocs);
     assert_eq!(["a", "b", "c"].map(|job| answer.root_of(job)), ["", "a", "a"]);
     assert_eq!(answer.incidents(), "a b c");
@@ -111,7 +111,7 @@ fn the_root_of_a_cycle_is_the_job_that_failed_first() {
 #[test]
 fn a_job_keeps_its_own_suspect_and_mentions_the_provider() {
     let mut story = Story::new();
-    let [db, old] = [db(), user("api", "pg")].map(|job| story.run(&job));
+    let [db, old] = [db(), user("api", "pg")].map(|job| story.start_job(&job));
     let new = story.crash(db).deploy(old, &user("api", "pg").command("/bin/broken"));
     let answer = crash_in_turn(story.start(new), &[new]);
     assert_eq!((answer.root_of("api"), &*answer.incidents()), ("api", "api | db"));
@@ -139,7 +139,7 @@ fn only_the_providers_in_the_named_datacenter_count() {
         let mut story = Story::new();
         story.change_node("ash", json!({"Attributes": {"consul.datacenter": "west"}}));
         story.run_on(&service("spare").provides("pg"), "birch");
-        let allocs = [db(), service("api").connects_to(host)].map(|job| story.run(&job));
+        let allocs = [db(), service("api").connects_to(host)].map(|job| story.start_job(&job));
         assert_eq!(crash_in_turn(&mut story, &allocs).root_of("api"), root, "{host}");
     }
 }
@@ -149,14 +149,14 @@ fn one_working_allocation_keeps_a_service_up() {
     let mut story = Story::new();
     let first = story.submit(&db().count(2)).place("db", "ash");
     let second = story.place_number("db", 1, "birch");
-    let api = story.start(first).start(second).run(&user("api", "pg"));
+    let api = story.start(first).start(second).start_job(&user("api", "pg"));
     assert_eq!(crash_in_turn(&mut story, &[first, api]).root_of("api"), "");
 }
 
 #[test]
 fn a_periodic_job_has_providers_too() {
     let mut story = Story::new();
-    let db = story.run(&db());
+    let db = story.start_job(&db());
     story.submit(&periodic("backup", "0 * * * *").connects_to("pg.service.consul")).stop_job(db).shut_down(db);
     let run = story.wait(59.minutes()).launch("backup");
     let alloc = story.place(&run, "ash");
@@ -167,7 +167,7 @@ fn a_periodic_job_has_providers_too() {
 fn only_a_good_run_after_the_rollout_clears_the_update_of_a_provider() {
     for (has_started, root) in [(false, "db"), (true, "")] {
         let mut story = Story::new();
-        let old = story.run(&db());
+        let old = story.start_job(&db());
         story.submit(&periodic("backup", "* * * * *").connects_to("pg.service.consul"));
         let new = story.deploy(old, &db().command("/bin/with-password"));
         let start_run = |story: &mut Story| {
@@ -192,14 +192,14 @@ fn only_a_good_run_after_the_rollout_clears_the_update_of_a_provider() {
 #[test]
 fn a_node_is_not_blamed_for_the_users_of_a_failed_provider() {
     let mut story = Story::new();
-    let allocs = [db(), user("a", "pg"), user("b", "pg"), user("c", "pg")].map(|job| story.run(&job));
+    let allocs = [db(), user("a", "pg"), user("b", "pg"), user("c", "pg")].map(|job| story.start_job(&job));
     assert_eq!(crash_in_turn(&mut story, &allocs).incidents(), "a b c db");
 }
 
 #[test]
 fn a_bad_deploy_stays_apart_from_a_later_loss_of_its_node() {
     let mut story = Story::new();
-    let [old, cache] = [service("api"), service("cache")].map(|job| story.run(&job));
+    let [old, cache] = [service("api"), service("cache")].map(|job| story.start_job(&job));
     let api = story.deploy(old, &service("api").command("/bin/broken"));
     for _ in 0..5 {
         story.start(api).crash(api).wait(15.seconds());
@@ -256,7 +256,8 @@ fn a_restart_clears_a_provider_unless_its_template_reads_that_provider() {
         let templates = [(restarting, "restart"), (passive, "noop")]
             .map(|(text, mode)| json!({"EmbeddedTmpl": text, "DestPath": mode, "ChangeMode": mode}));
         let mut story = Story::new();
-        let [db, api] = [db(), user("api", "pg").task(json!({"Templates": templates}))].map(|job| story.run(&job));
+        let [db, api] =
+            [db(), user("api", "pg").task(json!({"Templates": templates}))].map(|job| story.start_job(&job));
         story.stop_job(db).shut_down(db).wait(20.seconds()).restart_for_template(api);
         let answer = crash_in_turn(&mut story, &[api]);
         assert_eq!(answer.root_of("api"), root, "{templates:?}");
@@ -267,7 +268,7 @@ fn a_restart_clears_a_provider_unless_its_template_reads_that_provider() {
 #[test]
 fn a_provider_that_works_is_no_second_suspect_beside_a_deploy() {
     let mut story = Story::new();
-    let [old_db, old_api] = [db(), user("api", "pg")].map(|job| story.run(&job));
+    let [old_db, old_api] = [db(), user("api", "pg")].map(|job| story.start_job(&job));
     let db = story.deploy(old_db, &db().command("/bin/harmless"));
     let api = story.start(db).wait(1.minute()).deploy(old_api, &user("api", "pg").command("/bin/broken"));
     let answer = crash_in_turn(story.start(api), &[api]);
@@ -279,7 +280,7 @@ fn a_provider_that_works_is_no_second_suspect_beside_a_deploy() {
 fn from_state(story: &Story) -> Answer {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("state.json");
-    std::fs::write(&file, story.ask(&["state", "--json", "--unsafe-show-secrets"]).stdout).unwrap();
+    std::fs::write(&file, story.answer_to(&["state", "--json", "--unsafe-show-secrets"]).stdout).unwrap();
     Answer(run(&["doctor", "--json", file.to_str().unwrap()]).json())
 }
 
@@ -287,7 +288,7 @@ fn from_state(story: &Story) -> Answer {
 fn a_state_suspects_the_update_of_a_provider_no_longer_than_a_log() {
     for (minutes, root) in [(1, "db"), (20, "")] {
         let mut story = Story::new();
-        let [old, api] = [db(), user("api", "pg")].map(|job| story.run(&job));
+        let [old, api] = [db(), user("api", "pg")].map(|job| story.start_job(&job));
         let new = story.deploy(old, &db().command("/bin/with-password"));
         story.start(new).wait(minutes.minutes());
         for _ in 0..4 {
@@ -302,7 +303,7 @@ fn a_state_suspects_the_update_of_a_provider_no_longer_than_a_log() {
 fn a_node_is_a_suspect_for_dependants_that_failed_up_to_a_minute_before_its_missed_heartbeat() {
     for (seconds, is_replaced, is_suspect) in [(5, false, true), (5, true, true), (70, false, false)] {
         let mut story = Story::new();
-        let db = story.run(&db());
+        let db = story.start_job(&db());
         let allocs = [user("api", "pg"), user("web", "api"), service("other")].map(|job| story.run_on(&job, "birch"));
         for alloc in allocs {
             story.wait(2.seconds()).fail(alloc);
@@ -328,7 +329,7 @@ fn a_node_is_a_suspect_for_dependants_that_failed_up_to_a_minute_before_its_miss
 fn a_deploy_stays_the_only_suspect_when_the_node_of_a_provider_dies_afterwards() {
     let mut story = Story::new();
     let db = story.run_on(&db(), "birch");
-    let old = story.run(&user("api", "pg"));
+    let old = story.start_job(&user("api", "pg"));
     let api = story.deploy(old, &user("api", "pg").command("/bin/broken"));
     story.start(api).fail(api).wait(5.seconds()).go_down("birch").mark_lost(db).wait(20.seconds());
     let answer = Answer::of(&story);

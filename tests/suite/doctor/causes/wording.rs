@@ -94,7 +94,7 @@ fn the_field_that_no_node_meets_comes_first() {
         busy().job(json!({"Datacenters": ["west"]})),
     ] {
         let mut story = Story::new();
-        story.run(&service("web"));
+        story.start_job(&service("web"));
         text += &story.submit(&update).find_no_node("web").wait(2.minutes()).printed("doctor web");
     }
     snapshot!(text);

@@ -9,7 +9,7 @@ pub fn unplaceable(check: &mut Scenario) {
     check.fires(&story, "web", Error).has_no_cause();
     check.spares(&story, "api", "the scheduler has not tried to place it");
 
-    story.run(&service("web").memory(1024));
+    story.start_job(&service("web").memory(1024));
     check.ends(&story);
 }
 
@@ -17,15 +17,15 @@ pub fn unplaceable(check: &mut Scenario) {
 #[test]
 fn a_loss_gives_way_to_the_blocked_template_of_its_replacement() {
     let mut story = Story::new();
-    let old = story.run(&service("web"));
+    let old = story.start_job(&service("web"));
     let new = story.go_down("ash").mark_lost(old).replace(old, "birch");
     snapshot!(story.wait_for_variable(new, "nomad/jobs/web").wait(5.minutes()).printed("doctor web"));
 }
 
 pub fn allocs_lost(check: &mut Scenario) {
     let mut story = Story::new();
-    let web = story.run(&service("web"));
-    let agent = story.run(&system("agent").constraint("${node.unique.name}", "ash"));
+    let web = story.start_job(&service("web"));
+    let agent = story.start_job(&system("agent").constraint("${node.unique.name}", "ash"));
     story.go_down("ash").mark_lost(web).mark_lost(agent);
     let web = story.replace(web, "birch");
     story.wait(20.seconds()).come_back("ash");
@@ -38,7 +38,7 @@ pub fn allocs_lost(check: &mut Scenario) {
 
 pub fn preempted(check: &mut Scenario) {
     let mut story = Story::new();
-    let crawler = story.run(&service("crawler").memory(3000));
+    let crawler = story.start_job(&service("crawler").memory(3000));
     let web = story.run_on(&service("web").memory(3000), "birch");
     let urgent = story.submit(&service("urgent").memory(3000).job(json!({"Priority": 90}))).preempt(crawler, "urgent");
     story.shut_down(crawler).start(urgent).stop(web).shut_down(web).wait(20.seconds());
@@ -65,8 +65,8 @@ pub fn too_few_running(check: &mut Scenario) {
 
 pub fn interrupted(check: &mut Scenario) {
     let mut story = Story::new();
-    let web = story.run(&service("web"));
-    let api = story.run(&service("api"));
+    let web = story.start_job(&service("web"));
+    let api = story.start_job(&service("api"));
     let web = story.deploy(web, &service("web").command("/bin/web-2"));
     story.wait(15.seconds()).deploy(api, &service("api").command("/bin/api-2"));
     story.wait(5.seconds());
@@ -79,8 +79,8 @@ pub fn interrupted(check: &mut Scenario) {
 
 pub fn group_replaced(check: &mut Scenario) {
     let mut story = Story::new();
-    let old = story.run(&service("web"));
-    let api = story.run(&service("api"));
+    let old = story.start_job(&service("web"));
+    let api = story.start_job(&service("api"));
     let new = story.submit(&service("web").group(json!({"Name": "frontend"}))).stop(old).place("web", "ash");
     story.shut_down(old).deploy(api, &service("api").command("/bin/api-2"));
     story.wait(20.seconds());
@@ -94,7 +94,7 @@ pub fn group_replaced(check: &mut Scenario) {
 pub fn duplicate_name(check: &mut Scenario) {
     let mut story = Story::new();
     let web = service("web").update(json!({"Canary": 1}));
-    story.run(&web);
+    story.start_job(&web);
     let canary = story.submit(&web.command("/bin/web-2")).place_canary("web", "birch");
     story.submit(&service("queue").count(2));
     let [first, twin] = ["ash", "birch"].map(|node| story.place_number("queue", 0, node));
@@ -109,8 +109,8 @@ pub fn duplicate_name(check: &mut Scenario) {
 pub fn misplaced(check: &mut Scenario) {
     let mut story = Story::new();
     story.change_node("ash", json!({"Meta": {"disk": "ssd", "rack": "r1"}}));
-    story.run(&service("db").constraint("${meta.disk}", "ssd"));
-    story.run(&service("web").constraint("${meta.rack}", "r1"));
+    story.start_job(&service("db").constraint("${meta.disk}", "ssd"));
+    story.start_job(&service("web").constraint("${meta.rack}", "r1"));
     story.change_node("ash", json!({"Meta": {"disk": "hdd", "rack": "r1"}})).wait(1.minute());
     check.fires(&story, "db", Warning).has_cause();
     check.spares(&story, "web", "the node still meets its constraint");
@@ -121,7 +121,7 @@ pub fn misplaced(check: &mut Scenario) {
 
 pub fn stopped_in_bulk(check: &mut Scenario) {
     let mut story = Story::new();
-    let [retired, web, api, db] = ["retired", "web", "api", "db"].map(|name| story.run(&service(name)));
+    let [retired, web, api, db] = ["retired", "web", "api", "db"].map(|name| story.start_job(&service(name)));
     story.stop_job(retired).shut_down(retired).wait(1.hour());
     for alloc in [web, api, db] {
         story.stop_job(alloc).shut_down(alloc);
@@ -129,6 +129,6 @@ pub fn stopped_in_bulk(check: &mut Scenario) {
     check.fires(&story, "web", Warning).has_cause();
     check.spares(&story, "retired", "it was stopped alone");
 
-    story.wait(5.minutes()).run(&service("web"));
+    story.wait(5.minutes()).start_job(&service("web"));
     check.ends(&story);
 }

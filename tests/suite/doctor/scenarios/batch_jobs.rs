@@ -14,8 +14,8 @@ fn start_run(story: &mut Story, parent: &str) -> Alloc {
 
 pub fn run_unfinished(check: &mut Scenario) {
     let mut story = Story::new();
-    let reindex = story.run(&batch("reindex"));
-    let export = story.run(&batch("export"));
+    let reindex = story.start_job(&batch("reindex"));
+    let export = story.start_job(&batch("export"));
     story.drain("ash", 1.minute()).succeed(export).wait(1.minute()).evict_by_drain(reindex).finish_drain("ash");
     check.fires(&story, "reindex", Error).has_cause();
     check.spares(&story, "export", "it finished before the deadline of the drain");
@@ -83,7 +83,7 @@ fn a_live_run_excuses_no_missed_launch_if_runs_may_overlap() {
     let mut story = Story::new();
     story.submit(&periodic("backup", HOURLY)).wait(1.hour());
     start_run(&mut story, "backup");
-    let checks = story.wait(61.minutes()).ask(&["doctor", "--jq", "[.problems[].check]"]).json();
+    let checks = story.wait(61.minutes()).answer_to(&["doctor", "--jq", "[.problems[].check]"]).json();
     assert_eq!(checks, json!(["launches_missed"]));
 }
 

@@ -21,8 +21,8 @@ fn start_canary(story: &mut Story, job: JobSpec) -> Alloc {
 pub fn awaiting_promotion(check: &mut Scenario) {
     let mut story = Story::new();
     let automatic = service("api").update(json!({"Canary": 1, "AutoPromote": true}));
-    story.run(&with_canary("web"));
-    story.run(&automatic);
+    story.start_job(&with_canary("web"));
+    story.start_job(&automatic);
     let web = start_canary(&mut story, with_canary("web"));
     let api = start_canary(&mut story, automatic);
     story.become_healthy(web).become_healthy(api);
@@ -36,7 +36,7 @@ pub fn awaiting_promotion(check: &mut Scenario) {
 pub fn deployment_paused(check: &mut Scenario) {
     let mut story = Story::new();
     for name in ["web", "api"] {
-        story.run(&with_canary(name));
+        story.start_job(&with_canary(name));
         start_canary(&mut story, with_canary(name));
     }
     story.pause_deployment("web");
@@ -49,8 +49,8 @@ pub fn deployment_paused(check: &mut Scenario) {
 
 pub fn deployment_stalled(check: &mut Scenario) {
     let mut story = Story::new();
-    story.run(&with_canary("web"));
-    story.run(&with_canary("api"));
+    story.start_job(&with_canary("web"));
+    story.start_job(&with_canary("api"));
     let web = start_canary(&mut story, with_canary("web"));
     let api = start_canary(&mut story, with_canary("api"));
     story.become_healthy(api).wait(2.minutes());
@@ -63,8 +63,8 @@ pub fn deployment_stalled(check: &mut Scenario) {
 
 pub fn deployment_failed(check: &mut Scenario) {
     let mut story = Story::new();
-    let old = story.run(&with_canary("web"));
-    story.run(&with_auto_revert("api"));
+    let old = story.start_job(&with_canary("web"));
+    story.start_job(&with_auto_revert("api"));
     let web = start_canary(&mut story, with_canary("web"));
     start_canary(&mut story, with_auto_revert("api"));
     story.wait(10.minutes()).fail_deployment("web").stop(web).shut_down(web).fail_and_revert("api");
@@ -78,8 +78,8 @@ pub fn deployment_failed(check: &mut Scenario) {
 
 pub fn deployment_reverted(check: &mut Scenario) {
     let mut story = Story::new();
-    let stable = story.run(&with_auto_revert("web"));
-    story.run(&with_canary("api"));
+    let stable = story.start_job(&with_auto_revert("web"));
+    story.start_job(&with_canary("api"));
     let web = start_canary(&mut story, with_auto_revert("web"));
     start_canary(&mut story, with_canary("api"));
     story.wait(10.minutes()).fail_deployment("api");
@@ -94,7 +94,7 @@ pub fn deployment_reverted(check: &mut Scenario) {
 pub fn frequent_rollbacks(check: &mut Scenario) {
     let mut story = Story::new();
     for (name, rollbacks) in [("api", 2), ("web", 3)] {
-        let stable = story.run(&with_auto_revert(name));
+        let stable = story.start_job(&with_auto_revert(name));
         for _ in 0..rollbacks {
             let canary = start_canary(&mut story, with_auto_revert(name));
             story.wait(10.minutes()).fail_and_revert(name).stop(canary).shut_down(canary);
@@ -112,8 +112,8 @@ pub fn checks_failed(check: &mut Scenario) {
     let mut story = Story::new();
     let checked = json!({"Services": [{"Name": "http", "Provider": "nomad", "Checks": [{"Type": "tcp"}]}]});
     let job = service("web").update(json!({})).group(checked.clone());
-    let web = story.run(&job);
-    story.run(&with_canary("api"));
+    let web = story.start_job(&job);
+    story.start_job(&with_canary("api"));
     let api = start_canary(&mut story, with_canary("api").group(checked));
     let web = story.miss_healthy_deadline(api).deploy(web, &job.clone().command("/bin/web-2"));
     story.start(web).miss_healthy_deadline(web);

@@ -25,7 +25,7 @@ pub trait Cluster {
 
 impl Cluster for Story {
     fn problems(&self) -> Vec<Problem> {
-        let output = self.ask(&["doctor", "--all", "--json"]);
+        let output = self.answer_to(&["doctor", "--all", "--json"]);
         let report = output.json();
         // Every deletion of a sticky claim has this doubt.
         let is_quiet = output.stderr.lines().all(|line| line.contains("which claim on a sticky volume Nomad deleted"));

@@ -10,7 +10,7 @@ use crate::support::doctor_json::Problem;
 
 impl Cluster for PlayedCluster {
     fn problems(&self) -> Vec<Problem> {
-        problems_in(&self.run(1, "doctor --json").json())
+        problems_in(&self.run_line(1, "doctor --json").json())
     }
 
     /// The report names only the jobs with a problem, so a look-alike must have one of another check.
@@ -30,7 +30,7 @@ fn with_passing_checks() -> PlayedCluster {
 pub fn check_failing(check: &mut Scenario) {
     let cluster = PlayedCluster::new(Token::Recommended);
     check.fires(&cluster, "cart", Error).has_no_cause();
-    snapshot!("check_failing", paragraphs_about("cart", &cluster.run(1, "doctor").stdout));
+    snapshot!("check_failing", paragraphs_about("cart", &cluster.run_line(1, "doctor").stdout));
     check.spares(&cluster, "warm", "deployments ignore its check");
     check.disappears(&with_passing_checks());
 }
@@ -38,7 +38,7 @@ pub fn check_failing(check: &mut Scenario) {
 pub fn check_warning(check: &mut Scenario) {
     let cluster = PlayedCluster::new(Token::Recommended);
     check.fires(&cluster, "warm", Warning).has_no_cause();
-    snapshot!("check_warning", paragraphs_about("warm", &cluster.run(1, "doctor").stdout));
+    snapshot!("check_warning", paragraphs_about("warm", &cluster.run_line(1, "doctor").stdout));
     check.spares(&cluster, "cart", "its group needs the allocation that fails");
     check.disappears(&with_passing_checks());
 }

@@ -4,7 +4,7 @@ use super::*;
 
 pub fn node_down(check: &mut Scenario) {
     let mut story = Story::new();
-    story.run(&service("web"));
+    story.start_job(&service("web"));
     story.drain("birch", 1.hour()).finish_drain("birch");
     story.go_down("ash").go_down("birch").wait(6.minutes());
     check.fires(&story, "ash", Error).has_cause();
@@ -38,7 +38,7 @@ pub fn node_ineligible(check: &mut Scenario) {
 
 pub fn drain_unfinished(check: &mut Scenario) {
     let mut story = Story::new();
-    let export = story.run(&batch("export"));
+    let export = story.start_job(&batch("export"));
     story.drain("ash", 1.hour()).make_ineligible("birch").wait(5.minutes());
     check.fires(&story, "ash", Warning).has_cause();
     check.spares(&story, "birch", "it is ineligible without a drain");

@@ -28,7 +28,7 @@ pub fn registration_rejected(check: &mut Scenario) {
 
 pub fn waiting_for_scheduler(check: &mut Scenario) {
     let mut story = Story::new();
-    story.run(&service("api"));
+    story.start_job(&service("api"));
     story.configure_scheduler(json!({"PauseEvalBroker": true}));
     story.submit(&service("web")).evaluate_for("api", "node-update").wait(2.minutes());
     check.fires(&story, "web", Error).has_cause();
@@ -41,8 +41,8 @@ pub fn waiting_for_scheduler(check: &mut Scenario) {
 
 pub fn eval_flood(check: &mut Scenario) {
     let mut story = Story::new();
-    story.run(&service("web"));
-    story.run(&service("api"));
+    story.start_job(&service("web"));
+    story.start_job(&service("api"));
     for _ in 0..50 {
         story.evaluate("web").complete_evals("web");
         story.evaluate_for("api", "node-drain").complete_evals("api");
@@ -57,17 +57,17 @@ pub fn eval_flood(check: &mut Scenario) {
 #[test]
 fn a_flood_ends_with_its_last_evaluation() {
     let mut story = Story::new();
-    story.run(&service("web"));
+    story.start_job(&service("web"));
     for _ in 0..50 {
         story.evaluate("web").complete_evals("web");
     }
-    let report = story.wait(10.minutes()).ask(&["doctor", "--all", "--json"]).json();
+    let report = story.wait(10.minutes()).answer_to(&["doctor", "--all", "--json"]).json();
     assert!(report["problems"][0]["seconds"].as_i64().unwrap() < 60, "{report}");
 }
 
 pub fn evals_failing(check: &mut Scenario) {
     let mut story = Story::new();
-    story.run(&service("web"));
+    story.start_job(&service("web"));
     story.evaluate("web").fail_evals("web");
     story.submit(&service("api").memory(8192)).find_no_memory("api");
     check.fires(&story, "web", Warning).has_no_cause();

@@ -16,7 +16,7 @@ pub fn missing_key(check: &mut Scenario) {
 pub fn missing_volume(check: &mut Scenario) {
     let mut story = Story::new();
     let volumes = json!({"Volumes": {"data": {"Type": "host", "Source": "db-data", "Sticky": true}}});
-    let db = story.create_host_volume("db-data", "ash").run(&service("db").group(volumes));
+    let db = story.create_host_volume("db-data", "ash").start_job(&service("db").group(volumes));
     story.drain("ash", 1.hour()).evict_by_drain(db).finish_drain("ash");
     check.spares(&story, "db-data", "it is unused, but still exists");
 
@@ -40,8 +40,8 @@ pub fn volume_unreachable(check: &mut Scenario) {
 
 pub fn claim_stuck(check: &mut Scenario) {
     let mut story = Story::new();
-    let db = story.run(&service("db"));
-    let cache = story.run(&service("cache"));
+    let db = story.start_job(&service("db"));
+    let cache = story.start_job(&service("cache"));
     story.report_healthy_plugin("disks", "ash");
     story.register_csi_volume("db-data", "disks").claim("db-data", db);
     story.register_csi_volume("cache-data", "disks").claim("cache-data", cache);

@@ -83,7 +83,7 @@ fn a_problem_has_ended_at_the_entry_that_closes_it() {
     let mut story = Story::new();
     story.make_ineligible("ash").wait(1.hour()).make_eligible("ash");
     let ledger = TestLedger::new();
-    story.ask(&["audit", "--db", &ledger.path]).expect_code(0);
+    story.answer_to(&["audit", "--db", &ledger.path]).expect_code(0);
     let problems = ledger.answer(0, &["doctor", "--all", "--jq", "[.problems[] | [.object, .open]]"]).json();
     assert_eq!(problems, json!([["ash", false]]));
 }
@@ -92,13 +92,13 @@ fn a_problem_has_ended_at_the_entry_that_closes_it() {
 fn an_ended_problem_no_longer_blames_its_update_once_another_job_has_the_same_error() {
     const ERROR: &str = "failed to launch command with executor: cannot allocate a cgroup";
     let mut story = Story::new();
-    let web = story.run(&service("web"));
-    let api = story.run(&service("api"));
+    let web = story.start_job(&service("web"));
+    let api = story.start_job(&service("api"));
     let update = story.next_index();
     let web = story.deploy(web, &service("web").command("/bin/new"));
     story.fail_to_start(web, ERROR).stop_job(web).shut_down(web).wait(5.seconds());
     let record = |story: &Story, ledger: &TestLedger| {
-        story.ask(&["audit", "--db", &ledger.path]).expect_code(0);
+        story.answer_to(&["audit", "--db", &ledger.path]).expect_code(0);
         ledger.query("SELECT lasts, cause_idx FROM problem WHERE object = 'web'")
     };
     let ledger = TestLedger::new();

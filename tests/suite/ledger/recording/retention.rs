@@ -82,6 +82,6 @@ fn a_problem_is_kept_if_it_ended_within_the_period() {
     story.make_ineligible("ash").make_ineligible("birch").wait(1.hour()).make_eligible("ash");
     story.wait(3.hours()).make_eligible("birch").wait(1.hour());
     let ledger = TestLedger::new();
-    story.ask(&["audit", "--db", &ledger.path, "--retention", "2h"]).expect_code(0);
+    story.answer_to(&["audit", "--db", &ledger.path, "--retention", "2h"]).expect_code(0);
     assert_eq!(ledger.query("SELECT object FROM problem"), "birch\n");
 }

@@ -82,11 +82,11 @@ fn a_review_counts_the_time_before_a_late_verdict_on_health_as_down() {
     let check = json!({"Name": "alive", "Type": "http", "Path": "/"});
     let web = service("web").update(json!({})).group(json!({"Services": [{"Name": "web", "Checks": [check]}]}));
     let mut story = Story::new();
-    let old = story.run(&web);
+    let old = story.start_job(&web);
     let new = story.wait(10.minutes()).deploy(old, &web.command("broken"));
     story.start(new).miss_healthy_deadline(new);
     let ledger = TestLedger::new();
-    story.ask(&["audit", "--db", &ledger.path]).expect_code(0);
+    story.answer_to(&["audit", "--db", &ledger.path]).expect_code(0);
     let report = ledger.answer(0, &["report", "--format=md", "-o", "-"]).stdout;
     let row = report.lines().find(|line| line.starts_with("| web |")).unwrap();
     assert_eq!(row.split(" | ").nth(2), Some("5 min"), "{report}");

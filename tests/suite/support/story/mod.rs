@@ -73,7 +73,7 @@ impl Story {
     /// Returns a command line on the log so far with its output and its exit code, for a snapshot.
     pub fn printed(&self, command: &str) -> String {
         let arguments: Vec<_> = command.split(' ').collect();
-        self.ask(&arguments).to_string()
+        self.answer_to(&arguments).to_string()
     }
 
     pub fn has_object(&self, name: &str) -> bool {

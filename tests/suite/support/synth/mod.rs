@@ -70,7 +70,7 @@ pub fn write_entries(path: &Path, layout: Layout, entries: &[Entry], current_ter
     for batch in entries.chunks(BATCH) {
         let mut transaction = Transaction::default();
         transaction.put("conf", b"CurrentTerm", current_term.to_be_bytes().to_vec());
-        for entry in batch.iter() {
+        for entry in batch {
             put(&mut transaction, entry);
         }
         db.commit(transaction)?;

@@ -187,7 +187,7 @@ impl Encode for Omitting<'_> {
 impl<T: Encode> Encode for List<'_, T> {
     fn encode(&self, out: &mut Vec<u8>) {
         length(out, self.0.len(), 0x90, 15, [0xdc, 0xdd]);
-        for value in self.0.iter() {
+        for value in self.0 {
             value.encode(out);
         }
     }

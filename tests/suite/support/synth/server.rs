@@ -56,7 +56,7 @@ impl StandInServer {
         match &mut self.store {
             Store::Bolt(db) => {
                 let mut transaction = deleting(end..self.held.end);
-                for entry in entries.iter() {
+                for entry in entries {
                     put(&mut transaction, entry);
                 }
                 db.commit(transaction).unwrap();

@@ -133,7 +133,7 @@ impl Wal {
     /// Writes a batch whose commit does not come, as a server leaves it that dies.
     pub fn tear(&mut self, entries: &[Entry]) -> Result<()> {
         let mut frames = Vec::new();
-        for entry in entries.iter() {
+        for entry in entries {
             push(&mut frames, ENTRY, &payload(entry));
         }
         self.put(&frames)

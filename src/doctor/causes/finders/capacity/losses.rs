@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{CapacityChange, CapacitySearch, ShortageEvidence, sum};
 use crate::cluster::acts::node_changes::NodeChange;
 use crate::cluster::health::Mark;
-use crate::cluster::health::nodes::NodeTurnKind;
+use crate::cluster::health::nodes::NodeTransitionKind;
 use crate::cluster::health::thresholds::JOINT_LOSS;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
@@ -75,7 +75,7 @@ impl CapacitySearch<'_, '_> {
     }
 
     pub(super) fn is_new(&self, node: KnownNode<'_>) -> bool {
-        let joined = node.tracked.last(&[NodeTurnKind::Joined]);
+        let joined = node.tracked.last(&[NodeTransitionKind::Joined]);
         joined.is_some_and(|turn| turn.at.index > self.job.row.indexes.create && self.is_recent(turn.at))
     }
 

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::one_node::Unfitness;
 use crate::cluster::acts::placement::UnplacedGroup;
 use crate::cluster::health::acts::{ActTarget, RecentAct};
-use crate::cluster::health::nodes::NodeTurnKind;
+use crate::cluster::health::nodes::NodeTransitionKind;
 use crate::cluster::model::needs::GroupNeeds;
 use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
 use crate::doctor::cluster::placement::NextAlloc;
@@ -61,8 +61,8 @@ pub(super) fn since<'e>(
         && refused.obstacles.iter().all(is_constraint);
     let arrival = |node: CheckedNode<'_>| {
         let turn = node.tracked.last_arrival().map(|turn| match turn.kind {
-            NodeTurnKind::Joined => (turn.at.index, ArrivalKind::Joined),
-            NodeTurnKind::Returned => (turn.at.index, ArrivalKind::CameBack),
+            NodeTransitionKind::Joined => (turn.at.index, ArrivalKind::Joined),
+            NodeTransitionKind::Returned => (turn.at.index, ArrivalKind::CameBack),
             _ => (turn.at.index, ArrivalKind::BecameEligible),
         });
         let made_fit =

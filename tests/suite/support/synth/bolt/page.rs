@@ -55,7 +55,7 @@ pub(super) fn branch_body(order: Order, children: &[(Vec<u8>, u64)]) -> Vec<u8> 
         position += key.len();
         position -= ELEMENT;
     }
-    for (key, _) in children.iter() {
+    for (key, _) in children {
         body.extend_from_slice(key);
     }
     body

@@ -183,7 +183,7 @@ impl History {
         self.command(requests::eval_complete(&eval, &job.group, 0, index, self.now));
         if let Some(child) = self.children.get_mut(&number) {
             job.modify_index = index;
-            job.version = job.version + 1;
+            job.version += 1;
             child.job = job;
             child.evals.push(eval.id);
         }

@@ -42,7 +42,7 @@ impl Wild {
         self.command(4, &request);
         let job = &mut self.jobs[place];
         job.modified = index;
-        job.version = job.version + 1;
+        job.version += 1;
         if job.created == 0 {
             job.created = index;
         }
