@@ -24,7 +24,7 @@ use super::{EntryType, Facts, JobFact, carried};
 use crate::cluster::acts::decode;
 use crate::entry::message::Message;
 use crate::entry::message_type::numbers::{
-    CLIENT_UPDATE, EVAL_DELETE, EVAL_UPDATE, JOB_DEREGISTER, JOB_REGISTER, NODE_STATUS, PLAN,
+    ALLOC_UPDATE, CLIENT_UPDATE, EVAL_DELETE, EVAL_UPDATE, JOB_DEREGISTER, JOB_REGISTER, NODE_STATUS, PLAN, RECONCILE,
 };
 use crate::evidence::msgpack::DecodeError;
 use crate::evidence::{Evidence, EvidenceError, Record};
@@ -41,8 +41,6 @@ use survey::JobSurvey;
 const REMEMBERED_ROWS: usize = 100_000;
 
 // These are the numbers of the message types that only the attribution needs (docs/nomad/fsm.md 1).
-const ALLOC_UPDATE: u8 = 8;
-const RECONCILE_SUMMARIES: u8 = 10;
 const DEPLOYMENT_STATUS: u8 = 14;
 const DEPLOYMENT_PROMOTE: u8 = 15;
 const DEPLOYMENT_ALLOC_HEALTH: u8 = 16;
@@ -379,7 +377,7 @@ fn has_hidden_targets(kind: EntryType) -> bool {
         EntryType::Command(
             NODE_STATUS
                 | EVAL_DELETE
-                | RECONCILE_SUMMARIES
+                | RECONCILE
                 | CSI_VOLUME_DEREGISTER
                 | CSI_VOLUME_CLAIM
                 | SERVICE_DELETE_BY_ID
