@@ -174,8 +174,8 @@ impl GroupDetector {
                     open.update(|| symptom(GroupDrift), drifts, at, findings, || begin(GroupDrift, error))
                 {
                     let change = error.saturating_sub(finding.final_value.unwrap_or_default());
-                    // A change in the direction of the error has made the count worse.
                     finding.recounted(stored, recount, drifts);
+                    // A change in the direction of the error has made the count worse.
                     if drifts
                         && change.signum() == error.signum()
                         && let Some(cause) = cause(change)

@@ -86,7 +86,7 @@ pub struct LargeEntry {
     bytes: u64,
 }
 
-/// A term, with the earliest time that one of its entries shows.
+/// A term, with the time of its first entry that has one.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct DatedTerm {
     #[serde(flatten)]

@@ -53,8 +53,8 @@ pub struct Collector {
     counts: Counts,
     /// The counts of a job that never had an allocation.
     never_ran: JobCounts,
-    /// The restarts that have entries of the early design.
     rings: Rings,
+    /// The restarts that have entries of the early design.
     recorded_restarts: Vec<RecordedRestart>,
     /// The variables in which `nomad-restart` keeps its records.
     records: DriverRecords,

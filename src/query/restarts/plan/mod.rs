@@ -160,9 +160,10 @@ impl RestartRequest {
         let mut caveats = Vec::new();
         if !self.reschedule && self.batch_wait < SECOND {
             caveats.push(
-                "the command goes on when the old tasks have ended: without a longer wait the next batch begins before this \
-                 one runs again, and fewer may run".into(),
-);
+                "the command goes on when the old tasks have ended: without a longer wait the next batch begins \
+                 before this one runs again, and fewer may run"
+                    .into(),
+            );
         }
         caveats.push("it waits for allocations to run and not to be healthy".into());
         caveats
